@@ -113,7 +113,7 @@ class Node:
     def complaints(self):
         """The lines above the level of information. Two warnings depend on timing and are left out: that the disk is
         slow, as on a busy machine, and that it is almost full, which the node measures every two seconds."""
-        unrelated = r"(trace|debug|info|notice) |warning the (store does not finish a write|disk is almost full)"
+        unrelated = r"(trace|debug|info|notice) |warning (a disk write has stalled|the disk is almost full)"
         return [line for line in self.lines() if not re.match(unrelated, line)]
 
 

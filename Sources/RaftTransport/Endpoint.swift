@@ -80,10 +80,10 @@ public enum EndpointError: Error, Hashable, Sendable, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .noPort(let text): "'\(text)' names no port; \(Self.allowed)"
+    case .noPort(let text): "'\(text)' has no port; \(Self.allowed)"
     case .noBrackets(let text): "'\(text)' has more than one colon and no brackets; \(Self.allowed)"
-    case .badHost(let host): "'\(host)' is no host; \(Self.allowed)"
-    case .badPort(let port): "'\(port)' is no port; \(Self.allowed)"
+    case .badHost(let host): "'\(host)' is not a valid host; \(Self.allowed)"
+    case .badPort(let port): "'\(port)' is not a valid port; \(Self.allowed)"
     }
   }
 

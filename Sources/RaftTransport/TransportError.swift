@@ -18,7 +18,7 @@ public enum TransportError: Error, Hashable, Sendable, CustomStringConvertible {
   public var description: String {
     switch self {
     case .addressInUse(let address): "\(address) is already in use by another process"
-    case .addressNotAvailable(let address): "\(address) is no address of this machine"
+    case .addressNotAvailable(let address): "\(address) is not an address of this machine"
     case .notPermitted(let address): "this process is not permitted to listen on \(address)"
     case .cannotResolve(let host, let reason): "the host '\(host)' cannot be resolved: \(reason)"
     case .badAddress(let error): "\(error)"

@@ -138,11 +138,13 @@ struct Launcher {
   private var refusal: String? {
     switch settings.store {
     case .durable where !Volume.isSupported:
-      "--store database: this build has no database; use --store memory, or build with the package trait RocksDB"
+      "--store database: this build has no disk-backed store; use --store "
+        + "memory, or build with the package trait RocksDB"
     // Next to its existing data, the node would start empty, and its cluster would conclude that it lost its
     // disk.
     case .memory where access("\(settings.volume.path)/VOLUME", F_OK) == 0:
-      "--volume \(settings.volume.path) holds a database; add --store database, or use another directory"
+      "--volume \(settings.volume.path) holds the data of a disk-backed "
+        + "node; add --store database, or use another directory"
     default: nil
     }
   }

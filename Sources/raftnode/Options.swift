@@ -65,7 +65,7 @@ struct Options: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "With --certificate: the authorities that signed the certificates of other nodes and of clients.",
+      "With --certificate: the certificate authorities that signed the certificates of other nodes and of clients.",
       valueName: "file"), completion: .file())
   var authority: String?
 
@@ -90,24 +90,24 @@ struct Options: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Where to keep data: memory, or database, which survives restarts. (default: memory)",
+      "Where to keep data: memory, or database, which is disk-backed and survives restarts. (default: memory)",
       valueName: "kind"), completion: .list(["memory", "database"]))
   var store: String?
 
-  @Flag(name: .customShort("d"), help: "Keep data in a database. The same as --store database.")
+  @Flag(name: .customShort("d"), help: "Keep data on disk. The same as --store database.")
   var databaseFlag = false
 
   @Option(
     defaultAsFlag: "", parsing: .next,
     help: ArgumentHelp(
-      "Keep data in a database. With --store database, you may add a name, which has no effect.",
+      "Keep data on disk. With --store database, you may add a name, which has no effect.",
       valueName: "name"))
   var database: String?
 
   @Option(
     name: .shortAndLong,
     help: ArgumentHelp(
-      "This node's own directory. The memory store keeps only the addresses of the members there. "
+      "This node's data directory. An in-memory node keeps only the addresses of the members there. "
         + "(default: \(NodeSettings().volume.path))", valueName: "dir"), completion: .directory)
   var volume: String?
 
@@ -190,7 +190,7 @@ struct Options: ParsableArguments {
 
   @Option(
     \.replica.priority, .rank, default: "0",
-    "This node's priority as leader. A leader hands over to a voter with a higher one, such as one near the clients."
+    "This node's priority as leader. A leader transfers leadership to a voter with a higher one, such as one near the clients."
   )
   var priority: Setting?
 
@@ -244,7 +244,7 @@ struct Options: ParsableArguments {
 
   @Option(
     \.replica.dataBytesMax, .bytes(1 << 20...1 << 50),
-    default: "a quarter of the memory with the memory store, the room on the disks with a database",
+    default: "a quarter of the memory if in-memory, a share of the disks if disk-backed",
     "The maximum size of the data. Beyond it, this node rejects writes that add data.")
   var dataBytesMax: Setting?
 
@@ -298,7 +298,7 @@ struct Options: ParsableArguments {
 
   @Option(
     \.replica.heldLevel, .level, default: "no hold",
-    "Keep the cluster from rising above this feature level, so that you can go back to the previous version. Version 0.6 has level 8, 0.5 level 7, 0.4 level 6, and 0.3 level 5."
+    "Keep the cluster from rising above this feature level, so that you can downgrade to the previous version. Version 0.6 has level 8, 0.5 level 7, 0.4 level 6, and 0.3 level 5."
   )
   var holdLevel: Setting?
 

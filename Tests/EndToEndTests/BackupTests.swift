@@ -113,14 +113,14 @@ extension EndToEnd {
         #expect(
           status.end == .exited(1) && status.output.contains("! The last backup to s3://default failed"))
         let missing = try operate(["backup", "schedule", "file:///no/such/folder"] + ip)
-        #expect(missing.end == .exited(0) && missing.errors.contains("The folder has to exist"))
+        #expect(missing.end == .exited(0) && missing.errors.contains("The directory has to exist"))
         let reason = try eventually("the folder is missing") {
           try BackupFacts(of: cluster.nodes[0]).failure.flatMap { $0.contains("/no/such") ? $0 : nil }
         }
-        #expect(reason.hasSuffix("The folder has to exist on every node"))
+        #expect(reason.hasSuffix("The directory has to exist on every node"))
       }
       let arguments: [([String], String)] = [
-        (["schedule", "http://x"], "'http://x' is no place for backups"),
+        (["schedule", "http://x"], "'http://x' is not a backup destination"),
         (["schedule", "s3://x", "--every", "5s"], "--every is '5s'; it must be 1m to 366d"),
         (["schedule", "s3://x", "--keep", "1"], "--keep is '1'; it must be 3 to 10000"),
       ]

@@ -68,7 +68,7 @@ extension EndToEnd {
             return hello
           }
           #expect(long == nil)
-          try cluster.nodes[0].awaitLog("no complete hello before the deadline")
+          try cluster.nodes[0].awaitLog("the peer handshake timed out")
         }
       }
     }
@@ -153,7 +153,7 @@ extension EndToEnd {
           let welcome = try Welcome(try #require(try peer.receive()))
           let beat = Heartbeat(commitIndex: .zero, heldByAll: .zero, round: 1)
           try peer.send(peer.frame(to: welcome.identity.node, term: Term(1_000), .heartbeat(beat)))
-          try leader.node.awaitLog("it is no member of this cluster")
+          try leader.node.awaitLog("it is not a member of this cluster")
           #expect(try leader.node.status()?.term == target.term)
         }
       }
@@ -168,7 +168,7 @@ extension EndToEnd {
           _ = try Welcome(try #require(try peer.receive()))
           try peer.send([UInt8](repeating: 0xA5, count: 100))
           #expect(try peer.isClosed())
-          try cluster.nodes[0].awaitLog("the bytes are no raftnode frame")
+          try cluster.nodes[0].awaitLog("the data is not a raftnode frame")
         }
       }
     }

@@ -262,7 +262,7 @@ extension EndToEnd {
         try waiting.awaitAnswer()
         let founding = try status([waiting])
         #expect(founding.end == .exited(1))
-        #expect(founding.output.contains("is in no cluster yet: it waits for \(missing.address)"))
+        #expect(founding.output.contains("is not in a cluster yet: it waits for \(missing.address)"))
         #expect(founding.output.contains("Start \(missing.address), with the same set of addresses"))
       }
     }

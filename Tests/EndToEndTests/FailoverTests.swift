@@ -29,7 +29,8 @@ extension EndToEnd {
           try leader.node.end(by: SIGKILL)
           try cluster.awaitLeader(among: cluster.others(than: leader.node), after: leader.term)
           try leader.node.startAgain()
-          try leader.node.awaitLog(StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
+          try leader.node.awaitLog(
+            StoreChoice.ofThisRun == .memory ? "joined cluster" : "restarted as a member of cluster")
           try Self.awaitVote(of: leader.node, in: cluster)
         }
         // The clients end with a request, which a node refuses while it joins.

@@ -152,7 +152,7 @@ extension EndToEnd {
       defer { for node in nodes { node.send(SIGKILL) } }
       for node in nodes {
         try node.awaitAnswer()
-        try node.awaitLog("waiting for \(ports[2].address) before the cluster is founded")
+        try node.awaitLog("waiting for \(ports[2].address) to bootstrap the cluster")
         let answer = try node.ask(Request.put("k", "1"))
         #expect(answer.refusal?.code == "not_ready")
         #expect(answer.refusal?.isNotExecuted == true)
@@ -176,13 +176,14 @@ extension EndToEnd {
       let second = try NodeProcess(at: ports[1], peers: two + [ports[2].address])
       defer { second.send(SIGKILL) }
       for node in [first, second] {
-        try node.awaitLog("all must name the same set")
+        try node.awaitLog("start all nodes with the same set")
         #expect(try node.ask(Request.put("k", "1")).refusal?.code == "not_ready")
         #expect(try node.status()?.leader == nil)
       }
       #expect(
         first.log.contains(
-          "for the nodes \(([ports[0], ports[1], ports[2]].map(\.address)).sorted().joined(separator: ", "))")
+          "has the initial members \(([ports[0], ports[1], ports[2]].map(\.address)).sorted().joined(separator: ", "))"
+        )
       )
       try second.end(by: SIGTERM)
       let agreeing = try NodeProcess(at: ports[1], peers: two)

@@ -73,7 +73,7 @@ extension EndToEnd {
         }
         for node in nodes[..<2] {
           try node.awaitLog("not in the cluster yet: no leader is known")
-          #expect(!node.log.contains("founded cluster"))
+          #expect(!node.log.contains("bootstrapped cluster"))
           #expect(try node.ask(Request.get("k")).refusal != nil)
         }
       }
@@ -86,7 +86,7 @@ extension EndToEnd {
       for _ in 0..<4 {
         // Two nodes survive the kill only if it comes before their first election.
         try withFounders(count) { nodes in
-          try nodes[0].awaitLog("founded cluster")
+          try nodes[0].awaitLog("bootstrapped cluster")
           try nodes[0].end(by: SIGKILL)
           try nodes[0].startAgain()
           for node in nodes { try node.awaitLeader() }

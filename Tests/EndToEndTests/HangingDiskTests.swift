@@ -63,11 +63,11 @@ extension EndToEnd {
         let new = try leader(of: rest)
         #expect(rest[new] !== nodes[old])
         for number in 0..<20 { try rest[number % 2].insist(on: Request.put("during-\(number)", "\(number)")) }
-        try nodes[old].awaitLog("the store does not finish a write")
+        try nodes[old].awaitLog("a disk write has stalled")
         #expect(try rest[1].insist(on: Request.get("during")).value == "2")
 
         disks[old].goOn()
-        try nodes[old].awaitLog("the store has finished what it was late with")
+        try nodes[old].awaitLog("the stalled disk write has completed")
         try eventually("it follows") { try nodes[old].status()?.role == "follower" }
         try nodes[old].insist(on: Request.put("after", "3"))
         for number in 0..<20 {

@@ -24,7 +24,8 @@ extension EndToEnd {
         let restarted = try killed.get()
         for node in restarted {
           // A memory node starts as a new member, which replaces the former one.
-          try node.awaitLog(StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
+          try node.awaitLog(
+            StoreChoice.ofThisRun == .memory ? "joined cluster" : "restarted as a member of cluster")
           // It accepts requests only once it has caught up.
           try node.insist(on: Request.get("key-0"))
         }

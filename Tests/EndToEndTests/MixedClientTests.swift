@@ -24,7 +24,7 @@ extension EndToEnd {
               try leader.node.end(by: SIGKILL)
               try leader.node.startAgain()
               try leader.node.awaitLog(
-                StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
+                StoreChoice.ofThisRun == .memory ? "joined cluster" : "restarted as a member of cluster")
               try leader.node.insist(on: Request.get("caught-up"))
             } else {
               leader.node.send(SIGSTOP)

@@ -187,7 +187,7 @@ extension EndToEnd {
         }
         try node.startAgain()
         #expect(try node.process.awaitEnd() == .exited(74))
-        #expect(node.log.contains("the log holds what is behind entry"), "\(node.log)")
+        #expect(node.log.contains("the log begins after entry"), "\(node.log)")
       }
     }
 

@@ -65,7 +65,7 @@ extension EndToEnd {
           because: "its certificate is for IP Address:10.9.9.9, not for \(host)")
         try refuses(
           certificate: try files.key.issue(nodeAt: [host], days: -1),
-          because: "its certificate '\(host)' ended on")
+          because: "its certificate '\(host)' expired on")
         try refuses(certificate: revoked, because: "its certificate '\(host)' was revoked")
         try refuses(
           certificate: try files.key.issue(client: "app", days: 1),
@@ -81,7 +81,7 @@ extension EndToEnd {
         let client = try ChildProcess(
           "python3", ["-c", program, "\(node.port.number)", files.path("ca.pem")])
         try client.awaitEnd()
-        try node.awaitLog("it showed no certificate")
+        try node.awaitLog("it presented no certificate")
         #expect(try node.status()?.members.count == 3)
       }
     }

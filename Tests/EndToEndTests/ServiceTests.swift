@@ -54,7 +54,7 @@ extension EndToEnd {
       defer { [first].kill() }
       // The other node isn't running. If a service became ready only with a leader, it never would.
       try supervisor.await("READY=1")
-      try supervisor.await("STATUS=waiting for \(ports[1].address) before the cluster is founded")
+      try supervisor.await("STATUS=waiting for \(ports[1].address) to bootstrap the cluster")
       let second = try NodeProcess(at: ports[1], peers: [ports[0].address])
       defer { [second].kill() }
       let status = try first.awaitLeader()

@@ -43,8 +43,8 @@ extension EndToEnd {
         try absent.end(by: SIGKILL)
         let stranger = try NodeProcess(at: absent.port, peers: rest.map(\.address), options: volume)
         defer { stranger.send(SIGKILL) }
-        try stranger.awaitLog("they are kept apart")
-        for node in rest { try node.awaitLog("they are kept apart") }
+        try stranger.awaitLog("nodes of different clusters don't connect")
+        for node in rest { try node.awaitLog("nodes of different clusters don't connect") }
         try stranger.awaitLeader()
 
         // Neither cluster admits the other's nodes, no data is mixed, and both continue.
@@ -77,8 +77,8 @@ extension EndToEnd {
         try wiped.end(by: SIGKILL)
         try FileManager.default.removeItem(atPath: try #require(wiped.volume))
         try wiped.startAgain()
-        try wiped.awaitLog("is the address of the durable member \(former)")
-        try leader.awaitLog("\(wiped.address) is not let in")
+        try wiped.awaitLog("is the address of the disk-backed member \(former)")
+        try leader.awaitLog("rejected the request of \(wiped.address) to join")
         #expect(try leader.status()?.members.contains { $0.id == former } == true)
 
         // The wiped node may have voted and acknowledged entries before. If it's the only other node, there

@@ -82,7 +82,7 @@ extension EndToEnd {
         }
         defer { recovered.kill() }
         for node in recovered {
-          try node.awaitLog("they are kept apart")
+          try node.awaitLog("nodes of different clusters don't connect")
           #expect(try run("status", "--json", "--ip", node.address).output.contains("second_cluster"))
         }
         try recovered[1].end(by: SIGKILL)

@@ -74,8 +74,8 @@ extension EndToEnd {
         // Simulates a reboot of the machine.
         try Data("another".utf8).write(to: URL(fileURLWithPath: mark))
         try node.startAgain()
-        try node.awaitLog("may have held more that was acknowledged")
-        try node.awaitLog("the log holds again what it may have lost")
+        try node.awaitLog("acknowledged entries after it may be lost")
+        try node.awaitLog("has recovered the log entries that it may have lost")
         try node.end(by: SIGTERM)
         #expect(!FileManager.default.fileExists(atPath: mark))
       }

@@ -62,7 +62,7 @@ extension EndToEnd {
       }
       let nothing = try Self.run(["check", "/nowhere/at/all"])
       #expect(nothing.end == .exited(64))
-      #expect(nothing.errors.hasPrefix("raftnode: the folder /nowhere/at/all cannot be read"))
+      #expect(nothing.errors.hasPrefix("raftnode: the directory /nowhere/at/all cannot be read"))
     }
 
     @Test(
@@ -102,7 +102,7 @@ extension EndToEnd {
 
         // A member of the old cluster doesn't belong to the new one, and doesn't disturb it.
         try lost.startAgain()
-        try lost.awaitLog("they are kept apart")
+        try lost.awaitLog("nodes of different clusters don't connect")
         #expect(try survivor.insist(on: Request.put("after", "2")).isSuccess)
         #expect(try survivor.status()?.members.count == 1)
         try lost.end(by: SIGKILL)
@@ -201,7 +201,7 @@ extension EndToEnd {
       try bytes.write(to: URL(filePath: file))
       let damaged = try Self.run(["snapshot", "inspect", file])
       #expect(damaged.end == .exited(1))
-      #expect(damaged.errors.contains("is damaged behind byte"))
+      #expect(damaged.errors.contains("is damaged after byte"))
       let refused = try Self.run(
         ["snapshot", "restore", file, "--volume", "\(folder.path)/c", "--ip", "127.0.0.1:1"])
       #expect(refused.end == .exited(1))

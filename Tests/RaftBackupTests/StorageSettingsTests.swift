@@ -119,7 +119,7 @@ struct StorageSettingsTests {
     #expect(try CredentialProcess.output(of: ["echo", "$HOME"]) == Bytes("$HOME\n".utf8))
     let failures = [
       (["false"], 60, "has failed"), (["/no/such"], 60, "No such file"), (["yes"], 60, "prints too much"),
-      (["sleep", "100"], 0, "does not end"),
+      (["sleep", "100"], 0, "timed out"),
     ]
     for (words, seconds, reason) in failures {
       let error = #expect(throws: BackupError.self) {

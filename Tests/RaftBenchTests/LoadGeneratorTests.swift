@@ -199,7 +199,7 @@ struct LoadGeneratorTests {
     #expect(
       reason(plan(refusing) { $0.wireProtocol = .json })
         == "\(name) does not speak JSON; another --protocol may help")
-    #expect(reason(plan(silent) { $0.patienceSeconds = 0.1 }).hasSuffix("and is silent for 0.1 seconds"))
+    #expect(reason(plan(silent) { $0.patienceSeconds = 0.1 }).hasSuffix("but was silent for 0.1 seconds"))
     #expect(
       reason(plan(refusing) { $0.nodes = [("127.0.0.1", 1)] })
         == "127.0.0.1:1 does not answer: Connection refused")

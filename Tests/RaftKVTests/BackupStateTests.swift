@@ -155,9 +155,9 @@ struct JSONBackupTests {
   @Test(
     "invalid requests are rejected with the allowed values",
     arguments: [
-      (#"{"type":"backup","action":"other"}"#, "the 'action' is schedule, off, now, dismiss or test"),
-      (#"{"type":"backup","action":"schedule"}"#, "a schedule has a 'to'"),
-      (#"{"type":"backup","action":"schedule","to":"x"}"#, "s3://BUCKET/PREFIX or file:///FOLDER"),
+      (#"{"type":"backup","action":"other"}"#, "the 'action' must be schedule, off, now, dismiss or test"),
+      (#"{"type":"backup","action":"schedule"}"#, "a schedule needs a 'to'"),
+      (#"{"type":"backup","action":"schedule","to":"x"}"#, "s3://BUCKET/PREFIX or file:///DIRECTORY"),
       (#"{"type":"backup","action":"schedule","to":"s3://b","every":59,"copies":3}"#, "from 60 to"),
       (#"{"type":"backup","action":"schedule","to":"s3://b","every":60,"copies":2}"#, "from 3 to 10000"),
     ])

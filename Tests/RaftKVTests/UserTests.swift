@@ -296,12 +296,12 @@ struct JSONUserTests {
     "invalid requests are rejected with the allowed values",
     arguments: [
       (#"{"type":"login","user":"a"}"#, "'password' is a string"),
-      (#"{"type":"ping","auth":"a"}"#, "'auth' is a list of user and password"),
+      (#"{"type":"ping","auth":"a"}"#, "'auth' must be a list of user and password"),
       (#"{"type":"ping","auth":["a",1]}"#, "the password in 'auth' is a string"),
       (#"{"type":"user"}"#, "'user' is a string"),
-      (#"{"type":"user","user":"a"}"#, "the 'action' is list, set or remove"),
-      (#"{"type":"user","action":"set","user":"a b","rules":[]}"#, "no blanks"),
-      (#"{"type":"user","action":"set","user":"a","rules":"on"}"#, "'rules' is a list"),
+      (#"{"type":"user","user":"a"}"#, "the 'action' must be list, set or remove"),
+      (#"{"type":"user","action":"set","user":"a b","rules":[]}"#, "no spaces"),
+      (#"{"type":"user","action":"set","user":"a","rules":"on"}"#, "'rules' must be a list"),
       (#"{"type":"user","action":"remove","user":"default"}"#, "'default' cannot be removed"),
     ])
   func refusals(_ request: String, _ message: String) throws {

@@ -145,7 +145,7 @@ struct SecondHistoryTests {
     cluster.start([0, 1, 2])
     cluster.pass(8_000)
     try #require(reports(.secondCluster, on: [0, 1, 2], at: nil, in: cluster))
-    #expect(cluster.machines[0].events.count { "\($0)".contains("kept apart. Choose") } == 2)
+    #expect(cluster.machines[0].events.count { "\($0)".contains("don't connect. Choose") } == 2)
     cluster.stop([1, 2])
     for host in [1, 2] { cluster.emptyVolume(of: host) }
     cluster.start([1, 2])

@@ -70,7 +70,8 @@ struct OriginalCommandLineTests {
     let plan = try plan("--ip", "203.0.113.7:5000", "--listen", "0.0.0.0:5001", "--peers", "h:1")
     #expect(plan.address.description == "203.0.113.7:5000")
     #expect(plan.listen.description == "0.0.0.0:5001")
-    #expect(refusal("--ip", "h:1", "--listen", "0.0.0.0:0")?.contains("--listen: '0' is no port") == true)
+    #expect(
+      refusal("--ip", "h:1", "--listen", "0.0.0.0:0")?.contains("--listen: '0' is not a valid port") == true)
     #expect(refusal("--ip", "0.0.0.0:1", "--peers", "h:1")?.contains("--listen 0.0.0.0:1") == true)
   }
 
@@ -199,11 +200,11 @@ struct RefusalTests {
       ([], "--ip is missing"),
       (["--peers", "a:1"], "--ip is missing"),
       (["--ip"], "--ip"),
-      (["--ip", "nonsense"], "--ip: 'nonsense' names no port"),
-      (["--ip", "h:0"], "--ip: '0' is no port"),
-      (["--ip", "h:65536"], "--ip: '65536' is no port"),
-      (["--ip", "999.0.0.1:5"], "--ip: '999.0.0.1' is no host"),
-      (["--ip", "h:1", "--peers", "a"], "--peers: 'a' names no port"),
+      (["--ip", "nonsense"], "--ip: 'nonsense' has no port"),
+      (["--ip", "h:0"], "--ip: '0' is not a valid port"),
+      (["--ip", "h:65536"], "--ip: '65536' is not a valid port"),
+      (["--ip", "999.0.0.1:5"], "--ip: '999.0.0.1' is not a valid host"),
+      (["--ip", "h:1", "--peers", "a"], "--peers: 'a' has no port"),
       (["--ip", "h:1", "--peers", "a:1,a:1"], "--peers names a:1 twice"),
       (["--ip", "h:1", "--peers", "a:1", "b:1"], "Unexpected argument 'b:1'"),
       (["--ip", "0.0.0.0:1", "--peers", "a:1"], "--ip 0.0.0.0:1 is not an address that peers can dial"),

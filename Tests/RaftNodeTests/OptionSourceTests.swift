@@ -127,10 +127,13 @@ struct OptionSourceTests {
   @Test("an error names the line or the variable")
   func errors() throws {
     for (text, part) in [
-      ("ip=h:1\nlog-levle=info", ".conf:2: 'log-levle' is no option of a file; did you mean log-level?"),
+      (
+        "ip=h:1\nlog-levle=info",
+        ".conf:2: 'log-levle' is not a configuration file option; did you mean log-level?"
+      ),
       ("ip=h:1\nip=h:2", ".conf:2: ip is already set at"), ("key", ".conf:1: key has no value"),
       ("ip=h:1\n\ntimeout=0", ".conf:3"), ("no-sync=maybe", "it must be true or false"),
-      ("[cluster]", ".conf:1: the line is no option"), ("peers=[a:1", "no closing ]"),
+      ("[cluster]", ".conf:1: the line is not an option"), ("peers=[a:1", "no closing ]"),
       ("ip=\"h:1", "no closing quote"), ("{\"ip\":", "not one JSON object"),
     ] {
       let invocation = try startup(file: Bytes(text.utf8)).invocation

@@ -84,12 +84,12 @@ struct TypedInputTests {
   func causes() {
     for (option, cause) in [
       ("--data-bytes-max=1,5GB", "ambiguous"), ("--data-bytes-max=1,500GB", "ambiguous"),
-      ("--data-bytes-max=1XB", "'XB' is no unit"), ("--data-bytes-max=1KB", "which is 1024;"),
-      ("--data-bytes-max=10s", "'s' is no unit"), ("--max-clients=10.000", "not a whole number"),
+      ("--data-bytes-max=1XB", "'XB' is not a known unit"), ("--data-bytes-max=1KB", "which is 1024;"),
+      ("--data-bytes-max=10s", "'s' is not a known unit"), ("--max-clients=10.000", "not a whole number"),
       ("--timeout=1M", "minutes or months"), ("--timeout=1m30", "'30' has no unit"),
       ("--timeout=-1", "negative"),
-      ("--timeout=1,500", "ambiguous"), ("--peers=[::1]", "names no port"),
-      ("--peers=s3://a:1", "no protocol"),
+      ("--timeout=1,500", "ambiguous"), ("--peers=[::1]", "has no port"),
+      ("--peers=s3://a:1", "not a supported URL scheme"),
       ("--peers=redis://a:1/3", "has a path"), ("--listen=a:1 b:2", "not one address"),
       ("--volume=~no-such-user/x", "no home directory"),
     ] {

@@ -279,7 +279,7 @@ struct ClusterReportTests {
       1, role: "leader", commit: 90_000, more: #","write_ms":4000,"change":90000,"silent_ms":5000"#)
     let report = try Self.report([leader, try Self.view(2), try Self.view(3, commit: 90_000)])
     #expect(report.troubles.map(\.code) == ["leader_alone", "slow_disk"])
-    #expect(report.notes.first == "A change of members is in progress, in entry 90000.")
+    #expect(report.notes.first == "A membership change is in progress, in entry 90000.")
   }
 
   @Test("a follower that lacks entries is only a problem if it still lacks as many a moment later")

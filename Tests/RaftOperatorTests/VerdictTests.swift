@@ -63,7 +63,7 @@ struct VerdictTests {
       return ClusterVerdict(status).obstacle(toStopping: "n:3")
     }
     #expect(obstacle { $0.leaderAddress = nil } == "there is no leader")
-    #expect(obstacle { $0.changeIndex = LogIndex(9) } == "a change of members is in progress")
+    #expect(obstacle { $0.changeIndex = LogIndex(9) } == "a membership change is in progress")
     #expect(obstacle { $0.members[1].isVoter = false } == "there are only 2 voters")
     #expect(obstacle { ($0.members[1].isReachable, $0.members[2].isVoter) = (false, false) } == nil)
     #expect(obstacle { $0.members[1].isWithdrawn = true } == nil)

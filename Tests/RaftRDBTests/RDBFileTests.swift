@@ -130,7 +130,7 @@ struct RDBFileTests {
   func modules() throws {
     let type: Bytes = [0x81, 0x45, 0xE2, 0x52, 0x38, 0xDF, 0x91, 0x2C, 0x03]
     let found = try Contents(file(of: [7, 1, 0x6D] + type + [2, 9, 5, 1, 0x78, 0] + [0, 1, 0x6B, 1, 0x76]))
-    #expect(found["m"] == [.skipped("its type, ReJSON-RL, belongs to a module of Redis")])
+    #expect(found["m"] == [.skipped("its type, ReJSON-RL, belongs to a Redis module")])
     #expect(found["k"] == [.string(bytes("v"))])
   }
 

@@ -36,7 +36,7 @@ struct AbsencePolicyTests {
   @Test("a voter may not be removed if half of the others are silent as well")
   func half() throws {
     #expect(
-      try judge(5, voters: 5, present: [1, 2]) == .keep(reason: "only 2 of the other 4 voters are heard from")
+      try judge(5, voters: 5, present: [1, 2]) == .keep(reason: "only 2 of the other 4 voters are responding")
     )
   }
 

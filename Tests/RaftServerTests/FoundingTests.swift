@@ -123,7 +123,7 @@ struct FoundingTests {
       _ = founding.met(identity(2, "b:1", former: lost), at: "b:1")
       _ = founding.met(other, at: "c:1")
       #expect(founding.decide() == .wait(for: ["c:1"]))
-      #expect(founding.obstacle?.contains("c:1 runs, and does not remember this cluster") == true)
+      #expect(founding.obstacle?.contains("c:1 is running, but remembers a different cluster") == true)
     }
   }
 

@@ -105,6 +105,6 @@ struct IdempotencyTableTests {
     let id = EntryID(term: Term(1), index: LogIndex(1))
     try applier.begin(Entry(id: id, content: .payload(writer.bytes), bytes: UInt32(writer.count)))
     let error = #expect(throws: MalformedBytes.self) { _ = try applier.next() }
-    #expect(error?.description.contains("an idempotency key at feature level 1") == true)
+    #expect(error?.description.contains("an idempotency key is not allowed at feature level 1") == true)
   }
 }

@@ -116,6 +116,6 @@ struct ReplicaServiceTests {
     _ = try metrics.expectCounter("raftnode_commit_duration_seconds_bucket", dimensions + [("le", "+Inf")])
     await replica.stop()
     let logged = await lines.prefix { $0 != "info stopped" }.reduce(into: []) { $0.append($1) }
-    #expect(logged.first?.hasPrefix("info founded cluster") == true, "\(logged)")
+    #expect(logged.first?.hasPrefix("info bootstrapped cluster") == true, "\(logged)")
   }
 }

@@ -97,7 +97,7 @@ final class MachineFilesTests {
     let reason = await refusal {
       try await Counter.restore(machine, from: path("saved"), into: path("b"), at: address)
     }
-    #expect(reason.contains("finds data in the new folder"))
+    #expect(reason.contains("finds data in the new directory"))
   }
 
   @Test("the file of another cluster is refused, but not one of version 0.5 or from before a recovery")

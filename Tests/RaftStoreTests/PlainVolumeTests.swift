@@ -146,7 +146,7 @@ struct PlainVolumeTests {
   func olderMark() throws {
     try prepare(VolumeOptions(path: path))
     try "raftnode volume, format 2\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
-    #expect(refusal().contains("VOLUME has been put back"))
+    #expect(refusal().contains("VOLUME has been replaced by an old copy"))
     #expect(try names("snapshots") == ["1.chunks"])
   }
 }

@@ -70,12 +70,12 @@ struct VolumeCheckTests {
   @Test("reports missing entries, in the middle and at the end, and terms that go back")
   func log() throws {
     #expect(
-      try defects { $0.delete(StoredKey.entry(LogIndex(8))) }.contains("entry 8 is missing in the log"))
+      try defects { $0.delete(StoredKey.entry(LogIndex(8))) }.contains("entry 8 is missing from the log"))
     #expect(
       try defects {
         $0.deleteRange(from: StoredKey.entry(LogIndex(7)), to: StoredKey.entry(LogIndex(12)))
       }
-      .contains("entries 7 to 11 are missing in the log"))
+      .contains("entries 7 to 11 are missing from the log"))
     #expect(
       try defects { $0.delete(StoredKey.entry(LogIndex(21))) }
         .contains("the log ends at entry 20, and was written through entry 21"))
@@ -83,21 +83,21 @@ struct VolumeCheckTests {
     let former = Entry<Bytes>(id: entryID(1, 20), content: .empty, bytes: 0)
     #expect(
       try defects { $0.put(StoredRecord.write(key) { former.encode(into: &$0) }, for: key) }
-        .contains("entry \(entryID(1, 20)) follows entry \(entryID(2, 19)), which is of a later term"))
+        .contains("entry \(entryID(1, 20)) follows entry \(entryID(2, 19)), which has a later term"))
   }
 
   @Test("reports damaged, missing and misplaced records")
   func records() throws {
     #expect(
       try defects { $0.put([1, 0, 0, 0, 0, 7], for: StoredKey.entry(LogIndex(13))) }
-        .contains { $0.hasPrefix("entry 13 is damaged: its checksum does not fit") })
+        .contains { $0.hasPrefix("entry 13 is damaged: its checksum does not match") })
     #expect(
       try defects { $0.put([], for: [0, 0, 0, 1, 77]) }.contains {
-        $0.contains("a record under a key of no meaning")
+        $0.contains("a record with an unknown key")
       })
     #expect(
       try defects { $0.delete(StoredKey.identity) }
-        .contains("there is a log, and the record of whose it is is missing"))
+        .contains("the data directory has a Raft log, but the node's identity record is missing"))
     #expect(try defects { $0.delete(StoredKey.state) }.contains("the record of term and vote is missing"))
     #expect(
       try defects { $0.delete(StoredKey.base) }.contains("the record of the log's beginning is missing")
@@ -142,8 +142,9 @@ struct VolumeCheckTests {
         "the state ends at entry \(entryID(2, 22)), and the log at entry \(entryID(2, 21))"
       ])
     #expect(
-      try defects(entryID(1, 12)).first?.hasSuffix("the log holds entry \(entryID(2, 12)) there") == true)
-    #expect(try defects(entryID(2, 4)).first?.hasPrefix("the log begins behind entry") == true)
+      try defects(entryID(1, 12)).first?.hasSuffix("the log has entry \(entryID(2, 12)) at that index")
+        == true)
+    #expect(try defects(entryID(2, 4)).first?.hasPrefix("the log begins after entry") == true)
   }
 
   @Test("detects a flipped byte anywhere in the write-ahead log")
@@ -186,6 +187,6 @@ struct VolumeCheckTests {
     }
     #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["volume"])
     try FileManager.default.removeItem(atPath: path + "/snapshots")
-    #expect(try report().defects.first?.what == "the folder \(path)/snapshots is missing")
+    #expect(try report().defects.first?.what == "the directory \(path)/snapshots is missing")
   }
 }

@@ -88,7 +88,7 @@ struct VolumeTests {
     try "raftnode volume, format 4\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
     #expect(reason(path).contains("is of format 4, and this version reads formats 1 to 3"))
     try "something\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
-    #expect(reason(path).contains("VOLUME does not say"))
+    #expect(reason(path).contains("VOLUME is invalid"))
   }
 
   @Test("is rejected on a file system without hard links, but only if it is new")
@@ -105,7 +105,7 @@ struct VolumeTests {
       }
     }
     let refusal = outcome(ifLinkGives: EPERM)
-    #expect(refusal.contains("the file system of \(path) makes no hard links"), "\(refusal)")
+    #expect(refusal.contains("the file system of \(path) does not support hard links"), "\(refusal)")
     #expect(try FileManager.default.contentsOfDirectory(atPath: path) == ["LOCK"])
     #expect(outcome(ifLinkGives: ENOSPC) == "it was opened")
     #expect(outcome(ifLinkGives: EPERM) == "it was opened")
@@ -120,8 +120,8 @@ struct VolumeTests {
     let folder = try TestFolder()
     defer { withExtendedLifetime(folder) {} }
     try "x".write(toFile: folder.path + "/file", atomically: true, encoding: .utf8)
-    #expect(reason(folder.path + "/file").contains("is no folder"))
-    #expect(reason(folder.path + "/file/volume").contains("cannot be made"))
+    #expect(reason(folder.path + "/file").contains("is not a directory"))
+    #expect(reason(folder.path + "/file/volume").contains("cannot be created"))
   }
 
   @Test("stores the node's identity")

@@ -99,7 +99,7 @@ struct ClientConnectionTests {
       return try client.receiveAll()
     }
     #expect(silence.isEmpty)
-    await node.wait(for: .violation("no protocol begins with the byte 0xc3; closed"))
+    await node.wait(for: .violation("unknown protocol, with the first byte 0xc3; connection closed"))
     await node.stop()
   }
 

@@ -135,7 +135,7 @@ struct OutboundLinkTests {
     effects = []
     link.advance(to: 1_000, into: &effects)
     link.advance(to: 1_500, into: &effects)
-    #expect(take() == [.connect, .failed(reason: "no address within 500 ms"), .close])
+    #expect(take() == [.connect, .failed(reason: "name resolution timed out after 500 ms"), .close])
   }
 
   @Test("a handshake without a reply is abandoned at its deadline")
@@ -341,7 +341,7 @@ struct InboundLinkTests {
     link.advance(to: 1_999, into: &effects)
     #expect(take() == [])
     link.advance(to: 2_000, into: &effects)
-    #expect(take() == [.violation("no complete hello before the deadline"), .closeAfterFlush])
+    #expect(take() == [.violation("the peer handshake timed out"), .closeAfterFlush])
     link.received(message(), at: 0, into: &effects)
     #expect(take() == [])
   }

@@ -140,7 +140,7 @@ struct PeerLinkTests {
     }
     let frame = try #require(try onlyFrame(of: answer))
     #expect(try Refusal(frame).code == .malformed)
-    await b.wait(for: .violation("the bytes are no raftnode frame; closed"))
+    await b.wait(for: .violation("the data is not a raftnode frame; closed"))
     #expect(a.send([1], to: b))
     await b.wait(for: .received([1], from: a.me.node))
     await a.stop()
@@ -158,7 +158,7 @@ struct PeerLinkTests {
       return try stranger.receiveAll()
     }
     #expect(answer.isEmpty)
-    await b.wait(for: .violation("no complete hello before the deadline; closed"))
+    await b.wait(for: .violation("the peer handshake timed out; closed"))
     await b.stop()
   }
 

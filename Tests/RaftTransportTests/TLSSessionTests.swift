@@ -130,7 +130,7 @@ struct TLSSessionTests {
       #expect(pair.dialer.read(pair.acceptor.write([2])) == [2])
     }
     for _ in 0..<40 { _ = pair.acceptor.read(renew()) }
-    #expect(pair.acceptor.failure?.contains("without end") == true)
+    #expect(pair.acceptor.failure?.contains("too many TLS key updates") == true)
   }
 
   @Test("are rejected for a node with another cluster's key, and both sides report why")
@@ -161,8 +161,8 @@ struct TLSSessionTests {
     #expect(other.dialer == "its certificate is for IP Address:10.0.0.9, not for 10.0.0.1")
     #expect(other.acceptor == nil)
     let ended = try failure(try key.issue(nodeAt: Self.hosts, days: -1))
-    #expect(ended.dialer?.contains("ended on") == true)
-    #expect(ended.acceptor?.contains("ended on") == true)
+    #expect(ended.dialer?.contains("expired on") == true)
+    #expect(ended.acceptor?.contains("expired on") == true)
     let stolen = try key.issue(nodeAt: Self.hosts, days: 1)
     let revoked = try failure(stolen, revoked: try key.issue(nodeAt: Self.hosts, days: 1) + stolen)
     #expect(revoked.dialer == "its certificate '10.0.0.1' was revoked")

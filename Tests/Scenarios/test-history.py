@@ -180,7 +180,7 @@ def damage(options: argparse.Namespace) -> None:
         shutil.rmtree(cluster.folder / "new")
         for piece in place.folder.glob("*/*.log"):
             piece.unlink()
-        expect("no stored log" in place.run(*restore, "--at", "latest", status=1).stderr, "the whole log is lost")
+        expect("no log archive after" in place.run(*restore, "--at", "latest", status=1).stderr, "the log is lost")
 
 
 def clones(options: argparse.Namespace) -> None:

@@ -34,7 +34,7 @@ def test_an_emptied_destination_is_reported_and_mended(place: Place) -> None:
     shutil.rmtree(next(place.folder.iterdir()))
     place.await_stored()
     assert place.state()["log"]["from"] > before["log"]["through"]
-    assert "can be restored" in place.run("status", status=1).stdout
+    assert "cannot be restored" in place.run("status", status=1).stdout
     assert ".snapshot are missing" in place.state()["checked"]["failure"]
     eventually("the new backup is complete", lambda: place.state()["last"] != before["last"])
     place.run("backup", "now")
@@ -107,7 +107,7 @@ def test_a_stop_names_what_it_could_not_store(place: Place) -> None:
     place.run("put", "last-write", 1)
     leader = place.cluster.await_leader()
     assert leader.stop() == 0
-    assert "could not store the entries" in leader.log
+    assert "could not upload the entries" in leader.log
 
 
 def test_every_node_logs_who_turned_backups_off(place: Place) -> None:

@@ -104,7 +104,7 @@ def test_a_certificate_has_more_names(raftnode: Path, is_issued: bool) -> None:
     ("options", "message"),
     [
         ("--client-address 0.0.0.0:1", "not an address that clients can dial"),
-        ("--client-address db", "--client-address: 'db' names no port"),
+        ("--client-address db", "--client-address: 'db' has no port"),
         ("--certificate-names db", "requires --key"),
         ("--key key --certificate-names db:5000", "without a port"),
     ],

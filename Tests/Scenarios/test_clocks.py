@@ -121,17 +121,17 @@ def test_a_node_keeps_its_certificate_if_the_new_one_is_unusable(raftnode: Path,
     mark = "-----BEGIN CERTIFICATE"
     faults = {
         "serverAuth and clientAuth": server,
-        "ended on": issue(day=-60),
-        "does not count yet": issue(day=60),
+        "expired on": issue(day=-60),
+        "is not valid yet": issue(day=60),
         "not for 127.0.0.1": issue(host="127.0.0.2"),
         "not trusted here": issue(signer=foreign),
-        "the private key is not": issue().partition(mark)[0] + good[good.index(mark) :],
+        "the private key does not match": issue().partition(mark)[0] + good[good.index(mark) :],
     }
-    own.write_text(faults["ended on"])
+    own.write_text(faults["expired on"])
     arguments = ["--certificate", str(own), "--authority", str(authority), "--plain-clients", "local"]
     with Cluster(raftnode, 1, arguments=arguments) as cluster:
         node = cluster.nodes[0]
-        assert "ended on" in node.log
+        assert "expired on" in node.log
         await_status(node, "Other nodes reject")
         for reason, text in faults.items():
             own.write_text(good)

@@ -69,7 +69,7 @@ def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
         assert re.search(r"log +\d+ to (\d+):.*\nnewest entry +\1, of term [1-9]", checked), checked
 
         mistyped = run(raftnode, *shlex.split(command.replace(revision, revision[:-1])), "--yes")
-        assert mistyped.returncode == 1 and "not known to end" in mistyped.stderr
+        assert mistyped.returncode == 1 and "no record of a crash" in mistyped.stderr
         unconfirmed = run(raftnode, *shlex.split(command))
         assert unconfirmed.returncode == 64 and "nothing acknowledged is lost" in unconfirmed.stdout
         done = run(raftnode, *shlex.split(command), "--yes", "--json")
@@ -145,4 +145,4 @@ def test_a_mended_version_applies_the_command(raftnode, trapping):
             assert client.insist("EXISTS", "app:half").text == b"1"
         node.kill()
         late = run(raftnode, *shlex.split(ADVICE.search(node.log)[3]), "--yes")
-        assert late.returncode == 1 and "not known to end" in late.stderr
+        assert late.returncode == 1 and "no record of a crash" in late.stderr

@@ -119,4 +119,4 @@ def test_a_cluster_that_starts_over(raftnode: Path, tmp_path: Path) -> None:
         watcher.send_signal(signal.SIGCONT)
         assert shell.await_lines("changes", 6)[3:] == ["missed", "put\tk/changed\t2", "delete\tk/gone"]
         assert shell.run("raftnode watch service --current | head -n 1") == 'put\tservice\t"up"\n'
-        assert "no node remembers" in shell.run("raftnode watch k/ --from 5000", 75)
+        assert "no node retains" in shell.run("raftnode watch k/ --from 5000", 75)

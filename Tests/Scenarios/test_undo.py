@@ -478,7 +478,7 @@ def test_history_fails_at_a_gap_at_the_end(place: Place) -> None:
     early[-1].with_name(f"{early[-1].stem.split('-')[1]}.end.log").touch()
     for path in set(place.pieces()) - set(early):
         path.unlink()
-    assert re.search("are missing|log ends before", place.run("history", status=1).stderr)
+    assert re.search("are missing|log archive ends before", place.run("history", status=1).stderr)
 
 
 def test_history_fails_if_a_backup_is_newer_than_the_log(place: Place, client: RedisClient) -> None:
@@ -486,7 +486,7 @@ def test_history_fails_if_a_backup_is_newer_than_the_log(place: Place, client: R
     place.schedule("--log-lag", "off")
     client.insist("SET", "unlisted", 1)
     place.run("backup", "now")
-    assert "log ends before" in place.run("history", place.address, status=1).stderr
+    assert "log archive ends before" in place.run("history", place.address, status=1).stderr
 
 
 def test_verify_and_undo_name_what_is_damaged(place: Place, client: RedisClient) -> None:
@@ -505,7 +505,7 @@ def test_verify_and_undo_name_what_is_damaged(place: Place, client: RedisClient)
     assert not result(place, "backup", "verify", status=1)["sound"]
     for path in away.glob("*/*.log"):
         path.unlink()
-    assert "no piece" in place.run("backup", "verify", away.as_uri(), status=1).stdout
+    assert "no log segments" in place.run("backup", "verify", away.as_uri(), status=1).stdout
 
 
 def test_an_unreadable_folder_names_the_permission(raftnode: Path, tmp_path: Path) -> None:

@@ -58,7 +58,7 @@ extension EndToEnd {
             #expect(try node.insist(on: Request.get("round-\(earlier)")).value == "\(earlier)")
           }
         }
-        #expect(!nodes[0].log.contains("founded cluster") || store == .database)
+        #expect(!nodes[0].log.contains("bootstrapped cluster") || store == .database)
       }
     }
 

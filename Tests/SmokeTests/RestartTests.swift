@@ -22,7 +22,7 @@ extension EndToEnd {
             #expect(try node.ask(Request.get("k-\(earlier)-7")).value == "null")
           }
         }
-        try node.awaitLog("entries of the log were applied again")
+        try node.awaitLog(" ms: replayed ")
       }
     }
 

@@ -17,7 +17,7 @@ package final class ScratchFile {
     folder = getenv("TMPDIR").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 } ?? "/var/tmp"
     var path = Array("\(folder)/raftnode-XXXXXX".utf8CString)
     descriptor = mkstemp(&path)
-    guard descriptor >= 0 else { throw failure("made") }
+    guard descriptor >= 0 else { throw failure("created") }
     unlink(path)
   }
 
@@ -48,6 +48,6 @@ package final class ScratchFile {
 
   private func failure(_ action: String, _ reason: String = systemReason()) -> VolumeRefusal {
     .failed(
-      "a temporary file in \(folder) cannot be \(action): \(reason); TMPDIR names another folder")
+      "a temporary file in \(folder) cannot be \(action): \(reason); set TMPDIR to use another directory")
   }
 }

@@ -71,13 +71,13 @@ private struct Cursor {
     let mark = UInt8(try number(1))
     guard mark != SnapshotLabel.mark else {
       throw .unfit(
-        "the data is of a program's own state machine, which has no keys; to copy it, use raftnode snapshot save"
+        "the data belongs to a custom state machine, which has no keys; to copy it, use raftnode snapshot save"
       )
     }
     let level = SnapshotHead.level(in: mark)
     guard level <= FeatureLevel.highest else {
       throw .unfit(
-        "the data is of feature level \(level); use the version of raftnode that the nodes run")
+        "the data needs feature level \(level); use the version of raftnode that the nodes run")
     }
     let head = try SnapshotHead(mark: mark) { () throws(VolumeRefusal) in try number(8) }
     for _ in 0..<(try number(8)) {

@@ -125,7 +125,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     statistics.evictedClients &+= 1
     replica.raise(
       rejectionOf: "memory for clients",
-      advice: "Let clients send and ask for less at a time, or spread them over more nodes.")
+      advice: "Reduce the size of requests, replies and pipelines, or spread the clients over more nodes.")
     end(telling: text(of: .memory), .memory)
   }
 

@@ -56,7 +56,7 @@ extension HTTPClientHandler {
     let own = access.login(of: connection)
     guard let field = request.authorization else { return body(own) }
     guard let credentials = Credentials(basic: field) else {
-      return send(HTTPResponse(.unauthorized, "only basic authentication is known"), to: request)
+      return send(HTTPResponse(.unauthorized, "only basic authentication is supported"), to: request)
     }
     access.logIn(credentials, from: connection) { [self] result in
       if case .failure(let refusal) = result, refusal.isFailedAttempt {
@@ -74,7 +74,7 @@ extension HTTPClientHandler {
         .failure(.unconfirmed) where !access.needsKey(own):
         body(own)
       case .failure(.notReady), .failure(.unconfirmed):
-        send(HTTPResponse(.unavailable, "the node does not know the users yet"), to: request)
+        send(HTTPResponse(.unavailable, "the node has not loaded the users yet"), to: request)
       case .failure(.busy): send(HTTPResponse(.unavailable, "too many logins are waiting"), to: request)
       case .failure(.wrong), .failure(.notNeeded):
         send(HTTPResponse(.unauthorized, "wrong user or password"), to: request)

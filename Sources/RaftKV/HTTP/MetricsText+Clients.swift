@@ -12,7 +12,7 @@ extension MetricsText {
     write(
       "raftnode_keyspace_hits_total", .counter, "Values that Redis clients read.", clients.statistics.hits)
     write(
-      "raftnode_keyspace_misses_total", .counter, "Values that Redis clients asked for in vain.",
+      "raftnode_keyspace_misses_total", .counter, "Key lookups of Redis clients that found no value.",
       clients.statistics.misses)
     write(
       "raftnode_connections", .gauge, "Connected clients.", by: "protocol",

@@ -66,7 +66,7 @@ final class PageSources: @unchecked Sendable {
     of replica: KeyValueReplica, for viewer: Viewer, then send: @escaping (HTTPResponse) -> Void
   ) {
     guard viewer.rights.allows("dbsize") else {
-      return send(HTTPResponse(.forbidden, "This needs the right to DBSIZE."))
+      return send(HTTPResponse(.forbidden, "This needs permission to run DBSIZE."))
     }
     let (loop, begin) = (replica.loop, replica.loop.milliseconds)
     guard begin >= nextMeasurement else { return send(knownSizes(for: viewer)) }

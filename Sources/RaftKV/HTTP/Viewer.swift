@@ -22,8 +22,8 @@ struct Viewer {
       return "To browse keys, log in as a user with a password. "
         + "Or start the node with --browse-keys, and open the page at the node's own address."
     }
-    guard !rights.needsLogin else { return "The node does not know the users yet." }
+    guard !rights.needsLogin else { return "The node has not loaded the users yet." }
     return rights.allows("scan") && rights.allows("type")
-      ? nil : "To browse keys, a user needs the rights to SCAN and TYPE, as in the role read."
+      ? nil : "To browse keys, a user needs permission to run SCAN and TYPE, as in the role read."
   }
 }

@@ -9,7 +9,7 @@ extension FieldReader {
     guard name != nil || value != nil else { return .read(.figures) }
     guard let setting = name.flatMap({ ClusterSetting(named: $0.keyword.lowercased()) }) else {
       let names = ClusterSetting.allCases.map(\.name).joined(separator: ", ")
-      throw refusal(.badConfig, "the 'name' of a setting is one of \(names)")
+      throw refusal(.badConfig, "the 'name' of a setting must be one of \(names)")
     }
     guard let value else { throw refusal(.badConfig, "the request has a 'name', but no 'value'") }
     do throws(CommandError) {

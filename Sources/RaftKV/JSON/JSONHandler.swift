@@ -102,7 +102,8 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     end(
       RequestRefusal(
         .tooManyWatches,
-        "clients of this address have most watches, and others need some: \(clients.watchLimitText)"),
+        "this client's address holds the most watches, and was disconnected to "
+          + "make room for others: \(clients.watchLimitText)"),
       .maxWatches)
   }
 

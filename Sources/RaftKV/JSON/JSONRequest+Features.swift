@@ -102,7 +102,7 @@ extension FieldReader {
       if let former = places.updateValue(number, forKey: name) {
         throw refusal(
           .badBatch,
-          "operations \(former) and \(number) are of the same key; a batch takes effect at one moment")
+          "operations \(former) and \(number) use the same key; a batch may use each key only once")
       }
     }
     return changes
@@ -189,7 +189,7 @@ extension FieldReader {
   private func cursor() throws(RequestRefusal) -> Bytes? {
     guard let field = document["cursor"]?.unlessNull else { return nil }
     guard field.kind == .string, let key = Bytes(hexadecimal: field.text.dropFirst().dropLast()) else {
-      throw refusal(.badScan, "a 'cursor' is what the answer to the request before has named so")
+      throw refusal(.badScan, "a 'cursor' must come from the reply to the previous request")
     }
     return key
   }

@@ -217,7 +217,7 @@ struct FieldReader: RequestFields {
     if case .change(let changes) = command, changes.count > Self.sessionOperationsMax {
       throw refusal(
         .badBatch,
-        "the batch has \(changes.count) operations; the limit in a session, which remembers what they answer, is "
+        "the batch has \(changes.count) operations; the limit in a session, which stores their replies, is "
           + "\(Self.sessionOperationsMax)")
     }
     return .writeOnce(

@@ -15,7 +15,7 @@ extension FieldReader {
 
   private func string(_ field: JSONSlice?, _ name: String) throws(RequestRefusal) -> Bytes {
     guard let text = field?.bytes, text.count <= Self.wordBytesMax else {
-      throw refusal(.badUser, "\(name) is a string of at most \(Self.wordBytesMax) bytes")
+      throw refusal(.badUser, "\(name) must be a string of at most \(Self.wordBytesMax) bytes")
     }
     return text
   }
@@ -31,7 +31,7 @@ extension FieldReader {
   func authenticated(_ operation: ClientOperation) throws(RequestRefusal) -> ClientOperation {
     guard let field = document["auth"] else { return operation }
     let elements = field.elements ?? []
-    guard elements.count == 2 else { throw refusal(.badUser, "'auth' is a list of user and password") }
+    guard elements.count == 2 else { throw refusal(.badUser, "'auth' must be a list of user and password") }
     return .authenticated(
       Credentials(
         user: try string(elements[0], "the user in 'auth'"),
@@ -43,7 +43,7 @@ extension FieldReader {
     if action == "list" { return .list }
     let name = try string(document["user"], "'user'")
     guard User.isName(name) else {
-      throw refusal(.badUser, "the name of a user has 1 to 256 bytes, and no blanks")
+      throw refusal(.badUser, "a user name must have 1 to 256 bytes, and no spaces")
     }
     switch action {
     case "remove":
@@ -53,12 +53,12 @@ extension FieldReader {
       return .remove(name)
     case "set":
       guard let elements = document["rules"]?.elements else {
-        throw refusal(.badUser, "'rules' is a list of rules, as ACL SETUSER takes them")
+        throw refusal(.badUser, "'rules' must be a list of rules, as ACL SETUSER takes them")
       }
       var rules: [Bytes] = []
       for element in elements { rules.append(try string(element, "a rule")) }
       return .change(name, rules: rules)
-    default: throw refusal(.badUser, "the 'action' is list, set or remove")
+    default: throw refusal(.badUser, "the 'action' must be list, set or remove")
     }
   }
 }

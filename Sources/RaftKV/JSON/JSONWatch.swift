@@ -21,7 +21,7 @@ extension FieldReader {
     var from: UInt64?
     if let field = document["from"] {
       guard let index = field.integer(UInt64.self), index < 1 << 53 else {
-        throw refusal(.badWatch, "'from' is a revision, as events tell it")
+        throw refusal(.badWatch, "'from' must be a revision, as in the events of a watch")
       }
       from = index
     }
@@ -37,7 +37,7 @@ extension FieldReader {
     else {
       throw refusal(
         .badWatch,
-        "a watch has a 'key', or a 'prefix', which is a string of at most \(options.keyBytesMax) bytes")
+        "a watch needs a 'key', or a 'prefix', which is a string of at most \(options.keyBytesMax) bytes")
     }
     return WatchRequest(
       id: id, filter: KeyFilter(namespace: try namespace(), key: prefix, isPrefix: true), from: from,
@@ -48,7 +48,7 @@ extension FieldReader {
     guard let field = document["id"] else { return nil }
     guard [.string, .number].contains(field.kind), field.text.count <= Self.idBytesMax else {
       throw refusal(
-        .badWatch, "an 'id' is a string or a number of at most \(Self.idBytesMax) bytes of JSON")
+        .badWatch, "an 'id' must be a string or a number of at most \(Self.idBytesMax) bytes of JSON")
     }
     return Bytes(field.text)
   }
@@ -150,7 +150,7 @@ struct WatchTable: Sendable {
     case .watching(let request, .success(let index)):
       guard !list.contains(where: { $0.id == request.id }) else {
         return RequestRefusal(
-          .badWatch, "the connection has a watch of this 'id' already", type: Bytes(#""watch""#.utf8))
+          .badWatch, "the connection already has a watch with this 'id'", type: Bytes(#""watch""#.utf8))
       }
       guard list.count < watchesMax else {
         return RequestRefusal(
@@ -170,7 +170,7 @@ struct WatchTable: Sendable {
     case .unwatched(let id):
       guard let position = list.firstIndex(where: { $0.id == id }) else {
         return RequestRefusal(
-          .noWatch, "the connection has no watch of this 'id', or not any more",
+          .noWatch, "the connection has no active watch with this 'id'",
           type: Bytes(#""unwatch""#.utf8))
       }
       remove(at: position)
@@ -299,7 +299,8 @@ extension JSONWriter {
   fileprivate mutating func writeEnd(ofWatch id: Bytes?, at index: UInt64, oldest: UInt64) {
     writeError(
       type: Bytes(#""watch""#.utf8), code: "compacted",
-      message: "not all changes from revision \(index) on are kept; read anew, and watch from there",
+      message:
+        "the changes since revision \(index) are no longer retained; read the data again, and watch from its revision",
       mayBeExecuted: false
     ) { writer in
       writer.write(id: id)

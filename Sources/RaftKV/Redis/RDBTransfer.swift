@@ -97,7 +97,7 @@ final class RDBTransfer: @unchecked Sendable {
       let answer = BackupAnswer<Bytes?>()
       loop.async { replica.readSnapshot(copy.id, from: offset) { answer.give($0) } }
       guard case .success(let piece?) = answer.wait() else {
-        throw VolumeRefusal.failed("the node does not hold the copy of its data any more")
+        throw VolumeRefusal.failed("the node has released its snapshot of the data; try again")
       }
       return piece
     }

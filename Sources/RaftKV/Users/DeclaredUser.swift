@@ -20,7 +20,7 @@ package struct DeclaredUser: Sendable {
   package init(_ name: String, password: String?) throws(CommandError) {
     self.name = Bytes(name.utf8)
     guard User.isName(self.name) else {
-      throw CommandError("a user's name has 1 to 256 bytes, and no spaces")
+      throw CommandError("a user's name must have 1 to 256 bytes, and no spaces")
     }
     user = User(name: self.name)
     passwordDigest = password.map { SHA256Digest.of(Bytes($0.utf8)) }

@@ -141,7 +141,7 @@ package struct BatchReader: Sendable {
 
   private static func kind(_ byte: UInt8) throws(MalformedBytes) -> OperationKind {
     guard let kind = OperationKind(rawValue: byte) else {
-      throw MalformedBytes("an operation kind is 1 to 8", offset: 1)
+      throw MalformedBytes("the operation kind must be 1 to 8", offset: 1)
     }
     return kind
   }

@@ -20,7 +20,7 @@ struct ChainPart: Sendable {
     total = Int(try content.readUInt32())
     offset = Int(try content.readUInt32())
     guard content.remaining > 0, offset + content.remaining <= total else {
-      throw MalformedBytes("a part lies within its command, and isn't empty", offset: body.offset)
+      throw MalformedBytes("a part of a large command is empty, or out of bounds", offset: body.offset)
     }
   }
 

@@ -69,7 +69,7 @@ struct CheckFolder: CheckShelf {
         })
       try file.finish()
     } catch {
-      throw .failed("the state cannot be set aside, and was not replaced: \(error)")
+      throw .failed("this node's state was not replaced, because a copy of it cannot be saved: \(error)")
     }
     return name
   }

@@ -76,7 +76,7 @@ extension CheckRound: ByteCodable {
     time = try reader.readUInt64()
     let count = Int(try reader.readUInt32())
     guard (1...Configuration.memberLimit).contains(count) else {
-      throw MalformedBytes("a check among \(count) members", offset: reader.offset)
+      throw MalformedBytes("a verification has an invalid number of members: \(count)", offset: reader.offset)
     }
     answers = []
     for _ in 0..<count {

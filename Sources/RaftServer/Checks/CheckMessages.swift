@@ -131,7 +131,7 @@ extension RepairMessage: ByteCodable {
       body = .piece(snapshot, offset: offset, bytes)
     case 4: body = .refusal(try reader.readString())
     case 5: body = .end
-    case let tag: throw MalformedBytes("a repair has no message \(tag)", offset: 8)
+    case let tag: throw MalformedBytes("unknown repair message \(tag)", offset: 8)
     }
   }
 }

@@ -49,7 +49,7 @@ final class StateReader: Sendable {
       guard now < instant, thread.world == nil, budget?.hasPlenty ?? true else { return }
       usleep(UInt32(min(instant - now, 50)) * 1_000)
     }
-    throw .failed("the check is abandoned")
+    throw .failed("the verification was cancelled")
   }
 
   /// Runs `body` on this thread, and releases the state right after it.

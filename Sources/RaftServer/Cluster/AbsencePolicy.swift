@@ -24,7 +24,7 @@ struct AbsencePolicy: Hashable {
     }
     let heard = rest.count { present.contains($0) }
     guard 2 * heard > rest.count else {
-      return .keep(reason: "only \(heard) of the other \(rest.count) voters are heard from")
+      return .keep(reason: "only \(heard) of the other \(rest.count) voters are responding")
     }
     return .remove
   }

@@ -35,15 +35,15 @@ enum Admission: Hashable {
       // A durable member's acknowledged entries are on its disk, and the cluster relies on that.
       self = .refused(
         """
-        \(owner.address) is the address of the durable member \(owner.id): if that one has lost its data, remove it first, \
-        or have it replaced: raftnode member replace \(owner.address) \(owner.address)
+        \(owner.address) is the address of the disk-backed member \(owner.id). If that member has lost its data, remove it first, \
+        or replace it: raftnode member replace \(owner.address) \(owner.address)
         """
       )
     } else if newcomer.store == .memory, voters.allSatisfy({ $0.store == .durable }) {
       // Counter-example: three members have databases, and two keep their data in memory. A majority loses
       // power, and acknowledged writes are lost with it.
       self = .refused(
-        "it keeps its data in memory, and the members keep theirs in databases: start it with --store database"
+        "an in-memory node can't join a disk-backed cluster: start it with --store database"
       )
     } else if configuration.learners.contains(newcomer.id) {
       let gone =
@@ -53,7 +53,7 @@ enum Admission: Hashable {
         }
       self = .change([.promote(newcomer.id)] + gone.map { .remove($0) })
     } else if configuration.members.count >= Configuration.memberLimit {
-      self = .refused("the cluster has \(Configuration.memberLimit) members, which is the most there may be")
+      self = .refused("the cluster has \(Configuration.memberLimit) members, which is the maximum")
     } else if !isPermitted, others.isEmpty, replaced.isEmpty {
       self = .refused("it needs permission to join: raftnode member add \(newcomer.address)")
     } else {

@@ -143,7 +143,7 @@ extension Cluster {
     }
     guard founded.configuration.member(identity.node) == founding.own,
       isFromMember || founded.configuration.members.map(\.address).sorted() == founding.founders
-    else { return reportViolation(frame, "a founding that this node is no part of") }
+    else { return reportViolation(frame, "a bootstrap message for a cluster that doesn't include this node") }
     begin(founded)
   }
 

@@ -83,10 +83,10 @@ extension Cluster {
     guard standing != nil else { return }
     let newcomer = try JoinRequest(decoding: frame.body).member
     guard newcomer.id == frame.header.sender, (try? Endpoint(newcomer.address)) != nil else {
-      throw MalformedBytes("a newcomer speaks for itself, and says where it is", offset: 0)
+      throw MalformedBytes("a join request has another node's id, or an invalid address", offset: 0)
     }
     guard newcomer.address != address else {
-      throw MalformedBytes("a newcomer claims the address of this node", offset: 0)
+      throw MalformedBytes("a joining node claims the address of this node", offset: 0)
     }
     around.newcomers.asked(newcomer, now: now)
     refreshPeers()
@@ -109,7 +109,7 @@ extension Cluster {
   /// Returns what a node announces too little of for a cluster; nil if it can follow the log.
   private static func shortfall(of node: LocalIdentity, in configuration: Configuration) -> String? {
     if node.level < configuration.level {
-      return "reads feature level \(node.level), and the cluster is at level \(configuration.level)"
+      return "supports only feature level \(node.level), and the cluster is at level \(configuration.level)"
     }
     guard node.machineVersion < configuration.machineVersion else { return nil }
     return
@@ -128,7 +128,7 @@ extension Cluster {
     {
       return refuse(
         newcomer,
-        "\(newcomer.address) \(reason): install the version there that the other nodes run, and hold nothing back"
+        "\(newcomer.address) \(reason): install the version there that the other nodes run, without --hold-level"
       )
     }
     let admission = Admission(
@@ -144,7 +144,7 @@ extension Cluster {
       // hangs. It is killed and restarted, doesn't know about them, and bootstraps a second cluster.
       if file?.isBehind ?? false {
         noteMembers()
-        return .wait(reason: "\(address) writes down the members first, in --volume")
+        return .wait(reason: "\(address) is still saving its member list to --volume")
       }
       guard configuration.member(newcomer.id) != nil else {
         propose(changes, for: .admission(newcomer.id))
@@ -153,7 +153,8 @@ extension Cluster {
       // A learner still receives the cluster and its configuration.
       propose(changes, for: .promotion)
     }
-    return standing.isCommitted ? .admitted(cluster, configuration) : .wait(reason: "it is being added")
+    return standing.isCommitted
+      ? .admitted(cluster, configuration) : .wait(reason: "the leader is adding this node")
   }
 
   private mutating func refuse(_ newcomer: Member, _ reason: String) -> JoinReply {

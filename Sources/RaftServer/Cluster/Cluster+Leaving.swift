@@ -10,7 +10,7 @@ struct Departure {
   /// The time at which the node next asks to be removed.
   var nextAsk: UInt64
   /// The reason why the node hasn't left yet.
-  var obstacle = "no leader has carried it out in time"
+  var obstacle = "no leader removed this node before the timeout"
 }
 
 extension Cluster {
@@ -22,7 +22,7 @@ extension Cluster {
       return act(.stop)
     }
     guard configuration.voters != [identity.node] else {
-      report(.leaveFailed(reason: "it is the only voter, and the data would be nowhere"))
+      report(.leaveFailed(reason: "it is the only voter, so no other node would hold the data"))
       return act(.stop)
     }
     departure = Departure(deadline: now + options.leaveMilliseconds, nextAsk: now)

@@ -60,7 +60,8 @@ extension Cluster {
     guard standing != nil else { return }
     report(
       .violation(
-        from: "node \(frame.header.sender)", reason: "it is no member of this cluster: a message was dropped")
+        from: "node \(frame.header.sender)",
+        reason: "its message was dropped, because it is not a member of this cluster")
     )
   }
 

@@ -110,7 +110,10 @@ extension Cluster {
         around.forgetMove(of: member.id)
         report(
           .newcomerRefused(
-            address: place, reason: "the member at \(member.address) is there now, and so is another member"))
+            address: place,
+            reason:
+              "the member at \(member.address) has moved to this address, which still belongs to another member"
+          ))
         continue
       }
       moves.append(.moved(from: member.address, to: place))

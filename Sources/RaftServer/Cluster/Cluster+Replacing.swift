@@ -63,7 +63,7 @@ extension Cluster {
     let linked = around.linked.first { $0.address == place }
     if linked?.node == old || (place == address && old == identity.node) {
       return
-        "the member itself is at \(place): stop it, and start the new node there, with an empty directory"
+        "the old member is still running at \(place): stop it, and start the new node there, with an empty directory"
     }
     if around.newcomers.all.contains(where: { $0.member.address == place }) {
       return "the new node at \(place) is being added"
@@ -79,8 +79,8 @@ extension MembershipError {
   var untilLater: MembershipError {
     guard case .refused(let refusal) = self else { return self }
     switch refusal {
-    case .notCaughtUp: return .waiting(reason: "the new node is a learner, and catches up")
-    case .changeUnderWay: return .waiting(reason: "another change of the members is under way")
+    case .notCaughtUp: return .waiting(reason: "the new node is a learner, and is catching up")
+    case .changeUnderWay: return .waiting(reason: "another membership change is in progress")
     case .transferring, .termNotOpen, .wouldLoseQuorum:
       return .waiting(reason: refusal.description)
     case .notLeader, .alreadyMember, .notAMember, .notALearner, .notAVoter, .changesNothing, .invalid:

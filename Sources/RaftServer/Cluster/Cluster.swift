@@ -353,7 +353,9 @@ package struct Cluster: Sendable {
   package mutating func proposed(_ proposal: Proposal, refusal: ConfigurationChangeError?) {
     switch proposal.purpose {
     case .admission(let node):
-      send(JoinReply.wait(reason: refusal?.description ?? "it is being added"), .joinReply, to: node)
+      send(
+        JoinReply.wait(reason: refusal?.description ?? "the leader is adding this node"), .joinReply, to: node
+      )
     case .departure: if let refusal { departure?.obstacle = refusal.description }
     case .news(let events): if refusal == nil { for event in events { report(event) } }
     case .promotion: break

@@ -201,11 +201,13 @@ struct Founding: Sendable {
     let missing = missing
     guard !missing.isEmpty else { return nil }
     let strangers = missing.filter { address in peers.contains { $0.address == address } }
-    let reasons = strangers.map { "\($0) runs, and does not remember this cluster and the same members. " }
+    let reasons = strangers.map {
+      "\($0) is running, but remembers a different cluster or different members. "
+    }
     return
       "cluster \(cluster) had its data in memory, and this node has lost it. It joins again if other members still run. "
-      + "If none does, start all of them: they found a new cluster once \(missing.joined(separator: ", ")) "
-      + "\(missing.count == 1 ? "is" : "are") there. "
+      + "If none does, start all of them: they bootstrap a new cluster once \(missing.joined(separator: ", ")) "
+      + "\(missing.count == 1 ? "is" : "are") running. "
       + reasons.joined()
       + "If a member is gone for good, remove the files members-of-* in --volume of the others, and start them again"
   }

@@ -45,7 +45,7 @@ struct LastWords: ByteCodable, Hashable {
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     let kind = try reader.readUInt8()
     guard kind == 1 || kind == 2 else {
-      throw MalformedBytes("last words are of kind 1 or 2, not \(kind)", offset: 0)
+      throw MalformedBytes("the kind of a shutdown notice must be 1 or 2, not \(kind)", offset: 0)
     }
     // Input from the network is sanitized like output.
     self.init(isFailure: kind == 2, reason: try reader.readString())
@@ -120,7 +120,7 @@ enum JoinReply: ByteCodable, Hashable {
     case 2: self = .ask(address: try reader.readString())
     case 3: self = .wait(reason: try reader.readString())
     case 4: self = .refused(reason: try reader.readString())
-    case let kind: throw MalformedBytes("an answer to a newcomer is 1 to 4, not \(kind)", offset: 0)
+    case let kind: throw MalformedBytes("the kind of a join reply must be 1 to 4, not \(kind)", offset: 0)
     }
   }
 }

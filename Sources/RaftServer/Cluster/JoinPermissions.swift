@@ -22,7 +22,7 @@ struct JoinPermission: ByteCodable, Hashable {
     address = try reader.readString()
     milliseconds = try reader.readUInt64()
     guard (try? Endpoint(address)) != nil, milliseconds <= JoinPermissions.lifetimeMilliseconds else {
-      throw MalformedBytes("a permission to join names an address, and ends within an hour", offset: 0)
+      throw MalformedBytes("a permission to join must name an address, and expire within an hour", offset: 0)
     }
   }
 }

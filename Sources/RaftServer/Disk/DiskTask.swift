@@ -185,7 +185,7 @@ package enum DiskTask: ~Copyable, Sendable {
   ) throws(StoreError) -> (SnapshotFolder, EntryID) {
     guard let files = try state.copyFiles() else { throw .failed("the state has no files") }
     guard let last = try StateProgress.lastEntry(of: try files.state()) else {
-      throw .corrupt("a copy of the state does not say how far it has come")
+      throw .corrupt("a checkpoint of the state has no applied index")
     }
     try files.takeFingerprint(unless: isBroken)
     return (files, last)

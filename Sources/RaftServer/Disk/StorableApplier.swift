@@ -74,25 +74,26 @@ extension Applier: StorableApplier {
   private func checkFit(_ recovered: RecoveredState<Bytes>?) throws(StoreError) {
     guard let recovered else {
       guard last == .zero else {
-        throw misfit("there is a state, and the log to which it belongs is missing")
+        throw misfit("the data directory has a state, but its Raft log is missing")
       }
       return
     }
     let end = recovered.entries.last?.id ?? recovered.base
     guard last.index >= recovered.base.index, last.index <= end.index else {
       throw misfit(
-        "the state ends at entry \(last), and the log holds what is behind entry \(recovered.base), through \(end)"
+        "the state ends at entry \(last), but the log begins after entry \(recovered.base), and ends at \(end)"
       )
     }
     let offset = recovered.base.index.distance(to: last.index)
     let here = offset == 0 ? recovered.base : recovered.entries[offset - 1].id
     guard here == last else {
-      throw misfit("the state ends at entry \(last), and the log holds entry \(here) there")
+      throw misfit("the state ends at entry \(last), but the log has entry \(here) at that index")
     }
   }
 
   private func misfit(_ reason: String) -> StoreError {
-    let files = state?.folder.map { "the machine's files in \($0.place.path)" } ?? "the files of the state"
+    let files =
+      state?.folder.map { "the state machine's files in \($0.place.path)" } ?? "the files of the state"
     let cause = last == .zero ? "were deleted or emptied" : "do not belong to this log"
     return .corrupt("\(files) \(cause): \(reason). \(FileOrigin.adviceOnFiles)")
   }
@@ -139,7 +140,7 @@ extension RecoveredState<Bytes> {
   fileprivate mutating func loadUnapplied(from store: inout some LogStore) throws(StoreError) {
     guard unloadedIndex > appliedIndex else { return }
     guard let loaded = try store.entries(after: appliedIndex, through: unloadedIndex) else {
-      throw .corrupt("the entries after \(appliedIndex) are missing in the log")
+      throw .corrupt("the entries after \(appliedIndex) are missing from the log")
     }
     entries.replaceSubrange(base.index.distance(to: appliedIndex)..., with: loaded)
     unloadedIndex = appliedIndex

@@ -96,15 +96,16 @@ extension DriverCore {
 
   /// Starts to replace this node's state with that of `source`.
   mutating func beginRepair(from source: NodeID) throws(RepairError) {
-    guard checks.isOn else { throw RepairError("checks are turned off on this node") }
+    guard checks.isOn else { throw RepairError("verification is turned off on this node") }
     guard !history.isStopped, history.rival(source) == nil else {
-      throw RepairError("the nodes have different histories, which a repair cannot join; see raftnode status")
+      throw RepairError(
+        "the nodes have different histories (split brain), which a repair cannot merge; see raftnode status")
     }
     guard !repair.isRunning else { throw RepairError("a repair of this node is already running") }
     guard source != id else { throw RepairError("a node cannot be repaired from itself") }
     guard node.configuration.member(source) != nil, checks.note(of: source, in: situation) != nil else {
       throw RepairError(
-        "\(name(of: source)) is not a connected member, runs version 0.3, or has checks turned off")
+        "\(name(of: source)) is not a connected member, runs version 0.3, or has verification turned off")
     }
     guard node.status.receivedSnapshotBytes == nil, !node.isInstallDue else {
       throw RepairError("this node is receiving a snapshot from the leader; try again after that")

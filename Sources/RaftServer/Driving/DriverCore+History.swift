@@ -70,7 +70,8 @@ extension DriverCore {
       tellHistory(to: peer)
       checks.forget(peer)
       let reason =
-        "it has another history from about entry \(rival.index) on, and is ignored; see raftnode status"
+        "its committed log diverges from this node's at about entry "
+        + "\(rival.index) (split brain), so it is ignored; see raftnode status"
       effects.report(.violation(from: name(of: peer), reason: reason))
     }
     guard history.isStopped, !wasStopped else { return }

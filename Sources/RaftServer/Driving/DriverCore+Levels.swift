@@ -63,8 +63,8 @@ extension DriverCore {
   /// skipping it: the state of this node would differ from that of all others forever.
   mutating func stop(at index: LogIndex, because reason: String) {
     obstacle = .tooNew(
-      "entry \(index) of the log cannot be read: \(reason). Install the version that the other nodes run, and start this one "
-        + "again by the same command: it goes on where it has stopped")
+      "entry \(index) of the log cannot be read: \(reason). Install the version that the other "
+        + "nodes run, and restart this node with the same command: it resumes where it stopped")
   }
 
   /// Returns whether this version can read the snapshot that a message announces, if any.

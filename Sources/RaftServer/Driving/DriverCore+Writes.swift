@@ -174,7 +174,7 @@ extension DriverCore {
     guard node.isLeader, handed.term == node.term else { return }
     let batch = try BatchReader(handed.payload)
     guard let source = batch.source, source.node == peer else {
-      throw MalformedBytes("a node hands over its own batches", offset: 0)
+      throw MalformedBytes("a forwarded batch of writes did not originate at its sender", offset: 0)
     }
     noteMembers()
     guard
@@ -183,7 +183,7 @@ extension DriverCore {
         bytesMax: 2 * ClientWrites.inflightBytesMax + options.commandBytesMax)
     else { return }
     // An entry that can't be read would stop every replica permanently.
-    guard isReadable(batch) else { throw MalformedBytes("a write that cannot be read", offset: 0) }
+    guard isReadable(batch) else { throw MalformedBytes("a forwarded write cannot be decoded", offset: 0) }
     intake.hold(handed.payload, of: source)
     appendHeld()
   }

@@ -163,7 +163,8 @@ struct DriverCore: Sendable {
           received.message.term.rawValue <= node.term.rawValue + Self.missedTermsMax
             || isFirstTerm(received.message.term)
         else {
-          throw MalformedBytes("a jump to \(received.message.term), which no cluster makes", offset: 0)
+          throw MalformedBytes(
+            "the message's term, \(received.message.term), is implausibly far ahead", offset: 0)
         }
         guard received.message.to == id, canInstall(received) else { return }
         if !received.entries.isEmpty, isFarBehind { return }

@@ -21,8 +21,9 @@ struct MachineFile {
     let stored = SystemFile.text(of: path, upTo: MachineOutline.bytesMax + 1).flatMap { MachineOutline($0) }
     if let stored, outline.map({ !stored.fits($0) }) ?? keepsState {
       throw .failed(
-        "the folder \(volume.path) belongs to the state machine \(stored), and this program runs \(outline?.description ?? "another"). "
-          + "Choose another folder; or, if this machine is meant to read that data, remove \(path)")
+        "the directory \(volume.path) belongs to the state machine \(stored), and this "
+          + "program runs \(outline?.description ?? "another"). Choose another directory; "
+          + "or, if this state machine is meant to read that data, remove \(path)")
     }
     guard let outline else { return nil }
     (self.path, own, self.stored) = (path, outline, stored)

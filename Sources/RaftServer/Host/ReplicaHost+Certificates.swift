@@ -21,7 +21,7 @@ extension ReplicaHost {
     let left = Prose.time(UInt64(ending.seconds.upperBound - now) * 1_000)
     return Problem(
       .certificateExpiring, at: address,
-      "The \(isOwn ? "certificate" : "authority '\(ending.certificate.commonName)'") of \(address) ends in \(left).",
+      "The \(isOwn ? "certificate" : "authority '\(ending.certificate.commonName)'") of \(address) expires in \(left).",
       advice: isOwn
         ? "Replace its file before others reject the node; it needs no restart."
         : "Move all nodes and clients to a new authority, and remove this one. For a --key, see raftnode key renew --help."

@@ -29,10 +29,10 @@ extension ReplicaHost {
     loop.preconditionOnLoop()
     if shutdown.hasBegun { return "the node is stopping" }
     if cluster.around.isGone { return "the node was removed from its cluster" }
-    guard let running else { return "the node is in no cluster yet" }
+    guard let running else { return "the node is not in a cluster yet" }
     if cluster.around.isJoining { return "the node is joining its cluster" }
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
-    if replay != nil { return "the node applies its log again after a start" }
+    if replay != nil { return "the node is replaying its log after a restart" }
     if let reason = leaderlessReason { return reason }
     if let hold = options.readinessHolds.first(where: { !readiness.releasedHolds.contains($0) }) {
       return hold

@@ -38,7 +38,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     if let known = try store.identity() {
       if recovered != nil {
         guard known.cluster != nil else {
-          throw .corrupt("there is a log, and no cluster to which it belongs")
+          throw .corrupt("the data directory has a Raft log, but no cluster id")
         }
       }
       // A founder is a member even if it stopped before it learned of its cluster.
@@ -47,7 +47,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
       if known.address != address { try store.setIdentity(identity) }
     } else {
       guard recovered == nil else {
-        throw .corrupt("there is a log, and the record of whose it is is missing")
+        throw .corrupt("the data directory has a Raft log, but the node's identity record is missing")
       }
       identity = NodeIdentity(node: newNode, cluster: nil, address: address)
       try store.setIdentity(identity)

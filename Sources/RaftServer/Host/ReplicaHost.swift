@@ -159,9 +159,9 @@ final class ReplicaHost: @unchecked Sendable {
       report(
         .hintFailed(
           reason:
-            "\(memberFile.path) is empty or damaged. This node joins a running cluster, and founds none; "
-            + "it needs the address of a member in --peers; "
-            + "if there is no data left anywhere, remove the file and start the node again"))
+            "\(memberFile.path) is empty or damaged, so this node can only join a "
+            + "running cluster, not bootstrap one. Give it the address of a member in "
+            + "--peers. If no node has data left, remove the file and restart the node"))
     }
     withCluster { $0.start() }
     beat()

@@ -29,12 +29,13 @@ extension ReplicaStore {
     try store.unpack { snapshot, store throws(StoreError) in
       guard Machine.knownBackups == nil else {
         throw .failed(
-          "\(options.path) was restored for a program's own state machine: start that program with it")
+          "\(options.path) was restored for a custom state machine: start that program with it")
       }
       let version = snapshot.configuration.configuration.machineVersion
       guard version <= Machine.version else {
         throw .tooNew(
-          "\(options.path) is of version \(version) of the machine, and this program runs \(Machine.version)")
+          "\(options.path) was written by version \(version) of the state "
+            + "machine, but this program runs version \(Machine.version)")
       }
       _ = try blank.loading(snapshot, from: &store)
     }

@@ -199,7 +199,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
     throws(MalformedBytes) -> AppliedEffect<AnyOutcome>
   {
     guard level >= FeatureLevel.ofIdempotencyKeys, let node = batch?.origin else {
-      throw MalformedBytes("an idempotency key at feature level \(level)", offset: operation.command.offset)
+      throw MalformedBytes(
+        "an idempotency key is not allowed at feature level \(level)", offset: operation.command.offset)
     }
     var reader = operation.command
     if operation.kind == .keyedPart {
@@ -249,7 +250,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
     .Command?
   {
     guard level >= FeatureLevel.ofChains, let node = batch?.origin else {
-      throw MalformedBytes("a part of a command at feature level \(level)", offset: body.offset)
+      throw MalformedBytes(
+        "a part of a large command is not allowed at feature level \(level)", offset: body.offset)
     }
     let part = try ChainPart(body)
     guard var parts = try chains.add(part, from: node, at: time, in: state) else { return nil }
@@ -340,7 +342,8 @@ extension Applier {
     let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.read(UInt64.self) }
     (self.last, time, revision) = (head.last, head.time, Revision(head.revision))
     guard self.last == last else {
-      throw MalformedBytes("a snapshot of entry \(self.last) in the place of one of entry \(last)", offset: 1)
+      throw MalformedBytes(
+        "the snapshot ends at entry \(self.last), but entry \(last) was expected", offset: 1)
     }
     if let offset = head.timeOffset { store(TimeOffset(milliseconds: offset)) }
     guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber,
@@ -349,7 +352,7 @@ extension Applier {
       !head.hasIdempotencyKeys || level >= FeatureLevel.ofIdempotencyKeys
     else {
       throw MalformedBytes(
-        "a snapshot of entry \(last) at time \(time), which no cluster can reach", offset: 1)
+        "the snapshot of entry \(last) has an impossible time, \(time)", offset: 1)
     }
     try sessions.restore(from: &reader, last: last.index)
     if head.hasChains { try chains.restore(from: &reader, in: state) }
@@ -397,10 +400,10 @@ extension Applier {
         try idempotency.load(from: state)
         if let record = state.own(Self.offsetKey) { timeOffset = try TimeOffset(decoding: record) }
       } catch {
-        throw .corrupt("the record of how far the state has come is damaged: \(error)")
+        throw .corrupt("the record of the last applied entry is damaged: \(error)")
       }
     } else if state.failure == nil, !state.isEmpty {
-      throw .corrupt("the record of how far the state has come is missing")
+      throw .corrupt("the record of the last applied entry is missing")
     }
     if !Machine.hasOwnFiles { stored.keep(in: state) }
     if let failure = state.failure { throw failure }

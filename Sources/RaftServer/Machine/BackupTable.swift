@@ -16,7 +16,8 @@ struct BackupTable: Sendable {
     let change = try BackupChange(from: &reader)
     try reader.expectEnd()
     guard level >= max(FeatureLevel.ofReplicaBackups, change.level) else {
-      throw MalformedBytes("a change of backups at feature level \(level)", offset: body.offset)
+      throw MalformedBytes(
+        "a change of backups is not allowed at feature level \(level)", offset: body.offset)
     }
     return change
   }

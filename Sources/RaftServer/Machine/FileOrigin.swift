@@ -6,9 +6,9 @@ enum FileOrigin {
   /// The key of the record that names the cluster. No key of a state begins with its first byte, so version 0.5 ignores it.
   static let key: Bytes = [0xFF] + "cluster".utf8
 
-  static let adviceOnPaths = "keep all its files in the folder that the closure of DurableMachine receives"
+  static let adviceOnPaths = "keep all its files in the directory that the closure of DurableMachine receives"
   static let adviceOnFiles =
-    "Put this member's current files back, or start it with an empty folder and run raftnode member replace. "
+    "Put this member's current files back, or start it with an empty directory and run raftnode member replace. "
     + "Without other members, restore a backup"
 
   /// Throws if the record is that of another cluster. Files of version 0.5 have none.
@@ -51,6 +51,6 @@ enum FileOrigin {
       machine = try former ?? open(path)
     }
     if isNew { try store(nil) }
-    if let sign { throw StoreError.failed("it leaves that folder empty, and \(sign); \(adviceOnPaths)") }
+    if let sign { throw StoreError.failed("it leaves that directory empty, and \(sign); \(adviceOnPaths)") }
   }
 }

@@ -43,7 +43,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   private(set) var dataBytes: Int
 
   init(in state: MachineState, _ open: (String) throws -> Machine) throws(StoreError) {
-    guard let folder = state.folder else { throw .failed("this store has no folder for \(Machine.self)") }
+    guard let folder = state.folder else { throw .failed("this store has no directory for \(Machine.self)") }
     (self.state, self.folder) = (state, folder)
     let path = folder.place.path
     var opened: Machine? = try Self.calling("open its files", in: path) { try open(path) }
@@ -74,7 +74,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   func restore(from next: () throws -> Bytes?) throws(MalformedBytes) {
     // Counter-example to going on: the snapshot's 180 rows are added to the 30 that the machine has.
     if hadState {
-      let reason = "\(Machine.self) finds data in the new folder \(folder.place.path)"
+      let reason = "\(Machine.self) finds data in the new directory \(folder.place.path)"
       state.fail(.failed(FailureCause.machine.label("\(reason); \(FileOrigin.adviceOnPaths)")))
     }
     try change("restore a snapshot", cause: .machine) { try machine.restore(from: next) }
@@ -106,7 +106,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
           let writeChunks = try frozen.get()
           try writeChunks { chunk in
             writer.write(Bytes?.some(chunk))
-            if writer.isAbandoned { throw StoreError.failed("the snapshot is abandoned") }
+            if writer.isAbandoned { throw StoreError.failed("the snapshot was cancelled") }
           }
         }
         writer.write(Bytes?.none)

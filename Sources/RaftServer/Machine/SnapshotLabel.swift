@@ -23,7 +23,7 @@ package struct SnapshotLabel: ByteCodable, Sendable {
 
   package init(from reader: inout ByteReader) throws(MalformedBytes) {
     guard try reader.readUInt8() == Self.mark else {
-      throw MalformedBytes("no label of a snapshot", offset: 0)
+      throw MalformedBytes("the snapshot's label is invalid", offset: 0)
     }
     keepsState = try reader.readBool()
     version = try reader.readUInt32()

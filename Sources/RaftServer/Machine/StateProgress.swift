@@ -19,7 +19,7 @@ package enum StateProgress {
     guard let record = state.own(key) else {
       let isEmpty = state.isEmpty
       if let failure = state.failure { throw failure }
-      guard isEmpty else { throw .corrupt("the record of how far the state has come is missing") }
+      guard isEmpty else { throw .corrupt("the record of the last applied entry is missing") }
       return nil
     }
     do throws(MalformedBytes) {
@@ -34,7 +34,7 @@ package enum StateProgress {
       try reader.expectEnd()
       return last
     } catch {
-      throw .corrupt("the record of how far the state has come is damaged: \(error)")
+      throw .corrupt("the record of the last applied entry is damaged: \(error)")
     }
   }
 }

@@ -129,7 +129,7 @@ extension ByteReader {
   mutating func readBackupText() throws(MalformedBytes) -> String {
     let bytes = try readBytes()
     guard bytes.count <= BackupState.textBytesMax, let text = String(validating: bytes, as: UTF8.self) else {
-      throw MalformedBytes("a text of a backup is too long, or none", offset: offset)
+      throw MalformedBytes("a text in the backup state is too long, or not UTF-8", offset: offset)
     }
     return text
   }

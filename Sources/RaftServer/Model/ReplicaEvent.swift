@@ -116,27 +116,27 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
   public var description: String {
     switch self {
     case .waiting(let addresses):
-      "waiting for \(addresses.joined(separator: ", ")) before the cluster is founded"
+      "waiting for \(addresses.joined(separator: ", ")) to bootstrap the cluster"
     case .foundersDiffer(let address, let theirs, let own):
-      "\(address) was started for the nodes \(theirs.joined(separator: ", ")), this node for "
-        + "\(own.joined(separator: ", ")): all must name the same set"
+      "cannot bootstrap: \(address) has the initial members \(theirs.joined(separator: ", ")), but this node has "
+        + "\(own.joined(separator: ", ")); start all nodes with the same set of addresses"
     case .founded(let cluster, let members):
-      "founded cluster \(cluster) of \(members.joined(separator: ", "))"
+      "bootstrapped cluster \(cluster) of \(members.joined(separator: ", "))"
     case .foundingFailed(let cluster):
-      "cluster \(cluster) never came to life: most founders were started again; beginning anew"
+      "the bootstrap of cluster \(cluster) failed, because most initial members restarted; bootstrapping again"
     case .resumed(let cluster, let members, let applied, let through):
-      "back in cluster \(cluster) of \(members.joined(separator: ", ")): state as of entry \(applied), "
-        + "log committed through entry \(through)"
-    case .replaying(let applied, let through): "applying the log again: entry \(applied) of \(through)"
+      "restarted as a member of cluster \(cluster) of \(members.joined(separator: ", ")): "
+        + "state as of entry \(applied), log committed through entry \(through)"
+    case .replaying(let applied, let through): "replaying the log: entry \(applied) of \(through)"
     case .recovered(let entries, let milliseconds):
-      "recovered in \(milliseconds) ms: \(entries) entries of the log were applied again"
+      "recovered in \(milliseconds) ms: replayed \(entries) log entries"
     case .joining(let addresses):
       addresses.isEmpty
         ? "this node was in a cluster before: looking for its members"
         : "asking to join the cluster of \(addresses.joined(separator: ", "))"
     case .joinWaits(let reason): "not in the cluster yet: \(reason)"
-    case .joinRefused(let reason): "the cluster does not let this node in: \(reason)"
-    case .newcomerRefused(let address, let reason): "\(address) is not let in: \(reason)"
+    case .joinRefused(let reason): "the cluster rejected this node's request to join: \(reason)"
+    case .newcomerRefused(let address, let reason): "\(address) is rejected: \(reason)"
     case .joined(let cluster, let members):
       "joined cluster \(cluster) of \(members.joined(separator: ", ")): catching up"
     case .configurationChanged(let configuration): configuration.words
@@ -146,31 +146,33 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
     case .leaveFailed(let reason): "stopping without having left the cluster: \(reason)"
     case .removingAbsent(let address, let milliseconds):
       "removing \(address): not heard from for \(milliseconds / 1_000) seconds"
-    case .absentKept(let address, let reason): "\(address) is not heard from, and stays a member: \(reason)"
-    case .moved(let former, let address): "the member at \(former) is at \(address) now"
+    case .absentKept(let address, let reason):
+      "\(address) is unreachable, but is not removed from the cluster: \(reason)"
+    case .moved(let former, let address): "the member at \(former) has moved to \(address)"
     case .roleChanged(let role, let term): "now \(role.rawValue) in term \(term)"
     case .leaderChanged(let address?, let term): "\(address) leads term \(term)"
     case .leaderChanged(nil, let term): "no leader known in term \(term)"
     case .memberReachable(let address): "found \(address)"
     case .memberUnreachable(let address): "lost \(address): it cannot be reached"
     case .memberLeftBehind(let address):
-      "\(address) lags behind what is kept of the log: it will be sent a snapshot"
+      "\(address) needs log entries that were already compacted: it will be sent a snapshot"
     case .clockDiffers(let address, let milliseconds):
       "the clock of \(address) is \(milliseconds.magnitude / 1_000) seconds \(milliseconds > 0 ? "ahead of" : "behind") "
-        + "this node's: have both machines set their clocks over the network (NTP)"
+        + "this node's: synchronize both clocks with NTP"
     case .snapshotInstalled(let index): "caught up by a snapshot that ends at entry \(index)"
-    case .refused(let address, let reason): "refused by or for \(address): \(reason)"
+    case .refused(let address, let reason): "the peer handshake with \(address) was rejected: \(reason)"
     case .violation(let address, let reason): "bad traffic from \(address): \(reason)"
     case .tooOld(let reason): reason
     case .entriesLost(let index):
-      "the log ends at entry \(index), and may have held more that was acknowledged: until this node has caught up, its vote "
-        + "counts only if all others vote as well"
-    case .entriesRegained: "the log holds again what it may have lost"
+      "the log ends at entry \(index), and acknowledged entries after it may be lost: "
+        + "until this node has caught up, its vote counts only if all others vote as well"
+    case .entriesRegained:
+      "this node has recovered the log entries that it may have lost, and votes normally again"
     case .gaveUp(let writes, let term, let reason):
-      "\(writes) of the writes sent to the leader of term \(term) ended as unknown: \(reason.explanation)"
-    case .hintFailed(let reason): "the file of members: \(reason)"
-    case .storeHangs: "the store does not finish a write: its disk hangs, or is too slow"
-    case .storeGoesOn: "the store has finished what it was late with"
+      "\(writes) of the writes sent to the leader of term \(term) have an unknown outcome: \(reason.explanation)"
+    case .hintFailed(let reason): "problem with the saved member list: \(reason)"
+    case .storeHangs: "a disk write has stalled: the disk hangs, or is too slow"
+    case .storeGoesOn: "the stalled disk write has completed"
     case .diskAlmostFull(let bytes):
       "the disk is almost full: \(bytes / 1_000_000) MB are free, and the node stops at the first write that does not fit"
     case .storeFailed(let reason):
@@ -187,7 +189,7 @@ extension Configuration {
       ids.compactMap { member($0)?.address }.joined(separator: ", ")
     }
     var words = "the voters are \(addresses(voters))"
-    if isJoint { words += ", together with the former ones: \(addresses(outgoingVoters))" }
+    if isJoint { words += ", in joint consensus with the former voters: \(addresses(outgoingVoters))" }
     let others = learners.filter { !outgoingVoters.contains($0) }
     if !others.isEmpty { words += "; learners: \(addresses(others))" }
     return words

@@ -39,7 +39,7 @@ extension TimeOffset: ByteCodable {
   /// Reads the body of an operation.
   init(body: ByteReader, at level: UInt8) throws(MalformedBytes) {
     guard level >= FeatureLevel.ofTimeOffsets else {
-      throw MalformedBytes("a correction of the time at feature level \(level)", offset: body.offset)
+      throw MalformedBytes("a clock correction is not allowed at feature level \(level)", offset: body.offset)
     }
     var reader = body
     try self.init(from: &reader)

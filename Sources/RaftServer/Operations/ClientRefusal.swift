@@ -14,7 +14,8 @@ package enum ClientRefusal {
     case .tooManyClients: "this node has as many clients as it can serve; try another one, or try again later"
     case .plainText: "this node takes encrypted connections only; connect by TLS"
     case .memory:
-      "the clients of this node have it hold too much, and this one the most; ask for less at a time"
+      "this node has reached its limit of memory for clients, and this "
+        + "client uses the most; send smaller requests or pipelines"
     }
   }
 }

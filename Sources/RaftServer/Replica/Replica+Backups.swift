@@ -130,7 +130,8 @@ extension SavedSnapshot {
   ) throws {
     if let version = label?.version, version > Machine.version {
       throw StoreError.tooNew(
-        "\(name) is of version \(version) of the machine, and this program runs \(Machine.version)")
+        "\(name) was written by version \(version) of the state machine, but "
+          + "this program runs version \(Machine.version)")
     }
     _ = try restore(machine, into: folder, as: identity)
   }

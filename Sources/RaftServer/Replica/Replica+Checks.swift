@@ -42,7 +42,7 @@ extension Replica {
     loop.preconditionOnLoop()
     if let obstacle = host.obstacleToLeading { return .failure(obstacle) }
     guard host.options.checks != nil else {
-      return .failure(.waiting(reason: "checks are turned off on the leader"))
+      return .failure(.waiting(reason: "verification is turned off on the leader"))
     }
     guard let index = host.withDriver({ $0.requestCheck() }) ?? nil else {
       return .failure(.failed(.notExecuted(.busy)))
@@ -56,7 +56,7 @@ extension Replica {
     let begun = host.withDriver { driver in
       Result { () throws(RepairError) in try driver.beginRepair(from: member) }
     }
-    return begun ?? .failure(RepairError("this node is in no cluster"))
+    return begun ?? .failure(RepairError("this node is not in a cluster"))
   }
 
   /// Whether the replica serves no requests, because it is outvoted or being repaired.

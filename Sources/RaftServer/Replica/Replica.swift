@@ -84,14 +84,14 @@ public final class Replica<Machine: StateMachine>: Sendable {
     // That way in would bypass the rights of users.
     guard !options.servesOperators || Machine.knownBackups == nil else {
       throw ReplicaOptionsError(faults: [
-        "servesOperators is for your own machine; this one has ClientPort for that"
+        "servesOperators is for a custom state machine; this one has ClientPort for that"
       ])
     }
     let loop = EventLoop()
     let start = loop.milliseconds
     guard let version = UInt32(exactly: Machine.version), version >= 1 else {
       throw ReplicaOptionsError(faults: [
-        "the machine's version is \(Machine.version) and must be 1 to \(UInt32.max)"
+        "the state machine's version is \(Machine.version) and must be 1 to \(UInt32.max)"
       ])
     }
     let described = machine as? any DescribedMachine

@@ -54,11 +54,11 @@ final class ApplyWitness: @unchecked Sendable {
       realpath(folder, $0.baseAddress).map { String(cString: $0) }
     }
     return """
-      this node has ended while it applied \(mark.title), and now tries that command again. \
+      this node crashed while it applied \(mark.title), and now tries that command again. \
       If it was only killed each time, let it finish. \
-      If other nodes still accept writes, mend or replace only this one. \
-      If the command ends every node that applies it, start a version that can apply it. \
-      Or go on without it: stop the client that sent it and all nodes, and then run this on ONE node only: \
+      If other nodes still accept writes, fix or replace only this one. \
+      If the command crashes every node that applies it, start a version that can apply it. \
+      Or continue without it: stop the client that sent it and all nodes, and then run this on ONE node only: \
       raftnode recover --before \(mark.revision) --volume \((path ?? folder).shellWord)
       """
   }

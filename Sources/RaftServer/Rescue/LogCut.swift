@@ -19,14 +19,14 @@ package struct LogCut {
   package init(before revision: UInt64, in report: VolumeReport) throws {
     guard let mark = report.fatalMark, mark.revision == revision else {
       throw VolumeRefusal.unfit(
-        "the node in \(report.path) is not known to end at revision \(revision); "
+        "the node in \(report.path) has no record of a crash at revision \(revision); "
           + "use a node that names a revision when it starts, and that revision")
     }
     var entries = try ForcedCluster.entries(at: report.path, from: mark.entry.index)
     // A node may apply committed entries before it has stored them, and then it may lack earlier ones too.
     guard entries.first?.id == mark.entry, case .payload(let payload) = entries[0].content else {
       throw VolumeRefusal.unfit(
-        "the node in \(report.path) ended before it had stored \(mark.title); choose another node that names it"
+        "the node in \(report.path) crashed before it had stored \(mark.title); choose another node that names it"
       )
     }
     self.mark = mark

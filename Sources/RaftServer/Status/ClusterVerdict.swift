@@ -44,7 +44,7 @@ package struct ClusterVerdict: Hashable, Sendable {
     }
     guard status.leaderAddress != nil else { return "there is no leader" }
     // The voters that were there before the change may still count.
-    guard status.changeIndex == nil else { return "a change of members is in progress" }
+    guard status.changeIndex == nil else { return "a membership change is in progress" }
     guard voters.contains(where: { $0.address == address }) else { return nil }
     let others = voters.filter { $0.address != address }
     let working = others.filter { isUpToDate($0) && !stopping.contains($0.id) }
@@ -101,7 +101,7 @@ package struct ClusterVerdict: Hashable, Sendable {
         "There is no majority: \(status.address) reaches \(heard) of \(Prose.count(voters.count, "voter")), so it cannot serve reads or writes.",
         advice: missing.allSatisfy { $0.store == .durable }
           ? "Start \(needed) again, or repair the network. If that is not possible, run:"
-          : "Reconnect \(needed). A memory node that has ended cannot return, so keep this one running, and run:",
+          : "Reconnect \(needed). An in-memory node loses its data when it stops, so keep this one running, and run:",
         commands: [Prose.command("raftnode", "status", "--ip", status.address)])
     ]
   }
@@ -110,7 +110,7 @@ package struct ClusterVerdict: Hashable, Sendable {
     guard status.leaderAddress == nil else { return [] }
     return [
       status.members.isEmpty
-        ? Problem(.notFounded, at: status.address, "\(status.address) is in no cluster yet.")
+        ? Problem(.notFounded, at: status.address, "\(status.address) is not in a cluster yet.")
         : Problem(.noLeader, at: nil, "\(status.address) knows no leader.")
     ]
   }
@@ -150,7 +150,7 @@ package struct ClusterVerdict: Hashable, Sendable {
         Problem(
           .mixedStores, at: isOne ? memory[0] : nil,
           "\(Prose.list(memory)) \(isOne ? "keeps its" : "keep their") data in memory, but "
-            + "the other voters keep theirs in a database: a power failure can lose acknowledged writes.",
+            + "the other voters are disk-backed: a power failure can lose acknowledged writes.",
           advice:
             "Restart \(isOne ? "it" : "them, one at a time,") with --store database and an empty --volume."))
     }

@@ -24,7 +24,7 @@ struct ProblemBoard {
   /// Reports that a limit has turned a client away.
   mutating func raise(rejectionOf limit: String, at address: String, advice: String, now: UInt64) {
     let what =
-      "\(address) has turned clients away in the last 30 s, because it reached its limit of \(limit)."
+      "\(address) has rejected clients in the last 30 s, because it reached its limit of \(limit)."
     raise(Problem(.clientsRejected, at: address, what, advice: advice), for: 30_000, at: now)
   }
 

@@ -63,7 +63,7 @@ struct Surroundings {
       "A round trip to the leader takes \(Prose.time(roundTrip)), and the election timeout is only \(Prose.time(electionTimeout)).",
       advice:
         "If the nodes are that far apart, restart them one by one with --election-timeout \((roundTrip + 99) / 100). "
-        + "Otherwise, look for a full link or an overloaded machine.")
+        + "Otherwise, look for a saturated link or an overloaded machine.")
   }
 
   /// Reports a leader that is much farther from a majority than this node is, unless priorities have decided that.

@@ -29,7 +29,7 @@ extension DurableStore: SparingStore {
     let entries = try readEntries(from: base.base.index.next, to: nil, withCommands: !isSparing)
     for (offset, entry) in entries.enumerated()
     where entry.id.index != base.base.index.advanced(by: offset + 1) {
-      throw .corrupt("entry \(base.base.index.advanced(by: offset + 1)) is missing in the log")
+      throw .corrupt("entry \(base.base.index.advanced(by: offset + 1)) is missing from the log")
     }
     lastIndex = base.base.index.advanced(by: entries.count)
     configurations = []
@@ -69,7 +69,7 @@ extension DurableStore: SparingStore {
       isEmpty = false
       return false
     }
-    guard isEmpty else { throw .corrupt("there is a snapshot, and the log to which it belongs is missing") }
+    guard isEmpty else { throw .corrupt("the data directory has a snapshot, but its Raft log is missing") }
     return nil
   }
 

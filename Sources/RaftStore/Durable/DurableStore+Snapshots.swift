@@ -333,7 +333,9 @@ extension DurableStore: SnapshotStore {
     ) { key, record in
       do throws(StoreError) {
         let place = StoredKey.place(of: key)?.offset ?? 0
-        let piece = try StoredRecord.read(key, record, "the piece at \(place) of snapshot \(generation)") {
+        let piece = try StoredRecord.read(
+          key, record, "the chunk at offset \(place) of snapshot \(generation)"
+        ) {
           reader throws(MalformedBytes) in try reader.readRaw(reader.remaining)
         }
         return visit(place, piece)

@@ -149,10 +149,10 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     guard index <= lastIndex else { throw .gap(last: lastIndex, first: index) }
     // Only the owner of a state knows how far it has been flushed.
     guard states != nil || index <= base.snapshot?.last.index ?? .zero else {
-      throw .failed("the log can be compacted as far as a saved snapshot reaches, and not to \(index)")
+      throw .failed("the log cannot be compacted to entry \(index), which is beyond the last saved snapshot")
     }
     guard let last = try readEntries(from: index, to: index.next).first else {
-      throw .corrupt("entry \(index) is missing in the log")
+      throw .corrupt("entry \(index) is missing from the log")
     }
     base.baseConfiguration = configurations.last { $0.index <= index } ?? base.baseConfiguration
     configurations.removeAll { $0.index <= index }

@@ -106,7 +106,7 @@ enum StoredRecord {
       _ = try reader.readUInt8()
       let expected = try reader.readUInt32()
       guard checksum(of: record, key: key) == expected else {
-        throw MalformedBytes("its checksum does not fit", offset: 1)
+        throw MalformedBytes("its checksum does not match", offset: 1)
       }
       let value = try content(&reader)
       try reader.expectEnd()

@@ -53,10 +53,10 @@ extension DurableStore {
     _ identity: NodeIdentity, replacingFrom cut: LogIndex? = nil, with last: Entry<Bytes>? = nil
   ) throws(StoreError) -> EntryID {
     guard let known = try self.identity(), let recovered = try recover() else {
-      throw .corrupt("the node is in no cluster: there is nothing to recover")
+      throw .corrupt("the node is not in a cluster: there is nothing to recover")
     }
     guard identity.cluster != nil, identity.cluster != known.cluster, identity.node != known.node else {
-      throw .failed("a new cluster has a new id, and so have its members")
+      throw .failed("a new cluster and its members must have new ids")
     }
     if let cut {
       guard cut > base.base.index, cut <= lastIndex else {

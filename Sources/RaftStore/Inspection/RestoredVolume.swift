@@ -79,7 +79,8 @@ package enum RestoredVolume {
       let names: [String]
       do throws(StoreError) { names = try VolumeFolder.names(in: path) } catch { throw .failed("\(error)") }
       if let name = names.first(where: { $0 != "lost+found" && $0 != VolumeFolder.download }) {
-        throw .noVolume("\(path) is not empty, it holds '\(name)': name a folder that is empty or missing")
+        throw .noVolume(
+          "\(path) is not empty, it holds '\(name)': use a directory that is empty or doesn't exist")
       }
     }
     do throws(StoreError) {

@@ -69,7 +69,7 @@ extension SnapshotFile.Head {
 
   init(_ content: Bytes, in path: String) throws(VolumeRefusal) {
     guard content.starts(with: SnapshotFile.mark), content.count > SnapshotFile.mark.count else {
-      throw .unfit("\(path) is no snapshot file")
+      throw .unfit("\(path) is not a snapshot file")
     }
     let format = content[SnapshotFile.mark.count]
     guard format == SnapshotFile.format else {
@@ -85,11 +85,11 @@ extension SnapshotFile.Head {
       fingerprint = try reader.readUInt64()
       takenAt = try reader.readUInt64()
       guard try reader.readUInt32() == FastChecksum.crc32c(content, in: 0..<(content.count - 4)) else {
-        throw MalformedBytes("its checksum does not fit", offset: content.count - 4)
+        throw MalformedBytes("its checksum does not match", offset: content.count - 4)
       }
       try reader.expectEnd()
     } catch {
-      throw .unfit("the head of \(path) is damaged: \(error)")
+      throw .unfit("the header of \(path) is damaged: \(error)")
     }
   }
 }
@@ -110,7 +110,7 @@ package final class SnapshotFileWriter {
   package init(_ path: String, _ head: SnapshotFile.Head) throws(VolumeRefusal) {
     self.path = path
     encoder = SnapshotFileEncoder(head)
-    guard access(path, F_OK) != 0 else { throw .unfit("\(path) is there already: name another file") }
+    guard access(path, F_OK) != 0 else { throw .unfit("\(path) already exists; choose another name") }
     do throws(StoreError) {
       draft = try WrittenFile(draft: "\(path).partial")
     } catch { throw .failed("\(error)") }
@@ -205,11 +205,11 @@ package final class SnapshotFileReader {
   }
 
   private var damaged: VolumeRefusal {
-    .unfit("\(path) is damaged behind byte \(offset) of the snapshot: use another copy")
+    .unfit("\(path) is damaged after byte \(offset) of the snapshot: use another copy")
   }
 
   private var cutOff: VolumeRefusal {
-    .unfit("\(path) is cut off behind byte \(offset) of \(head.bytes) of the snapshot: use another copy")
+    .unfit("\(path) is truncated after byte \(offset) of \(head.bytes) of the snapshot: use another copy")
   }
 
   private func take(_ count: Int) throws(VolumeRefusal) -> Bytes {

@@ -14,7 +14,7 @@ package struct VolumeCheck {
   /// The log entry at the index of the last applied entry.
   private var atApplied: EntryID?
   /// The explanation if synced writes are missing.
-  private var shortLogCause = "it has been cut, or put back from a copy"
+  private var shortLogCause = "it has been truncated, or replaced by an old copy"
 
   /// The number of records between two progress messages.
   private static let recordsPerWord = 10_000
@@ -100,7 +100,7 @@ package struct VolumeCheck {
   private mutating func open(_ name: String) -> RocksDatabase? {
     let path = "\(folder.path)/\(name)"
     guard VolumeFolder.isFolder(path) else {
-      report.note("the folder \(path) is missing", "Put it back. \(VolumeReport.replace)")
+      report.note("the directory \(path) is missing", "Put it back. \(VolumeReport.replace)")
       return nil
     }
     do throws(StoreError) {
@@ -117,9 +117,9 @@ package struct VolumeCheck {
       if let damage = try? LogFiles(in: path).firstDamage() {
         guard !damage.isTorn else {
           report.note(
-            "\(damage.file) ends in a write that the power cut off, at byte \(damage.offset)",
-            "Start the node: it cuts the file there. Nothing that was acknowledged is lost by that. Stop it and check again "
-              + "to have the rest looked at.")
+            "\(damage.file) ends in a torn write, as after a power failure, at byte \(damage.offset)",
+            "Start the node: it truncates the file there, and loses no acknowledged "
+              + "write. Then stop it, and run the check again to examine the rest.")
           return nil
         }
         report.note("\(damage.file) is damaged at byte \(damage.offset): \(error)")
@@ -154,10 +154,10 @@ package struct VolumeCheck {
     } else if base != nil, report.identity?.cluster == nil {
       report.note(
         report.identity == nil
-          ? "there is a log, and the record of whose it is is missing"
-          : "there is a log, and no cluster to which it belongs")
+          ? "the data directory has a Raft log, but the node's identity record is missing"
+          : "the data directory has a Raft log, but no cluster id")
     }
-    if base == nil, report.isSound { report.notes.append("the node is in no cluster yet: it has no log") }
+    if base == nil, report.isSound { report.notes.append("the node is not in a cluster yet: it has no log") }
   }
 
   private mutating func read<Content>(
@@ -207,7 +207,7 @@ package struct VolumeCheck {
     for (lower, upper) in [(Bytes(), StoredKey.entry(.zero)), (StoredKey.entriesEnd, nil)] {
       scan(consensus, "records of the node", from: lower, to: upper) { check, key, _ throws(StoreError) in
         guard !known.contains(key) else { return }
-        check.report.note("\(check.folder.path)/consensus holds a record under a key of no meaning: \(key)")
+        check.report.note("\(check.folder.path)/consensus holds a record with an unknown key: \(key)")
       }
     }
   }
@@ -228,14 +228,15 @@ package struct VolumeCheck {
     }
     if last.term > state.hardState.term {
       report.note(
-        "the last entry \(last) is of a later term than the node's term, \(state.hardState.term): a vote is forgotten"
+        "the last entry \(last) has a later term than the node's term, "
+          + "\(state.hardState.term): a vote may have been lost"
       )
     }
     if state.commitIndex > state.lastIndex {
       report.note("entries are committed through \(state.commitIndex), and the log ends at \(last.index)")
     }
     guard let configuration = report.configuration else {
-      return report.note("no configuration is known: neither at the log's beginning nor in it")
+      return report.note("the cluster's membership is missing from the log")
     }
     if let node = report.identity?.node, configuration.configuration.members.allSatisfy({ $0.id != node }) {
       report.notes.append("the newest configuration does not name this node: it is joining, or was removed")
@@ -243,12 +244,13 @@ package struct VolumeCheck {
     if let applied = report.applied { checkFit(applied, base.base, last) }
     let files = "\(MachineFolders.prefix)\(max(base.state, 1))"
     guard !VolumeFolder.isFolder("\(folder.path)/\(files)") else {
-      return report.notes.append("\(files) holds the machine's own files, which only its program can check")
+      return report.notes.append(
+        "\(files) holds the state machine's own files, which only its program can check")
     }
     let start = report.applied ?? report.snapshot?.last ?? .zero
     if start.index < base.base.index {
       report.note(
-        "the log begins behind entry \(base.base), and there is no state that reaches so far: it ends at entry \(start)"
+        "the log begins after entry \(base.base), but the state ends earlier, at entry \(start)"
       )
     }
   }
@@ -260,7 +262,7 @@ package struct VolumeCheck {
     }
     let here = applied.index == base.index ? base : atApplied
     if let here, here != applied {
-      report.note("the state ends at entry \(applied), and the log holds entry \(here) there")
+      report.note("the state ends at entry \(applied), but the log has entry \(here) at that index")
     }
   }
 
@@ -278,7 +280,7 @@ package struct VolumeCheck {
     do throws(StoreError) {
       report.applied = try progress(state)
       if base == nil, report.applied != nil, self.state == nil {
-        report.note("there is a state, and the log to which it belongs is missing")
+        report.note("the data directory has a state, but its Raft log is missing")
       }
     } catch { report.note(error) }
     scan(database, "keys of the state", from: [], to: nil) { check, key, _ throws(StoreError) in
@@ -291,9 +293,9 @@ package struct VolumeCheck {
     var (count, strays): (UInt64, UInt64) = (0, 0)
     var isWhole = true
     let named = base?.snapshot == nil ? nil : base?.generation
-    scan(snapshots, "pieces of snapshots", from: [], to: nil) { check, key, record throws(StoreError) in
+    scan(snapshots, "snapshot chunks", from: [], to: nil) { check, key, record throws(StoreError) in
       guard let place = StoredKey.place(of: key), StoredKey.isPiece(key) else {
-        throw .corrupt("\(check.folder.path)/snapshots holds a record under a key of no meaning: \(key)")
+        throw .corrupt("\(check.folder.path)/snapshots holds a record with an unknown key: \(key)")
       }
       // A power failure may have torn the file of an unfinished snapshot.
       if check.folder.format == .files, place.generation != named {
@@ -301,7 +303,7 @@ package struct VolumeCheck {
         return
       }
       let piece = try StoredRecord.read(
-        key, record, "the piece at \(place.offset) of snapshot \(place.generation)"
+        key, record, "the chunk at offset \(place.offset) of snapshot \(place.generation)"
       ) { reader throws(MalformedBytes) in try reader.readRaw(reader.remaining) }
       guard place.generation == named else {
         strays += UInt64(piece.count)
@@ -318,7 +320,7 @@ package struct VolumeCheck {
     }
     guard strays > 0 else { return }
     if base == nil {
-      report.note("there is a snapshot, and the log to which it belongs is missing")
+      report.note("the data directory has a snapshot, but its Raft log is missing")
     } else {
       report.notes.append(
         "\(strays) bytes of snapshots that were sent or received: the next start removes them")
@@ -364,9 +366,9 @@ private struct LogWalk {
     defer { last = entry }
     guard entry.index == last.index.next else {
       return last.index.next == LogIndex(entry.index.rawValue - 1)
-        ? "entry \(last.index.next) is missing in the log"
-        : "entries \(last.index.next) to \(entry.index.rawValue - 1) are missing in the log"
+        ? "entry \(last.index.next) is missing from the log"
+        : "entries \(last.index.next) to \(entry.index.rawValue - 1) are missing from the log"
     }
-    return entry.term < last.term ? "entry \(entry) follows entry \(last), which is of a later term" : nil
+    return entry.term < last.term ? "entry \(entry) follows entry \(last), which has a later term" : nil
   }
 }

@@ -57,8 +57,8 @@ package struct VolumeReport: Sendable {
 
   /// The remedy for damage that only another node can repair.
   static let replace =
-    "Remove this member from its cluster and start it again with an empty folder: the others hold the data. If there are "
-    + "no others, restore a snapshot file."
+    "Remove this member from its cluster and start it again with an empty directory: "
+    + "the others hold the data. If there are no others, restore a snapshot file."
 
   mutating func note(_ what: String, _ advice: String = Self.replace) {
     let defect = Defect(what: what, advice: advice)

@@ -81,7 +81,7 @@ func checkFit(
   base: LogIndex, last: LogIndex
 ) throws(StoreError) {
   guard write.installs == snapshot?.last else {
-    throw .failed("a write installs a snapshot exactly if one comes with it")
+    throw .failed("a write must come with a snapshot if, and only if, it installs one")
   }
   let base = snapshot?.last.index ?? base
   let last = snapshot?.last.index ?? last

@@ -34,6 +34,6 @@ public struct NodeIdentity: ByteCodable, Hashable, Sendable {
     cluster = try UInt64?(from: &reader).map { ClusterID($0) }
     address = try reader.readString()
     isJoining = try reader.readBool()
-    guard node.rawValue != 0 else { throw MalformedBytes("node id 0 stands for no node", offset: 0) }
+    guard node.rawValue != 0 else { throw MalformedBytes("node id 0 is reserved", offset: 0) }
   }
 }

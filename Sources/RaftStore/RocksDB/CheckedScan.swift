@@ -88,7 +88,7 @@ struct CheckedScan {
     var steps = 0
     cursor.seek(lower)
     while cursor.isValid {
-      if steps % 64 == 0, isBroken() { throw .failed("the node stops") }
+      if steps % 64 == 0, isBroken() { throw .failed("the node is stopping") }
       cursor.advance()
       steps += 1
     }

@@ -46,7 +46,8 @@ struct LogFiles {
   var ending: String {
     // RocksDB records nowhere which logs it has, so a missing one has no known name.
     guard let log = newest({ $0.hasSuffix(".log") }) else { return "the file \(folder)/*.log is missing" }
-    return "\(folder)/\(log) or \(manifest) has been cut or put back from a copy, or a later log is missing"
+    return
+      "\(folder)/\(log) or \(manifest) has been truncated or replaced by an old copy, or a later log is missing"
   }
 
   /// Returns the first log with a damaged record, and the offset of that record.
@@ -73,7 +74,7 @@ struct LogFiles {
       guard case .corrupt(let reason) = error, reason.contains("MANIFEST-"), !reason.contains(".sst"),
         let table = try? VolumeFolder.names(in: folder).first(where: { isCutTable("\(folder)/\($0)") })
       else { throw error }
-      throw .corrupt("\(folder)/\(table) has been cut, or was never finished; \(reason)")
+      throw .corrupt("\(folder)/\(table) has been truncated, or was never finished; \(reason)")
     }
   }
 

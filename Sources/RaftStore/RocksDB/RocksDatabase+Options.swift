@@ -24,9 +24,9 @@ extension RocksDatabase {
     var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
     /// The text that follows each report of damage.
     var remedy =
-      ". To replace the damaged data, move this node's folder aside, start the node with an empty one, and run "
-      + "`raftnode member replace` with its address as both the old and the new one. If it is the only member, "
-      + "restore a backup"
+      ". To replace the damaged data, move this node's directory aside, start the "
+      + "node with an empty one, and run `raftnode member replace` with its address "
+      + "as both the old and the new one. If it is the only member, restore a backup"
 
     /// The share of ``cacheBytes`` for single records. Most of a small cache is for blocks, because every other read
     /// needs the indexes and filters among them.

@@ -122,7 +122,7 @@ enum FrameChange {
     case Self.deleteKind: self = .delete(key: try reader.readBytes())
     case Self.deleteRangeKind:
       self = .deleteRange(lower: try reader.readBytes(), upper: try reader.readBytes())
-    default: throw MalformedBytes("a change is of kind 1, 2 or 3", offset: reader.offset - 1)
+    default: throw MalformedBytes("the kind of a change must be 1, 2 or 3", offset: reader.offset - 1)
     }
   }
 }

@@ -30,7 +30,7 @@ struct SegmentContents {
     path = "\(folder.path)/\(SegmentName.of(number))"
     bytes = try folder.read(SegmentName.of(number), 0..<(next?.previousEnd ?? .max))
     guard let head = SegmentHead(of: bytes), head.number == number else {
-      throw .corrupt("\(path) is damaged at byte 0, or has been cut or renamed")
+      throw .corrupt("\(path) is damaged at byte 0, or has been truncated or renamed")
     }
     self.head = head
     guard head.salt == next?.previousSalt ?? head.salt else {
@@ -44,7 +44,7 @@ struct SegmentContents {
     }
     let isWhole = next.map { end == $0.previousEnd } ?? (!bodies.isEmpty && mayEndHere)
     guard isWhole, (1...number).contains(oldest) else {
-      throw .corrupt("\(path) is damaged at byte \(end), or has been cut or put back from a copy")
+      throw .corrupt("\(path) is damaged at byte \(end), or has been truncated or replaced by an old copy")
     }
   }
 

@@ -62,7 +62,7 @@ package struct SystemFolder: SegmentFolder {
     let file = "\(path)/\(name)"
     let flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (isNew ? O_CREAT | O_EXCL : 0)
     let descriptor = RaftSystem.open(file, flags, 0o600)
-    guard descriptor >= 0 else { throw .file(file, cannotBe: isNew ? "made" : "opened") }
+    guard descriptor >= 0 else { throw .file(file, cannotBe: isNew ? "created" : "opened") }
     return OpenSegment(descriptor, path: file)
   }
 

@@ -72,7 +72,8 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     oldest = last.oldest
     if let missing = (oldest..<newest).first(where: { !numbers.contains($0) }) {
       // A log that has lost its end may ask for segments that were rightly removed.
-      let end = ", or \(SegmentName.of(newest)) has been cut, or \(SegmentName.of(newest + 1)) is missing"
+      let end =
+        ", or \(SegmentName.of(newest)) has been truncated, or \(SegmentName.of(newest + 1)) is missing"
       let other = numbers.contains { $0 < missing } ? "" : end
       throw .corrupt(
         "the file \(folder.path)/\(SegmentName.of(missing)) is missing\(other): put it back, or replace this member"
@@ -101,7 +102,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
 
     /// A description of the files to blame if the log should be longer.
     var cause: String {
-      "\(file) ends at byte \(offset): it is damaged, cut or put back from a copy, or \(next) is missing"
+      "\(file) ends at byte \(offset): it is damaged, truncated or replaced by an old copy, or \(next) is missing"
     }
   }
 
@@ -117,7 +118,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     let name = SegmentName.of(number)
     guard let head = SegmentHead(of: try folder.read(name, 0..<SegmentHead.bytes)), head.number == number
     else {
-      throw .corrupt("\(folder.path)/\(name) is damaged at byte 0, or has been cut or renamed")
+      throw .corrupt("\(folder.path)/\(name) is damaged at byte 0, or has been truncated or renamed")
     }
     return head
   }
@@ -195,7 +196,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
       let span = first.bytes.lowerBound..<(run.last ?? first).bytes.upperBound
       let name = SegmentName.of(first.segment)
       let bytes = try folder.read(name, span)
-      guard bytes.count == span.count else { throw .corrupt("\(folder.path)/\(name) has been cut") }
+      guard bytes.count == span.count else { throw .corrupt("\(folder.path)/\(name) has been truncated") }
       for place in run {
         let key = StoredKey.entry(place.index)
         while let record = records.first, compare(record.key, key) < 0 {

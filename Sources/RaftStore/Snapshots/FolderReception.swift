@@ -28,7 +28,7 @@ final class FolderReception: @unchecked Sendable {
     self.owner = owner
     self.bytes = bytes
     guard mkdir(path, 0o700) == 0 else {
-      throw .failed("the folder \(path) cannot be made: \(systemReason())")
+      throw .failed("the directory \(path) cannot be created: \(systemReason())")
     }
   }
 

@@ -43,7 +43,7 @@ public final class SnapshotDraft: @unchecked Sendable {
   /// - Throws: ``StoreError``. The node must then stop.
   public func add(_ piece: Bytes) throws(StoreError) {
     guard !piece.isEmpty else { return }
-    guard !isBroken() else { throw .failed("the node stops") }
+    guard !isBroken() else { throw .failed("the node is stopping") }
     try put(bytes, piece)
     running.add(piece)
     bytes += UInt64(piece.count)

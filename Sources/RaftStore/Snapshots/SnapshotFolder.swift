@@ -76,7 +76,7 @@ public final class SnapshotFolder: @unchecked Sendable {
     var running = SnapshotFingerprint()
     var offset: UInt64 = 0
     while offset < bytes {
-      guard !isBroken() else { throw .failed("the node stops") }
+      guard !isBroken() else { throw .failed("the node is stopping") }
       let piece = try read(at: offset, Int(min(bytes - offset, 1 << 20)))
       running.add(piece)
       offset += UInt64(piece.count)
@@ -129,12 +129,12 @@ public final class SnapshotFolder: @unchecked Sendable {
   /// - Throws: ``StoreError``.
   func share(as target: String) throws(StoreError) {
     guard mkdir(target, 0o700) == 0 else {
-      throw .failed("the folder \(target) cannot be made: \(systemReason())")
+      throw .failed("the directory \(target) cannot be created: \(systemReason())")
     }
     for file in files.files {
       let (source, copy) = ("\(path)/\(file.name)", "\(target)/\(file.name)")
       if file.name.hasSuffix(".sst") {
-        guard link(source, copy) == 0 else { throw .file(copy, cannotBe: "made") }
+        guard link(source, copy) == 0 else { throw .file(copy, cannotBe: "created") }
       } else {
         let content = try OpenedFile(file.name, in: path).read(from: 0, Int(file.bytes))
         let written = try WrittenFile(copy)
@@ -182,7 +182,9 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
-    guard try reader.readUInt8() == Self.mark else { throw MalformedBytes("no list of files", offset: 0) }
+    guard try reader.readUInt8() == Self.mark else {
+      throw MalformedBytes("the snapshot's file list is invalid", offset: 0)
+    }
     let format = try reader.readUInt8()
     guard format == Self.format else {
       throw MalformedBytes("list of files of format \(format), this version reads \(Self.format)", offset: 1)
@@ -193,7 +195,7 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
     for _ in 0..<count {
       let name = try reader.readString()
       guard Self.isName(name) else {
-        throw MalformedBytes("no name of a file: '\(name.prefix(64))'", offset: 6)
+        throw MalformedBytes("invalid file name: '\(name.prefix(64))'", offset: 6)
       }
       files.append(File(name: name, bytes: try reader.readUInt64()))
     }
@@ -229,7 +231,7 @@ package final class OpenedFile {
   package func size() throws(StoreError) -> UInt64 {
     var status = stat()
     guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-      throw .failed("\(path) is no file that can be read")
+      throw .failed("\(path) is not a readable file")
     }
     return UInt64(status.st_size)
   }

@@ -12,7 +12,7 @@ enum ConsensusDatabase {
   ) throws(StoreError) {
     guard synced.value > 0 else { return }
     let files = VolumeFolder.isFolder(path) ? try LogFiles(in: path) : nil
-    let ending = files?.ending ?? "the folder \(path) is missing"
+    let ending = files?.ending ?? "the directory \(path) is missing"
     guard let files, !files.isEmpty else { return try synced.expectAll(in: MemoryBackend(), ending) }
     let database = try read(path, options, files)
     try synced.expectAll(in: database, ending)

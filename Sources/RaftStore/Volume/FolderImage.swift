@@ -24,7 +24,7 @@ package struct FolderImage: Sendable {
   /// Writes the contents into a new folder inside `parent`, and returns its path.
   package func write(in parent: String) throws(StoreError) -> String {
     var name = Array("\(parent)/raft-XXXXXX".utf8CString)
-    guard mkdtemp(&name) != nil else { throw Self.failure("no folder can be made in \(parent)") }
+    guard mkdtemp(&name) != nil else { throw Self.failure("no directory can be created in \(parent)") }
     let path = String(decoding: name.dropLast().map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
     try fill(path)
     return path

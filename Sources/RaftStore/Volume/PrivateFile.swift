@@ -105,6 +105,6 @@ package enum PrivateFile {
   }
 
   private static func refusal(of path: String) -> String {
-    "\(path) is a link, no file, or belongs to another user: remove it, or choose another folder"
+    "\(path) is a link, is not a regular file, or belongs to another user: remove it, or choose another directory"
   }
 }

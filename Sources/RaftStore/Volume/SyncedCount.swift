@@ -30,8 +30,8 @@ extension SyncedCount {
     guard synced > writes else { return }
     throw .corrupt(
       "\(cause()): the last \(synced - writes) of \(synced) writes to the log are gone, though they were synced, and may "
-        + "have been acknowledged. Put the current file back, or remove this member from its cluster and start it anew "
-        + "with an empty folder")
+        + "have been acknowledged. Put the current file back, or remove this member from its cluster and restart it "
+        + "with an empty directory")
   }
 }
 

@@ -45,7 +45,7 @@ public enum Volume {
 
   /// The error thrown by a build without RocksDB when it needs a database.
   static let unsupported = StoreError.failed(
-    "this build has no database: build it with the package trait RocksDB, or use the memory store")
+    "this build has no disk-backed store: build it with the package trait RocksDB, or use the memory store")
 
   /// Throws if a volume has a format for which this build lacks RocksDB.
   static func expectReadable(_ folder: VolumeFolder) throws(StoreError) {
@@ -123,9 +123,9 @@ extension DurableStore<RocksBackend> {
     }
     guard applied.index < base.base.index else { return }
     throw .corrupt(
-      "\(folder)/\(try LogFiles(in: folder).manifest) has been cut or put back from a copy: the state ends at entry "
-        + "\(applied), and the log holds what is behind entry \(base.base). Put the current files back, or replace "
-        + "this member")
+      "\(folder)/\(try LogFiles(in: folder).manifest) has been truncated or replaced "
+        + "by an old copy: the state ends at entry \(applied), but the log begins after "
+        + "entry \(base.base). Put the current files back, or replace this member")
   }
 }
 

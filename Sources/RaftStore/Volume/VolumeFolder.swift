@@ -66,17 +66,17 @@ package final class VolumeFolder: @unchecked Sendable {
   private static func format(reading path: String) throws(VolumeRefusal) -> Format {
     var status = stat()
     guard stat(path, &status) == 0 else {
-      throw .noVolume("the folder \(path) cannot be read: \(systemReason())")
+      throw .noVolume("the directory \(path) cannot be read: \(systemReason())")
     }
-    guard status.st_mode & S_IFMT == S_IFDIR else { throw .noVolume("\(path) is no folder") }
+    guard status.st_mode & S_IFMT == S_IFDIR else { throw .noVolume("\(path) is not a directory") }
     let text: String?
     do { text = try contents(of: "\(path)/VOLUME") } catch { throw .noVolume("\(error)") }
     guard let text else {
-      throw .noVolume("\(path) holds no file VOLUME: it is not a folder of a node with a database")
+      throw .noVolume("\(path) has no file VOLUME, so it is not the data directory of a disk-backed node")
     }
     let line = text.prefix { $0 != "\n" }
     guard line.hasPrefix(mark), let number = Int(line.dropFirst(mark.count)) else {
-      throw .noVolume("\(path)/VOLUME does not say what \(path) is")
+      throw .noVolume("\(path)/VOLUME is invalid, so the format of \(path) is unknown")
     }
     guard let format = Format(rawValue: number) else { throw .noVolume(unknown(number, path)) }
     return format
@@ -118,14 +118,14 @@ package final class VolumeFolder: @unchecked Sendable {
       if mkdir(prefix, 0o700) == 0 {
         try syncFolder(parent)
       } else if errno != EEXIST {
-        throw .failed("the folder \(path) cannot be made: \(systemReason())")
+        throw .failed("the directory \(path) cannot be created: \(systemReason())")
       }
     }
     var status = stat()
     guard stat(path, &status) == 0 else {
-      throw .failed("the folder \(path) cannot be used: \(systemReason())")
+      throw .failed("the directory \(path) cannot be used: \(systemReason())")
     }
-    guard status.st_mode & S_IFMT == S_IFDIR else { throw .failed("\(path) is no folder; name one") }
+    guard status.st_mode & S_IFMT == S_IFDIR else { throw .failed("\(path) is not a directory") }
   }
 
   /// Creates a folder for a database, or tightens the permissions of an existing one, so that only this user
@@ -135,7 +135,8 @@ package final class VolumeFolder: @unchecked Sendable {
     // This is not permitted in another user's folder, or on file systems without modes. There, permissions
     // are up to the owner.
     guard chmod(path, 0o700) == 0 || errno == EPERM else {
-      throw .failed("the folder \(path) cannot be closed to other users: \(systemReason())")
+      throw .failed(
+        "the permissions of the directory \(path) cannot be restricted to its owner: \(systemReason())")
     }
   }
 
@@ -145,7 +146,8 @@ package final class VolumeFolder: @unchecked Sendable {
       let owner = owner(in: descriptor)
       close(descriptor)
       throw .failed(
-        "\(path) is in use by \(owner): a folder belongs to one node; name another one, or stop that process")
+        "\(path) is in use by \(owner): each node needs its own data directory; use another one, or stop that process"
+      )
     }
     // The process id is only informational. Nothing relies on it.
     let owner = "\(getpid())\n"
@@ -170,8 +172,8 @@ package final class VolumeFolder: @unchecked Sendable {
     // Other errors, such as that of a full disk, say nothing about the file system.
     guard [EPERM, EOPNOTSUPP, ENOSYS].contains(number) else { return }
     throw .failed(
-      "the file system of \(path) makes no hard links (\(systemReason(number))), which a database needs: "
-        + "name a folder on another file system, such as ext4 or XFS")
+      "the file system of \(path) does not support hard links (\(systemReason(number))), which "
+        + "a disk-backed node needs: use a directory on another file system, such as ext4 or XFS")
   }
 
   /// Returns the format in the mark; nil if the folder is empty.
@@ -180,13 +182,14 @@ package final class VolumeFolder: @unchecked Sendable {
     guard let text = try contents(of: file) else {
       if let name = try firstForeignName(in: path) {
         throw .failed(
-          "\(path) holds '\(name)' and no file VOLUME: it is not a folder of raftnode; name an empty one")
+          "\(path) contains '\(name)' but no file VOLUME, so it is not a raftnode data directory; use an empty one"
+        )
       }
       return nil
     }
     let line = text.prefix { $0 != "\n" }
     guard line.hasPrefix(mark), let number = Int(line.dropFirst(mark.count)) else {
-      throw .corrupt("\(file) does not say what \(path) is")
+      throw .corrupt("\(file) is invalid, so the format of \(path) is unknown")
     }
     guard let format = Format(rawValue: number) else { throw .failed(unknown(number, path)) }
     return format
@@ -217,7 +220,7 @@ package final class VolumeFolder: @unchecked Sendable {
   /// Returns the names of the items in a folder, sorted.
   package static func names(in path: String) throws(StoreError) -> [String] {
     guard let names = SystemFile.names(in: path) else {
-      throw .failed("the folder \(path) cannot be read: \(systemReason())")
+      throw .failed("the directory \(path) cannot be read: \(systemReason())")
     }
     return names.sorted()
   }
@@ -227,7 +230,9 @@ package final class VolumeFolder: @unchecked Sendable {
     for name in try names(in: path) where unlink("\(path)/\(name)") != 0 {
       throw .failed("the file \(path)/\(name) cannot be removed: \(systemReason())")
     }
-    guard rmdir(path) == 0 else { throw .failed("the folder \(path) cannot be removed: \(systemReason())") }
+    guard rmdir(path) == 0 else {
+      throw .failed("the directory \(path) cannot be removed: \(systemReason())")
+    }
   }
 
   /// Removes a file, or a folder with all that it holds, as far as possible.
@@ -240,10 +245,10 @@ package final class VolumeFolder: @unchecked Sendable {
   /// Makes the names in a folder durable.
   package static func syncFolder(_ path: String) throws(StoreError) {
     let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw .failed("the folder \(path) cannot be opened: \(systemReason())") }
+    guard descriptor >= 0 else { throw .failed("the directory \(path) cannot be opened: \(systemReason())") }
     defer { close(descriptor) }
     guard SystemDisk.sync(descriptor) == 0 else {
-      throw .failed("the folder \(path) cannot be synced: \(systemReason())")
+      throw .failed("the directory \(path) cannot be synced: \(systemReason())")
     }
   }
 }
@@ -276,7 +281,7 @@ extension VolumeFolder {
   /// Returns the number and total size of the files in a folder, without subfolders.
   static func sizes(in path: String) throws(StoreError) -> (count: Int, bytes: UInt64) {
     guard let sizes = SystemFile.sizes(in: path, depth: 0) else {
-      throw .failed("the folder \(path) cannot be read: \(systemReason())")
+      throw .failed("the directory \(path) cannot be read: \(systemReason())")
     }
     return sizes
   }

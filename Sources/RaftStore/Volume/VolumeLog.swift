@@ -53,8 +53,8 @@ package final class VolumeLog: Sendable {
     // Without the database, the segments are the only log.
     guard names.contains("CURRENT") || names.allSatisfy({ SegmentName.number(in: $0) == nil }) else {
       throw .corrupt(
-        "\(volume.path)/VOLUME says format 1, and \(folder.path) holds the files of format 2: VOLUME has been put "
-          + "back from a copy, or \(folder.path)/CURRENT is missing")
+        "\(volume.path)/VOLUME says format 1, and \(folder.path) holds the files of format "
+          + "2: VOLUME has been replaced by an old copy, or \(folder.path)/CURRENT is missing")
     }
   }
 

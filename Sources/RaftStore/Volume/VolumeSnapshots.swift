@@ -25,7 +25,7 @@ package final class VolumeSnapshots: Sendable {
       if hasChunks, try !folder.names().contains("CURRENT") {
         throw .corrupt(
           "\(volume.path)/VOLUME says format \(volume.format.rawValue), and \(folder.path) holds the files of format 3: "
-            + "VOLUME has been put back from a copy, or \(folder.path)/CURRENT is missing")
+            + "VOLUME has been replaced by an old copy, or \(folder.path)/CURRENT is missing")
       }
       try ChunkFiles.remove(from: folder)
       opened = try openDatabase()

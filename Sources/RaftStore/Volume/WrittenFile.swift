@@ -14,7 +14,7 @@ package final class WrittenFile {
   init(_ path: String) throws(StoreError) {
     self.path = path
     descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw .file(path, cannotBe: "made") }
+    guard descriptor >= 0 else { throw .file(path, cannotBe: "created") }
   }
 
   /// Creates a file as ``PrivateFile/openDraft(_:)`` does. It may replace a draft.

@@ -102,7 +102,8 @@ final class AcceptedStreams {
     case .refused(let address, let refusal): delegate.refusedInbound(address: address, refusal)
     case .violation(let reason): delegate.violation(from: remote, reason: "\(reason); closed")
     case .closeAfterFlush, .close:
-      end(accepted, flushingFor: context.options.stopMillisecondsMax, reason: "the protocol was broken")
+      end(
+        accepted, flushingFor: context.options.stopMillisecondsMax, reason: "the peer violated the protocol")
     }
   }
 }

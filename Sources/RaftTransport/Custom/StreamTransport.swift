@@ -55,7 +55,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
     return Task {
       var open: Network.Listener? = first
       repeat {
-        var reason = "it has ended"
+        var reason = "it has stopped"
         do {
           let listener =
             if let open = open.take() { open } else { try await network.listen(at: context.address) }
@@ -65,7 +65,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
         }
         if Task.isCancelled { return }
         context.delegate.violation(
-          from: "\(context.address)", reason: "the listener is opened again: \(reason)")
+          from: "\(context.address)", reason: "reopening the listener: \(reason)")
         await context.loop.sleep(milliseconds: context.options.reconnectMillisecondsMax)
       } while !Task.isCancelled
     }

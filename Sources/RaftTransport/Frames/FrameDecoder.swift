@@ -18,7 +18,7 @@ public enum FrameError: Error, Hashable, Sendable, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .badMagic: "the bytes are no raftnode frame"
+    case .badMagic: "the data is not a raftnode frame"
     case .unsupportedVersion(let version):
       "frame version \(version) is not supported (\(WireVersion.frame) is)"
     case .tooLarge(let bytes, let limit): "a frame of \(bytes) bytes is over the limit of \(limit)"
@@ -152,7 +152,7 @@ public struct FrameDecoder: Sendable {
       throw .malformedHeader("traffic class \(buffer[start + 6]) does not exist")
     }
     guard buffer[start + 7] == 0 else {
-      throw .malformedHeader("flags \(buffer[start + 7]) were not agreed on")
+      throw .malformedHeader("flags \(buffer[start + 7]) were not negotiated")
     }
     let group = UInt32(truncatingIfNeeded: integer(at: 16, bytes: 4))
     guard group == 0 else { throw .unsupportedGroup(group) }

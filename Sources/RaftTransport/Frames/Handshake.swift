@@ -117,7 +117,9 @@ extension Hello {
   ///
   /// - Throws: `MalformedBytes` if the frame is not a hello or a field is out of range.
   public init(_ frame: Frame) throws(MalformedBytes) {
-    guard frame.header.kind == .hello else { throw MalformedBytes("the first frame is no hello", offset: 5) }
+    guard frame.header.kind == .hello else {
+      throw MalformedBytes("the first frame is not a hello", offset: 5)
+    }
     var reader = frame.bodyReader()
     versionLowest = try reader.readUInt8()
     versionHighest = try reader.readUInt8()
@@ -148,7 +150,7 @@ extension Welcome {
   ///
   /// - Throws: `MalformedBytes` if the frame is not a welcome or a field is out of range.
   public init(_ frame: Frame) throws(MalformedBytes) {
-    guard frame.header.kind == .welcome else { throw MalformedBytes("the frame is no welcome", offset: 5) }
+    guard frame.header.kind == .welcome else { throw MalformedBytes("the frame is not a welcome", offset: 5) }
     var reader = frame.bodyReader()
     versionLowest = try reader.readUInt8()
     versionHighest = try reader.readUInt8()
@@ -179,7 +181,7 @@ extension Refusal {
   /// - Throws: `MalformedBytes` if the frame is not a refusal, the code is unknown, or the message is too
   ///   long.
   public init(_ frame: Frame) throws(MalformedBytes) {
-    guard frame.header.kind == .refusal else { throw MalformedBytes("the frame is no refusal", offset: 5) }
+    guard frame.header.kind == .refusal else { throw MalformedBytes("the frame is not a refusal", offset: 5) }
     var reader = frame.bodyReader()
     guard let code = Code(rawValue: try reader.readUInt8()) else {
       throw MalformedBytes("a refusal of unknown kind", offset: reader.offset - 1)
@@ -244,12 +246,12 @@ extension LocalIdentity {
   fileprivate static func readAddresses(from reader: inout ByteReader) throws(MalformedBytes) -> [String] {
     let count = try reader.readCount(elementBytes: 4)
     guard count <= HandshakeLimits.foundersMax else {
-      throw MalformedBytes("\(count) members are more than a cluster has", offset: reader.offset)
+      throw MalformedBytes("\(count) members exceed the limit of a cluster", offset: reader.offset)
     }
     var addresses: [String] = []
     for _ in 0..<count { addresses.append(try Self.readAddress(from: &reader)) }
     guard zip(addresses, addresses.dropFirst()).allSatisfy({ $0 < $1 }) else {
-      throw MalformedBytes("the addresses are not sorted, or one stands there twice", offset: reader.offset)
+      throw MalformedBytes("the addresses are not sorted, or contain a duplicate", offset: reader.offset)
     }
     return addresses
   }

@@ -92,7 +92,7 @@ public enum MessageCodec {
   ///   have reached.
   public static func decode(_ frame: Frame) throws(MalformedBytes) -> ReceivedMessage {
     guard let target = frame.header.target else {
-      throw MalformedBytes("a message names its target", offset: 0)
+      throw MalformedBytes("a message has no target node", offset: 0)
     }
     var reader = frame.bodyReader()
     let term = try reader.readTerm()
@@ -164,7 +164,7 @@ extension MessageCodec {
       let end = reader.offset + length
       let configuration = try Configuration(from: &reader)
       guard reader.offset == end else {
-        throw MalformedBytes("a configuration of another length than announced", offset: start)
+        throw MalformedBytes("a configuration's length differs from the announced one", offset: start)
       }
       return Entry(id: id, content: .configuration(configuration), bytes: UInt32(length))
     case .payload:

@@ -16,7 +16,7 @@ package enum ClusterName {
     let start = reader.offset
     let name = try reader.readString()
     guard name.isEmpty || isValid(name) else {
-      throw MalformedBytes("the name of a cluster is \(rule)", offset: start)
+      throw MalformedBytes("the name of a cluster must be \(rule)", offset: start)
     }
     return name.isEmpty ? nil : name
   }

@@ -94,7 +94,7 @@ public struct InboundLink: Sendable {
     if case .established = phase {
       return violated("a frame did not arrive whole within \(frameMillisecondsMax) ms", into: &effects)
     }
-    violated("no complete hello before the deadline", into: &effects)
+    violated("the peer handshake timed out", into: &effects)
   }
 
   /// Processes bytes from the dialer. Returns ``nextDeadline``.
@@ -144,13 +144,13 @@ public struct InboundLink: Sendable {
     let address = hello.identity.address
     switch proof {
     case .notNeeded: return nil
-    case .failed(let reason): return Refusal(.notProven, "\(address) is not let in: \(reason)")
+    case .failed(let reason): return Refusal(.notProven, "\(address) is rejected: \(reason)")
     case .certificate(let certificate):
       // This checks the address that the dialer states, at which other nodes dial it. It never checks the
       // source address of the connection, which may belong to a gateway.
       guard let host = try? Endpoint(address).host, !certificate.covers(host) else { return nil }
       return Refusal(
-        .notProven, "\(address) is not let in: its certificate is for \(certificate.hosts), not for \(host)")
+        .notProven, "\(address) is rejected: its certificate is for \(certificate.hosts), not for \(host)")
     }
   }
 

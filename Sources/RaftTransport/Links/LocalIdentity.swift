@@ -58,7 +58,7 @@ public struct LocalIdentity: Hashable, Sendable {
     node: NodeID, boot: UInt64, cluster: ClusterID?, address: String, founders: [String], store: StoreKind,
     former: FormerClusters? = nil, level: UInt8 = 1
   ) {
-    precondition(node.rawValue != 0, "node id 0 stands for no node")
+    precondition(node.rawValue != 0, "node id 0 is reserved")
     self.node = node
     self.boot = boot
     self.cluster = cluster
@@ -132,7 +132,8 @@ extension LocalIdentity {
     if let mine = cluster, let theirs = other.cluster, mine != theirs {
       return Refusal(
         .wrongCluster,
-        "\(other.address) belongs to cluster \(theirs) and \(address) to cluster \(mine): they are kept apart"
+        "\(other.address) belongs to cluster \(theirs) and \(address) to "
+          + "cluster \(mine): nodes of different clusters don't connect"
       )
     }
     if let refusal = refusalByName(of: other) { return refusal }
@@ -150,7 +151,7 @@ extension LocalIdentity {
     }
     if let target, target != asked.node {
       return Refusal(
-        .wrongNode, "node \(target) was asked for at \(asked.address), where node \(asked.node) is")
+        .wrongNode, "node \(target) was expected at \(asked.address), but node \(asked.node) runs there")
     }
     return nil
   }

@@ -110,7 +110,8 @@ public struct OutboundLink: Sendable {
       phase = .resolving(deadline: now + timing.handshakeMax)
       effects.append(.connect)
     case .resolving:
-      end("no address within \(timing.handshakeMax) ms", mustClose: true, at: now, into: &effects)
+      end(
+        "name resolution timed out after \(timing.handshakeMax) ms", mustClose: true, at: now, into: &effects)
     case .connecting:
       end("no connection within \(patience * timing.connectMax) ms", mustClose: true, at: now, into: &effects)
       timeouts += 1
@@ -165,7 +166,8 @@ public struct OutboundLink: Sendable {
       while let frame = try decoder.next() {
         guard case .handshaking = phase else {
           // After it has answered the handshake, an acceptor only reads.
-          return end("the other side sent more than its answer", mustClose: true, at: now, into: &effects)
+          return end(
+            "the peer sent unexpected data after its handshake", mustClose: true, at: now, into: &effects)
         }
         if frame.header.kind == .refusal {
           return refused(try Refusal(frame), at: now, into: &effects)

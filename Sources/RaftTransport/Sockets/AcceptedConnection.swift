@@ -119,7 +119,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     owner?.refusals.unknown &+= 1
     owner?.delegate?.violation(
       from: connection.remoteAddress,
-      reason: "no protocol begins with the byte 0x\(String(bytes.first ?? 0, radix: 16)); closed")
+      reason:
+        "unknown protocol, with the first byte 0x\(String(bytes.first ?? 0, radix: 16)); connection closed")
     connection.drop(.protocolError)
   }
 
@@ -130,7 +131,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     guard let owner, let security = owner.security else {
       isOver = true
       owner?.refusals.tls &+= 1
-      reportStranger("it speaks TLS, and this node has no key")
+      reportStranger("it uses TLS, but this node has no key or certificate")
       connection.write(Self.tlsLine)
       return connection.closeAfterFlush()
     }
@@ -197,7 +198,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     guard let owner, let identity = owner.identity else { return drop() }
     guard owner.admitPeer(self) else {
       owner.delegate?.violation(
-        from: connection.remoteAddress, reason: "too many connections of peers; closed")
+        from: connection.remoteAddress, reason: "too many peer connections; connection closed")
       return drop()
     }
     link = InboundLink(
@@ -283,7 +284,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     isOver = true
     timer?.cancel()
     close(connection)
-    reportLost(lost, reason: "the protocol was broken")
+    reportLost(lost, reason: "the peer violated the protocol")
   }
 
   private func reportLost(_ lost: RemotePeer?, reason: String) {

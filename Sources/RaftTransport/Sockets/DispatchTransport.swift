@@ -149,7 +149,8 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
       let isOutdatedLink = reason != objection && connection.certificate?.isForNodes == true
       if !isOutdatedLink { delegate?.violation(from: connection.remoteAddress, reason: "\(reason); closed") }
       connection.drop(
-        .tls, isOutdatedLink ? "the link began under a retired authority, and is made anew" : reason)
+        .tls,
+        isOutdatedLink ? "reconnecting, because the connection's certificate authority was retired" : reason)
     }
     loop.async { [weak self] in self?.judgeAgain(rest[(next + 1)...]) }
   }
@@ -330,7 +331,7 @@ extension DispatchTransport {
         ?? peers.first { link in link.peer.map { !(delegate?.isMember($0.node) ?? false) } ?? true }
       guard let other else { return false }
       recount(other, as: .reserve)
-      other.connection.close("its place was needed")
+      other.connection.close("closed to make room for another peer connection")
     }
     recount(link, as: .peers)
     return true

@@ -159,7 +159,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// input would reset the connection, and the other side might never see the response.
   public func closeAfterFlush(within milliseconds: UInt64 = 2_000) {
     loop.preconditionOnLoop()
-    guard phase == .open else { return phase == .connecting ? end("closed here") : () }
+    guard phase == .open else { return phase == .connecting ? end("closed by this side") : () }
     if isEncrypted, let session {
       session.end()
       send(session.takeOutput())
@@ -174,15 +174,15 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     lingerTimer = loop.schedule(after: milliseconds) { [weak self] in
       guard let self else { return }
       let pending = output.count
-      guard phase == .flushing else { return end("closed here") }
-      guard pending < pendingBefore else { return drop(.unreadReplies, "closed here") }
+      guard phase == .flushing else { return end("closed by this side") }
+      guard pending < pendingBefore else { return drop(.unreadReplies, "closed by this side") }
       limitLinger(milliseconds, pendingBefore: pending)
     }
   }
 
   private func finishOutput() {
     phase = .lingering
-    guard !hasInputEnded, Socket.endOutput(descriptor, of: loop) else { return end("closed here") }
+    guard !hasInputEnded, Socket.endOutput(descriptor, of: loop) else { return end("closed by this side") }
     if isReadingPaused { resumeReading() }
     loop.async { self.readAvailable() }
   }
@@ -240,7 +240,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
           take(UnsafeRawBufferPointer(rebasing: loop.scratch[..<count]))
         } else {
           lingerBudget -= count
-          if lingerBudget < 0 { return end("closed here") }
+          if lingerBudget < 0 { return end("closed by this side") }
         }
         // That was all. If more has arrived since, or the stream has ended, there will be another event.
         if count < loop.scratch.count { return }
@@ -259,7 +259,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     watch()
     switch phase {
     case .open: handler?.inputEnded(on: self)
-    case .lingering: end("closed here")
+    case .lingering: end("closed by this side")
     case .connecting, .flushing, .closed: break
     }
   }
@@ -422,7 +422,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   // MARK: - Closing
 
   /// Closes at once and drops any unsent data. The handler is notified in a later turn.
-  public func close(_ reason: String = "closed here") {
+  public func close(_ reason: String = "closed by this side") {
     loop.preconditionOnLoop()
     end(reason)
   }

@@ -106,7 +106,7 @@ final class PrivateKey: @unchecked Sendable {
 
   /// Generates a key on the curve P-256.
   init() throws(TLSError) {
-    guard let pointer = raftnode_new_key() else { throw .ofLibrary("a key cannot be made") }
+    guard let pointer = raftnode_new_key() else { throw .ofLibrary("a key cannot be generated") }
     self.pointer = pointer
   }
 
@@ -181,7 +181,7 @@ enum PEM {
       lists: try part { d2i_X509_CRL_bio($0, nil) }.map { RevocationList(owning: $0) })
     guard contents.certificates.isEmpty, contents.lists.isEmpty else { return contents }
     throw TLSError(
-      "it is binary, but no certificate or revocation list; convert keys and PKCS #12 files to PEM")
+      "it is binary, but not a certificate or revocation list; convert keys and PKCS #12 files to PEM")
   }
 
   private static func key(in text: Bytes) throws(TLSError) -> PrivateKey? {
@@ -199,7 +199,7 @@ enum PEM {
   }
 
   private static func buffer(holding text: Bytes) throws(TLSError) -> OpaquePointer {
-    guard let buffer = BIO_new(BIO_s_mem()) else { throw .ofLibrary("there is no memory") }
+    guard let buffer = BIO_new(BIO_s_mem()) else { throw .ofLibrary("out of memory") }
     _ = text.withUnsafeBytes { BIO_write(buffer, $0.baseAddress, Int32(clamping: $0.count)) }
     return buffer
   }
@@ -222,7 +222,7 @@ enum PEM {
 
   /// Returns the output of an OpenSSL function, which returns 1 on success.
   static func written(_ write: (OpaquePointer) -> Int32) throws(TLSError) -> Bytes {
-    guard let buffer = BIO_new(BIO_s_mem()) else { throw .ofLibrary("there is no memory") }
+    guard let buffer = BIO_new(BIO_s_mem()) else { throw .ofLibrary("out of memory") }
     defer { BIO_free(buffer) }
     guard write(buffer) == 1 else { throw .ofLibrary("a certificate or key cannot be written") }
     return buffer.takeAll()

@@ -23,7 +23,7 @@ struct CertificateIssue {
   func sign(_ key: PrivateKey, by authority: (certificate: Certificate, key: PrivateKey)?) throws(TLSError)
     -> Certificate
   {
-    guard let pointer = X509_new() else { throw .ofLibrary("there is no memory") }
+    guard let pointer = X509_new() else { throw .ofLibrary("out of memory") }
     let certificate = Certificate(owning: pointer)
     let issuer = authority?.certificate ?? certificate
     let subject = X509_get_subject_name(pointer)
@@ -37,7 +37,7 @@ struct CertificateIssue {
       X509_set_pubkey(pointer, key.pointer) == 1,
       X509_NAME_add_entry_by_NID(subject, NID_commonName, 0x1000, text, Int32(text.count), -1, 0) == 1,
       X509_set_issuer_name(pointer, X509_get_subject_name(issuer.pointer)) == 1
-    else { throw .ofLibrary("a certificate cannot be made") }
+    else { throw .ofLibrary("a certificate cannot be created") }
     for (kind, value) in extensions {
       guard raftnode_add_extension(pointer, issuer.pointer, kind, value) == 1 else {
         throw .ofLibrary("a certificate cannot have '\(value)'")

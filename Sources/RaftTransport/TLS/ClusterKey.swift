@@ -45,7 +45,8 @@ public struct ClusterKey: Sendable {
     guard let key = contents.key else { throw TLSError("it holds no private key") }
     let own = contents.certificates.filter { key.fits($0) }
     guard let authority = own.first(where: \.isSelfSigned), X509_check_ca(authority.pointer) == 1 else {
-      throw TLSError("it holds no authority with the private key, as 'raftnode key new' makes it")
+      throw TLSError(
+        "it holds no certificate authority with a private key; create a key file with 'raftnode key new'")
     }
     self.init(
       key: key, authority: authority, bridge: own.first { !$0.isSelfSigned },

@@ -45,6 +45,6 @@ extension TLSContext {
       swap(&speaker, &listener)
     }
     return speaker.failure?.replacing(
-      Self.foreignKeyHint, with: ": an authority or an intermediate one is missing")
+      Self.foreignKeyHint, with: ": a root or intermediate CA certificate is missing")
   }
 }

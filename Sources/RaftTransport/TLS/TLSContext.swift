@@ -43,7 +43,9 @@ public final class TLSContext: @unchecked Sendable {
   private init(
     _ certificate: Certificate?, trusting authorities: [Certificate], revoked: RevokedCertificates
   ) throws(TLSError) {
-    guard !authorities.isEmpty else { throw TLSError("no authority is given, so no node could be trusted") }
+    guard !authorities.isEmpty else {
+      throw TLSError("no certificate authority is given, so no node could be trusted")
+    }
     guard let pointer = SSL_CTX_new(TLS_method()) else { throw .ofLibrary("TLS is not available") }
     self.pointer = pointer
     self.revoked = revoked
@@ -86,7 +88,7 @@ public final class TLSContext: @unchecked Sendable {
   ) throws(TLSError) {
     guard let certificate = chain.first else { throw TLSError("it holds no certificate") }
     guard key.fits(certificate) else {
-      throw TLSError("the private key is not that of the first certificate")
+      throw TLSError("the private key does not match the first certificate")
     }
     try self.init(certificate, trusting: authorities, revoked: revoked)
     (intermediates, self.renewal) = (Array(chain.dropFirst()), renewal)
@@ -160,12 +162,12 @@ public final class TLSContext: @unchecked Sendable {
   {
     switch error {
     case X509_V_ERR_CERT_REVOKED: "its certificate \(certificate) was revoked"
-    case X509_V_ERR_CERT_HAS_EXPIRED: "its certificate \(certificate) ended on \(certificate.expiry)"
+    case X509_V_ERR_CERT_HAS_EXPIRED: "its certificate \(certificate) expired on \(certificate.expiry)"
     case X509_V_ERR_CERT_NOT_YET_VALID:
-      "its certificate \(certificate) does not count yet: compare the clocks"
+      "its certificate \(certificate) is not valid yet: compare the clocks"
     case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
       "its certificate is for \(certificate.hosts), not for \(host ?? "this host")"
-    case X509_V_ERR_INVALID_PURPOSE where isNode: "its certificate \(certificate) is not that of a node"
+    case X509_V_ERR_INVALID_PURPOSE where isNode: "its certificate \(certificate) is not a node certificate"
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT,
       X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE,
       X509_V_ERR_CERT_SIGNATURE_FAILURE:

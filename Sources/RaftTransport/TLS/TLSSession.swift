@@ -182,7 +182,7 @@ package final class TLSSession: @unchecked Sendable {
     let number = ERR_peek_error()
     let reason = ERR_GET_REASON(number)
     switch reason {
-    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE: return "it showed no certificate"
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE: return "it presented no certificate"
     case SSL_R_WRONG_VERSION_NUMBER, SSL_R_HTTP_REQUEST, SSL_R_PACKET_LENGTH_TOO_LONG:
       return "it does not speak TLS" + (role.isVisiting ? "" : ": a node without the cluster's key")
     case SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_REQUIRED: return "it requires a certificate"
@@ -191,10 +191,10 @@ package final class TLSSession: @unchecked Sendable {
     // Higher numbers are alerts from the other side.
     case SSL_AD_REASON_OFFSET...(SSL_AD_REASON_OFFSET + 255):
       let text = SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET).map { String(cString: $0) }
-      return "it ended the encryption: \(text ?? "no reason given")"
+      return "it aborted the TLS session: \(text ?? "no reason given")"
     default:
       let text = ERR_reason_error_string(number).map { String(cString: $0) }
-      return "no encryption could be agreed on: \(text ?? "the connection is broken")"
+      return "the TLS handshake failed: \(text ?? "the connection is broken")"
     }
   }
 
@@ -219,7 +219,7 @@ package final class TLSSession: @unchecked Sendable {
       while true {
         ERR_clear_error()
         let count = SSL_read(pointer, piece.baseAddress, Int32(piece.count))
-        guard notices <= Self.noticesMax else { return fail("it renews its keys without end") }
+        guard notices <= Self.noticesMax else { return fail("it sent too many TLS key updates") }
         guard count > 0 else {
           switch SSL_get_error(pointer, count) {
           case SSL_ERROR_WANT_READ: return

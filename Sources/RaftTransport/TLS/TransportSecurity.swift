@@ -33,7 +33,7 @@ public struct TransportSecurity: Sendable {
       return allowsPlainNodes
         ? nil : "it does not use TLS. Start it with the cluster's key, as the other nodes"
     }
-    guard let certificate = connection.certificate else { return "it showed no certificate" }
+    guard let certificate = connection.certificate else { return "it presented no certificate" }
     return certificate.isForNodes ? nil : "its certificate \(certificate) is a client's"
   }
 

@@ -18,7 +18,7 @@ struct ValueReader {
     case .module:
       let name = Self.name(ofModuleType: try input.length())
       try input.skipModuleData()
-      input.omission = "its type, \(name), belongs to a module of Redis"
+      input.omission = "its type, \(name), belongs to a Redis module"
     }
     if let reason = input.omission { try take(.skipped(reason)) }
   }

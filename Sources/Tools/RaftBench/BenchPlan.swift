@@ -101,7 +101,7 @@ public struct BenchPlan: Sendable {
       return "a warm-up of \(warmUpSeconds) seconds; allowed are 0 to 86400"
     }
     if !(0.01...3_600).contains(patienceSeconds) {
-      return "a patience of \(patienceSeconds) seconds; allowed are 0.01 to 3600"
+      return "a timeout of \(patienceSeconds) seconds; allowed are 0.01 to 3600"
     }
     if let rate, !(0.1...10_000_000).contains(rate) {
       return "a rate of \(rate) requests a second; allowed are 0.1 to 10000000"

@@ -74,10 +74,10 @@ extension BenchReport {
     lines += [
       "",
       "longest time without a success: \(Self.milliseconds(longestGap)) ms",
-      "processor time of the generator: \(Self.decimal(generatorSeconds, 2)) s, "
+      "CPU time of the generator: \(Self.decimal(generatorSeconds, 2)) s, "
         + "\(Self.decimal(100 * generatorSeconds / max(seconds, 1e-9), 0)) % of one core",
     ]
-    if reconnections > 0 { lines.append("connections that had to be made anew: \(reconnections)") }
+    if reconnections > 0 { lines.append("reconnections: \(reconnections)") }
     lines += failures.map { "failed: \($0.count) with \($0.code): \($0.example)" }
     return lines.joined(separator: "\n")
   }

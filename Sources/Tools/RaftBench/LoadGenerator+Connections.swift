@@ -35,14 +35,14 @@ extension LoadGenerator {
       let isReady = try connection.begin(plan, host: address.host)
       isOpen = isReady ? true : try connection.goOn()
     } catch {
-      throw BenchError("\(address.name) does not let clients in: \(error)")
+      throw BenchError("\(address.name) rejects clients: \(error)")
     }
     guard isOpen else { throw silence(address, patience) }
   }
 
   private func silence(_ address: BenchAddress, _ patience: Double) -> BenchError {
     BenchError(
-      "\(address.name) does not answer: it takes the connection, and is silent for \(patience) seconds")
+      "\(address.name) does not answer: it accepted the connection, but was silent for \(patience) seconds")
   }
 
   /// Reads one key, and expects an answer without an error.
@@ -51,7 +51,9 @@ extension LoadGenerator {
     let connection = BenchConnection(node: node, depth: 1)
     try open(connection, patience)
     let error = encoder.probe.withUnsafeBytes { connection.send($0) }
-    guard error == 0 else { throw BenchError("\(address.name) takes no request: \(systemReason(error))") }
+    guard error == 0 else {
+      throw BenchError("sending a request to \(address.name) failed: \(systemReason(error))")
+    }
     var answer: [UInt8] = []
     while true {
       let count: Int?
@@ -86,7 +88,7 @@ extension LoadGenerator {
         "\(plan.clients) clients need \(needed) open files; the system allows \(limit.most) (ulimit -n)")
     }
     guard OpenFileLimit.raise(to: needed) else {
-      throw BenchError("\(needed) open files are refused: \(systemReason())")
+      throw BenchError("the open file limit cannot be raised to \(needed): \(systemReason())")
     }
   }
 

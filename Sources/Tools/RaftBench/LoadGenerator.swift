@@ -200,7 +200,8 @@ public final class LoadGenerator {
 
   func foreign(at node: Int) -> BenchError {
     BenchError(
-      "\(addresses[node].name) does not answer as \(plan.wireProtocol == .json ? "JSON" : "RESP") demands")
+      "\(addresses[node].name) sent a reply that is not valid \(plan.wireProtocol == .json ? "JSON" : "RESP")"
+    )
   }
 
   /// Whether a request falls into the measured period. At a fixed rate, the time when it was due counts.

@@ -11,12 +11,12 @@ package struct ImportCommand: OperatorCommand {
     commandName: "import", abstract: "Copy keys from a backup, or from a file or server of Redis or Valkey.",
     discussion: """
       Each key replaces one of the same name, so you can repeat an import that was interrupted. \
-      The command names the keys that it can't take, and then ends with status 1.
+      The command names the keys that it can't import, and then exits with status 1.
       """)
 
   @Argument(
     help: ArgumentHelp(
-      "A snapshot file; a backup place; an RDB or append-only file, also in gzip; an appendonlydir; "
+      "A snapshot file; a backup destination; an RDB or append-only file, also in gzip; an appendonlydir; "
         + "- for standard input; or redis://[[USER]:PASSWORD@]HOST[:PORT], with rediss:// for TLS. "
         + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file(),
     transform: TypedText.path)
@@ -37,13 +37,14 @@ package struct ImportCommand: OperatorCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The authorities that signed the source's certificate. (default: those of the system)",
+      "The certificate authorities that signed the source's certificate. (default: those of the system)",
       valueName: "file"),
     completion: .file(), transform: TypedText.path)
   var sourceAuthority: String?
 
   @Option(
-    help: ArgumentHelp("A certificate to show to the source, with its private key.", valueName: "file"),
+    help: ArgumentHelp(
+      "A client certificate to present to the source, with its private key.", valueName: "file"),
     completion: .file(), transform: TypedText.path)
   var sourceCertificate: String?
 

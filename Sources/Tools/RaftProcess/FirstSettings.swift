@@ -63,7 +63,7 @@ package struct FirstSettings: Hashable, Sendable {
       }
       logger.notice(
         """
-        the cluster's \(setting.name) is '\(setting.text(of: number))', which wins over --\(setting.name) \
+        the cluster's \(setting.name) is '\(setting.text(of: number))', which overrides --\(setting.name) \
         '\(setting.text(of: change.number))'; to change it, use raftnode config set
         """)
     }

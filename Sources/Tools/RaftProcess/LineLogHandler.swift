@@ -30,7 +30,10 @@ package struct LineLogHandler: LogHandler {
       }
       let gap =
         dropped == 0
-        ? "" : Self.line(now, .warning, "\(dropped) lines were not logged: the log was not read") + "\n"
+        ? ""
+        : Self.line(
+          now, .warning, "\(dropped) log lines were dropped, because standard error was not read fast enough")
+          + "\n"
       dropped = 0
       StandardError.write(gap + Self.line(now, event.level, event.message.description))
     }

@@ -73,7 +73,8 @@ package enum Quantity {
 
   private static func unknown(_ term: Term, _ advice: String) -> UsageError {
     UsageError(
-      "\(term.unit.isEmpty ? "'\(term.number)' has no unit" : "'\(term.unit)' is no unit"); \(advice)")
+      "\(term.unit.isEmpty ? "'\(term.number)' has no unit" : "'\(term.unit)' is not a known unit"); \(advice)"
+    )
   }
 
   /// Splits a text into numbers with their units, at least one.

@@ -29,14 +29,15 @@ package struct StatusNotes {
       lines.append(
         (
           .notice,
-          "the feature level has risen to \(status.level), so no node can go back to a version without it"
+          "the feature level has risen to \(status.level), so no node can be downgraded to a version without it"
         ))
     } else if level == nil, status.heldLevel == status.level {
       lines.append((.notice, "this node holds the feature level at \(status.level) (--hold-level)"))
     }
     level = status.level
     if isCutOff, !wasCutOff {
-      lines.append((.warning, "no leader for some seconds: clients that need one are sent away"))
+      lines.append(
+        (.warning, "no leader for several seconds: clients that need one are rejected or disconnected"))
     }
     wasCutOff = isCutOff
     return lines + (status.dataBytesMax.map { linesOfData(status, limit: $0, source) } ?? [])
@@ -60,7 +61,8 @@ package struct StatusNotes {
     if fullLooks == Self.looksUntilFull {
       return [(.warning, "the data has reached its limit of \(words): writes that add data are rejected")]
     }
-    return before >= Self.looksUntilFull && fullLooks == 0 ? [(.info, "the data can grow again")] : []
+    return before >= Self.looksUntilFull && fullLooks == 0
+      ? [(.info, "the data is below its limit again: writes are accepted")] : []
   }
 
   private static func source(of limit: Int?, in replica: KeyValueReplica) -> String {

@@ -17,7 +17,7 @@ package enum TypedText {
     }
     if let mark = rest.firstRange(of: "://") {
       guard schemes.contains(rest[..<mark.lowerBound].lowercased()) else {
-        throw UsageError("'\(rest[..<mark.upperBound])' is no protocol of a node; write HOST:PORT")
+        throw UsageError("'\(rest[..<mark.upperBound])' is not a supported URL scheme; write HOST:PORT")
       }
       rest = rest[mark.upperBound...]
     }
@@ -45,7 +45,8 @@ package enum TypedText {
       // The wildcard stands for one label.
       let host = name.hasPrefix("*.") ? "x\(name.dropFirst())" : String(name)
       guard (try? Endpoint(host: host, port: 1)) != nil else {
-        throw UsageError("'\(item)' is no host; write a name, *.DOMAIN or an IP address, without a port")
+        throw UsageError(
+          "'\(item)' is not a valid host; write a name, *.DOMAIN or an IP address, without a port")
       }
       return String(name)
     }

@@ -196,7 +196,7 @@ extension SimulatedWorld {
     var identity =
       try node.store.identity() ?? NodeIdentity(node: node.id, cluster: nil, address: node.address)
     if found != nil, identity.cluster == nil {
-      throw .corrupt("there is a log, and no cluster to which it belongs")
+      throw .corrupt("the data directory has a Raft log, but no cluster id")
     }
     identity.address = node.address
     if try node.store.identity() != identity { try node.store.setIdentity(identity) }

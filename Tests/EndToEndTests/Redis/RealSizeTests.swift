@@ -217,7 +217,8 @@ extension EndToEnd {
             undone += replies.count { $0.hasPrefix("-EXECABORT") }
           }
           try leader.node.startAgain()
-          try leader.node.awaitLog(StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
+          try leader.node.awaitLog(
+            StoreChoice.ofThisRun == .memory ? "joined cluster" : "restarted as a member of cluster")
           try leader.node.insist(on: Request.get("caught-up"))
           // A memory node returns as a learner, which answers reads. Until it votes, the next kill ends the majority.
           let returned = try leader.node.awaitAnswer().id

@@ -63,7 +63,7 @@ struct ChangeReader {
       }
       guard let other = otherNodes?.popLast() else {
         let message =
-          "no node remembers all changes from version \(position?.from ?? 0) on; read the data again"
+          "no node retains the changes since version \(position?.from ?? 0); read the data again"
         throw KeyValueError(.historyLost, message, key: key)
       }
       do { try await subscribe(on: other, until: store.deadline(nil)) } catch {

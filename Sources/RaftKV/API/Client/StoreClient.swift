@@ -201,7 +201,7 @@ final class StoreClient: @unchecked Sendable {
   }
 
   private func timeOut(_ call: StoreCall) {
-    let message = "no node completed the request in time" + (obstacle.map { "; last obstacle: \($0)" } ?? "")
+    let message = "no node completed the request in time" + (obstacle.map { "; last error: \($0)" } ?? "")
     // Its link bears a long silence, so the next call would wait for the same frozen node.
     if call.isSent, !call.request.isRepeatable { pool.leave(call.node) }
     finish(call, .failure(KeyValueError(.timedOut, message)))

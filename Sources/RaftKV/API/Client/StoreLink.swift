@@ -202,7 +202,9 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
       return
     }
     guard let refusal = line.object("error") else {
-      guard type != nil else { return fail(KeyValueError(.unreachable, "its answer isn't a raftnode's")) }
+      guard type != nil else {
+        return fail(KeyValueError(.unreachable, "its reply isn't in raftnode's protocol"))
+      }
       asked.popFirst()?(.success(line))
       return
     }

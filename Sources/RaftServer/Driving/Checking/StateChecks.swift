@@ -86,7 +86,7 @@ struct StateChecks: Sendable {
 
   mutating func didHash(_ entry: EntryID, _ digest: Bytes, in node: CheckSituation) -> [CheckAction] {
     if hashing == entry { hashing = nil }
-    let warning = "the state of this node cannot be encoded, so it was not checked"
+    let warning = "the state of this node cannot be encoded, so it was not verified"
     let actions: [CheckAction] = digest.isEmpty ? [.notify(.warning, warning)] : []
     guard var round = record.ledger.rounds.first(where: { $0.entry == entry }) else { return actions }
     _ = useKeptState(at: entry.index, in: node)

@@ -24,8 +24,10 @@ struct StateLender: Sendable {
   ) -> [CheckAction] {
     let deadline = node.deadline(in: StateRepair.patienceMilliseconds)
     guard let loan else {
-      guard offset == 0 else { return answer(peer, number, .refusal("it no longer has the copy")) }
-      guard !isRepairing else { return answer(peer, number, .refusal("it is being repaired itself")) }
+      guard offset == 0 else {
+        return answer(peer, number, .refusal("the source no longer has the snapshot"))
+      }
+      guard !isRepairing else { return answer(peer, number, .refusal("the source is being repaired itself")) }
       guard node.applied.index >= lowest else { return [] }
       self.loan = Loan(borrower: peer, id: number, deadline: deadline)
       return [.store(.lend)]
@@ -53,7 +55,7 @@ struct StateLender: Sendable {
 
   mutating func didRead(_ snapshot: Snapshot, at offset: UInt64, _ bytes: Bytes?) -> [CheckAction] {
     guard let loan, loan.snapshot == snapshot else { return [] }
-    guard let bytes else { return refuse("it no longer has the copy") }
+    guard let bytes else { return refuse("the source no longer has the snapshot") }
     return answer(loan.borrower, loan.id, .piece(snapshot, offset: offset, bytes))
   }
 

@@ -68,7 +68,7 @@ struct StateRepair: Sendable {
     guard node.now >= attempt.deadline else { return actions }
     let reason =
       attempt.stage == .copied
-      ? "the log of this node does not reach the copy; wait until it has caught up"
+      ? "this node's log is behind the received snapshot; wait until it has caught up"
       : "\(node.configuration.name(of: attempt.source)) does not answer, or has applied less than this node"
     return actions + fail(reason)
   }
@@ -103,7 +103,7 @@ struct StateRepair: Sendable {
   /// Handles a stored chunk. Returns nil if it doesn't belong to a repair.
   mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: CheckSituation) -> [CheckAction]? {
     guard attempt?.stage == .storing, attempt?.snapshot?.fingerprint == piece.fingerprint else { return nil }
-    guard isSound else { return fail("the copy arrived damaged") }
+    guard isSound else { return fail("the snapshot arrived damaged") }
     attempt?.deadline = node.deadline(in: Self.patienceMilliseconds)
     attempt?.storedBytes = piece.end
     status?.receivedBytes = piece.end

@@ -99,7 +99,7 @@ final class BackupChecker: @unchecked Sendable {
         check.failure.isEmpty != (history.audit?.check?.failure ?? "").isEmpty
       else { return }
       let result = check.failure.isEmpty ? "succeeds again" : "failed: \(check.failure)"
-      tell("reading back the backups at \(lane.place) \(result)", !check.failure.isEmpty)
+      tell("verifying the backups at \(lane.place) \(result)", !check.failure.isEmpty)
     }
   }
 }

@@ -83,11 +83,12 @@ extension BackupState {
         .dataShrunk, at: nil, "The data has shrunk by more than half, so \($0.backup.name) is kept.")
     }
     if storedSpan != nil, !history.failure.isEmpty, !isFailing {
-      problems.append(.init(.logNotStored, at: nil, "The log is not being stored: \(history.failure)."))
+      problems.append(.init(.logNotStored, at: nil, "Log archiving is failing: \(history.failure)."))
     }
     if let failure = failureOfCheck(at: now) {
       problems.append(
-        .init(.notRestorable, at: nil, "Not everything that was stored can be restored: \(failure)."))
+        .init(
+          .notRestorable, at: nil, "Some backups or archived log segments cannot be restored: \(failure)."))
     }
     return problems
   }
@@ -96,10 +97,10 @@ extension BackupState {
   fileprivate func failureOfCheck(at now: UInt64) -> String? {
     guard let audit = history?.audit, claim(at: now) != nil else { return nil }
     if let check = audit.check, !check.failure.isEmpty {
-      return "\(check.node) has looked at the destination, and \(check.failure)"
+      return "\(check.node) has verified the destination, and found that \(check.failure)"
     }
     let expiry = audit.check?.expiry ?? (success?.time ?? 0) &+ BackupChecker.graceMilliseconds
-    return now < expiry ? nil : "no member has read the destination back in time"
+    return now < expiry ? nil : "the verification of the backup destination is overdue"
   }
 
   fileprivate func keptJSON(at now: UInt64) -> JSONValue {

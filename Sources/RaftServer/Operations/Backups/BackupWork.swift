@@ -61,14 +61,14 @@ final class BackupWork: @unchecked Sendable {
     sentBytes.store(offset, ordering: .relaxed)
     let result = ask { $0.readSnapshot(copy.id, from: offset, then: $1) }
     guard case .success(let piece?) = result, !piece.isEmpty else {
-      throw BackupError("the node does not hold the copy of its data any more")
+      throw BackupError("the node has released its snapshot of the data; try again")
     }
     return piece
   }
 
   /// Deletes what is no longer needed. If that fails, it returns the reason, and the new backup is still valid.
   private func tidy(_ store: any BackupStore) -> String {
-    var complaint = "old backups are not deleted"
+    var complaint = "old backups were not deleted"
     do throws(BackupError) {
       let rotation = try BackupRotation(in: store, after: name)
       let state = try confirm()
@@ -85,7 +85,7 @@ final class BackupWork: @unchecked Sendable {
         try checkDeleting()
         try store.delete(name)
       }
-      complaint = "the parts of interrupted uploads are not removed"
+      complaint = "the parts of interrupted uploads were not removed"
       try rotation.removeRemains()
       return ""
     } catch {
@@ -107,7 +107,7 @@ final class BackupWork: @unchecked Sendable {
   /// slow rotation goes on.
   private func checkDeleting() throws(BackupError) {
     if try confirm().history?.audit?.check?.needsBackup == true {
-      throw BackupError("the newer ones could not be read back")
+      throw BackupError("the newer backups could not be verified")
     }
     guard case .success(false) = ask({ $1(.success($0.currentStatus.checks?.difference != nil)) }) else {
       throw BackupError("the nodes have different data; see raftnode verify")

@@ -30,7 +30,7 @@ package final class LogReplay {
     guard let base else {
       let oldest = try log.oldestBackup()
       throw BackupError(
-        "that is before the oldest backup, which is of \(Self.text(oldest.time, oldest.revision))")
+        "that is before the oldest backup, which is from \(Self.text(oldest.time, oldest.revision))")
     }
     (self.log, self.base, self.point) = (log, base, point)
     reached = (base.index, base.time, base.revision)
@@ -60,7 +60,7 @@ package final class LogReplay {
       for entry in entries {
         let goesOn: Bool
         do { goesOn = try apply(entry, to: &applier, observe, preview) } catch let error as MalformedBytes {
-          throw .corrupt("entry \(entry.id) of the stored log cannot be applied: \(error)")
+          throw .corrupt("entry \(entry.id) of the log archive cannot be applied: \(error)")
         } catch {
           throw .failed("\(error)")
         }
@@ -82,7 +82,7 @@ package final class LogReplay {
   private func nextEntries() throws(StoreError) -> [Entry<Bytes>] {
     // Counter-example to taking the backup: a cleaner has removed all files named `*.log`, and nobody notices.
     guard log.hasPieces || point != .latest else {
-      throw .corrupt("there is no stored log after the backup of \(reachedText); \(advice)")
+      throw .corrupt("there is no log archive after the backup of \(reachedText); \(advice)")
     }
     do throws(BackupError) {
       let entries = try log.entries(after: reached.index, of: base.cluster)
@@ -96,9 +96,10 @@ package final class LogReplay {
       if isGap, !point.includes(revision: reached.revision &+ 1, time: 0) { return [] }
       failure = error
       throw isGap
-        ? .corrupt("the stored log breaks off at \(reachedText): \(error); \(advice)") : .failed("\(error)")
+        ? .corrupt("the log archive is unreadable after \(reachedText): \(error); \(advice)")
+        : .failed("\(error)")
     }
-    throw .corrupt("the stored log ends earlier, at \(reachedText); \(advice)")
+    throw .corrupt("the log archive ends earlier, at \(reachedText); \(advice)")
   }
 
   /// Applies the commands of an entry that come before the moment. Returns whether later ones may do so too.

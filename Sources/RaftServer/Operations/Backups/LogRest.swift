@@ -36,8 +36,8 @@ final class LogRest: @unchecked Sendable {
 
   /// The line for the node's log if it gives up now.
   var complaint: String {
-    "backup of the log: this node could not store the entries \(stored.next) to \(end) at \(lane.place): "
-      + (failure ?? "the place is too slow")
+    "log archiving: this node could not upload the entries \(stored.next) to \(end) to \(lane.place): "
+      + (failure ?? "the destination is too slow")
   }
 
   func isOver(at now: UInt64) -> Bool {

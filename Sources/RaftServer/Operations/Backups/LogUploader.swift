@@ -52,7 +52,7 @@ final class LogUploader: @unchecked Sendable {
       let cluster = replica.currentStatus.clusterID
     else { return }
     if let uploadingSince = lane.uploadingSince {
-      if now >= uploadingSince + Self.uploadMillisecondsMax { fail(span, "the place does not answer") }
+      if now >= uploadingSince + Self.uploadMillisecondsMax { fail(span, "the destination does not answer") }
       return
     }
     guard span.cluster == cluster.rawValue else { return begin(history, in: range, of: cluster) }
@@ -96,7 +96,9 @@ final class LogUploader: @unchecked Sendable {
     guard replica?.isLeader == true else { return }
     var start = range.upperBound.rawValue
     if history.span.cluster == cluster.rawValue {
-      tell("backup of the log: entries after \(history.span.stored) were dropped; a new span begins", true)
+      tell(
+        "log archiving: entries after \(history.span.stored) were dropped "
+          + "before their upload, so point-in-time recovery has a gap", true)
     } else if let backup = history.referenceHere, backup.name.hasPrefix("\(cluster)/"),
       range.contains(LogIndex(backup.index))
     {
@@ -108,7 +110,7 @@ final class LogUploader: @unchecked Sendable {
   private func fail(_ span: BackupHistory.Span, _ reason: String) {
     waitsUntil = loop.milliseconds + Self.retryMilliseconds
     guard let replica, replica.isLeader, replica.latestBackups?.history?.failure == "" else { return }
-    tell("backup of the log failed: \(reason)", true)
+    tell("log archiving failed: \(reason)", true)
     report(.failed(span: span.id, reason: reason))
   }
 

@@ -75,7 +75,7 @@ package struct HTTPParser {
       headBytes += 1
       guard headBytes <= Self.headBytesMax else {
         throw HTTPRefusal(
-          status: .headTooLarge, reason: "a request has at most \(Self.headBytesMax) bytes before its body")
+          status: .headTooLarge, reason: "the request's headers exceed \(Self.headBytesMax) bytes")
       }
       guard bytes[position - 1] == UInt8(ascii: "\n") else { continue }
       var line = bytes[lineStart..<position - 1]
@@ -101,13 +101,13 @@ package struct HTTPParser {
     guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > line.startIndex,
       !line[..<colon].contains(where: { $0 <= 0x20 })
     else {
-      throw HTTPRefusal(status: .badRequest, reason: "a line is no field: it has to be NAME: VALUE")
+      throw HTTPRefusal(status: .badRequest, reason: "a header line is malformed: it must be NAME: VALUE")
     }
     let value = Bytes(line[(colon + 1)...]).trimmed
     switch Self.lowered(line[..<colon]) {
     case "authorization":
       guard request?.authorization == nil else {
-        throw HTTPRefusal(status: .badRequest, reason: "the field Authorization is there twice")
+        throw HTTPRefusal(status: .badRequest, reason: "the request has two Authorization headers")
       }
       request?.authorization = value
     case "host": request?.host = Self.lowered(value)
@@ -120,7 +120,7 @@ package struct HTTPParser {
       }
     case "content-length" where value == [UInt8(ascii: "0")]: break
     case "content-length", "transfer-encoding":
-      throw HTTPRefusal(status: .badRequest, reason: "GET and HEAD have no body here")
+      throw HTTPRefusal(status: .badRequest, reason: "a GET or HEAD request must not have a body")
     default: break
     }
   }
@@ -129,7 +129,7 @@ package struct HTTPParser {
     let words = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
     guard words.count == 3, isVersion(words[2]), let path = path(of: words[1]) else {
       throw HTTPRefusal(
-        status: .badRequest, reason: "a request begins with METHOD /PATH HTTP/1.1")
+        status: .badRequest, reason: "a request must begin with METHOD /PATH HTTP/1.1")
     }
     guard isMethod(words[0]) else {
       throw HTTPRefusal(status: .badMethod, reason: "only GET and HEAD are served")

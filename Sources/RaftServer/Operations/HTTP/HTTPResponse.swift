@@ -65,9 +65,9 @@ extension HTTPResponse {
   /// Creates the response for a connection that the node closes.
   package init(closing refusal: ClientRefusal) {
     switch refusal {
-    case .tooManyClients: self.init(.unavailable, "this node has as many clients as it can serve")
+    case .tooManyClients: self.init(.unavailable, "this node has reached its limit of clients")
     case .plainText: self.init(.forbidden, "this node takes encrypted connections only; use https")
-    case .memory: self.init(.unavailable, "the clients of this node have it hold too much")
+    case .memory: self.init(.unavailable, "this node has reached its limit of memory for clients")
     }
   }
 }

@@ -59,7 +59,7 @@ extension OperatedReplica {
       return HTTPResponse(
         .ok, type: "text/plain; version=0.0.4; charset=utf-8",
         body: Bytes(metrics.text.utf8))
-    default: return HTTPResponse(.notFound, "there are /, /health, /livez, /metrics and /readyz")
+    default: return HTTPResponse(.notFound, "the paths are /, /health, /livez, /metrics and /readyz")
     }
   }
 

@@ -11,13 +11,13 @@ extension MetricsText {
       peers.map { ($0.address, $0.sentBytes) })
     write(
       "raftnode_peer_round_trip_seconds",
-      "Time of a message to a member and back, without the time that it held it.", by: "peer",
+      "Round-trip time to a member, excluding its processing time.", by: "peer",
       peers.map { ($0.address, $0.roundTrips) })
   }
 
   mutating func write(_ refusals: ConnectionRefusals) {
     write(
-      "raftnode_connections_refused_total", .counter, "Connections that were turned away.", by: "reason",
+      "raftnode_connections_refused_total", .counter, "Rejected connections.", by: "reason",
       [("limit", refusals.limit), ("tls", refusals.tls), ("unknown", refusals.unknown)])
   }
 

@@ -115,10 +115,11 @@ package struct MetricsText: Sendable {
 
   mutating func write(_ metrics: ReplicaMetrics) {
     write(
-      "raftnode_leader_changes_total", .counter, "Leaders that the node has seen come.", metrics.leaderChanges
+      "raftnode_leader_changes_total", .counter, "Leader changes that the node has seen.",
+      metrics.leaderChanges
     )
     write(
-      "raftnode_proposals_pending", .gauge, "Writes of this node that have not ended.", metrics.pendingWrites)
+      "raftnode_proposals_pending", .gauge, "Pending writes of this node.", metrics.pendingWrites)
     write(
       "raftnode_proposals_failed_total", .counter, "Writes that were refused, or whose outcome is unknown.",
       by: "outcome", [("not_executed", metrics.refusedWrites), ("unknown", metrics.unknownWrites)])
@@ -135,21 +136,22 @@ package struct MetricsText: Sendable {
         metrics.syncDurations)
     }
     write(
-      "raftnode_snapshots_installed_total", .counter, "Snapshots that took the place of the node's data.",
+      "raftnode_snapshots_installed_total", .counter, "Snapshots that the node has installed.",
       metrics.installedSnapshots)
     write(
-      "raftnode_snapshots_sent_total", .counter, "Snapshots sent to members that lacked too much.",
+      "raftnode_snapshots_sent_total", .counter, "Snapshots sent to members that were too far behind.",
       metrics.sentSnapshots)
     write("raftnode_log_bytes", .gauge, "Commands kept for members that lack them.", metrics.logBytes)
     write(
       "raftnode_database_bytes", .gauge, "Size of the files in the directory of the node.",
       metrics.databaseBytes)
     write(
-      "raftnode_loop_delay_seconds", "How late the loop of the node runs its timers.", metrics.loopDelays)
+      "raftnode_loop_delay_seconds", "Lag of the node's event loop.", metrics.loopDelays)
     write(metrics.peers)
     write(metrics.refusedConnections)
     write(
-      "raftnode_certificate_expiry_timestamp_seconds", .gauge, "Time at which a certificate ends.", by: "use",
+      "raftnode_certificate_expiry_timestamp_seconds", .gauge, "Time at which a certificate expires.",
+      by: "use",
       [("node", metrics.certificateExpiry), ("authority", metrics.authorityExpiry)]
         .compactMap { use, seconds in seconds.map { (use, $0) } })
   }
@@ -169,16 +171,16 @@ package struct MetricsText: Sendable {
   /// Writes the results of the checks that compare the members' data.
   mutating func write(_ checks: StateCheckStatus) {
     write(
-      "raftnode_data_differs", .gauge, "Whether a check has found members with different data.",
+      "raftnode_data_differs", .gauge, "Whether a verification has found members with different data.",
       checks.difference == nil ? 0 : 1)
     write(
       "raftnode_outvoted", .gauge, "Whether the data of the node differs from the majority's.",
       checks.isOutvoted ? 1 : 0)
     write(
       "raftnode_verify_last_complete_timestamp_seconds", .gauge,
-      "Time of the last check in which every member took part.", (checks.complete?.time ?? 0) / 1_000)
+      "Time of the last verification in which every member took part.", (checks.complete?.time ?? 0) / 1_000)
     write(
-      "raftnode_verify_interval_seconds", .gauge, "Time between two checks.",
+      "raftnode_verify_interval_seconds", .gauge, "Time between two verifications.",
       checks.intervalMilliseconds / 1_000)
   }
 

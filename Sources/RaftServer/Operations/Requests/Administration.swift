@@ -58,7 +58,7 @@ extension RequestFields {
     case "replace":
       let place = try text(of: "with", isRequired: true) ?? ""
       return .replace(member, with: try address(place, in: "with"))
-    default: throw refusal(.badAction, "an 'action' is add, remove, promote, demote or replace")
+    default: throw refusal(.badAction, "an 'action' must be add, remove, promote, demote or replace")
     }
   }
 
@@ -66,7 +66,7 @@ extension RequestFields {
     do {
       return try Endpoint(text).description
     } catch {
-      throw refusal(.badAction, "'\(field)' is the address of a node, host:port: \(error)")
+      throw refusal(.badAction, "'\(field)' must be the address of a node, host:port: \(error)")
     }
   }
 

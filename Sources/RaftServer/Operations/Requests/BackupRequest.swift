@@ -31,7 +31,7 @@ extension RequestFields {
     }
     switch action.string {
     case "schedule":
-      guard let place = try place() else { throw refusal(.badBackup, "a schedule has a 'to'") }
+      guard let place = try place() else { throw refusal(.badBackup, "a schedule needs a 'to'") }
       let seconds = try number("every", in: BackupState.Schedule.secondsAllowed)
       // The field isn't named `keep`, because in all requests that keeps the connection open.
       let keep = try number("copies", in: BackupState.Schedule.keepAllowed)
@@ -46,13 +46,13 @@ extension RequestFields {
     case "test":
       let token = document["token"] == nil ? nil : try number("token", in: 0...UInt64.max)
       return .test(place: try place(), token: token, clears: document["clear"]?.bool == true)
-    default: throw refusal(.badBackup, "the 'action' is schedule, off, now, dismiss or test")
+    default: throw refusal(.badBackup, "the 'action' must be schedule, off, now, dismiss or test")
     }
   }
 
   private func place() throws(RequestRefusal) -> String? {
     guard let value = document["to"] else { return nil }
-    guard let text = value.string else { throw refusal(.badBackup, "'to' is a string") }
+    guard let text = value.string else { throw refusal(.badBackup, "'to' must be a string") }
     do throws(BackupError) {
       return try BackupAddress(text).description
     } catch {
@@ -65,7 +65,7 @@ extension RequestFields {
     guard let number = document[name]?.integer(), allowed.contains(number) else {
       throw refusal(
         .badBackup,
-        "\"\(name)\" is a whole number from \(allowed.lowerBound) to \(allowed.upperBound)"
+        "\"\(name)\" must be a whole number from \(allowed.lowerBound) to \(allowed.upperBound)"
       )
     }
     return number
@@ -113,10 +113,10 @@ extension BackupRequest {
     _ steps: @escaping @Sendable (DestinationTest) throws(BackupError) -> BackupReply
   ) {
     guard let place = place ?? replica.latestBackups?.schedule?.place else {
-      return refuse(RequestRefusal(.badBackup, "there is no schedule: name the place to be tested in 'to'"))
+      return refuse(RequestRefusal(.badBackup, "there is no schedule: name the destination to test in 'to'"))
     }
     guard !replica.isTestingBackups else {
-      return refuse(RequestRefusal(.badBackup, "this node is in the middle of such a test; try again later"))
+      return refuse(RequestRefusal(.badBackup, "this node is already testing a destination; try again later"))
     }
     replica.isTestingBackups = true
     let worker = BackupWorker(label: "raftnode.backup.test", beside: replica.loop)

@@ -10,7 +10,7 @@ struct OperatorRequest: RequestFields {
   init(_ document: JSONDocument) throws(RequestRefusal) {
     self.document = document
     guard let name = try? text(of: "type", isRequired: true) else {
-      throw refusal(.badType, "a request has a 'type', which is a string")
+      throw refusal(.badType, "a request needs a 'type', which is a string")
     }
     (self.name, type) = (name, name.json.text)
   }
@@ -56,7 +56,7 @@ struct OperatorRequest: RequestFields {
     default:
       throw refusal(
         .unknownType,
-        "this node runs a program's own state machine, without keys, users or settings; "
+        "this node runs a custom state machine, without keys, users or settings; "
           + "its requests are status, member, transfer, clock, verify, repair, snapshot and backup")
     }
   }
@@ -70,7 +70,7 @@ struct OperatorRequest: RequestFields {
     } catch {
       throw typed(error)
     }
-    throw refusal(.notSupported, "this node runs a program's own state machine, which has no keys to compare")
+    throw refusal(.notSupported, "this node runs a custom state machine, which has no keys to compare")
   }
 
   private func typed(_ error: RequestRefusal) -> RequestRefusal { refusal(error.code, error.message) }

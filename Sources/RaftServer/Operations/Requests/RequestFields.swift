@@ -20,7 +20,7 @@ extension RequestFields {
       throw refusal(.badAction, "the request has no \"\(name)\"")
     }
     guard let text = value.string, text.utf8.count <= 256 else {
-      throw refusal(.badAction, "\"\(name)\" is a string of at most 256 bytes")
+      throw refusal(.badAction, "\"\(name)\" must be a string of at most 256 bytes")
     }
     return text
   }
@@ -31,7 +31,7 @@ extension RequestFields {
     switch value.string {
     case "linearizable", "lease": return false
     case "stale": return true
-    default: throw refusal(.badConsistency, "a 'consistency' is linearizable, lease or stale")
+    default: throw refusal(.badConsistency, "a 'consistency' must be linearizable, lease or stale")
     }
   }
 }

@@ -32,12 +32,12 @@ extension SnapshotRequest {
     }
     guard let text = id?.string, text.utf8.count <= 16, let number = UInt64(text, radix: 16) else {
       throw RequestRefusal(
-        .badSnapshot, "an 'id' is what the node has named a snapshot, up to 16 digits in hexadecimal",
+        .badSnapshot, "an 'id' must be a snapshot id from this node, of up to 16 hexadecimal digits",
         type: type)
     }
     guard let start = offset?.integer(), start < 1 << 53 else {
       throw RequestRefusal(
-        .badSnapshot, "an 'offset' is a whole number from 0 to 9007199254740991", type: type)
+        .badSnapshot, "an 'offset' must be a whole number from 0 to 9007199254740991", type: type)
     }
     self = .read(id: number, offset: start)
   }
@@ -93,7 +93,7 @@ extension JSONWriter {
     case .success(.unknown):
       writeError(
         type: Bytes(#""snapshot""#.utf8), code: "no_snapshot",
-        message: "the node holds no snapshot of this id, or not any more; take another one",
+        message: "the snapshot with this id is unknown or has expired; take another one",
         mayBeExecuted: false)
     }
   }

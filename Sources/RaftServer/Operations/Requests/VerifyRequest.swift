@@ -19,28 +19,28 @@ extension RequestFields {
   package func verifyRequest() throws(RequestRefusal) -> VerifyRequest {
     guard let action = try verifyText("action") else { return .start }
     guard let index = document["index"]?.integer() else {
-      throw refusal(.badVerify, "'index' is the whole number with which the leader has started the check")
+      throw refusal(.badVerify, "'index' must be the log index at which the leader started the verification")
     }
     guard let record = Bytes(hexadecimal: try verifyText("record")?[...] ?? "") else {
-      throw refusal(.badVerify, "'record' is a stored key in hexadecimal")
+      throw refusal(.badVerify, "'record' must be a stored key in hexadecimal")
     }
     switch action {
     case "digest", "list": return .records(LogIndex(index), from: record, isListed: action == "list")
     case "owner": return .owner(LogIndex(index), record: record)
-    default: throw refusal(.badVerify, "the 'action' is digest, list or owner")
+    default: throw refusal(.badVerify, "the 'action' must be digest, list or owner")
     }
   }
 
   package func repairRequest() throws(RequestRefusal) -> VerifyRequest {
     guard let node = try verifyText("addr"), let source = try verifyText("from") else {
-      throw refusal(.badVerify, "a repair names this node in 'addr', and the member to copy in 'from'")
+      throw refusal(.badVerify, "a repair must name this node in 'addr', and the member to copy in 'from'")
     }
     return .repair(node, from: source)
   }
 
   private func verifyText(_ name: StaticString) throws(RequestRefusal) -> String? {
     guard let value = document[name] else { return nil }
-    guard let text = value.string else { throw refusal(.badVerify, "'\(name)' is a string") }
+    guard let text = value.string else { throw refusal(.badVerify, "'\(name)' must be a string") }
     return text
   }
 }
@@ -53,7 +53,7 @@ extension VerifyRequest {
   >? {
     let status = replica.currentStatus
     guard status.checks != nil || status.clusterID == nil else {
-      throw RequestRefusal(.refused, "checks are turned off on this node (--verify off)")
+      throw RequestRefusal(.refused, "verification is turned off on this node (--verify off)")
     }
     switch self {
     case .start: return replica.beginCheck().map { JSONValue(["index": $0]) }

@@ -69,7 +69,7 @@ package struct HTTPAnswerParser: Sendable {
         let byte = bytes[position]
         position += 1
         headBytes += 1
-        guard headBytes <= Self.headBytesMax else { throw Self.unreadable("its head does not end") }
+        guard headBytes <= Self.headBytesMax else { throw Self.unreadable("its headers are too long") }
         guard byte == UInt8(ascii: "\n") else {
           line.append(byte)
           continue
@@ -137,7 +137,7 @@ package struct HTTPAnswerParser: Sendable {
       keepsConnection = words[0] != "HTTP/1.0"
       return
     }
-    guard let colon = text.firstIndex(of: ":") else { throw Self.unreadable("a line is no field") }
+    guard let colon = text.firstIndex(of: ":") else { throw Self.unreadable("a header line is malformed") }
     let value = text[text.index(after: colon)...].drop { $0 == " " || $0 == "\t" }
     let end = value.lastIndex { $0 != " " && $0 != "\t" }.map { value.index(after: $0) } ?? value.startIndex
     head.fields.append((text[..<colon].lowercased(), String(value[..<end])))

@@ -146,19 +146,21 @@ final class HTTPConnection {
   ) -> BackupError {
     if case .notSecure(let session) = failure, let host = session.host, let reason = session.distrust {
       return BackupError(
-        "the certificate of \(host) is not trusted: \(reason). AWS_CA_BUNDLE names another authority")
+        "the certificate of \(host) is not trusted: \(reason). To trust "
+          + "another certificate authority, set AWS_CA_BUNDLE")
     }
     let text =
       switch failure {
-      case .noAddress(let reason): "\(endpoint.host) has no address: \(reason)"
+      case .noAddress(let reason): "\(endpoint.host) cannot be resolved: \(reason)"
       case .noConnection(ETIMEDOUT):
         "\(endpoint) cannot be reached: no connection within \(patience.connecting) s"
       case .noConnection(let number): "\(endpoint) cannot be reached: \(systemReason(number))"
       case .silent(let isSending): "\(endpoint): \(isSending ? "it takes nothing" : "it does not answer")"
       case .broken(let number): "\(endpoint): the connection broke: \(systemReason(number))"
       case .closedInHandshake: "\(endpoint): it closed the connection during the handshake"
-      case .cut: "\(endpoint): the connection was cut"
-      case .notSecure(let session): "no encryption with \(session.host ?? ""): \(session.failure ?? "")"
+      case .cut: "\(endpoint): the connection was closed unexpectedly"
+      case .notSecure(let session):
+        "the TLS connection to \(session.host ?? "") failed: \(session.failure ?? "")"
       }
     return BackupError(text, isPassing: true)
   }

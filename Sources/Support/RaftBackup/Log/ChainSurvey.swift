@@ -168,16 +168,16 @@ package final class ChainSurvey {
       } else if backups.isEmpty {
         finding.failure = "all backups are missing"
       } else if start == claim.stored {
-        finding.failure = "the newest piece of the log is missing"
+        finding.failure = "the newest archived log segment is missing"
       } else if let base {
-        finding.failure = "backups or pieces of the log before \(base.name) are missing"
+        finding.failure = "backups or archived log segments before \(base.name) are missing"
       } else {
         finding.failure = "a backup, or the log up to entry \(start), is missing"
       }
     } else if !backups.contains(claim.backup) {
       (finding.failure, finding.needsBackup) = ("\(claim.backup) is missing", true)
     } else if claim.stored != nil, listing.end == nil, !listing.hasOldEnd {
-      (finding.failure, finding.needsBackup) = ("the mark of the log's end is missing", true)
+      (finding.failure, finding.needsBackup) = ("the end marker of the log archive is missing", true)
     }
     return finding
   }

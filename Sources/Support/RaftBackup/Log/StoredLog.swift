@@ -91,7 +91,7 @@ package struct StoredLog {
       throw gap("the entries \(missing.first) to \(last) are missing (\(missing))")
     }
     if end == nil, let last = pieces.last?.last {
-      throw gap("\(LogEnd(folder: folder, last: last)) is missing, so later pieces may be lost")
+      throw gap("\(LogEnd(folder: folder, last: last)) is missing, so later segments may be lost")
     }
     return []
   }

@@ -10,7 +10,7 @@ package enum BackupAddress: Hashable, Sendable, CustomStringConvertible {
   /// The maximum length of an address in bytes.
   package static let bytesMax = 1_024
   private static let allowed =
-    "a backup goes to s3://BUCKET/PREFIX or file:///FOLDER, of ASCII letters, digits and - _ . /"
+    "a backup destination is s3://BUCKET/PREFIX or file:///DIRECTORY, of ASCII letters, digits and - _ . /"
 
   /// Parses an address.
   ///
@@ -21,7 +21,7 @@ package enum BackupAddress: Hashable, Sendable, CustomStringConvertible {
     }
     // Object stores disagree on how to sign other characters.
     guard text.utf8.allSatisfy({ Self.isPlain($0) || $0 == UInt8(ascii: ":") }) else {
-      throw BackupError("'\(text)' has other characters: \(Self.allowed)")
+      throw BackupError("'\(text)' has invalid characters: \(Self.allowed)")
     }
     if text.hasPrefix("s3://") {
       var parts = text.dropFirst(5).split(separator: "/")
@@ -33,17 +33,17 @@ package enum BackupAddress: Hashable, Sendable, CustomStringConvertible {
       self = .bucket(bucket, prefix: parts.map { $0 + "/" }.joined())
     } else if text.hasPrefix("file:///") {
       let parts = text.dropFirst(8).split(separator: "/")
-      guard !parts.isEmpty else { throw BackupError("'\(text)' names no folder: \(Self.allowed)") }
+      guard !parts.isEmpty else { throw BackupError("'\(text)' names no directory: \(Self.allowed)") }
       try Self.check(parts, of: text)
       self = .folder(parts.map { "/" + $0 }.joined())
     } else {
-      throw BackupError("'\(text)' is no place for backups: \(Self.allowed)")
+      throw BackupError("'\(text)' is not a backup destination: \(Self.allowed)")
     }
   }
 
   private static func check(_ parts: [Substring], of text: String) throws(BackupError) {
     guard parts.allSatisfy({ $0 != "." && $0 != ".." && !$0.contains(":") }) else {
-      throw BackupError("'\(text)' has a part that is no name: \(allowed)")
+      throw BackupError("'\(text)' has an invalid path component: \(allowed)")
     }
   }
 

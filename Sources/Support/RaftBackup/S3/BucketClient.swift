@@ -64,7 +64,7 @@ final class BucketClient {
       let head = try exchange(request, body, digest) { _, bytes throws(BackupError) in
         content += bytes
         guard content.count <= Self.answerBytesMax else {
-          throw BackupError("the answer of \(endpoint) does not end")
+          throw BackupError("the response from \(endpoint) is too long")
         }
       }
       if let error = BackupError.ofAnswer(head, content, to: "\(endpoint)") { throw note(error, head) }
@@ -72,7 +72,7 @@ final class BucketClient {
         let answer = XMLText(content)
         guard answer.root == expected, answer.isWhole else {
           throw BackupError(
-            "\(endpoint) does not answer \(request.method) with a whole \(expected)", isPassing: true)
+            "\(endpoint) does not answer \(request.method) with a complete \(expected)", isPassing: true)
         }
       }
       return (head, content)
@@ -125,7 +125,8 @@ final class BucketClient {
     if head.status == 412 { throw download.replaced }
     if let error = BackupError.ofAnswer(head, refusal, to: "\(endpoint)") { throw note(error, head) }
     guard download.count >= download.total ?? 0 else {
-      throw BackupError("\(endpoint) ends \(download.key) after \(download.count) bytes", isPassing: true)
+      throw BackupError(
+        "\(endpoint) cut off the download of \(download.key) after \(download.count) bytes", isPassing: true)
     }
   }
 

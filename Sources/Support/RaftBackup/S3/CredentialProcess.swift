@@ -42,7 +42,7 @@ enum CredentialProcess {
       kill(child, SIGKILL)
       waitpid(child, &status, 0)
     }
-    throw failure(output.count > outputBytesMax ? "prints too much" : "does not end within \(seconds) s")
+    throw failure(output.count > outputBytesMax ? "prints too much output" : "timed out after \(seconds) s")
   }
 
   /// Starts a program, and returns 0 or the number of an error.

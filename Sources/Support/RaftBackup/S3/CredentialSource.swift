@@ -182,7 +182,7 @@ final class CredentialSource {
     let result = try Bytes(body.utf8).withRawBytes { body throws(BackupError) in
       try connection.exchange(method, path, fields, body) { _, bytes throws(BackupError) in
         answer += bytes
-        guard answer.count <= 1 << 20 else { throw BackupError("the answer of \(endpoint) does not end") }
+        guard answer.count <= 1 << 20 else { throw BackupError("the response from \(endpoint) is too long") }
       }
     }
     guard result.status == 200 else {

@@ -41,7 +41,7 @@ struct Download {
     }
     let numbers = (head["content-range"] ?? "").split { !$0.isNumber }.compactMap { UInt64($0) }
     guard let start = numbers.first, start <= count else {
-      throw BackupError("the server sends another part of \(key) than it was asked for", isPassing: true)
+      throw BackupError("the server sent the wrong byte range of \(key)", isPassing: true)
     }
     if numbers.count == 3 { total = numbers[2] }
     return start

@@ -35,10 +35,10 @@ extension BackupError {
       "Set addressing_style = virtual below s3 = in the profile"
     case "" where status == 407: "The proxy needs a login: http://USER:PASSWORD@HOST:PORT"
     case coldStorageCode: "The object is in an archive storage class, such as Glacier; restore it there first"
-    case "NoSuchBucket": "Make the bucket first"
+    case "NoSuchBucket": "Create the bucket first"
     case "InvalidAccessKeyId", "SignatureDoesNotMatch": "The credentials are wrong"
-    case "AccessDenied": "The credentials need the rights to put, get, list and delete objects"
-    case "" where status == 403: "The credentials are wrong, or lack a right"
+    case "AccessDenied": "The credentials need permission to put, get, list and delete objects"
+    case "" where status == 403: "The credentials are wrong, or lack a permission"
     default: nil
     }
   }

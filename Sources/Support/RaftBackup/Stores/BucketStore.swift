@@ -21,7 +21,7 @@ final class BucketStore: BackupStore {
     do throws(BackupError) {
       let head = try client.send(.init("HEAD", prefix + name)).head
       guard let length = head["content-length"].flatMap({ UInt64($0) }) else {
-        throw BackupError("the object store does not tell the length of \(name)")
+        throw BackupError("the object store did not report the size of \(name)")
       }
       return length
     } catch {
@@ -100,7 +100,7 @@ final class PartedObject: ObjectDraft {
     let answer = try client.send(
       .init("PUT", key, [("partNumber", "\(tags.count + 1)"), ("uploadId", upload)]), part)
     guard let tag = answer.head["etag"] else {
-      throw BackupError("the object store has taken a part, and does not name it", isPassing: true)
+      throw BackupError("the object store returned no ETag for an uploaded part", isPassing: true)
     }
     tags.append(tag)
   }
@@ -110,13 +110,13 @@ final class PartedObject: ObjectDraft {
       "POST", key, [("uploads", "")], answering: "InitiateMultipartUploadResult")
     let answer = XMLText(try client.send(request).body)
     guard let upload = answer["UploadId"] else {
-      throw BackupError("the object store does not take objects in parts")
+      throw BackupError("the object store does not support multipart uploads")
     }
     return upload
   }
 
   func complete() throws(BackupError) {
-    guard let upload else { throw BackupError("an object has at least one part") }
+    guard let upload else { throw BackupError("an upload needs at least one part") }
     let parts = tags.enumerated().map { number, tag in
       "<Part><PartNumber>\(number + 1)</PartNumber><ETag>\(Self.escaped(tag))</ETag></Part>"
     }

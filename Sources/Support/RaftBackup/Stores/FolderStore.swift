@@ -18,12 +18,12 @@ final class FolderStore: BackupStore {
     let hint =
       switch errno {
       case ENOENT where action == "read":
-        ". It may have been deleted, or not be mounted here. The folder has to exist on every node"
-      case ENOENT: ". The folder has to exist on every node"
+        ". It may have been deleted, or not be mounted here. The directory has to exist on every node"
+      case ENOENT: ". The directory has to exist on every node"
       case EACCES where action == "read":
         ". This user lacks the permission to read it; use the user of the nodes, or root"
-      case EACCES, EPERM: ". The user of raftnode needs the right to write there"
-      case EROFS: ". If raftnode runs as a service, allow the folder by ReadWritePaths in its unit"
+      case EACCES, EPERM: ". The user of raftnode needs permission to write there"
+      case EROFS: ". If raftnode runs as a service, allow the directory by ReadWritePaths in its unit"
       default: ""
       }
     return BackupError("\(path) cannot be \(action): \(systemReason())\(hint)")
@@ -45,7 +45,7 @@ final class FolderStore: BackupStore {
     var current = path
     while let folder = folders.popFirst() {
       current += "/\(folder)"
-      guard mkdir(current, 0o700) == 0 || errno == EEXIST else { throw Self.failure("made", current) }
+      guard mkdir(current, 0o700) == 0 || errno == EEXIST else { throw Self.failure("created", current) }
     }
     guard access(current, W_OK) == 0 else { throw Self.failure("written", current) }
     // Two nodes may write the same backup if one was wrongly believed to be down.

@@ -53,14 +53,15 @@ struct BackupImport: ParsableArguments {
     }
     if Self.takes(source) {
       guard hasRedisOptions else { return true }
-      throw UsageError("--follow, --compare, --flush and the options for certificates need a source of Redis")
+      throw UsageError("--follow, --compare, --flush and the options for certificates need a Redis source")
     }
     guard undo == nil else {
-      throw UsageError("--undo needs a backup place: s3://BUCKET/PREFIX or file:///FOLDER")
+      throw UsageError("--undo needs a backup destination: s3://BUCKET/PREFIX or file:///DIRECTORY")
     }
     guard moment.isGiven || keys.isGiven || dryRun else { return false }
     throw UsageError(
-      "--at, --before, --namespace, --match and --dry-run need a file of raftnode snapshot save, or a backup place"
+      "--at, --before, --namespace, --match and --dry-run need a file of "
+        + "raftnode snapshot save, or a backup destination"
     )
   }
 

@@ -228,7 +228,7 @@ final class KeyRestorer {
     read.add("version", true)
     let found = try target.ask(json: [read])[0]
     guard let data = found["data"], let version = data["version"]?.integer(UInt64.self) else {
-      return settle(item, as: .refused(found.refusal ?? "the node tells no version"))
+      return settle(item, as: .refused(found.refusal ?? "the node's reply has no version"))
     }
     // JSON takes only the time that is left, so an expiry comes back a little late.
     let left = key.value?.expiry.map { Double($0 - min($0 - 1, clock.now)) / 1_000 }

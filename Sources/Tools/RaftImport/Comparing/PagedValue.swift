@@ -38,7 +38,7 @@ final class PagedValue {
       }
     case .hash: try scan("HSCAN") { try readExpiries(of: Self.pairs($0)) }
     case .stream: try readStream(withEntries: withEntries)
-    case .module: throw RDBError.unsupported("its type belongs to a module of Redis")
+    case .module: throw RDBError.unsupported("its type belongs to a Redis module")
     }
   }
 

@@ -47,8 +47,8 @@ enum AppendOnlyFolder {
     guard names.count == 1 else {
       throw .noVolume(
         names.isEmpty
-          ? "the folder \(path) has no manifest; name an appendonlydir, or a file such as dump.rdb"
-          : "the folder \(path) has several manifests; name one of them")
+          ? "the directory \(path) has no manifest; name an appendonlydir, or a file such as dump.rdb"
+          : "the directory \(path) has several manifests; name one of them")
     }
     return "\(path)/\(names[0])"
   }

@@ -47,7 +47,7 @@ struct CommandReader {
     var (command, bytes) = (Command([], nil), 0)
     for index in 1...count {
       guard let length = try number(after: "$") else {
-        throw damage("announces \(count) words, but word \(index) has no valid length")
+        throw damage("announces \(count) arguments, but argument \(index) has no valid length")
       }
       if length > RDBInput.stringBytesMax {
         command.omission = RDBInput.omission(ofBytes: UInt64(length))
@@ -56,7 +56,7 @@ struct CommandReader {
       }
       let isKept = command.omission == nil || length <= Self.keyBytesMax
       guard let word = try word(of: length, isKept: isKept) else {
-        throw damage("has a word that doesn't end after its length, \(length)")
+        throw damage("has an argument that doesn't match its declared length, \(length)")
       }
       command.words.append(word)
       bytes += word.count

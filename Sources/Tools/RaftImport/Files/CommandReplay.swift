@@ -86,7 +86,7 @@ final class CommandReplay {
     if let keys = change.keys { return keys }
     // The commands of modules have a dot in their names, and start with their key.
     guard change.name.contains("."), change.words.count > 1 else {
-      throw Self.refusal(of: change, "nodes lack it")
+      throw Self.refusal(of: change, "raftnode doesn't support it")
     }
     return [RDBKey(change.words[1], in: change.database)]
   }

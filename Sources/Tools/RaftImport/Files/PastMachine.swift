@@ -67,7 +67,7 @@ final class PastMachine {
     let expiry = ask(key.command("PEXPIRETIME").words, in: key.database).unsigned
     let value = answer.content.flatMap(DumpedValue.init)
     try take(.key(key, value?.kind ?? .module, expiry: expiry.map(real)))
-    if value == nil { try take(.item(.skipped(answer.failure ?? "its type belongs to a module of Redis"))) }
+    if value == nil { try take(.item(.skipped(answer.failure ?? "its type belongs to a Redis module"))) }
     try value?.read { item in
       switch item {
       case .field(let field, let value, let time?): try take(.item(.field(field, value, expiry: real(time))))

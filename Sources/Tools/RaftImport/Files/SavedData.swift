@@ -35,7 +35,8 @@ final class SavedData {
     isPartial = parts == nil && (notes.isBase && replay == nil || AppendOnlyFolder.isPart(path))
     if isPartial {
       warnings.append(
-        "\(path) is only one part of an appendonlydir, so keys may be old or missing; import the whole folder with --flush"
+        "\(path) is only one part of an appendonlydir, so keys may be old or "
+          + "missing; import the whole directory with --flush"
       )
     }
     if notes.isShard {

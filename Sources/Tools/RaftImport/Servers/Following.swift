@@ -213,7 +213,10 @@ final class Following {
         "safe to switch: the source gets no writes, and a comparison shows that the cluster has all its data"
       )
     case .incomplete:
-      ("incomplete", "the source gets no writes, but the cluster lacks what was named as not imported")
+      (
+        "incomplete",
+        "the source gets no writes, but the cluster lacks the keys that were reported as not imported"
+      )
     }
   }
 }

@@ -59,7 +59,7 @@ struct RedisSource {
     ]
     let system = Environment.text(of: "SSL_CERT_FILE") ?? bundles.first { access($0, R_OK) == 0 }
     guard let path = authority ?? system else {
-      throw UsageError("this system has no trusted authorities; add --source-authority FILE")
+      throw UsageError("this system has no trusted certificate authorities; add --source-authority FILE")
     }
     let (trusted, own) = (try FileContent.smallFile(at: path), try certificate.map(FileContent.smallFile))
     do {

@@ -48,7 +48,7 @@ final class ReplicaFeed {
   }
 
   var unreadable: NodeError {
-    .notInTime("the source \(source.endpoint) doesn't answer like a Redis to its replica")
+    .notInTime("the source \(source.endpoint) doesn't follow the Redis replication protocol")
   }
 
   /// Connects, asks for the changes from an offset on, and returns the words of the answer.

@@ -165,7 +165,8 @@ final class SourceProbe: KeyServer {
       return offset
     }
     throw .notInTime(
-      "the source \(source.endpoint) doesn't tell its offset: \(answer.failure ?? "INFO lacks it")")
+      "the source \(source.endpoint) doesn't report its replication offset: \(answer.failure ?? "INFO lacks it")"
+    )
   }
 
   private static func selection(_ database: UInt64) -> [Bytes] { [Bytes](command: "SELECT \(database)") }

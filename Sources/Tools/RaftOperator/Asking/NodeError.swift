@@ -100,7 +100,7 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
     case .refused(let failure) where failure.code == "tls_required":
       "the cluster accepts only encrypted connections: add --key FILE with its key, or set \(NodeSecurity.variable)"
     case .refused(let failure): "\(failure.message) (\(failure.code), \(failure.outcome))"
-    case .unreadable(let address): "\(address) does not answer like a node of raftnode"
+    case .unreadable(let address): "\(address) does not answer in raftnode's protocol"
     case .notInTime(let reason), .senseless(let reason), .placeUnreachable(let reason),
       .placeRefused(let reason):
       reason

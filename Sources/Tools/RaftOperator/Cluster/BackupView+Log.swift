@@ -63,16 +63,17 @@ extension ClusterReport {
     if let reason = backup.log["failure"]?.string, !backup.isFailing {
       troubles.append(
         Problem(
-          .logNotStored, at: nil, "The log is not being stored at \(place): \(reason).",
+          .logNotStored, at: nil, "Log archiving to \(place) is failing: \(reason).",
           advice: "All members keep trying. To see which nodes can write there:",
           commands: [Words.command("raftnode", "backup", "test", "--ip", askedAt)]))
     }
     if let reason = backup.checked["failure"]?.string {
       troubles.append(
         Problem(
-          .notRestorable, at: nil, "Not everything that was stored at \(place) can be restored: \(reason).",
-          advice: "All nodes must share the same folder or bucket, and nothing else may delete there. "
-            + "To test that, and to go on from a new backup:",
+          .notRestorable, at: nil,
+          "Some backups or archived log segments at \(place) cannot be restored: \(reason).",
+          advice: "All nodes must share the same directory or bucket, and nothing else may delete there. "
+            + "To test that, and to continue from a new backup:",
           commands: ["test", "now"].map { Words.command("raftnode", "backup", $0, "--ip", askedAt) }))
     }
     return troubles

@@ -12,7 +12,8 @@ extension ClusterReport {
       !views.contains(where: { $0.heldLevel == newest.level })
     else { return "" }
     return
-      " The feature level then rises, and no node can go back. To keep the way back, add --hold-level \(newest.level)."
+      " The feature level then rises, which prevents a downgrade. To keep a "
+      + "downgrade possible, add --hold-level \(newest.level)."
   }
 
   /// Whether the nodes can still go back to the previous release.
@@ -22,14 +23,14 @@ extension ClusterReport {
     let holding = views.filter { $0.heldLevel == level }.map(\.address)
     if !holding.isEmpty {
       return [
-        "Feature level \(level) is held by \(Words.list(holding)), so the nodes can go back to version \(oldest). "
-          + "To finish the upgrade, restart without --hold-level."
+        "Feature level \(level) is held by \(Words.list(holding)), so the nodes can be "
+          + "downgraded to version \(oldest). To finish the upgrade, restart without --hold-level."
       ]
     }
     guard oldest != Self.releases.first?.version else { return [] }
     let late = views.filter { $0.heldLevel ?? level < level }.map(\.address)
     return [
-      "The feature level is \(level), so no node can go back to a version before \(oldest)."
+      "The feature level is \(level), so no node can be downgraded to a version before \(oldest)."
         + (late.isEmpty ? "" : " The --hold-level of \(Words.list(late)) came too late.")
     ]
   }

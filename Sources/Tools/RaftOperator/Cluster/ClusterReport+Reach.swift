@@ -51,7 +51,7 @@ extension ClusterReport {
   static func notAdmitted(_ view: NodeStatus) -> Problem {
     Problem(
       .notAdmitted, at: view.address,
-      "\(view.address) is in no cluster yet. It is trying to join"
+      "\(view.address) is not in a cluster yet. It is trying to join"
         + (view.joinObstacle.map { ", but was not admitted: \($0)" } ?? "."),
       advice: "It keeps trying. If the reason does not go away by itself, resolve it there.")
   }

@@ -92,8 +92,8 @@ extension ClusterReport {
       Problem(
         .notFounded, at: asked.address,
         asked.awaited.isEmpty
-          ? "\(asked.address) is in no cluster yet: it is waiting for the cluster to form, or to be admitted."
-          : "\(asked.address) is in no cluster yet: it waits for \(Words.list(asked.awaited))"
+          ? "\(asked.address) is not in a cluster yet: it is waiting for the cluster to form, or to be admitted."
+          : "\(asked.address) is not in a cluster yet: it waits for \(Words.list(asked.awaited))"
             + (running.isEmpty || others.isEmpty ? "." : " (already running: \(Words.list(running)))."),
         advice: advice)
     ]
@@ -121,9 +121,10 @@ extension ClusterReport {
             + "Stop all nodes. Then start them again with the same commands to bootstrap a new, empty cluster, and load "
             + "the keys of that file or a backup with raftnode import FILE. To keep users and settings too, see raftnode snapshot restore --help."
           : adviceOnLostDisks
-            ?? "Get \(names) back: run the same command as before. You need at least \(quorum - aliveVoters.count) of them. Only if "
-            + "their data is lost for good, see raftnode recover --help. If they end again at each start, search their logs for "
-            + "'recover --before' instead.")
+            ?? "Get \(names) back: run the same command as before. You need at least "
+            + "\(quorum - aliveVoters.count) of them. Only if their data is lost for "
+            + "good, see raftnode recover --help. If they crash again at each start, "
+            + "search their logs for 'recover --before' instead.")
     ]
   }
 
@@ -390,7 +391,8 @@ extension ClusterReport {
           .knowsNoLeader, at: view.address,
           "\(view.address) knows no leader, although there is one, and cannot serve its clients.",
           advice:
-            "This passes within a second. If it does not, check the network between it and \(newest.address)."
+            "This normally resolves within a second. If it does not, check the "
+            + "network between it and \(newest.address)."
         ))
     }
     return troubles
@@ -415,7 +417,7 @@ extension ClusterReport {
       notes.append("\(member.address) is a learner: it receives all data, but has no vote\(state).")
     }
     if let change = newest.changeIndex {
-      notes.append("A change of members is in progress, in entry \(change).")
+      notes.append("A membership change is in progress, in entry \(change).")
     }
     notes += notesOfPeers + notesOfPriorities + notesOfReach
     return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel

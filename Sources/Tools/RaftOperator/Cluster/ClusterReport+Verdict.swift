@@ -45,7 +45,7 @@ extension ClusterReport {
       case .catchingUp:
         guard !others.contains(where: { $0.node == problem.node }) else { return nil }
         trouble.advice =
-          "This passes by itself. Until then, check with --can-stop before you stop another node."
+          "This resolves by itself. Until then, check with --can-stop before you stop another node."
       case .dataDiffers:
         trouble.advice =
           "Until all nodes agree, the feature level stays, and no old backup is deleted. To see the keys, and how to repair them:"
@@ -55,10 +55,10 @@ extension ClusterReport {
         if let repair, repair.isRunning {
           trouble.what =
             "\(problem.node ?? "") serves no clients while it copies the data of \(repair.source)."
-          trouble.advice = "It serves again once a check has confirmed the copy."
+          trouble.advice = "It serves again once a verification has confirmed the copy."
         } else {
           trouble.advice =
-            "It still stores the log, and votes. It serves again once a check finds that it agrees."
+            "It still stores the log, and votes. It serves again once a verification finds that it agrees."
         }
       default: break
       }
@@ -77,7 +77,8 @@ extension ClusterReport {
       notes.append(
         added.isEmpty
           ? "The data of all members was last compared \(age): \(result)."
-          : "\(Words.list(added)) joined after the last complete check of the data, \(age). To compare all members now, run raftnode verify."
+          : "\(Words.list(added)) joined after the last complete verification of "
+            + "the data, \(age). To compare all members now, run raftnode verify."
       )
     } else {
       notes.append("The data of all members has not been compared yet.")
@@ -85,7 +86,8 @@ extension ClusterReport {
     let missing = latest.members.filter { $0.digest == nil }.map(\.address)
     guard !checks.isRunning, !missing.isEmpty else { return notes }
     return notes + [
-      "\(Words.list(missing)) took no part in the last check of the data. The feature level only rises after a complete one."
+      "\(Words.list(missing)) took no part in the last verification of the "
+        + "data. The feature level only rises after a complete one."
     ]
   }
 }

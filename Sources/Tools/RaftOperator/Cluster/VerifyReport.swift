@@ -62,7 +62,7 @@ struct VerifyReport {
     }
     if !missing.isEmpty {
       lines.append(
-        "? The check at entry \(check.index) is incomplete: no digest from \(Words.list(missing)).")
+        "? The verification at entry \(check.index) is incomplete: no digest from \(Words.list(missing)).")
       lines.append(
         "  A member takes no part while it is down or far behind, or runs version 0.3 or with --verify off.")
     }

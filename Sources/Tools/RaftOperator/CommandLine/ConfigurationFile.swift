@@ -46,7 +46,7 @@ struct ConfigurationFile {
     // The line may be part of a key, so the message doesn't repeat it.
     guard !name.isEmpty, !name.hasPrefix("---"),
       name.allSatisfy({ $0.isLetter || $0.isNumber || "-_".contains($0) })
-    else { throw UsageError("\(place): the line is no option; write NAME = VALUE") }
+    else { throw UsageError("\(place): the line is not an option; write NAME = VALUE") }
     var rest = line[name.endIndex...].drop(while: \.isWhitespace)
     guard !rest.isEmpty else { return Entry(name: String(name), value: nil, place: place) }
     // In `listen :5000`, the colon belongs to the value.

@@ -62,7 +62,7 @@ struct CompletionsCommand<Program: DescribedProgram>: ParsableCommand {
       commandName: "completions", abstract: "Print a completion script for a shell.",
       discussion: """
         bash: raftnode completions bash > ~/.local/share/bash-completion/completions/raftnode
-        zsh:  raftnode completions zsh > _raftnode, in a folder of $fpath
+        zsh:  raftnode completions zsh > _raftnode, in a directory of $fpath
         fish: raftnode completions fish > ~/.config/fish/completions/raftnode.fish
         """)
   }

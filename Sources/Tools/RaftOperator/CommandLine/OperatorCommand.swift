@@ -81,7 +81,7 @@ struct SecurityOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "The authorities that signed the nodes' certificates. Use it alone if you log in as a user.",
+      "The certificate authorities that signed the nodes' certificates. Use it alone if you log in as a user.",
       valueName: "file"),
     completion: .file())
   var authority: String?

@@ -105,7 +105,7 @@ package struct OptionSources {
       }
       if !Self.hasOtherUse(variable, value) {
         let advice = similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
-        warnings.append("\(variable) is no option, and has no effect\(advice)")
+        warnings.append("\(variable) is not an option, and has no effect\(advice)")
       }
       return nil
     }
@@ -139,7 +139,7 @@ package struct OptionSources {
       guard let name = names.first(where: { Self.letters($0) == Self.letters(entry.name) }), name != "config"
       else {
         let advice = similar(to: entry.name).map { "; did you mean \($0)?" } ?? ""
-        throw UsageError("\(entry.place): '\(entry.name)' is no option of a file\(advice)")
+        throw UsageError("\(entry.place): '\(entry.name)' is not a configuration file option\(advice)")
       }
       if let first = options.first(where: { $0.name == name }) {
         throw UsageError("\(entry.place): \(name) is already set at \(first.origin)")

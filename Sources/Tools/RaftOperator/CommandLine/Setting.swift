@@ -94,7 +94,7 @@ extension Option {
   ) where Value == Setting<Target>? {
     let standard = ConfigCommand.words(setting.text(of: setting.standard), of: setting)
     let help =
-      "The first value of the cluster's setting for \(what). (default: \(standard.isEmpty ? "none" : standard))"
+      "The initial value of the cluster's setting for \(what). (default: \(standard.isEmpty ? "none" : standard))"
     self.init(help: ArgumentHelp(help, valueName: "value")) { text in
       Setting(value: (try? setting.number(typed: text)).map(setting.text)) {
         option, target throws(UsageError) in

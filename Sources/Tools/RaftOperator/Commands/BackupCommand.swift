@@ -9,10 +9,10 @@ import RaftSystem
 /// Shows and changes the schedule of the cluster's backups.
 struct BackupCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "backup", abstract: "Back up all data to a bucket or a folder, on a schedule.",
+    commandName: "backup", abstract: "Back up all data to a bucket or a directory, on a schedule.",
     discussion: """
       The cluster stores the schedule. A member that is not the leader makes each backup. If it fails, another one takes over. \
-      To start a new cluster from a backup, use raftnode snapshot restore PLACE --at latest.
+      To start a new cluster from a backup, use raftnode snapshot restore DESTINATION --at latest.
 
       The nodes read credentials for buckets from their environment: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_PROFILE, \
       AWS_REGION. To use a server other than Amazon's, set AWS_ENDPOINT_URL_S3.
@@ -89,13 +89,13 @@ struct BackupCommand: ParsableCommand {
 
   struct List: OperatorCommand {
     static let configuration = CommandConfiguration(
-      abstract: "List the backups in a bucket or folder, newest last.",
+      abstract: "List the backups in a bucket or directory, newest last.",
       discussion: """
         Uses the credentials of this shell, so it works without the cluster. You can pass the printed addresses to raftnode snapshot \
         restore.
         """)
 
-    @Argument(help: "s3://BUCKET/PREFIX, or file:///FOLDER.") var place: String
+    @Argument(help: "s3://BUCKET/PREFIX, or file:///DIRECTORY.") var place: String
     @Flag(help: "Print a JSON object.") var json = false
     @Flag(help: "Print the time of each backup before its address.") var times = false
     @Flag(help: "Print the size of each backup before its address. On a terminal, this is the default.")
@@ -126,11 +126,11 @@ struct BackupCommand: ParsableCommand {
   struct Test: OperatorCommand {
     static let configuration = CommandConfiguration(
       abstract:
-        "Check that every node can write, read and delete a small object, and that all share the place.",
+        "Check that every node can write, read and delete a small object, and that all share the destination.",
       discussion: "Exits with status 1 if one of them cannot.")
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "The bucket or folder. (default: that of the schedule)") var place: String?
+    @Argument(help: "The bucket or directory. (default: that of the schedule)") var place: String?
 
     func validate() throws {
       guard let place else { return }
@@ -162,7 +162,7 @@ struct BackupCommand: ParsableCommand {
           guard writer != writers[0] else { return (address, nil) }
           return (
             address,
-            "it does not see what \(writers[0]) has written; all nodes must share the same folder or bucket"
+            "it does not see what \(writers[0]) has written; all nodes must share the same directory or bucket"
           )
         } catch {
           if case .refused(let failure) = error { return (address, failure.message) }

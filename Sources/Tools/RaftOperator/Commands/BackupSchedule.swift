@@ -19,10 +19,10 @@ extension BackupCommand {
     var keep: Int?
     @Option(
       help: ArgumentHelp(
-        "How far the stored log may lag behind: 1s to 1h, or off to store none. (default: 1m)",
+        "How far the log archive, for point-in-time recovery, may lag behind: 1s to 1h, or off for no archive. (default: 1m)",
         valueName: "time"))
     var logLag: String?
-    @Argument(help: "s3://BUCKET/PREFIX, file:///FOLDER for a folder that all nodes share, or off.")
+    @Argument(help: "s3://BUCKET/PREFIX, file:///DIRECTORY for a directory that all nodes share, or off.")
     var place: String
 
     func validate() throws {
@@ -61,7 +61,7 @@ extension BackupCommand {
       abstract: "Make backups on a schedule, starting now; off stops them.",
       usage: """
         raftnode backup schedule s3://BUCKET/PREFIX [--every 1h] [--keep 48]
-        raftnode backup schedule file:///FOLDER [--every 1h] [--keep 48]
+        raftnode backup schedule file:///DIRECTORY [--every 1h] [--keep 48]
         raftnode backup schedule off
         """,
       discussion: "An omitted option keeps its value. The defaults are those of a cluster's first schedule.")
@@ -119,7 +119,7 @@ extension BackupCommand {
         _ = try NodeLink.ask(request, anyOf: node.addresses, seconds: min(node.patience, 3))
       } catch {
         guard case .refused(let failure) = error, failure.code == "bad_backup" else { return }
-        StandardError.write("raftnode: warning: the test of the folder failed: \(failure.message)")
+        StandardError.write("raftnode: warning: the test of the directory failed: \(failure.message)")
       }
     }
   }

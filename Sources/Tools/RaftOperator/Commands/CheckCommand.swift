@@ -43,7 +43,7 @@ extension VolumeReport {
     }
     if let mark = report.fatalMark, !report.hasApplied(mark) {
       report.notes.append(
-        "the node has ended while it applied \(mark.title); if that happens at each start, see --before in raftnode recover --help"
+        "the node crashed while it applied \(mark.title); if that happens at each start, see --before in raftnode recover --help"
       )
     }
     return report

@@ -11,7 +11,7 @@ struct ClusterKeyCommand: ParsableCommand {
     commandName: "key", abstract: "Create and renew the key that protects a cluster.",
     discussion: """
       Copy the key file to every node, and start all of them with --key FILE. They then encrypt all connections, and accept \
-      only nodes with the same key. Anyone who has the file has all rights in the cluster.
+      only nodes with the same key. Anyone who has the file has full access to the cluster.
       """,
     subcommands: [New.self, Renew.self, Retire.self, Authority.self, Node.self, Client.self])
 

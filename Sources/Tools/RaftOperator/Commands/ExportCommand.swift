@@ -13,7 +13,7 @@ struct ExportCommand: OperatorCommand {
     commandName: "export", abstract: "Save the data to a file that Redis 7 and Valkey load.",
     discussion: """
       The file has the numbered databases and the functions, as they were at one moment after the command started. \
-      The command names what Redis has no place for, and then ends with status 1.
+      The command names what Redis can't store, and then exits with status 1.
       """)
 
   @Argument(

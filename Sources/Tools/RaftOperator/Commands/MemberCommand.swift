@@ -9,7 +9,7 @@ struct MemberCommand: ParsableCommand {
     commandName: "member", abstract: "Show and change the members of the cluster.",
     discussion: """
       To add a node, start it with --ip, and with any member in --peers, and run member add. The node becomes a learner, \
-      catches up, and becomes a voter. Without a key, or with --admission open, it joins without member add. A database node \
+      catches up, and becomes a voter. Without a key, or with --admission open, it joins without member add. A disk-backed node \
       that has lost its data keeps its vote until you replace or remove it.
       """,
     subcommands: [List.self, Add.self, Replace.self, Repair.self, Remove.self, Promote.self, Demote.self],
@@ -18,7 +18,7 @@ struct MemberCommand: ParsableCommand {
   struct List: OperatorCommand {
     static let configuration = CommandConfiguration(
       abstract: "List all members, as one node knows them.",
-      discussion: "Only the leader knows how far the members are. To see it, name the leader in --ip.")
+      discussion: "Only the leader knows the members' replication lag. To see it, name the leader in --ip.")
 
     @OptionGroup var node: NodeOptions
 
@@ -26,7 +26,7 @@ struct MemberCommand: ParsableCommand {
       let reply = try node.ask(.status)
       let view = try NodeStatus(reply, of: node.ip)
       node.show(
-        reply, view.members.isEmpty ? "\(view.address) is in no cluster yet" : view.memberTable)
+        reply, view.members.isEmpty ? "\(view.address) is not in a cluster yet" : view.memberTable)
     }
   }
 

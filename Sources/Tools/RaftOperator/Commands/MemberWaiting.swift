@@ -103,7 +103,7 @@ extension MemberCommand {
       abstract: "Let a new node join, and wait until it is a voter.",
       discussion: """
         Start the node at that address, with an empty directory and any member in --peers, before or after this command. \
-        The command reports its progress. The node may join within an hour, even if the command ends earlier. Clusters \
+        The command reports its progress. The node may join within an hour, even if the command exits earlier. Clusters \
         with --admission open do not need this command.
         """)
 
@@ -118,7 +118,7 @@ extension MemberCommand {
         let view = try node.view()
         guard view.clusterID != nil else {
           throw .senseless(
-            "\(view.address) is in no cluster itself: see \(Words.command("raftnode", "status", "--ip", node.ip))"
+            "\(view.address) is not in a cluster itself: see \(Words.command("raftnode", "status", "--ip", node.ip))"
           )
         }
         let newcomer = Result { () throws(NodeError) in try ClusterProbe.view(of: address, seconds: 2) }

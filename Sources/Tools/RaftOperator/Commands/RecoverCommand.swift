@@ -13,7 +13,7 @@ struct RecoverCommand: OperatorCommand {
     commandName: "recover", abstract: "Make a stopped node the only voter of a new cluster, with its data.",
     discussion: """
       Use --force-new-cluster only if a majority of the voters is lost for good. Data that only the lost voters held is \
-      gone, including acknowledged writes. Use --before only if one command ends every node that applies it. If no node \
+      gone, including acknowledged writes. Use --before only if one command crashes every node that applies it. If no node \
       could apply it, no acknowledged write is lost. Run either on one node only. Stop the node first, and keep a copy of its directory.
       """)
 
@@ -28,7 +28,8 @@ struct RecoverCommand: OperatorCommand {
 
   @Flag(
     help:
-      "With --before: cut the log even if the node has applied that command, and lose acknowledged writes.")
+      "With --before: truncate the log even if the node has applied that command, and lose acknowledged writes."
+  )
   var discardApplied = false
 
   @Option(
@@ -64,7 +65,7 @@ struct RecoverCommand: OperatorCommand {
     guard report.isSound, let known = report.identity, let last = report.last else {
       StandardError.write(
         report.isSound
-          ? "raftnode: the node is in no cluster, so there is nothing to recover"
+          ? "raftnode: the node is not in a cluster, so there is nothing to recover"
           : "raftnode: \(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; "))")
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
@@ -104,7 +105,7 @@ struct RecoverCommand: OperatorCommand {
     let cut = try LogCut(before: revision, in: report)
     guard discardApplied || !cut.wasApplied else {
       throw VolumeRefusal.unfit(
-        "the node in \(volume) has applied \(cut.mark.title) before, so cutting it off loses acknowledged writes; "
+        "the node in \(volume) has applied \(cut.mark.title) before, so discarding it loses acknowledged writes; "
           + "let the node finish its replay, or start the version that ran before. To lose them, add --discard-applied"
       )
     }

@@ -82,7 +82,7 @@ struct SnapshotCommand: ParsableCommand {
           ]))
       }
       let content =
-        saved.label == nil ? "\(report.stateKeys) records" : "the state of a program's own machine"
+        saved.label == nil ? "\(report.stateKeys) records" : "the state of a custom state machine"
       print(
         """
         done: \(volume) holds \(content), up to entry \(index.map { "\($0)" } ?? "\(head.last)"), for cluster \
@@ -102,8 +102,8 @@ struct SnapshotCommand: ParsableCommand {
       }
       guard saved.replay == nil else {
         throw .unfit(
-          "\(source) is of a program's own machine, so only that program can replay its log; "
-            + "let it call Replica.restore with the place and the moment")
+          "\(source) belongs to a custom state machine, so only its program can replay its log; "
+            + "let it call Replica.restore with the destination and the point in time")
       }
       return try saved.restore(UnknownMachine(), into: volume, as: identity)?.place
     }

@@ -36,7 +36,7 @@ struct VerifyCommand: OperatorCommand {
   private func beginCheck() throws(NodeError) -> LogIndex {
     _ = try node.view()
     var index = LogIndex.zero
-    try node.wait(for: "no check began") { () throws(NodeError) in
+    try node.wait(for: "the verification did not start") { () throws(NodeError) in
       do throws(NodeError) {
         index = try askForCheck()
         return nil
@@ -83,18 +83,18 @@ extension WaitingOptions {
     in view: () throws(NodeError) -> NodeStatus
   ) throws(NodeError) -> StateCheckStatus {
     var (index, result) = (first, StateCheckStatus())
-    try wait(for: "the check did not end") { () throws(NodeError) in
+    try wait(for: "the verification did not finish") { () throws(NodeError) in
       let status = try view()
       guard let checks = status.checks else {
         throw .senseless(
-          "\(status.address) runs version 0.3, or with --verify off; name another node in --ip. A program's own machine needs ReplicaOptions.checks"
+          "\(status.address) runs version 0.3, or with --verify off; name another node in --ip. A custom state machine needs ReplicaOptions.checks"
         )
       }
       result = checks
       guard let latest = checks.latest, latest.index >= index else {
-        guard let begin, status.appliedIndex >= index else { return "the check is about to begin" }
+        guard let begin, status.appliedIndex >= index else { return "the verification is about to start" }
         index = try begin()
-        return "the check was lost, and begins again"
+        return "the verification was interrupted, and is restarting"
       }
       let missing = latest.members.filter { $0.digest == nil }.map(\.address)
       return checks.isRunning ? "for the digest of \(Words.list(missing))" : nil
@@ -110,7 +110,7 @@ extension MemberCommand {
       discussion: """
         Use this if raftnode verify has found a difference, and you have decided which node is right. The member keeps its \
         log and its vote, so no acknowledged write is lost. It serves no clients in the meantime, and saves its former data \
-        as a snapshot file in its --volume. The command waits until a new check has compared all nodes.
+        as a snapshot file in its --volume. The command waits until a new verification has compared all nodes.
         """)
 
     @OptionGroup var node: WaitingOptions
@@ -147,7 +147,7 @@ extension MemberCommand {
 
     private func awaitRepair(of address: String) throws(NodeError) -> (index: LogIndex, aside: String?) {
       var result: (index: LogIndex, aside: String?) = (.zero, nil)
-      try node.wait(for: "the repair goes on, but did not end") { () throws(NodeError) in
+      try node.wait(for: "the repair is still running, and did not finish") { () throws(NodeError) in
         let view = try ClusterProbe.view(of: address, seconds: node.secondsToAnswer)
         guard let repair = view.checks?.repair else {
           throw .notInTime(

@@ -10,15 +10,15 @@ import RaftText
 
 struct HistoryCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
-    commandName: "history", abstract: "List the changes in the log that is stored with the backups.",
+    commandName: "history", abstract: "List the changes in the log archive.",
     discussion: """
-      With a place, it works without the cluster. It replays the log, so --since makes it faster. \
-      If a piece of the log is missing or \
-      damaged, also at its end, the command names it, and ends with status 1.
+      With a backup destination, it works without the cluster. It replays the log, so --since makes it faster. \
+      If a segment of the log is missing or \
+      damaged, also at its end, the command names it, and exits with status 1.
       """)
 
-  @Argument(help: "s3://BUCKET/PREFIX, or file:///FOLDER. (default: that of the schedule at --ip)") var place:
-    String?
+  @Argument(help: "s3://BUCKET/PREFIX, or file:///DIRECTORY. (default: that of the schedule at --ip)")
+  var place: String?
   @Argument(help: "Only the changes of this key.") var key: String?
   @OptionGroup var keys: KeyChoice
   @OptionGroup var authors: AuthorChoice
@@ -65,7 +65,7 @@ struct HistoryCommand: OperatorCommand {
     if let scheduled, scheduled.lacksChanges(through: end ?? .max) == true {
       let failure = scheduled.view.log["failure"]?.string
       let reason = failure ?? "that takes up to \(Prose.time(scheduled.lag))"
-      StandardError.write("raftnode: later changes are not stored yet: \(reason)")
+      StandardError.write("raftnode: later changes are not archived yet: \(reason)")
       if failure != nil { isWhole = false }
     }
     guard isWhole else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
@@ -80,7 +80,8 @@ struct HistoryCommand: OperatorCommand {
     let log = try PastState.log(at: place)
     guard log.hasPieces else {
       throw NodeError.notInTime(
-        "\(place) has no log yet. A change takes up to a minute; raftnode backup shows whether the log is stored"
+        "\(place) has no log archive yet. A change takes up to a minute; "
+          + "raftnode backup shows whether the log is archived"
       )
     }
     let (isWanted, json, countMax) = (filter, node.json, limit > 0 ? limit : .max)
@@ -106,7 +107,7 @@ struct HistoryCommand: OperatorCommand {
       do {
         try past.examine(observe: observe) { _ in }
         fflush(nil)
-        let span = start > replay.reached.time ? "the stored log ends at" : "searched from \(first) to"
+        let span = start > replay.reached.time ? "the log archive ends at" : "searched from \(first) to"
         StandardError.write("raftnode: changes: \(count); \(span) \(replay.reachedText)")
         if let gap = try gap(after: replay, of: log, at: place, expecting: stored) {
           StandardError.write("raftnode: \(gap)")
@@ -130,7 +131,7 @@ struct HistoryCommand: OperatorCommand {
     let reached = replay.reached.index
     if replay.isAtEndOfLog, let stored, stored > reached {
       return
-        "the cluster has stored its log through entry \(stored), but the entries after \(reached) are missing"
+        "the cluster has archived its log through entry \(stored), but the entries after \(reached) are missing"
     }
     guard let newest = try log.backup(beyond: replay) else { return nil }
     // A small backup can be complete a moment before the entries that it includes are stored.
@@ -140,7 +141,7 @@ struct HistoryCommand: OperatorCommand {
       if later?.isEmpty == false { return nil }
       usleep(500_000)
     }
-    return "the stored log ends before \(newest.name), which may hold later changes"
+    return "the log archive ends before \(newest.name), which may hold later changes"
   }
 
   private var filter: (LoggedChange) -> Bool {

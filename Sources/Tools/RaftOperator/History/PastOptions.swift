@@ -11,13 +11,13 @@ import RaftText
 package struct MomentOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
-      "Take the data of a backup place as it was at this time: \(TypedTime.examples); latest for the end of its log.",
+      "Point-in-time recovery: use the data of a backup destination as of this time: \(TypedTime.examples); latest for the end of its log archive.",
       valueName: "time"))
   var at: String?
 
   @Option(
     help: ArgumentHelp(
-      "Take it as it was just before this change; see raftnode history.", valueName: "revision"))
+      "Use the data as it was just before this revision; see raftnode history.", valueName: "revision"))
   var before: UInt64?
 
   package var isGiven: Bool { at != nil || before != nil }

@@ -35,7 +35,7 @@ package struct PastState {
         moment.before == nil
       {
         StandardError.write(
-          "raftnode: warning: the cluster's latest changes are not stored, so the data lacks them")
+          "raftnode: warning: the cluster's latest changes are not archived, so the data lacks them")
       }
       let point = moment.before.map { RestorePoint.before(revision: $0) } ?? .latest
       return try Self(
@@ -88,7 +88,8 @@ package struct PastState {
   static func log(at place: String) throws -> StoredLog {
     guard place.contains("://"), case let address = try BackupAddress(place), address.splitName == nil else {
       throw UsageError(
-        "\(place) has no log; name the place of a schedule: s3://BUCKET/PREFIX or file:///FOLDER")
+        "\(place) has no log archive; name the destination of a schedule: s3://BUCKET/PREFIX or file:///DIRECTORY"
+      )
     }
     return try StoredLog(at: address)
   }
@@ -133,7 +134,7 @@ package struct PastState {
     try withSnapshot(showsProgress: observe == nil) { saved in
       guard saved.label == nil else {
         throw VolumeRefusal.unfit(
-          "\(source) is of a program's own machine, whose data only that program can read")
+          "\(source) belongs to a custom state machine, whose data only its program can read")
       }
       try saved.examine(
         KeyValueMachine(backend: NodeBackend(), history: history), in: folder, observe: observe,
@@ -157,7 +158,7 @@ package struct PastState {
     }
     let omission: String?
     do { omission = try self.omission() } catch {
-      omission = "the stored log, which cannot be read: \(error)"
+      omission = "the log archive, which cannot be read: \(error)"
     }
     if let omission { StandardError.write("raftnode: left out: \(omission)") }
     return omission
@@ -167,18 +168,19 @@ package struct PastState {
     if let replay {
       guard replay.isAtEndOfLog, let unconfirmedTime, unconfirmedTime > time else { return nil }
       return
-        "any change in the following \(Prose.time(unconfirmedTime - time)), for which the stored log has none; "
-        + "the cluster was idle, or had not stored it yet"
+        "any change in the following \(Prose.time(unconfirmedTime - time)), for which the log archive has none; "
+        + "the cluster was idle, or had not archived it yet"
     }
     guard let name = copy.newestName else { return nil }
     let (log, isKeyValue) = (try Self.log(at: source), try SavedSnapshot(file: copy.file).label == nil)
     let later = LaterChanges(
       in: log, after: try BackupPosition(of: name, in: log.store), isKeyValue: isKeyValue)
     let changes =
-      "the writes of \(Prose.count(later.count, "revision")) in the stored log, up to \(CalendarTime.text(milliseconds: later.time))"
-    if let failure = later.failure { return "\(changes), where the log breaks off: \(failure)" }
+      "the writes of \(Prose.count(later.count, "revision")) in the log "
+      + "archive, up to \(CalendarTime.text(milliseconds: later.time))"
+    if let failure = later.failure { return "\(changes), after which the archive is unreadable: \(failure)" }
     let advice =
-      isKeyValue ? "add --at latest" : "let the program call Replica.restore with the place and .latest"
+      isKeyValue ? "add --at latest" : "let the program call Replica.restore with the destination and .latest"
     return later.count == 0 ? nil : "\(changes); to get them, \(advice)"
   }
 }

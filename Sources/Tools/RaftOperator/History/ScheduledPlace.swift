@@ -17,7 +17,7 @@ struct ScheduledPlace {
     (self.node, view) = (node, try Self.view(of: node))
     guard let place = view.place else {
       throw NodeError.senseless(
-        "the cluster has no schedule of backups; name a destination: s3://BUCKET/PREFIX or file:///FOLDER")
+        "the cluster has no backup schedule; name a destination: s3://BUCKET/PREFIX or file:///DIRECTORY")
     }
     guard !view.isPaused else {
       throw NodeError.senseless(
@@ -67,7 +67,7 @@ struct ScheduledPlace {
     var isDue: Bool { lacksChanges(through: time) == true && view.log["failure"]?.string == nil }
     if isDue {
       StandardError.write(
-        "raftnode: waiting up to \(Prose.time(patience)) until the cluster has stored its latest changes")
+        "raftnode: waiting up to \(Prose.time(patience)) until the cluster has archived its latest changes")
     }
     while isDue, SystemClock.milliseconds < deadline {
       usleep(200_000)

@@ -46,7 +46,7 @@ package final class UndoPlan {
     let lacksChanges = scheduled?.awaitChanges(through: .max)
     if lacksChanges == true {
       StandardError.write(
-        "raftnode: warning: the cluster's latest changes are not stored, so they are not undone, "
+        "raftnode: warning: the cluster's latest changes are not archived, so they are not undone, "
           + "and what others have removed since may come back")
     } else if lacksChanges == nil, node != nil {
       StandardError.write(
@@ -135,7 +135,7 @@ package final class UndoPlan {
       try past.examine(observe: observe) { _ in }
     } catch {
       guard let gap = replay.failure, gap.code == StoredLog.gapCode else { throw error }
-      let text = "the stored log breaks off at \(replay.reachedText): \(gap)"
+      let text = "the log archive is unreadable after \(replay.reachedText): \(gap)"
       guard replay.reached.revision >= revisions.upperBound else {
         throw VolumeRefusal.unfit("\(text); only changes up to there can be undone")
       }
@@ -143,12 +143,13 @@ package final class UndoPlan {
     }
     guard isWhole || revisions.upperBound == .max || replay.reached.revision >= revisions.upperBound else {
       throw VolumeRefusal.unfit(
-        "the stored log ends earlier, at \(replay.reachedText); wait until the change is stored, or use FIRST-latest"
+        "the log archive ends earlier, at \(replay.reachedText); wait until "
+          + "the change is archived, or use FIRST-latest"
       )
     }
     guard count > 0 else {
       throw VolumeRefusal.unfit(
-        "no change up to \(replay.reachedText) fits the options; see raftnode history")
+        "no change up to \(replay.reachedText) matches the options; see raftnode history")
     }
     line.warn("changes to undo: \(count); searched to \(replay.reachedText)")
     if accident.keylessCount > 0 {

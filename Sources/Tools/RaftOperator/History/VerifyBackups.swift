@@ -11,14 +11,14 @@ import RaftText
 extension BackupCommand {
   struct Verify: OperatorCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Rehearse a restore, in a temporary folder.",
+      abstract: "Rehearse a restore, in a temporary directory.",
       discussion: """
-        Reads every backup and the stored log between them, and restores the latest moment. With --at or --before, it reads \
+        Reads every backup and the log archive between them, and restores the latest moment. With --at or --before, it reads \
         only what that moment needs. It uses the credentials of this shell, and exits with status 1 if anything fails.
         """)
 
     @Argument(
-      help: "s3://BUCKET/PREFIX, file:///FOLDER, or one backup. (default: that of the schedule at --ip)")
+      help: "s3://BUCKET/PREFIX, file:///DIRECTORY, or one backup. (default: that of the schedule at --ip)")
     var place: String?
     @OptionGroup var moment: MomentOptions
     @OptionGroup var node: NodeOptions
@@ -67,7 +67,7 @@ private struct Rehearsal {
       }
       let log = try readAll()
       if !log.hasPieces {
-        notes.append("there is no stored log, so only the moments of the backups can be restored")
+        notes.append("there is no log archive, so only the moments of the backups can be restored")
       }
       try restore(
         PastState(place, replay: log.hasPieces ? LogReplay(log, to: .latest) : nil, beside: nil),
@@ -83,7 +83,7 @@ private struct Rehearsal {
     _ = try SnapshotCommand.verified(past.copy.file)
     backupCount = max(backupCount, 1)
     guard try SavedSnapshot(file: past.copy.file).label == nil else {
-      return notes.append("the data is of a program's own machine, so only its checksums were verified")
+      return notes.append("the data belongs to a custom state machine, so only its checksums were verified")
     }
     var keys = 0
     try past.examine(observe: nil) {
@@ -91,7 +91,7 @@ private struct Rehearsal {
       guard lacksLog, case .backups(let state) = $0.read(.backups), state.storesLog else {
         return
       }
-      problems.append("the backup's schedule stores the log, but no piece of it is there")
+      problems.append("the backup's schedule archives the log, but the destination has no log segments")
     }
     restored = "\(Prose.count(keys, "key")), as of \(past.momentText)"
   }
@@ -125,7 +125,8 @@ private struct Rehearsal {
     }
     if let from = promisedFrom, let oldest = positions[0], oldest.time > from {
       problems.append(
-        "the cluster reports moments from \(CalendarTime.text(milliseconds: from)) on, but the oldest backup is \(oldest.name)"
+        "the cluster reports restore points from \(CalendarTime.text(milliseconds: from)) "
+          + "on, but the oldest backup is \(oldest.name)"
       )
     }
     return try StoredLog(at: address)
@@ -140,12 +141,13 @@ private struct Rehearsal {
     let promised = promisedFrom == nil ? nil : promise?.log["index"]?.integer(UInt64.self)
     guard let failure = later.failure else {
       if let next, log.hasPieces, later.index < next.index {
-        notes.append("the stored log does not reach from \(base.name) to the next backup")
+        notes.append("the log archive does not reach from \(base.name) to the next backup")
       }
       guard next == nil, let promised, later.index < promised else { return nil }
-      return "the cluster has stored its log through entry \(promised), but here it ends with \(later.index)"
+      return
+        "the cluster has archived its log through entry \(promised), but here it ends with \(later.index)"
     }
-    let text = "the stored log after \(base.name) breaks off: \(failure)"
+    let text = "the log archive after \(base.name) is incomplete: \(failure)"
     guard promise != nil, let next, next.time <= promisedFrom ?? .max else { return text }
     notes.append("before the restorable span, \(text)")
     return nil

@@ -64,7 +64,7 @@ final class ChangeRuns: Sendable {
         if !hasIt { kill(child, number) }
       }
       guard !foreground.isSignalled else { break }
-      let failure = "raftnode: the command ended with status \(status)"
+      let failure = "raftnode: the command exited with status \(status)"
       guard status != 0, retries, input.count <= Self.dueBytesMax else {
         if status != 0 { StandardError.write("\(failure); the watch continues without its changes") }
         (input, pause) = ([], Self.pauses.lowerBound)

@@ -51,6 +51,7 @@ struct GuardedCommand: Sendable {
     link.receive { if $0 != .exited { report = ($0, $1) } }
     if let report { return report.message == .ended ? Int32(report.number) : nil }
     while tree.killAll().hasReached { usleep(10_000) }
-    throw NodeError.notInTime("the command was ended, because its process \(CommandGuard.name) was killed")
+    throw NodeError.notInTime(
+      "the command was terminated, because its process \(CommandGuard.name) was killed")
   }
 }

@@ -11,7 +11,8 @@ struct HoldOptions: ParsableArguments {
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Option(
     help: ArgumentHelp(
-      "How long it outlives a crash of this machine; 1s to 1 year. (default: 10s)", valueName: "time"),
+      "How long the lock or key outlives a crash of this machine; 1s to 1 year. (default: 10s)",
+      valueName: "time"),
     transform: { try Quantity.milliseconds($0) })
   var ttl = 10_000
   @Option(
@@ -68,7 +69,8 @@ struct LockCommand: OperatorCommand {
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
     try Foreground.run { [name, wait, ttl = hold.ttl] foreground in
       let loss = NodeError.notInTime(
-        "\(name.debugDescription): the lock is lost, because it couldn't be renewed in time; the command was ended"
+        "\(name.debugDescription): the lock is lost, because it couldn't be "
+          + "renewed in time; the command was terminated"
       )
       let status = Mutex<Int32?>(nil)
       let job: @Sendable (FencingToken) async throws -> Void = { token in

@@ -10,7 +10,7 @@ struct RegisterCommand: OperatorCommand {
     commandName: "register", abstract: "Keep a key alive while a command runs.",
     usage: "raftnode register [<options>] <key> <value> -- <command> ...",
     discussion: """
-      Sets the key, and renews it while the command runs. It deletes the key when the command ends, and before it passes on \
+      Sets the key, and renews it while the command runs. It deletes the key when the command exits, and before it passes on \
       SIGTERM or SIGINT. The command keeps running through an outage of the cluster. Exits with the command's status.
       """)
 
@@ -18,7 +18,7 @@ struct RegisterCommand: OperatorCommand {
   @OptionGroup var hold: HoldOptions
   @Option(
     help: ArgumentHelp(
-      "A health check, as a line of the shell. The key exists only while it exits with 0 within --ttl.",
+      "A health check, as a shell command. The key exists only while it exits with 0 within --ttl.",
       valueName: "line"))
   var check: String?
   @Option(

@@ -40,7 +40,7 @@ package struct UserProgram: Sendable {
 
   /// Says why a command can't run, and returns the status that a shell has for that.
   private static func report(_ reason: Int32, of name: String) -> Int32 {
-    let advice = name.contains(" ") ? "; for a line of the shell, write -- sh -c '...'" : ""
+    let advice = name.contains(" ") ? "; for a shell command line, write -- sh -c '...'" : ""
     StandardError.write("raftnode: cannot run \(name.debugDescription): \(systemReason(reason))\(advice)")
     return reason == ENOENT ? 127 : 126
   }
