@@ -27,7 +27,7 @@ def simulate(seeds: int) -> Path:
         old.unlink()
     few = max(seeds // 5, 1)
     runs = [f"nodes --from 1 --seeds {seeds}", "pipelines --seed 1"]
-    runs += [f"{kind} --from 1 --seeds {few}" for kind in ["conditions", "backups"]]
+    runs += [f"{kind} --from 1 --seeds {few}" for kind in ["conditions", "members", "backups"]]
     runs += [f"1..{few} --ticks 2000 --checks --profile {profile}" for profile in PROFILES]
     # With %m, each run adds its counts to the same file.
     environment = {**os.environ, "LLVM_PROFILE_FILE": str(WORK / "%m.profraw")}

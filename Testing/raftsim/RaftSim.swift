@@ -13,8 +13,8 @@ struct RaftSim: AsyncParsableCommand {
       every build of the same version.
       """,
     subcommands: [
-      Run.self, Replay.self, Nodes.self, Conditions.self, Backups.self, Pipelines.self, Explore.self,
-      Trace.self, Coordination.self,
+      Run.self, Replay.self, Nodes.self, Conditions.self, Members.self, Backups.self, Pipelines.self,
+      Explore.self, Trace.self, Coordination.self,
     ],
     defaultSubcommand: Run.self)
 }

@@ -64,6 +64,17 @@ struct SafeStopTests {
     expect(.going, at: 20_100)
   }
 
+  @Test("a lost majority ends the wait only if it lasts")
+  mutating func outage() {
+    begin(voters: 3)
+    status.members[1].isReachable = false
+    expect(.waiting, at: 20_000)
+    status.members[0].isReachable = false
+    status.leaderAddress = nil
+    expect(.waiting, at: 29_000)
+    expect(.going, at: 30_000)
+  }
+
   @Test("a phase is one known byte")
   func codec() throws {
     for phase in [StopPhase.waiting, .resigning, .going] {

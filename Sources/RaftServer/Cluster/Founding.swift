@@ -191,7 +191,7 @@ struct Founding: Sendable {
       return
         "a cluster already has data on \(Prose.list(survivors)), so this empty node bootstraps no other. "
         + "If that cluster has lost its majority for good, see raftnode recover --help. "
-        + "To discard its data instead, stop its members, and restart the empty nodes"
+        + "To bootstrap a separate cluster, restart the empty nodes with another --cluster-name"
     }
     guard !isExtra else {
       return

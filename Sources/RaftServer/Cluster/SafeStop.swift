@@ -34,12 +34,16 @@ struct SafeStop: Sendable {
   static let intervalMilliseconds: UInt64 = 100
   /// The time for which a voter only announces its stop. Otherwise, two that are told at once would count on each other.
   static let noticeMilliseconds: UInt64 = 1_000
+  /// The time without a majority after which a voter stops. With less, a brief partition would become a lasting outage.
+  private static let outageMilliseconds: UInt64 = 10_000
 
   /// This node's phase; nil until it is told to stop.
   private(set) var phase: StopPhase?
   /// The reason why the cluster needs this node; nil if it doesn't. It remains if the wait has timed out.
   private(set) var obstacle: String?
   private var begunAt: UInt64 = 0
+  /// The last time at which the cluster had a majority, or else ``begunAt``.
+  private var majorityAt: UInt64 = 0
   private var resignedAt: UInt64?
   private var others: [(node: NodeID, boot: UInt64, phase: StopPhase)] = []
 
@@ -56,6 +60,7 @@ struct SafeStop: Sendable {
   mutating func begin(at now: UInt64) {
     phase = .waiting
     begunAt = now
+    majorityAt = now
   }
 
   /// Moves on to the phase that the state of the cluster allows.
@@ -73,7 +78,7 @@ struct SafeStop: Sendable {
       return
     }
     guard now >= begunAt + Self.noticeMilliseconds else { return }
-    guard !isFutile(status) else {
+    guard !isFutile(status, now: now) else {
       phase = .going
       return
     }
@@ -91,10 +96,15 @@ struct SafeStop: Sendable {
   }
 
   /// Returns whether waiting protects nothing, because the whole cluster is stopping or has no majority.
-  private func isFutile(_ status: NodeStatus) -> Bool {
-    let running = status.members.filter { $0.isVoter && $0.isReachable }
-    return running.allSatisfy { $0.id == status.id || phase(of: $0) != nil }
-      || status.leaderAddress == nil && 2 * running.count <= status.members.count(where: \.isVoter)
+  private mutating func isFutile(_ status: NodeStatus, now: UInt64) -> Bool {
+    let voters = status.members.filter(\.isVoter)
+    let running = voters.count(where: \.isReachable)
+    let staying = voters.filter { $0.id != status.id && phase(of: $0) == nil }
+    guard 2 * running > voters.count || status.leaderAddress != nil else {
+      return staying.isEmpty || now >= majorityAt + Self.outageMilliseconds
+    }
+    majorityAt = now
+    return staying.isEmpty || 2 * running > voters.count && !staying.contains(where: \.isReachable)
   }
 
   private func obstacle(in status: NodeStatus, isResigning: Bool) -> String? {

@@ -20,6 +20,7 @@ final class SimulatedProcess: @unchecked Sendable {
   private var disk: SimulatedDisk?
   private let audit: NodeAudit?
   private var loop: EventLoop?
+  private var whenSafe: (() -> Void)?
   private var node: (replica: KeyValueReplica, clock: ExpiryClock, endParts: (() -> Void)?)?
 
   /// The size from which a command travels in parts.
@@ -106,8 +107,24 @@ final class SimulatedProcess: @unchecked Sendable {
     loop?.async { [self] in node?.replica.stop(within: milliseconds) { [self] in didStop() } }
   }
 
+  /// Stops as on SIGTERM with `--safe-stop`. The handler runs when the wait is over, before the node stops serving.
+  func stopSafely(then handler: @escaping () -> Void) {
+    whenSafe = handler
+    loop?.async { [self] in
+      node?.replica.whenSafeToStop { [self] in
+        guard !isEnding else { return }
+        status = node?.replica.currentStatus
+        whenSafe?()
+        stop()
+      }
+    }
+  }
+
+  var isToldToStop: Bool { whenSafe != nil || isEnding }
+
   private func didStop() {
     hasStopped = true
+    whenSafe = nil
     node?.endParts?()
     timeline.after(0) { [self] in (node, loop) = (nil, nil) }
     // The last timers of the transport hold it until they fire.

@@ -1,0 +1,49 @@
+import RaftNodeSimulation
+import RaftTestSupport
+import Testing
+
+@Suite("Whole nodes without an operator", .long)
+struct MemberAutomationTests {
+  @Test("random incidents form no second cluster, and lose no write", arguments: 1...3 as ClosedRange<UInt64>)
+  func seeds(_ seed: UInt64) {
+    let report = MemberSimulation.run(MemberPlan(seed: seed))
+    #expect(report.violations == [])
+    #expect(report.acknowledgedWrites > 0 && report.lostVolumes > 0)
+  }
+
+  @Test(
+    "an incident passes with its protection, and fails without",
+    arguments: [
+      (.lostVolume, .autoReplace, "the cluster doesn't recover"),
+      (.twoStops, .safeStop, "a stop takes the majority"),
+      (.stopBesideOutage, .safeStop, "a stop takes the majority"),
+      (.lostInitialMembers, .bootstrapWait, "a second cluster"),
+    ] as [(MemberIncident, MemberPlan.Omission, String)])
+  func omissions(_ incident: MemberIncident, _ omission: MemberPlan.Omission, _ violation: String) {
+    var plan = MemberPlan(seed: 1)
+    plan.replicas = 3
+    plan.incidents = [incident]
+    #expect(MemberSimulation.run(plan).violations == [])
+    plan.omission = omission
+    let isFound = (1...5 as ClosedRange<UInt64>).contains { seed in
+      plan.seed = seed
+      return MemberSimulation.run(plan).violations.first?.hasPrefix(violation) == true
+    }
+    #expect(isFound)
+  }
+
+  @Test("one initial member that a survivor reaches keeps the others from bootstrapping")
+  func partlyReached() {
+    let cluster = SimulatedCluster(hosts: 4)
+    for machine in cluster.machines { machine.peers = [0, 1, 2] }
+    #expect(cluster.wait(atMost: 30_000) { cluster.isWhole })
+    cluster.crash([0, 1, 2])
+    [0, 1, 2].forEach(cluster.emptyVolume)
+    cluster.start([1, 2])
+    cluster.pass(2_000)
+    cluster.crash([3])
+    cluster.start([0])
+    cluster.pass(5_000)
+    #expect(cluster.running.map { cluster.status(of: $0)?.members.count } == [0, 0, 0])
+  }
+}
