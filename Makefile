@@ -1,6 +1,6 @@
 # `make help` lists the usual targets, and `make help-all` all. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help help-all build release install package test-package test-fresh test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help help-all build release install package test-package test-fresh test-kubernetes test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -81,6 +81,7 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 test-long: ## Run the other tests: real clusters, soaks, simulations, release builds; ROUNDS=N repeats them
 	@Scripts/prerequisites.sh $(CLIENTS) python3-venv
 	@Scripts/install-python.sh python
+	@Scripts/install-conda.sh helm
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
 
 test-sanitized: ## Run code with pointers under the address sanitizer, and nodes under the thread sanitizer; WHAT is address or thread; OPTIMIZED=1
@@ -119,6 +120,11 @@ test-dist: dist ## Run clusters from the tarball and the image where Swift isn't
 	@Scripts/install-python.sh python
 	@Scripts/install-conda.sh actionlint
 	Scripts/python.sh -m pytest Tests/Scenarios/dist
+
+test-kubernetes: $(if $(RAFTNODE),,release) ## Operate the chart on Kubernetes's control plane (needs root and micromamba); ONLY=TEXT selects tests; RAFTNODE and OLD (0.6) name executables
+	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2 openssl
+	@Scripts/install-python.sh python
+	@Scripts/python.sh -m kube --old "$(or $(OLD),0.6.0)" "$(or $(RAFTNODE),.build/release/raftnode)" python3 -m pytest Tests/Kubernetes -k "$(ONLY)"
 
 test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk and a restore (needs root); ARGUMENTS: --mebibytes N, --kills N
 	@Scripts/prerequisites.sh python3 libsqlite3-dev

@@ -1,16 +1,28 @@
-# Three nodes, each with its own volume. Push the image of the Containerfile to your registry, name it below, then:
-#
-#   raftnode key new cluster.key
-#   kubectl create secret generic raftnode-key --from-file cluster.key
-#   kubectl apply --filename Packaging/kubernetes.yaml
-#   kubectl exec raftnode-0 -- raftnode status
+# Three nodes, each with its own volume. Scripts/manifest.sh generates this file from the chart.
+# Push the image to your registry, name it in a copy of this file, and follow Docs/operating/kubernetes.md.
+# Any pod may connect without TLS, and without a login until you add users.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: raftnode
+  labels:
+    app.kubernetes.io/name: raftnode
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: raftnode
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: raftnode-peers
+  labels:
+    app.kubernetes.io/name: raftnode
 spec:
   clusterIP: None
-  # No node is ready before the nodes have found each other.
+  # No node is ready before the nodes have found each other, and a terminating one may still vote.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: raftnode
@@ -22,38 +34,31 @@ apiVersion: v1
 kind: Service
 metadata:
   name: raftnode
+  labels:
+    app.kubernetes.io/name: raftnode
 spec:
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: raftnode
   ports:
     - name: raftnode
       port: 5000
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: raftnode
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: raftnode
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: raftnode
+  labels:
+    app.kubernetes.io/name: raftnode
 spec:
   serviceName: raftnode-peers
   replicas: 3
   # One after the other, the first pod would wait forever for a majority.
   podManagementPolicy: Parallel
-  # With Parallel, a rolling update deletes a pod even while another is down, and the cluster loses its majority.
-  # To update the pods, see Docs/operating/containers.md.
   updateStrategy:
-    type: OnDelete
-    # Removes the default from a StatefulSet that had rolling updates.
-    rollingUpdate: null
+    type: RollingUpdate
+    # Without a partition, a pod that is deleted during an update can return with the old template.
+    rollingUpdate: {partition: 0}
   selector:
     matchLabels:
       app.kubernetes.io/name: raftnode
@@ -61,16 +66,27 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: raftnode
+      # A node's files are part of the template, so an invalid one stops only the first pod. A ConfigMap would reach all.
+      annotations:
+        raftnode/options: |
+          # The file of --config.
+        raftnode/provision: |
+          # The file of --provision.
     spec:
       automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      # A rolling update terminates a pod even while another is down. The node then runs on until it can stop safely.
+      terminationGracePeriodSeconds: 86430
+      # As process 1, a node would miss a SIGTERM that arrives before its handler, and run for that whole period.
+      shareProcessNamespace: true
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -82,25 +98,32 @@ spec:
                     app.kubernetes.io/name: raftnode
       containers:
         - name: raftnode
-          image: raftnode
+          image: "raftnode:0.7.0"
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           env:
             - name: POD
               valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
+                fieldRef: {fieldPath: metadata.name}
             - name: NAMESPACE
               valueFrom:
-                fieldRef:
-                  fieldPath: metadata.namespace
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: POD_IP
+              valueFrom:
+                fieldRef: {fieldPath: status.podIP}
             - name: DOMAIN
               value: raftnode-peers.$(NAMESPACE).svc
             - name: RAFTNODE_IP
               value: $(POD).$(DOMAIN):5000
-            - name: RAFTNODE_LISTEN
-              value: 0.0.0.0:5000
             - name: RAFTNODE_PEERS
               value: raftnode-0.$(DOMAIN):5000,raftnode-1.$(DOMAIN):5000,raftnode-2.$(DOMAIN):5000
+            # If the pods above lose their volumes, they look here for survivors before they bootstrap.
+            - name: RAFTNODE_OTHER_PEERS
+              value: raftnode-3.$(DOMAIN):5000,raftnode-4.$(DOMAIN):5000,raftnode-5.$(DOMAIN):5000,raftnode-6.$(DOMAIN):5000
             - name: RAFTNODE_STORE
               value: database
             - name: RAFTNODE_VOLUME
@@ -110,9 +133,26 @@ spec:
               value: /var/lib/raftnode
             - name: RAFTNODE_KEY
               value: /run/cluster/cluster.key
-            # Any pod may connect without TLS. Add users, or remove this and let clients dial the pods' names with TLS.
+            - name: RAFTNODE_CERTIFICATE_NAMES
+              value: "$(POD_IP),raftnode,raftnode.$(NAMESPACE),raftnode.$(NAMESPACE).svc,raftnode.$(NAMESPACE).svc.cluster.local,$(POD).raftnode-peers,$(POD).raftnode-peers.$(NAMESPACE),$(POD).raftnode-peers.$(NAMESPACE).svc,$(POD).raftnode-peers.$(NAMESPACE).svc.cluster.local"
             - name: RAFTNODE_PLAIN_CLIENTS
               value: all
+            - name: RAFTNODE_ELASTIC
+              value: "true"
+            - name: RAFTNODE_SAFE_STOP
+              value: 86400s
+            - name: RAFTNODE_AUTO_REPLACE
+              value: "true"
+            - name: RAFTNODE_BOOTSTRAP_WAIT
+              value: "5s"
+            - name: RAFTNODE_LISTEN
+              value: "0.0.0.0:5000"
+            - name: RAFTNODE_REMOVE_DEAD_AFTER
+              value: "2m"
+            - name: RAFTNODE_CONFIG
+              value: /run/raftnode/options
+            - name: RAFTNODE_PROVISION
+              value: /run/raftnode/provision
           ports:
             - name: raftnode
               containerPort: 5000
@@ -122,31 +162,42 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 300
+            terminationGracePeriodSeconds: 30
           # Not /readyz: without a majority, restarts only make it worse.
           livenessProbe:
             httpGet: {path: /livez, port: raftnode, scheme: HTTPS}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet: {path: /readyz, port: raftnode, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 1Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
           volumeMounts:
             - {name: data, mountPath: /var/lib/raftnode}
             - {name: key, mountPath: /run/cluster, readOnly: true}
+            - {name: files, mountPath: /run/raftnode, readOnly: true}
       volumes:
         - name: key
           secret:
             secretName: raftnode-key
             defaultMode: 288 # 0440
+        - name: files
+          projected:
+            defaultMode: 288
+            sources:
+              - downwardAPI:
+                  items:
+                    - path: options
+                      fieldRef: {fieldPath: "metadata.annotations['raftnode/options']"}
+                    - path: provision
+                      fieldRef: {fieldPath: "metadata.annotations['raftnode/provision']"}
   volumeClaimTemplates:
     - metadata:
         name: data

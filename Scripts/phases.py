@@ -220,6 +220,11 @@ def processes_more(tests: list[Test]) -> list[Check]:
     ]
 
 
+def kubernetes(_: list[Test]) -> list[Check]:
+    """It fetches its tools, and then creates its own network."""
+    return [tool("Kubernetes", f"make test-kubernetes RAFTNODE={RELEASE}", is_calm=False)]
+
+
 def soaks(tests: list[Test]) -> list[Check]:
     """They run alone. A restart takes some twenty syncs, and each would wait for the writes of other checks."""
     own = [test for test in tests if test.phase == "soaks"]
@@ -230,7 +235,5 @@ def soaks(tests: list[Test]) -> list[Check]:
     return [*first, *second, last]
 
 
-PHASES = {
-    phase.__name__.replace("_", "-"): phase
-    for phase in (build, compute, processes, costs, build_more, sanitizers, upgrades, packages, processes_more, soaks)
-}
+MORE = (costs, build_more, sanitizers, upgrades, packages, processes_more, kubernetes, soaks)
+PHASES = {phase.__name__.replace("_", "-"): phase for phase in (build, compute, processes, *MORE)}

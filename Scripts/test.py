@@ -271,7 +271,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     phases = [options.phase or ""]
     if options.long and not options.only:
-        phases = [name for name in PHASES if name not in ("costs", "sanitizers", "upgrades")]
+        phases = [name for name in PHASES if name not in ("costs", "sanitizers", "upgrades", "kubernetes")]
         options.jobs = LONG_JOBS
     elif not options.phase and build(options).returncode:
         sys.exit(1)

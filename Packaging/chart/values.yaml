@@ -59,13 +59,14 @@ backup:
   keep: 48
   logLag: 1m
 
-# Starts a new cluster from a backup. It has no effect on a cluster that exists.
+# Starts a new cluster from a backup. It has no effect on a cluster that exists, but applies again if all volumes are lost.
 restore:
   from: ""
-  # latest, a time, or "" for the newest backup without the later log.
+  # latest or a time, which need the log archive. "" takes a snapshot file, or the newest backup without the later log.
   at: latest
 
-# Pods run `raftnode check` instead of a node, and then idle.
+# Pods run `raftnode check` instead of a node, and then idle. After enabling this, delete all pods together.
+# Otherwise, the second node to stop waits for the first to return.
 maintenance:
   enabled: false
   # This pod runs `raftnode recover --force-new-cluster` first.

@@ -21,10 +21,10 @@ def framed(command: Command) -> bytes:
 
 
 class Connection:
-    """A connection to a node on loopback."""
+    """A connection to a node."""
 
-    def __init__(self, port: int, seconds: float = 120) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), seconds)
+    def __init__(self, port: int, seconds: float = 120, host: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection((host, port), seconds)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
 

@@ -120,14 +120,14 @@ extension EndToEnd {
     private static let python = SeparateHosts.isPossible ? findPython(with: "yaml") : nil
 
     @Test(
-      "the packaged files start a cluster, which a dead node's slow name doesn't stop",
-      .enabled(if: python != nil, "this needs root and PyYAML"), arguments: ["compose", "kubernetes"])
-    func packaged(_ kind: String) throws {
+      "the Compose file starts a cluster, which a dead node's slow name doesn't stop",
+      .enabled(if: python != nil, "this needs root and PyYAML"))
+    func packaged() throws {
       let script = BuiltProduct.packageFolder.appending(path: "Tests/EndToEndTests/Programs/deployment.py")
         .path
       let spaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
       let run = try ChildProcess(
-        "unshare", spaces + [try #require(Self.python), script, kind, try BuiltProduct.path("raftnode")])
+        "unshare", spaces + [try #require(Self.python), script, try BuiltProduct.path("raftnode")])
       #expect(try run.awaitEnd(within: 180) == .exited(0), "\(run.output)\(run.errors)")
     }
 

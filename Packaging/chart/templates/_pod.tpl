@@ -74,7 +74,7 @@ securityContext:
 - name: RAFTNODE_SAFE_STOP
   value: {{ int .Values.safeStopSeconds }}s
 {{- range $option, $value := dict "listen" "0.0.0.0:5000" "auto-replace" "true" "bootstrap-wait" "5s" "remove-dead-after" "2m" }}
-{{- if not (hasKey $.Values.options $option) }}
+{{- if not (hasKey ($.Values.options | default dict) $option) }}
 - name: RAFTNODE_{{ upper $option | replace "-" "_" }}
   value: {{ quote $value }}
 {{- end }}

@@ -48,15 +48,19 @@
 {{- end }}
 {{- end }}
 
+{{- /* The claims tell the size even after `helm uninstall`. */}}
+{{- range untilStep 1 (ternary 7 1 (eq $replicas 1)) 1 }}
+{{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}
+{{- fail (printf "replicas can't go below 3, because the claim %s belongs to a larger cluster; restore a backup into a new release instead" .metadata.name) }}
+{{- end }}
+{{- end }}
+
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $claim := (first .spec.volumeClaimTemplates).spec }}
-{{- if and (eq $replicas 1) (gt (int .spec.replicas) 1) }}
-{{- fail "replicas can't go below 3, because the cluster would lose its majority; restore a backup into a new release instead" }}
-{{- end }}
 {{- /* Kubernetes rewrites 1.5Gi as 1536Mi, so only sizes with the same unit can be compared. */}}
 {{- $size := $claim.resources.requests.storage }}
 {{- $isResized := and (ne $size $.Values.storage.size) (eq (trimAll "0123456789" $size) (trimAll "0123456789" $.Values.storage.size)) }}
-{{- if or $isResized (ne (get $claim "storageClassName") $.Values.storage.className) }}
+{{- if or $isResized (ne (get $claim "storageClassName") ($.Values.storage.className | default "")) }}
 {{- fail (printf "Kubernetes can't change a StatefulSet's storage; keep storage.size=%s and storage.className=%q, and resize the claims themselves" $size (get $claim "storageClassName")) }}
 {{- end }}
 {{- if and (not (dig "annotations" "meta.helm.sh/release-name" "" .metadata)) (or $.Values.requireLogin (ne $replicas (int .spec.replicas))) }}

@@ -19,8 +19,8 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "raftnode.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
-      # A node's files are part of the template, so a mistake stops only the first pod. A ConfigMap would reach all.
+        {{- merge (include "raftnode.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      # A node's files are part of the template, so an invalid one stops only the first pod. A ConfigMap would reach all.
       annotations:
         raftnode/options: |
           # The file of --config.

@@ -1,20 +1,17 @@
-"""Runs the commands, variables and probes of a file in Packaging, with namespaces instead of containers.
+"""Runs the commands, variables and health checks of the Compose file, with namespaces instead of containers.
 
-    unshare --net --mount --pid --mount-proc --kill-child python3 deployment.py compose|kubernetes RAFTNODE
+    unshare --net --mount --pid --mount-proc --kill-child python3 deployment.py RAFTNODE
 """
 
-import http.client
 import os
 import re
 import socket
-import ssl
 import subprocess
 import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 import yaml
 
@@ -38,7 +35,6 @@ class Container:
     variables: dict[str, str]
     volumes: dict[str, str]
     health_command: list[str] = field(default_factory=list)
-    probes: list[tuple[int, str]] = field(default_factory=list)
     number: int = 0
 
     @property
@@ -75,29 +71,10 @@ class Container:
         return self.start(list(command)).wait() == 0
 
     def is_healthy(self) -> bool:
-        if self.health_command:
-            return self.run(*self.health_command)
-        # The kubelet doesn't verify certificates.
-        context = ssl.create_default_context()
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        context.set_alpn_protocols(["h2", "http/1.1"])
-        for port, path in self.probes:
-            connection = http.client.HTTPSConnection(self.address, port, timeout=5, context=context)
-            try:
-                connection.request("GET", path)
-                if connection.getresponse().status != 200:
-                    return False
-            except OSError:
-                return False
-            finally:
-                connection.close()
-        return True
+        return self.run(*self.health_command)
 
     def can_stop(self) -> bool:
-        """Runs the check with which the manual updates pods."""
-        manual = (ROOT / "Docs/operating/containers.md").read_text()
-        (check,) = re.findall(r"until kubectl exec .* -- sh -c '(.*)'", manual)
-        return self.run("sh", "-c", check)
+        return self.run("raftnode", "status", "--can-stop", self.variables["RAFTNODE_IP"])
 
     def answers(self, command: str, reply: str) -> bool:
         try:
@@ -134,44 +111,6 @@ def compose() -> tuple[Container, list[str], list[Container]]:
     return containers.pop("key"), services["key"]["entrypoint"], list(containers.values())
 
 
-def pod(name: str, stateful_set: dict[str, Any]) -> Container:
-    container = stateful_set["template"]["spec"]["containers"][0]
-    fields = {"metadata.name": name, "metadata.namespace": "shop"}
-    # Kubernetes adds these for the service named raftnode.
-    variables = {
-        "RAFTNODE_SERVICE_HOST": "10.99.0.200",
-        "RAFTNODE_SERVICE_PORT_RAFTNODE": "5000",
-        "RAFTNODE_PORT": "tcp://10.99.0.200:5000",
-        "RAFTNODE_PORT_5000_TCP_PROTO": "tcp",
-    }
-    for entry in container["env"]:
-        value = entry["value"] if "value" in entry else fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
-        variables[entry["name"]] = re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], value)
-    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    probes = [container[f"{kind}Probe"]["httpGet"] for kind in ("startup", "liveness", "readiness")]
-    assert all(probe["scheme"] == "HTTPS" for probe in probes)
-    return Container(
-        f"{name}.{stateful_set['serviceName']}.shop.svc",
-        variables,
-        {mount["mountPath"]: "key" if mount["name"] == "key" else name for mount in container["volumeMounts"]},
-        probes=[(ports[probe["port"]], probe["path"]) for probe in probes],
-    )
-
-
-def kubernetes() -> tuple[Container, list[str], list[Container]]:
-    """Returns a container that creates the secret, its command, and the pods."""
-    documents = list(yaml.safe_load_all((PACKAGING / "kubernetes.yaml").read_text()))
-    stateful_set = next(document for document in documents if document["kind"] == "StatefulSet")
-    spec = stateful_set["spec"]
-    # Pods that start in order never get a majority, and a rolling update of parallel pods can take it away.
-    assert (spec["podManagementPolicy"], spec["updateStrategy"]["type"]) == ("Parallel", "OnDelete")
-    for document in documents:
-        selector = document["spec"]["selector"]
-        assert selector.get("matchLabels", selector) == spec["template"]["metadata"]["labels"], document["kind"]
-    pods = [pod(f"{stateful_set['metadata']['name']}-{number}", spec) for number in range(spec["replicas"])]
-    return Container("key", {}, {HOME: "key"}), ["raftnode", "key", "new", "cluster.key"], pods
-
-
 def await_that(what: str, condition: Callable[[], bool]) -> None:
     deadline = time.monotonic() + 40
     while not condition():
@@ -188,9 +127,9 @@ def publish(nodes: list[Container]) -> None:
 def main() -> None:
     if os.getpid() != 1:
         sys.exit(__doc__)
-    creator, creation, nodes = {"compose": compose, "kubernetes": kubernetes}[sys.argv[1]]()
+    creator, creation, nodes = compose()
     shell(f"""mount -t tmpfs none /run; mount -t tmpfs none /var/lib; mkdir -m 755 {WORK} /run/cluster {HOME}
-        install -m 755 '{sys.argv[2]}' {WORK}/raftnode
+        install -m 755 '{sys.argv[1]}' {WORK}/raftnode
         install -m 644 /dev/null {WORK}/hosts; mount --bind {WORK}/hosts /etc/hosts
         ip link set lo up; ip link add bridge0 up type bridge; ip address add {GATEWAY}/24 dev bridge0""")
     # A name that is not in the hosts file takes ten seconds to fail, because this name server never answers.

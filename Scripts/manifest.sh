@@ -1,0 +1,14 @@
+#!/bin/bash
+# Prints the plain manifest. After a change of the chart, run: Scripts/manifest.sh >Packaging/kubernetes.yaml
+set -euo pipefail
+cd "$(dirname "$0")/.."
+Scripts/install-conda.sh helm >&2
+
+cat <<'END'
+# Three nodes, each with its own volume. Scripts/manifest.sh generates this file from the chart.
+# Push the image to your registry, name it in a copy of this file, and follow Docs/operating/kubernetes.md.
+# Any pod may connect without TLS, and without a login until you add users.
+END
+# Without a namespace, kubectl uses the current one.
+.build/helm/bin/helm template raftnode Packaging/chart --skip-tests --set generateSecrets=false,requireLogin=false |
+  grep -vE '^(# Source:|  namespace:|$)'

@@ -1,0 +1,310 @@
+"""Operates the chart with Helm and kubectl while clients write. `make test-kubernetes` provides the cluster."""
+
+import base64
+import json
+import os
+import re
+import secrets
+import socket
+import ssl
+import urllib.request
+
+import pytest
+import yaml
+from harness.releases import COMMITS, ROOT
+from kube.api import HOST, Cache
+from kube.control_plane import CONFIGURATION
+from kube.namespace import Namespace, await_that, container_of, is_ready, is_running, is_terminating
+from kube.writers import Writers, connect
+
+UPGRADE = "helm upgrade raftnode Packaging/chart --values values.yaml"
+ROLLOUT = "kubectl rollout status statefulset raftnode"
+
+
+@pytest.fixture(scope="session")
+def cache():
+    if os.environ.get("KUBECONFIG") != str(CONFIGURATION):
+        pytest.exit("these tests need their own cluster: run 'make test-kubernetes'", returncode=1)
+    return Cache("pods", "secrets")
+
+
+@pytest.fixture
+def shell(request, tmp_path, cache):
+    title = re.sub("[^a-z0-9]", "-", request.node.name.removeprefix("test_"))[:20]
+    namespace = Namespace(f"{title}-{secrets.token_hex(2)}", tmp_path, cache)
+    yield namespace
+    namespace.run("kubectl get pods; kubectl uncordon machine; kubectl delete statefulsets,pods --all --now")
+
+
+@pytest.fixture
+def bucket(shell):
+    from moto.server import ThreadedMotoServer
+
+    server = ThreadedMotoServer(HOST, 0, verbose=False)
+    server.start()
+    url = f"http://{HOST}:{server.get_host_and_port()[1]}"
+    urllib.request.urlopen(urllib.request.Request(f"{url}/bucket", method="PUT")).close()
+    variables = [f"ENDPOINT_URL={url}", "REGION=us-east-1", "ACCESS_KEY_ID=test", "SECRET_ACCESS_KEY=test"]
+    shell.run("kubectl create secret generic s3" + "".join(f" --from-literal AWS_{each}" for each in variables))
+    yield
+    server.stop()
+
+
+def install(shell, **values):
+    (shell.directory / "values.yaml").write_text(yaml.safe_dump({"replicas": 3} | values))
+    shell.follow("Installing", 2, 3)
+    shell.await_health(values.get("replicas", 3))
+
+
+def eviction(shell, ordinal):
+    body = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": f"raftnode-{ordinal}"}})
+    return f"kubectl create --raw /api/v1/namespaces/{shell.name}/pods/raftnode-{ordinal}/eviction -f - <<<'{body}'"
+
+
+def await_budget(shell, field, count):
+    shell.run(f"kubectl wait pdb/raftnode --for jsonpath={{.status.{field}}}={count} --timeout 10m")
+
+
+def await_new_pod(shell, ordinal, former, condition=is_ready):
+    shell.await_pod(ordinal, lambda pod: pod["metadata"]["uid"] not in former and condition(pod))
+
+
+def lose_volumes(shell, *ordinals):
+    former = shell.uids()
+    # No pod returns before all are gone.
+    shell.run("kubectl cordon machine")
+    shell.run("kubectl delete pvc --wait=false" + "".join(f" data-raftnode-{each}" for each in ordinals))
+    shell.run("kubectl delete pod --now" + "".join(f" raftnode-{each}" for each in ordinals))
+    shell.run("kubectl uncordon machine")
+    for ordinal in ordinals:
+        await_new_pod(shell, ordinal, former, is_running)
+
+
+def test_install_without_values_and_reinstall(shell):
+    shell.run("helm install raftnode Packaging/chart --wait")
+    shell.follow("Installing", 3)
+    assert "No problems found" in shell.run("helm test raftnode --logs")
+    assert 'violates PodSecurity "restricted' in shell.refusal("kubectl run unrestricted --image raftnode")
+
+    service = f"raftnode.{shell.name}.svc"
+    with connect(service) as client:
+        assert client.call("GET", "color").text.startswith(b"NOAUTH")
+        client.insist("AUTH", "admin", (shell.directory / "password").read_text())
+    context = ssl.create_default_context(cafile=shell.directory / "ca.pem")
+    for name in ["raftnode", service, f"{service}.cluster.local", f"{shell.host(1)}.cluster.local"]:
+        context.wrap_socket(socket.create_connection((shell.host(1), 5000)), server_hostname=name).close()
+
+    with Writers(shell) as writers:
+        assert "can't go below 3" in shell.refusal("helm upgrade raftnode Packaging/chart --set replicas=1")
+        assert "storage.size=10Gi" in shell.refusal("helm upgrade raftnode Packaging/chart --set storage.size=20Gi")
+    shell.run("helm uninstall raftnode")
+    shell.await_count(0)
+    assert "can't go below 3" in shell.refusal("helm install raftnode Packaging/chart --set replicas=1")
+    install(shell)
+    writers.check_pods()
+
+
+def test_upgrade_and_restore(shell, bucket):
+    shell.follow("Installing")
+    former = shell.uids()
+    key = shell.secret("raftnode-key", "cluster.key")
+    with Writers(shell) as writers:
+        shell.follow("Changing values")
+        assert not former & shell.uids()
+        shell.await_health()
+    assert shell.secret("raftnode-key", "cluster.key") == key
+    with connect(shell.host(0), "app", shell.secret("raftnode-user-app")) as client:
+        client.insist("SET", "color", "blue")
+        assert client.call("FLUSHALL").text.startswith(b"NOPERM")
+    with connect(shell.host(0), *writers.login) as client:
+        assert int(client.insist("CONFIG", "GET", "maxmemory").items[1].text) == 2 << 30
+
+    assert ".snapshot" in shell.raftnode("backup now")
+    with Writers(shell):
+        shell.follow("Restoring a backup")
+    assert "No problems found" in shell.run("helm test copy --logs")
+    for ordinal in range(3):
+        host = f"copy-raftnode-{ordinal}.copy-raftnode-peers.{shell.name}.svc"
+        writers.check(host, "admin", shell.secret("copy-raftnode-user-admin"))
+
+
+@pytest.mark.parametrize("value", ["image.tag=missing", "settings.maxmemory=plenty"])
+def test_broken_upgrade_and_rollback(shell, value):
+    install(shell, users={"app": {"role": "write", "namespace": "shop", "rules": "+keys &shop:*"}})
+    former = shell.uids()
+    with Writers(shell) as writers:
+        shell.run("""kubectl patch secret raftnode-user-app --patch '{"stringData": {"password": "changed"}}'""")
+        shell.run(f"{UPGRADE} --set {value}")
+        await_new_pod(shell, 2, former, lambda pod: "waiting" in container_of(pod)["state"])
+        if "plenty" in value:
+            assert "plenty" in shell.run("kubectl logs raftnode-2")
+        writers.await_writes(50)
+        shell.run("helm rollback raftnode --wait")
+        shell.await_health()
+    assert len(former & shell.uids()) == 2
+    with connect(shell.host(2), "app", "changed") as client:
+        assert client.insist("KEYS", "*").items == ()
+
+
+def test_correcting_a_failed_install(shell):
+    shell.run("helm install raftnode Packaging/chart --set options.log-levl=debug")
+    shell.await_pod(0, lambda pod: "waiting" in container_of(pod)["state"])
+    assert "did you mean log-level" in shell.run("kubectl logs raftnode-0")
+    shell.run("helm upgrade raftnode Packaging/chart --reset-values")
+    shell.run("kubectl delete pods --selector app.kubernetes.io/name=raftnode")
+    shell.await_health()
+
+
+def test_restart_while_a_pod_is_down(shell):
+    install(shell)
+    former = shell.uids()
+    with Writers(shell) as writers:
+        shell.run("kubectl cordon machine; kubectl delete pod raftnode-0; kubectl rollout restart statefulset raftnode")
+        shell.await_pod(2, is_terminating)
+        await_that("status explains the wait", lambda: "stop_waits" in shell.raftnode("status --json", 1))
+        writers.await_writes(200)
+        assert is_running(shell.pods()[2])
+        shell.run(f"kubectl uncordon machine; {ROLLOUT}")
+        shell.await_health()
+    assert not former & shell.uids()
+
+
+def test_scaling(shell):
+    install(shell, options={"remove-dead-after": "15s"})
+    former = shell.uids()
+    with Writers(shell) as writers:
+        shell.run(f"{UPGRADE} --set replicas=5 --wait")
+        shell.await_health(5)
+        shell.run(UPGRADE)
+        await_budget(shell, "expectedPods", 3)
+        await_budget(shell, "disruptionsAllowed", 1)
+        assert former <= shell.uids()
+
+        # If the surplus pods had kept their votes, this eviction would stop the cluster.
+        shell.run(f"kubectl cordon machine; {eviction(shell, 0)}")
+        shell.await_pod(0, lambda pod: not is_running(pod))
+        assert shell.cache.wait(lambda: max(shell.pods()) == 2, 600)
+        writers.await_writes(50)
+        shell.run("kubectl uncordon machine")
+        shell.await_health(3)
+
+        # These pods return with the volumes of removed members.
+        shell.run(f"{UPGRADE} --set replicas=5 --wait")
+        shell.await_health(5)
+        shell.run(f"kubectl rollout restart statefulset raftnode; {ROLLOUT}")
+        shell.await_health(5)
+
+
+def test_growing_from_one(shell):
+    install(shell, replicas=1)
+    login = ("admin", shell.secret("raftnode-user-admin"))
+    with connect(shell.host(0), *login) as client:
+        client.insist("SET", "color", "blue")
+    shell.run(f"{UPGRADE} --set replicas=3 --wait")
+    shell.await_health()
+    with connect(shell.host(2), *login) as client:
+        assert client.insist("GET", "color").text == b"blue"
+
+
+def test_eviction(shell):
+    install(shell)
+    with Writers(shell) as writers:
+        await_budget(shell, "disruptionsAllowed", 1)
+        shell.run(f"kubectl cordon machine; {eviction(shell, 1)}")
+        shell.await_pod(1, lambda pod: not is_running(pod))
+        assert "disruption budget" in shell.refusal(eviction(shell, 2))
+        writers.await_writes()
+        shell.run("kubectl uncordon machine")
+        shell.await_health()
+
+
+def test_lost_volume(shell):
+    install(shell)
+    (former,) = re.findall(r"^raftnode-0\S+ +(\S+)", shell.raftnode("member list"), re.MULTILINE)
+    with Writers(shell):
+        lose_volumes(shell, 0)
+        shell.await_health()
+    assert former not in shell.raftnode("member list")
+
+
+def test_lost_majority_and_maintenance(shell):
+    install(shell)
+    with Writers(shell) as writers:
+        shell.run(f"echo 'replicas: 5' > values.yaml; {UPGRADE} --wait")
+        shell.await_health(5)
+    lose_volumes(shell, 0, 1, 2)
+    for ordinal in (0, 3):
+        await_that("status explains the recovery", lambda at=ordinal: "recover" in shell.raftnode("status", at))
+    # Four times as long as the nodes wait before they bootstrap.
+    assert not shell.cache.wait(lambda: any(is_ready(shell.pods()[ordinal]) for ordinal in range(3)), 20)
+    assert "recover" in shell.refusal("helm test raftnode --logs")
+    assert "must stop" in shell.refusal(f"{UPGRADE} --set maintenance.enabled=true,maintenance.recover=raftnode-3")
+
+    heading = "Recovering from a lost majority"
+    shell.follow(heading, 1)
+    await_that("both survivors show their logs", lambda: shell.follow(heading, 2).count("newest entry") >= 2)
+    shell.follow(heading, 3, 4, 5)
+    shell.await_health(5)
+    writers.check_pods()
+
+
+def test_manifest(shell):
+    shell.follow("Without Helm")
+    with Writers(shell, is_anonymous=True):
+        shell.run("kubectl scale statefulset raftnode --replicas 4")
+        shell.await_health(4)
+
+
+@pytest.mark.parametrize("tool", ["kubectl", "helm"])
+def test_from_0_6(shell, tool):
+    shell.follow("Without Helm", 1)
+    shell.run(f"git -C '{ROOT}' show {COMMITS['0.6.0']}:Packaging/kubernetes.yaml | kubectl apply --filename -")
+    shell.await_health()
+    shell.raftnode("user add admin --role admin <<<earlier-password")
+    former = shell.uids()
+    with Writers(shell, is_anonymous=True):
+        if tool == "helm":
+            assert "requireLogin=false" in shell.refusal("helm install raftnode Packaging/chart --take-ownership")
+            shell.follow("Upgrading from the manifest of 0.6")
+            assert not former & shell.uids()
+            assert "level 8 is held" in shell.raftnode("status")
+            shell.run(f"sed -i /hold-level/d values.yaml; {UPGRADE} --set resources.requests.cpu=1,replicas=4 --wait")
+        else:
+            shell.follow("Without Helm", 2)
+        assert not former & shell.uids()
+        shell.await_health(4 if tool == "helm" else 3)
+    connect(shell.host(0), "admin", "earlier-password").close()
+    assert shell.secret("raftnode-key", "cluster.key") == (shell.directory / "cluster.key").read_text()
+
+
+def test_monitoring_with_tls(shell):
+    """Scrapes a pod as the PodMonitor says. The definitions of the Prometheus Operator's kinds have no schema here."""
+    for kind in ("PodMonitor", "PrometheusRule"):
+        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+        definition = {
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            "metadata": {"name": f"{kind.lower()}s.monitoring.coreos.com"},
+            "spec": {
+                "group": "monitoring.coreos.com",
+                "scope": "Namespaced",
+                "names": {"kind": kind, "plural": f"{kind.lower()}s"},
+                "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+            },
+        }
+        shell.run(f"kubectl apply --filename - <<<'{json.dumps(definition)}'")
+    shell.run("kubectl wait crd --all --for condition=Established")
+    parts = {part: {"enabled": True} for part in ("podMonitor", "prometheusRule", "dashboard", "networkPolicy")}
+    install(shell, requireTLS=True, **parts)
+
+    (endpoint,) = json.loads(shell.run("kubectl get podmonitor raftnode -o json"))["spec"]["podMetricsEndpoints"]
+    references = [endpoint["tlsConfig"]["ca"]["secret"], *map(endpoint["basicAuth"].get, ["username", "password"])]
+    authority, *login = (shell.secret(reference["name"], reference["key"]) for reference in references)
+    url = f"{endpoint['scheme']}://{endpoint['tlsConfig']['serverName']}:5000{endpoint['path']}"
+    request = urllib.request.Request(
+        url, None, {"Authorization": b"Basic " + base64.b64encode(":".join(login).encode())}
+    )
+    with urllib.request.urlopen(request, context=ssl.create_default_context(cadata=authority)) as response:
+        assert b"raftnode_has_leader" in response.read()
+    with connect(shell.host(0)) as client:
+        assert b"encrypted connections only" in client.call("PING").text

@@ -1,0 +1,135 @@
+"""What the chart renders and rejects without a cluster. Tests/Kubernetes runs it."""
+
+import base64
+import json
+import re
+import subprocess
+
+import pytest
+import yaml
+from harness.releases import ROOT, version_of
+
+CHART = ROOT / "Packaging/chart"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def helm():
+    subprocess.run([ROOT / "Scripts/install-conda.sh", "helm"], check=True)
+
+
+def template(values):
+    command = [ROOT / ".build/helm/bin/helm", "template", "shop", CHART, "--namespace", "sales", "--values", "-"]
+    return subprocess.run(command, input=values, capture_output=True, text=True)
+
+
+def render(values=""):
+    done = template(values)
+    assert done.returncode == 0, done.stderr
+    return {(item["kind"], item["metadata"]["name"]): item for item in yaml.safe_load_all(done.stdout) if item}
+
+
+def pod_template(values):
+    return render(values)["StatefulSet", "shop-raftnode"]["spec"]["template"]
+
+
+def test_the_manifest_is_current_and_has_no_secret():
+    manifest = (ROOT / "Packaging/kubernetes.yaml").read_text()
+    generated = subprocess.check_output([ROOT / "Scripts/manifest.sh"], text=True)
+    assert manifest == generated, "run: Scripts/manifest.sh >Packaging/kubernetes.yaml"
+    assert {item["kind"] for item in yaml.safe_load_all(manifest)} == {"Service", "StatefulSet", "PodDisruptionBudget"}
+
+
+def test_the_chart_has_the_version_and_settings_of_the_node(raftnode):
+    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == version_of(raftnode)
+    table = (ROOT / "Docs/operating/settings.md").read_text().partition("\n## ")[0]
+    schema = json.loads((CHART / "values.schema.json").read_text())
+    assert set(schema["properties"]["settings"]["propertyNames"]["enum"]) == set(re.findall(r"\n\| `(.+?)`", table))
+
+
+def test_scaling_changes_no_pod():
+    assert pod_template("replicas: 3") == pod_template("replicas: 7")
+
+
+def test_empty_sections_mean_the_defaults():
+    defaults = yaml.safe_load((CHART / "values.yaml").read_text())
+    assert (
+        render("".join(f"{name}:\n" for name, value in defaults.items() if value in ({}, [], ""))).keys()
+        == render().keys()
+    )
+
+
+def test_a_node_accepts_the_rendered_options(raftnode, tmp_path):
+    objects = render("""
+        users: {My_App: {role: write, namespace: "#Ada's", rules: "+keys\\n&shop:*"}, ro: {role: read, namespace: 0}}
+        removedUsers: [old, default]
+        settings: {maxmemory: 1000000000, notify-keyspace-events: ""}
+        options: {verify: off, browse-keys: true, remove-dead-after: 1h, data-bytes-max: 2000000000}
+        backup: {destination: s3://bucket/prefix, logLag: off}
+        restore: {from: s3://bucket/prefix}
+        certificateNames: ["*.example.com"]""")
+    pod = objects["StatefulSet", "shop-raftnode"]["spec"]["template"]
+    files = {name.removeprefix("raftnode/"): text for name, text in pod["metadata"]["annotations"].items()}
+    assert "maxmemory '1000000000'" in files["provision"]
+    files["cluster.key"] = base64.b64decode(objects["Secret", "shop-raftnode-key"]["data"]["cluster.key"]).decode()
+    for source in pod["spec"]["volumes"][1]["projected"]["sources"][1:]:
+        files[source["secret"]["items"][0]["path"]] = objects["Secret", source["secret"]["name"]]["data"]["password"]
+    mounts = re.compile("/run/raftnode|/run/cluster|/var/lib/raftnode")
+    for name, text in files.items():
+        (tmp_path / name).touch(0o600)
+        (tmp_path / name).write_text(mounts.sub(str(tmp_path), text))
+    variables = {"POD": "shop-raftnode-0", "NAMESPACE": "sales", "POD_IP": "127.0.0.1"}
+    for entry in pod["spec"]["containers"][0]["env"]:
+        if "value" in entry:
+            value = re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], entry["value"])
+            variables[entry["name"]] = mounts.sub(str(tmp_path), value)
+    variables |= {"AWS_EC2_METADATA_DISABLED": "true", "AWS_ENDPOINT_URL": "http://127.0.0.1:1"}
+    done = subprocess.run([raftnode, "--check-config"], env=variables, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert re.search(r"\nverify +off", done.stdout)
+
+
+def test_alerts_and_dashboard_are_those_of_the_manual():
+    objects = render("{podMonitor: {enabled: true}, prometheusRule: {enabled: true}, dashboard: {enabled: true}}")
+    manual = ROOT / "Docs/operating"
+    assert (
+        objects["ConfigMap", "shop-raftnode-dashboard"]["data"]["raftnode.json"]
+        == (manual / "grafana.json").read_text()
+    )
+    job = 'job="sales/shop-raftnode"'
+    alerts = objects["PrometheusRule", "shop-raftnode"]["spec"]
+    for rule in alerts["groups"][0]["rules"]:
+        assert job in rule["expr"]
+        plain = rule["expr"].replace(f"up{{{job}", 'up{job="raftnode"')
+        rule["expr"] = plain.replace(f"{{{job}}}", "").replace(f"{job},", "")
+    assert alerts == yaml.safe_load((manual / "alerts.yml").read_text())
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ("replicas: 2", "1, 3, 4, 5, 6, 7"),
+        ("replicaCount: 5", "'replicaCount' not allowed"),
+        ("backup:", "missing property 'backup'"),
+        ("storage: {size: 10GB}", "/storage/size"),
+        ("image: {repository: 'host:5000/raftnode:1'}", "image.tag"),
+        ("fullnameOverride: my.shop", "lowercase letters"),
+        ("users: {app: {role: writer}}", "/users/app/role"),
+        ("users: {app: {role: read, namespace: my shop}}", "/users/app/namespace"),
+        ("users: {admin: {role: read}}", "must be admin"),
+        ("users: {a_b: {role: read}, a-b: {role: read}}", "would share the Secret"),
+        ('users: {app: {role: read, namespace: "a\\nb"}}', "line break"),
+        ("removedUsers: [admin]", "removedUsers has admin"),
+        ("settings: {max-memory: 1gb}", "'maxmemory'"),
+        ("options: {store: memory}", "options.store would have no effect"),
+        ("env: [{name: RAFTNODE_PEERS, value: a}]", "can't contain RAFTNODE_PEERS"),
+        ("backup: {destination: bucket}", "s3://"),
+        ("prometheusRule: {enabled: true}", "needs podMonitor.enabled"),
+        ("maintenance: {recover: shop-raftnode-0}", "needs maintenance.enabled"),
+        ("maintenance: {enabled: true, recover: shop-raftnode-3}", "shop-raftnode-0 to shop-raftnode-2"),
+    ],
+)
+def test_bad_values_are_named(values, message):
+    done = template(values)
+    assert done.returncode == 1
+    assert message in done.stderr
