@@ -54,6 +54,7 @@ options: {}
 
 backup:
   # s3://bucket/prefix, file:///directory on one of extraVolumes, or off. Give credentials in envFrom or env.
+  # In a running cluster, add the credentials or the volume in an earlier upgrade.
   destination: ""
   every: 1h
   keep: 48
