@@ -59,8 +59,10 @@ actor FirstRestore {
     }
     staging.discard()
     logger.notice(
-      "this node restores nothing, because it has joined an existing cluster. "
-        + "That cluster started from the backup only if all of its initial nodes had --restore-from")
+      """
+      this node restores nothing, because it has joined an existing cluster. \
+      That cluster started from the backup only if its initial nodes had --restore-from
+      """)
   }
 
   private func makeDraft() async throws {
