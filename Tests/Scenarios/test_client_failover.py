@@ -2,6 +2,7 @@
 
 import json
 import socket
+import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from pathlib import Path
@@ -106,6 +107,20 @@ def test_the_next_node_closes_the_session(shell, node):
 def test_the_status_if_only_one_node_answers(shell, node, code, kind, status, words):
     with closing(FaultyNode(node, failing(code, kind))) as faulty:
         assert words in shell.run(f"raftnode put k 1 --ip {faulty.address},127.0.0.1:{free_ports(1)[0]}", status)
+
+
+def test_a_slow_login_is_not_abandoned(shell, node):
+    def delay_first_login(request):
+        if request["type"] == "login" and [each["type"] for each in slow.requests].count("login") == 1:
+            time.sleep(2.5)
+
+    with node.redis() as client:
+        client.insist("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all")
+        client.insist("AUTH", "app", "secret")
+    shell.environment.update(RAFTNODE_USER="app", RAFTNODE_PASSWORD="secret")
+    with closing(FaultyNode(node, delay_first_login)) as slow, closing(FaultyNode(node, lambda _: None)) as other:
+        assert shell.run(f"raftnode register s 2 --ip {slow.address},{other.address} -- echo up") == "up\n"
+    assert other.requests == []
 
 
 def test_only_a_member_gets_the_password(raftnode, node, tmp_path):

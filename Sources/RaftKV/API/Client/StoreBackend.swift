@@ -25,8 +25,12 @@ extension StoreBackend {
   /// Returns the first requests on a connection.
   func greetings(on lane: StoreRequest.Lane) -> [StoreRequest] {
     guard case .redis(_, let namespace) = lane else {
-      guard let login else { return [StoreRequest("ping", on: lane)] }
-      return [StoreRequest("login", on: lane).with("user", login.user).with("password", login.password)]
+      // The ping tells a frozen node from one that takes long to check the password.
+      let ping = StoreRequest("ping", on: lane)
+      guard let login else { return [ping] }
+      return [
+        ping, StoreRequest("login", on: lane).with("user", login.user).with("password", login.password),
+      ]
     }
     var hello = ["HELLO", "3"]
     if let login { hello += ["AUTH", login.user, login.password] }

@@ -20,6 +20,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   /// Whether the node has answered the greetings. Nothing else is sent before. Counter-example: a login fails,
   /// and the write behind it runs with the rights of the default user.
   private var isReady = false
+  private var hasAnsweredGreeting = false
   private var isOver = false
   private var waiting: [(Result<StoreLink, KeyValueError>) -> Void] = []
   private var asked: Deque<Handler> = []
@@ -59,7 +60,9 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   private func greet(with greetings: ArraySlice<StoreRequest>) {
     guard let first = greetings.first else { return becomeReady() }
     send(first) { [self] result in
-      if case .failure(let error) = result { fail(error) } else { greet(with: greetings.dropFirst()) }
+      if case .failure(let error) = result { return fail(error) }
+      hasAnsweredGreeting = true
+      greet(with: greetings.dropFirst())
     }
   }
 
@@ -117,14 +120,22 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
 
   /// The time for which the node may be silent, in milliseconds. A Redis write can't move to another node, so giving up
   /// early would only lose its reply.
-  private var patience: UInt64 { isReady && lane.commandKind == .write ? pool.patienceMax : pool.patience }
+  ///
+  /// A live node gets longer for a login. Otherwise, on busy hosts, each node would start to hash the password and be
+  /// abandoned, and a lock would expire meanwhile.
+  private var patience: UInt64 {
+    guard isReady else { return hasAnsweredGreeting ? 3 * pool.patience : pool.patience }
+    return lane.commandKind == .write ? pool.patienceMax : pool.patience
+  }
 
   /// Whether silence is a sign of trouble.
   private var expectsAnswers: Bool { load > 0 && !(isReady && lane.commandKind == .blocking) }
 
   private func setTimer() {
     guard timer == nil, !isOver, expectsAnswers else { return }
-    timer = pool.loop.schedule(at: silentSince + patience) { [self] in
+    // Once a slow login ends, the shorter limit applies again.
+    let limit = isReady ? UInt64.max : pool.loop.milliseconds + pool.patience
+    timer = pool.loop.schedule(at: min(silentSince + patience, limit)) { [self] in
       timer = nil
       if expectsAnswers, pool.loop.milliseconds >= silentSince + patience { actOnSilence() }
       setTimer()
