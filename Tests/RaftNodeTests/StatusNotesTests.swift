@@ -19,9 +19,9 @@ struct StatusNotesTests {
     #expect(look() == ["this node holds the ", "the data can grow to"])
     #expect([101, 101, 0, 101, 101].flatMap { look(bytes: $0) } == [])
     #expect(
-      [101, 101, 0, 0].flatMap { look(bytes: $0) } == ["the data has reached", "the data can grow ag"])
+      [101, 101, 0, 0].flatMap { look(bytes: $0) } == ["the data has reached", "the data is below it"])
     status.level = 7
-    #expect(look(isCutOff: true) == ["the feature level ha", "no leader for some s"])
+    #expect(look(isCutOff: true) == ["the feature level ha", "no leader for severa"])
     #expect(look(isCutOff: true) == [])
     status.evicts = true
     #expect([101, 101, 101, 101, 90, 101].flatMap { look(bytes: $0) } == ["keys are evicted to "])

@@ -161,6 +161,7 @@ struct TypedInputTests {
     let later = """
       role wireProtocol distribution order givenIP ip listen peers address new hosts store database config every place
       Options.clusterName Options.volume Options.certificate Options.authority Options.revoked
+      Options.clientAddress Options.certificateNames Options.otherPeers Options.provision Options.restoreFrom Options.restoreAt
       OperatorCommand.certificate OperatorCommand.authority
       logLag PastOptions.at PastOptions.before PastOptions.command HistoryCommand.since HistoryCommand.until
       """

@@ -105,7 +105,7 @@ struct FoundingTests {
     var founding = founding(1, "a:1", peers: ["b:1"], former: lost)
     _ = founding.met(identity(2, "b:1", former: lost), at: "b:1")
     #expect(founding.decide() == .wait(for: ["c:1"]))
-    #expect(founding.obstacle?.contains("once c:1 is there") == true)
+    #expect(founding.obstacle?.contains("once c:1 is running") == true)
     _ = founding.met(identity(3, "c:1", former: lost), at: "c:1")
     #expect(founding.obstacle == nil)
     #expect(founding.decide() == .found([member(1, "a:1"), member(2, "b:1"), member(3, "c:1")]))
