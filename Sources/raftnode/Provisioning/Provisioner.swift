@@ -35,7 +35,9 @@ actor Provisioner {
       try? await replica.ready()
       var faults: [String] = []
       do { try await reload() } catch { faults.append("the changed file is ignored: \(error)") }
-      do { try await applyIfDue() } catch {
+      do { try await applyIfDue() } catch let error as ReplicaError where error.reason == .stopping {
+        // The next start applies the file.
+      } catch {
         faults.append("not applied yet: \((error as? CommandError)?.text ?? "\(error)")")
       }
       guard !Task.isCancelled else { return }

@@ -86,7 +86,7 @@ final class PastMachine {
     let context = ApplyContext(revision: revision, time: Self.clock)
     let outcome = machine.apply(.run([Self.call(words, in: database)]), at: context)
     guard case .replies(let replies) = outcome, let reply = replies.first else {
-      return .error("it was not run")
+      return .error("the command could not run on the restored state")
     }
     return reply
   }
@@ -94,7 +94,7 @@ final class PastMachine {
   private func ask(_ words: [Bytes], in database: UInt64) -> Reply {
     guard case .replies(let replies) = machine.read(.run([Self.call(words, in: database)])),
       let reply = replies.first
-    else { return .error("it was not read") }
+    else { return .error("the key could not be read from the restored state") }
     return reply
   }
 

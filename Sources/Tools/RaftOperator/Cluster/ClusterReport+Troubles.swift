@@ -313,6 +313,9 @@ extension ClusterReport {
         " If the cluster was scaled down, it still counts as one of \(voters.count) voters until it is removed."
     }
     trouble.advice += "Start it again with the same command."
+    if !member.isVoter {
+      trouble.advice += " If you have scaled down, and use --remove-dead-after, just wait for its removal."
+    }
     // Without a majority, no member can be removed.
     guard aliveVoters.count >= quorum else { return }
     trouble.commands = [Words.command("raftnode", "member", "remove", name(of: member), "--ip", contact)]
