@@ -87,7 +87,10 @@ struct MemoryGuardTests {
     var log = limitedLog()
     log.apply(.run([ReservedCall.limitMemory(0).call]))
     log.run("SADD set " + String(repeating: "x", count: 1_000))
-    log.run(["SETRANGE d 34000000 x"], marks: .resumable)
+    log.machine.keyspace.backend.put(
+      number: UInt64(MemoryGuard.createdBytesMax), for: StoredSettings.createdKey)
+    log.machine.keyspace.commit()
+    log.machine.memory = MemoryGuard(in: log.machine.keyspace.backend)
     let everyday = ["EVAL return_redis.call('incr','n') 0", "EXPIRE n 9"]
     #expect(log.run(everyday, marks: .resumable).isEmpty)
     #expect(log.run(everyday, marks: [.resumable, .trial]) == [.integer(1), .integer(1)])
