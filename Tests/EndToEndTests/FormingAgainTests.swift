@@ -43,7 +43,7 @@ extension EndToEnd {
           for node in nodes { node.send(signal) }
           for node in nodes { _ = try node.process.awaitEnd() }
           for node in nodes[..<2] { try node.startAgain() }
-          try nodes[0].awaitLog("once \(nodes[2].address) is there")
+          try nodes[0].awaitLog("once \(nodes[2].address) is running")
           let report = try EndedCommand(["status", "--ip", nodes[0].address])
           #expect(report.output.contains("waits for \(nodes[2].address)"), "\(report.output)")
           #expect(report.output.contains("If a member is gone for good"), "\(report.output)")

@@ -78,7 +78,7 @@ extension EndToEnd {
         try FileManager.default.removeItem(atPath: try #require(wiped.volume))
         try wiped.startAgain()
         try wiped.awaitLog("is the address of the disk-backed member \(former)")
-        try leader.awaitLog("rejected the request of \(wiped.address) to join")
+        try leader.awaitLog("\(wiped.address) is rejected")
         #expect(try leader.status()?.members.contains { $0.id == former } == true)
 
         // The wiped node may have voted and acknowledged entries before. If it's the only other node, there

@@ -47,7 +47,7 @@ struct VolumeTests {
     defer { withExtendedLifetime(folder) {} }
     try "important".write(toFile: folder.path + "/letter.txt", atomically: true, encoding: .utf8)
     let reason = reason(folder.path)
-    #expect(reason.contains("holds 'letter.txt'"), "\(reason)")
+    #expect(reason.contains("contains 'letter.txt'"), "\(reason)")
     #expect(!FileManager.default.fileExists(atPath: folder.path + "/consensus"))
   }
 
