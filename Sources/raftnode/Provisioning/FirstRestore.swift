@@ -79,7 +79,8 @@ actor FirstRestore {
   func finish() -> Outcome {
     guard case .restored = outcome else { return outcome }
     do { try staging.commit() } catch { return .failed(error) }
-    logger.notice("restored; starting with that data. A backup schedule in it is paused, unless --provision declares one")
+    logger.notice(
+      "restored; starting with that data. A backup schedule in it is paused, unless --provision declares one")
     return .restored
   }
 
