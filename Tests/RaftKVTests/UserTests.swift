@@ -295,10 +295,10 @@ struct JSONUserTests {
   @Test(
     "invalid requests are rejected with the allowed values",
     arguments: [
-      (#"{"type":"login","user":"a"}"#, "'password' is a string"),
+      (#"{"type":"login","user":"a"}"#, "'password' must be a string"),
       (#"{"type":"ping","auth":"a"}"#, "'auth' must be a list of user and password"),
-      (#"{"type":"ping","auth":["a",1]}"#, "the password in 'auth' is a string"),
-      (#"{"type":"user"}"#, "'user' is a string"),
+      (#"{"type":"ping","auth":["a",1]}"#, "the password in 'auth' must be a string"),
+      (#"{"type":"user"}"#, "'user' must be a string"),
       (#"{"type":"user","user":"a"}"#, "the 'action' must be list, set or remove"),
       (#"{"type":"user","action":"set","user":"a b","rules":[]}"#, "no spaces"),
       (#"{"type":"user","action":"set","user":"a","rules":"on"}"#, "'rules' must be a list"),
