@@ -130,8 +130,9 @@ final class AccessControl: @unchecked Sendable {
 
   /// Returns the users if the client's requests need checks, or nil if everything is allowed.
   func users(for login: Login) -> UserTable? {
-    guard let users = summary?.users else { return login.isAnonymous ? closedUsers : nil }
-    return users.isOpen && login.isAnonymous ? closedUsers : users
+    guard login.isAnonymous, summary?.users?.isOpen ?? true else { return summary?.users }
+    if case .none = closedUsers { return nil }
+    return closedUsers
   }
 
   /// A number that changes whenever the users that the node knows do.
