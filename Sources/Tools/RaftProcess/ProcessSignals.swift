@@ -8,14 +8,18 @@ package final class ProcessSignals: Sendable {
   let received: AsyncStream<Int32>
   private let queue = DispatchQueue(label: "raftnode.signals")
 
+  /// Dispatch only observes a signal, which also ends the process unless it is ignored. This must run only once. Otherwise, a
+  /// second instance could replace the handler that Dispatch installs on Linux, and the node would never stop.
+  private static let ignoreSignals: Void = {
+    for number in [SIGPIPE, SIGTERM, SIGINT, SIGHUP] { signal(number, SIG_IGN) }
+  }()
+
   package init() {
     let (received, continuation) = AsyncStream.makeStream(
       of: Int32.self, bufferingPolicy: .unbounded)
     self.received = received
-    signal(SIGPIPE, SIG_IGN)
+    Self.ignoreSignals
     for number in [SIGTERM, SIGINT, SIGHUP] {
-      // Dispatch only observes a signal. Unless the signal is ignored, it also ends the process.
-      signal(number, SIG_IGN)
       // The source is created and activated on its own queue. Elsewhere, libdispatch's epoll back end races
       // with itself.
       queue.sync {
