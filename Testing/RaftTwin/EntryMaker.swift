@@ -143,7 +143,7 @@ struct EntryMaker {
       if random.isOne(in: 15), case .run(let settings, _) = limits() {
         calls.insert(contentsOf: settings, at: 1)
       }
-      if level >= FeatureLevel.ofSharedSteps {
+      if level >= FeatureLevel.ofSharedGroups {
         if random.isOne(in: 3) { calls = withTransactions(calls) }
         if random.isOne(in: 10) { marks.insert(.stopsAtWait) }
         if level >= FeatureLevel.ofBackpressure, calls.count > 2 {
@@ -215,7 +215,7 @@ struct EntryMaker {
     let (namespace, key, text) = (
       Self.namespaces[0], CommandMaker.key(&random), CommandMaker.argument(&random)
     )
-    if level >= FeatureLevel.ofSharedSteps, random.isOne(in: 3) {
+    if level >= FeatureLevel.ofSharedGroups, random.isOne(in: 3) {
       let page = PageQuery(
         namespace: namespace, from: key, to: random.one(of: nil, text), limit: random.below(4),
         bytesMax: 1_000,

@@ -48,7 +48,7 @@ struct RESPTarget: FuzzTarget {
     }
   }
 
-  private mutating func carryOut(_ step: RESPConnection.Step, on connection: RESPConnection) {
+  private mutating func carryOut(_ step: RESPOperation, on connection: RESPConnection) {
     index += 1
     let context = ApplyContext(revision: index, time: 1_700_000_000_000 + index)
     switch step {

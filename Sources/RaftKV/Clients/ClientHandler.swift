@@ -24,7 +24,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// The reads that wait for the disk; nil if there are none.
   private var heldReads: HeldReads?
   private let quota: WriteQuota.Origin
-  /// The part of that quota which the client's calls in a shared step take, in bytes.
+  /// The part of that quota which the client's calls in a shared group take, in bytes.
   private var sharedBytes: Int?
   private let memory: ClientMemory
   private let account: ClientMemory.Account
@@ -90,8 +90,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Handles the result of ``write(_:as:mayShare:at:)`` or ``read(_:as:mayShare:)``. It may have fewer replies than calls.
   ///
   /// - Parameters:
-  ///   - start: The position of the client's first reply, if the step also had the calls of other clients.
-  ///   - end: The time at which the step ended, in nanoseconds; by default, now.
+  ///   - start: The position of the client's first reply, if the group also had the calls of other clients.
+  ///   - end: The time at which the group ended, in nanoseconds; by default, now.
   func answered(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
   ) {}
@@ -250,10 +250,10 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     }
   }
 
-  /// Runs commands that only read. If `mayShare`, they may be in one step with those of other clients.
+  /// Runs commands that only read. If `mayShare`, they may be in one group with those of other clients.
   final func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard !dismissesRequest() else { return answered(.failure(.notExecuted(.noLeader))) }
-    // A Redis client has one step at a time, so no earlier read is held.
+    // A Redis client has one group at a time, so no earlier read is held.
     guard readAhead.isOn else { return submit(reads: calls, as: login, mayShare: mayShare) }
     fetch(for: .run(calls)) { [self] in submit(reads: calls, as: login, mayShare: mayShare) }
   }
@@ -262,7 +262,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   private func submit(reads calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls) else {
       latestRead = replica.read(login.marking(.run(calls)), for: 1) { [self] in
-        stepEnded($0.outcome, sharedFrom: nil)
+        groupEnded($0.outcome, sharedFrom: nil)
       }
       return
     }
@@ -270,18 +270,18 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   }
 
   /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and no limit holds them back, they
-  /// may be in one step with those of other clients.
+  /// may be in one group with those of other clients.
   final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
     guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(),
       limiter.admitsAll,
       writes.admit(bytes, from: quota)
-    else { return propose(login.marking(.pipeline(calls, at: level)), for: .step) }
+    else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
     sharedBytes = bytes
     turn.write(calls, bytes: bytes, as: login, at: level, for: self)
   }
 
-  /// Handles the result of a step of ``TurnRequests``.
-  final func stepEnded(
+  /// Handles the result of a group of ``TurnRequests``.
+  final func groupEnded(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, at end: UInt64? = nil
   ) {
     if let bytes = sharedBytes.take() {
@@ -295,7 +295,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// The place where the result of a write goes. The frequent cases need no closure, and so no allocation.
   enum Recipient {
     /// ``ClientHandler/answered(_:sharedFrom:at:)``.
-    case step
+    case group
     /// ``ClientHandler/written(_:for:)``, with this number.
     case request(UInt64)
     case handler((Result<KeyValueOutcome, ReplicaError>) -> Void)
@@ -303,7 +303,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   private func pass(_ result: Result<KeyValueOutcome, ReplicaError>, to recipient: Recipient) {
     switch recipient {
-    case .step: answered(result)
+    case .group: answered(result)
     case .request(let number): written(result, for: number)
     case .handler(let handler): handler(result)
     }

@@ -61,13 +61,13 @@ package final class ClientStatistics: @unchecked Sendable {
 
   func countCommand() { commands &+= 1 }
 
-  func count(_ step: StepTally) {
-    if step.writes > 0 {
-      requests.note(.resp, .write, step.outcome, times: step.writes, nanoseconds: step.nanoseconds)
+  func count(_ tally: GroupTally) {
+    if tally.writes > 0 {
+      requests.note(.resp, .write, tally.outcome, times: tally.writes, nanoseconds: tally.nanoseconds)
     }
-    guard step.reads > 0 else { return }
-    requests.note(.resp, .read, step.outcome, times: step.reads, nanoseconds: step.nanoseconds)
-    (hits, misses) = (hits &+ UInt64(step.hits), misses &+ UInt64(step.misses))
+    guard tally.reads > 0 else { return }
+    requests.note(.resp, .read, tally.outcome, times: tally.reads, nanoseconds: tally.nanoseconds)
+    (hits, misses) = (hits &+ UInt64(tally.hits), misses &+ UInt64(tally.misses))
   }
 
   /// Resets the counts, except for the number of connected clients.
@@ -90,7 +90,7 @@ package final class ClientStatistics: @unchecked Sendable {
 }
 
 /// The requests of a Redis client that have ended together. A transaction is one request.
-struct StepTally {
+struct GroupTally {
   let outcome: RequestOutcome
   /// The time since they arrived.
   let nanoseconds: UInt64

@@ -1,9 +1,9 @@
-/// Finds out whether two clients name the same key in one step of writes.
+/// Finds out whether two clients name the same key in one group of writes.
 ///
-/// All writes of a step have the same version. Counter-example to allowing that for one key: two clients set it, a watcher
+/// All writes of a group have the same version. Counter-example to allowing that for one key: two clients set it, a watcher
 /// sees the first value, and its write on the condition of that version replaces the second value unseen.
 ///
-/// It knows keys by their hashes, so it may report a conflict where there is none. That only starts a new step.
+/// It knows keys by their hashes, so it may report a conflict where there is none. That only starts a new group.
 struct KeyClaims {
   private struct Slot {
     var client: UInt64 = 0
@@ -14,9 +14,9 @@ struct KeyClaims {
   private static var probesMax: Int { 16 }
 
   private var slots = [Slot](repeating: Slot(), count: 1 << slotBits)
-  /// The numbers of the current client and of the step's first one. Slots of earlier clients are free.
+  /// The numbers of the current client and of the group's first one. Slots of earlier clients are free.
   private var (client, first): (UInt64, UInt64) = (0, 0)
-  /// Whether the current client has named a key of an earlier one in its step.
+  /// Whether the current client has named a key of an earlier one in its group.
   private(set) var hasConflict = false
 
   mutating func beginClient(isFirst: Bool) {
@@ -36,7 +36,7 @@ struct KeyClaims {
       if slots[place].client != client { hasConflict = true }
       return
     }
-    // The first client needs no place. Slots are never freed within a step, so the same key will find none again.
+    // The first client needs no place. Slots are never freed within a group, so the same key will find none again.
     if client != first { hasConflict = true }
   }
 

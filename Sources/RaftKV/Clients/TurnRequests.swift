@@ -5,14 +5,14 @@ import RaftTransport
 
 /// Joins the short commands that clients send in one turn of the loop into one write and one read.
 ///
-/// A step costs the replica far more than a command. This type only joins calls and divides replies. It neither checks
-/// them nor looks into them. All members of a step share one budget, so a client whose command exceeds a limit there
+/// A group costs the replica far more than a command. This type only joins calls and divides replies. It neither checks
+/// them nor looks into them. All members of a group share one budget, so a client whose command exceeds a limit there
 /// has to try again alone.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class TurnRequests: @unchecked Sendable {
   /// The calls of the clients with one login.
-  private final class Step {
+  private final class MergedGroup {
     var login = Login.anonymous
     var calls: [KeyValueCall] = []
     var bytes = 0
@@ -22,7 +22,7 @@ final class TurnRequests: @unchecked Sendable {
     var members: [(client: ClientHandler, start: Int)] = []
 
     func takes(_ login: Login) -> Bool {
-      members.isEmpty || bytes < stepBytesMax && calls.count < stepCallsMax && self.login == login
+      members.isEmpty || bytes < groupBytesMax && calls.count < groupCallsMax && self.login == login
     }
 
     func add(_ more: [KeyValueCall], bytes: Int, of login: Login, for client: ClientHandler) {
@@ -33,36 +33,36 @@ final class TurnRequests: @unchecked Sendable {
     }
   }
 
-  /// The size in bytes, and the number of calls, from which a step takes no more clients.
-  private static var stepBytesMax: Int { 32 << 10 }
-  private static var stepCallsMax: Int { 512 }
-  /// The maximum number of one client's calls. Joining more would cost more than a step.
+  /// The size in bytes, and the number of calls, from which a group takes no more clients.
+  private static var groupBytesMax: Int { 32 << 10 }
+  private static var groupCallsMax: Int { 512 }
+  /// The maximum number of one client's calls. Joining more would cost more than a group.
   private static var memberCallsMax: Int { 24 }
   private static var spareCountMax: Int { 8 }
 
   private unowned let replica: KeyValueReplica
   private var claims = KeyClaims()
-  /// The steps that take clients in this turn.
-  private var reads = Step()
-  private var writes = Step()
-  /// Steps that have ended, whose memory serves the next ones.
-  private var spare: [Step] = []
+  /// The groups that take clients in this turn.
+  private var reads = MergedGroup()
+  private var writes = MergedGroup()
+  /// Groups that have ended, whose memory serves the next ones.
+  private var spare: [MergedGroup] = []
 
   init(of replica: KeyValueReplica) {
     self.replica = replica
     replica.whenTurnEnds { [self] in endTurn() }
   }
 
-  /// Returns the size of calls that are few and short enough to share a step, and nil for others.
+  /// Returns the size of calls that are few and short enough to share a group, and nil for others.
   static func sharedBytes(of calls: [KeyValueCall]) -> Int? {
     let bytes = calls.count <= memberCallsMax ? calls.bytes : .max
-    return bytes <= stepBytesMax ? bytes : nil
+    return bytes <= groupBytesMax ? bytes : nil
   }
 
   /// Proposes short calls together with those of other clients.
   func write(_ calls: [KeyValueCall], bytes: Int, as login: Login, at level: UInt8, for client: ClientHandler)
   {
-    // Submitting can fail at once, and its clients may then fill the next step.
+    // Submitting can fail at once, and its clients may then fill the next group.
     while !writes.takes(login) || !claimKeys(of: calls) { submitWrites() }
     writes.add(calls, bytes: bytes, of: login, for: client)
     guard writes.members.count == 1 else { return }
@@ -77,7 +77,7 @@ final class TurnRequests: @unchecked Sendable {
     if reads.members.count == 1 { replica.didGather() }
   }
 
-  /// Returns whether no other member of the open step of writes names a key of these calls.
+  /// Returns whether no other member of the open group of writes names a key of these calls.
   private func claimKeys(of calls: [KeyValueCall]) -> Bool {
     // The keys of the first member matter only once there is a second.
     guard !writes.members.isEmpty else { return true }
@@ -99,51 +99,51 @@ final class TurnRequests: @unchecked Sendable {
   }
 
   private func endTurn() {
-    // The clients of a step that fails at once may add their next requests.
+    // The clients of a group that fails at once may add their next requests.
     while !writes.members.isEmpty || !reads.members.isEmpty {
       if !writes.members.isEmpty { submitWrites() }
       if !reads.members.isEmpty { submitReads() }
     }
   }
 
-  private func newStep() -> Step { spare.popLast() ?? Step() }
+  private func newGroup() -> MergedGroup { spare.popLast() ?? MergedGroup() }
 
-  /// Takes the calls of a step, which the replica may hold until after its end.
-  private func takeCalls(of step: Step) -> [KeyValueCall] {
-    let calls = exchange(&step.calls, with: [])
-    step.calls.reserveCapacity(min(calls.count, Self.stepCallsMax))
+  /// Takes the calls of a group, which the replica may hold until after its end.
+  private func takeCalls(of group: MergedGroup) -> [KeyValueCall] {
+    let calls = exchange(&group.calls, with: [])
+    group.calls.reserveCapacity(min(calls.count, Self.groupCallsMax))
     return calls
   }
 
   private func submitWrites() {
-    let step = exchange(&writes, with: newStep())
+    let group = exchange(&writes, with: newGroup())
     replica.propose(
-      step.login.marking(.pipeline(takeCalls(of: step), at: step.level)), once: .none,
-      for: step.members.count, within: nil
+      group.login.marking(.pipeline(takeCalls(of: group), at: group.level)), once: .none,
+      for: group.members.count, within: nil
     ) {
-      [self] in end(step, with: $0)
+      [self] in end(group, with: $0)
     }
   }
 
   private func submitReads() {
-    let step = exchange(&reads, with: newStep())
-    let ticket = replica.read(step.login.marking(.run(takeCalls(of: step))), for: step.members.count) {
+    let group = exchange(&reads, with: newGroup())
+    let ticket = replica.read(group.login.marking(.run(takeCalls(of: group))), for: group.members.count) {
       [self] in
-      end(step, with: $0.outcome)
+      end(group, with: $0.outcome)
     }
-    if step.members.count == 1 { step.members[0].0.latestRead = ticket }
+    if group.members.count == 1 { group.members[0].0.latestRead = ticket }
   }
 
-  private func end(_ step: Step, with result: Result<KeyValueOutcome, ReplicaError>) {
-    let isShared = step.members.count > 1
-    let now = isShared ? step.members[0].client.connection.loop.nanoseconds : nil
-    for (client, start) in step.members {
-      client.stepEnded(result, sharedFrom: isShared ? start : nil, at: now)
+  private func end(_ group: MergedGroup, with result: Result<KeyValueOutcome, ReplicaError>) {
+    let isShared = group.members.count > 1
+    let now = isShared ? group.members[0].client.connection.loop.nanoseconds : nil
+    for (client, start) in group.members {
+      client.groupEnded(result, sharedFrom: isShared ? start : nil, at: now)
     }
     guard spare.count < Self.spareCountMax else { return }
-    step.members.recycle(upTo: .max)
-    step.bytes = 0
-    spare.append(step)
+    group.members.recycle(upTo: .max)
+    group.bytes = 0
+    spare.append(group)
   }
 }
 

@@ -7,7 +7,7 @@ extension JSONHandler {
   func nextOperation() -> (number: UInt64, operation: ClientOperation)? {
     client.nextOperation { query, isLogged in
       if isLogged {
-        guard replica.committedLevel >= FeatureLevel.ofSharedSteps, LoggedRead(query) != nil,
+        guard replica.committedLevel >= FeatureLevel.ofSharedGroups, LoggedRead(query) != nil,
           !replica.isCutOff
         else { return false }
       }

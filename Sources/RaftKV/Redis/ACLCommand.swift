@@ -4,8 +4,8 @@ import RaftText
 /// ACL, which describes and changes users.
 enum ACLCommand {
 
-  /// Returns the step that an ACL command needs, or nil if the command can be answered at once.
-  static func step(for request: Words) -> AccessStep? {
+  /// Returns the operation that an ACL command needs, or nil if the command can be answered at once.
+  static func operation(for request: Words) -> AccessOperation? {
     switch (request[1].lowered, request.count) {
     case ("list", 2), ("users", 2), ("getuser", 3), ("dryrun", 4...): .users
     case ("setuser", 3...) where User.isName(request[2]):
@@ -16,7 +16,7 @@ enum ACLCommand {
     }
   }
 
-  /// Returns the reply to an ACL command that needs no step.
+  /// Returns the reply to an ACL command that needs no operation.
   static func reply(
     to request: Words, as login: Login, _ statistics: ClientStatistics, _ facts: () -> ServerInfo
   ) -> Reply {

@@ -75,11 +75,11 @@ final class AccessGate {
 
   // MARK: - Logging in
 
-  /// Returns the step that AUTH, HELLO, or ACL needs, or nil if the request can be answered at once.
-  func step(for request: Words, _ name: String) -> AccessStep? {
+  /// Returns the operation that AUTH, HELLO, or ACL needs, or nil if the request can be answered at once.
+  func operation(for request: Words, _ name: String) -> AccessOperation? {
     let credentials: Credentials
     switch (name, request.count) {
-    case ("acl", _): return ACLCommand.step(for: request)
+    case ("acl", _): return ACLCommand.operation(for: request)
     case ("auth", 2):
       credentials = Credentials(user: User.defaultName, password: request[1], isPasswordAlone: true)
     case ("auth", 3): credentials = Credentials(user: request[1], password: request[2])
@@ -124,7 +124,7 @@ final class AccessGate {
     return users != nil || !session.login.isAnonymous || request.count != 3 || request[1] != User.defaultName
   }
 
-  /// Handles the result of a step, and answers the request.
+  /// Handles the result of an operation, and answers the request.
   ///
   /// - Returns: The request, or the rest of it, if it needs another look.
   func take(

@@ -48,11 +48,11 @@ package final class Channels: @unchecked Sendable {
   private var clients: [Channel: [UInt64]] = [:]
   private var patterns = DenseTable<Pattern>()
   private var others: OtherSubscribers?
-  /// Whether any node has a subscriber, or may have had one a moment ago. It is stored, because every step asks.
+  /// Whether any node has a subscriber, or may have had one a moment ago. It is stored, because every group asks.
   private(set) var hasSubscribers = false
   /// The number of this node's clients that have subscriptions.
   var clientCount = 0
-  /// The step whose replies are being written, and its reported deliveries.
+  /// The group whose replies are being written, and its reported deliveries.
   private(set) var reported: (revision: UInt64, tally: DeliveryTally)?
 
   private final class Pattern {
@@ -154,7 +154,7 @@ package final class Channels: @unchecked Sendable {
     return counted?.audience(of: channels, &budget) ?? Audience()
   }
 
-  /// Runs `body`, in which ``receiverCount(of:)`` goes by the deliveries of a step.
+  /// Runs `body`, in which ``receiverCount(of:)`` goes by the deliveries of a group.
   func counting(by tally: DeliveryTally, at revision: UInt64, _ body: () -> Void) {
     reported = (revision, tally)
     hasSubscribers = true

@@ -2,10 +2,10 @@ import RaftCore
 import RaftServer
 import RaftSystem
 
-/// The requests that a connection has accepted and not answered yet, and their division into steps.
+/// The requests that a connection has accepted and not answered yet, and their division into groups.
 ///
-/// Each request has a slot for its reply, and commands on data also have calls. A step runs the calls of consecutive
-/// slots. Counter-example to a step for each run of similar commands: SET PING SET PING … takes a round trip for each
+/// Each request has a slot for its reply, and commands on data also have calls. A group runs the calls of consecutive
+/// slots. Counter-example to a group for each run of similar commands: SET PING SET PING … takes a round trip for each
 /// pair.
 final class Pipeline {
   enum Slot {
@@ -14,7 +14,7 @@ final class Pipeline {
     /// EXEC. Its first call is the mark of a transaction.
     case transaction(Work, Transaction.Details?)
     /// WATCH. If only reads lie between it and its EXEC, `exec` is the position of that slot. No key can change
-    /// within a step, so the versions aren't needed if both run in the same one.
+    /// within a group, so the versions aren't needed if both run in the same one.
     case watch([WatchedKey], exec: Int?)
     /// The end of all watches. It has no reply.
     case unwatch
@@ -24,41 +24,24 @@ final class Pipeline {
     case replyMode(RESPSession.ReplyMode)
   }
 
-  /// The properties of the calls of a slot or a step.
+  /// The properties of the calls of a slot or a group.
   struct Work {
     var callCount = 0
     var isWrite = false
     /// Whether a call waits if it finds nothing.
     var mayWait = false
-    /// Whether they may be in one step with the calls of other clients.
+    /// Whether they may be in one group with the calls of other clients.
     var mayShare = true
     /// Whether the client may cache the replies.
     var isCached = false
-    /// Whether it is a transaction that needs a step of its own.
+    /// Whether it is a transaction that needs a group of its own.
     var isAlone = false
     /// Whether a call is PUBLISH or SPUBLISH.
     var publishes = false
   }
 
-  /// The first slots, which run together.
-  struct Step {
-    /// The position after the last slot.
-    var end = 0
-    var work = Work()
-    /// Whether calls follow one that may wait.
-    var stopsAtWait = false
-
-    fileprivate mutating func add(_ next: Work, at place: Int) {
-      (end, stopsAtWait) = (place + 1, work.mayWait)
-      work.callCount += next.callCount
-      work.publishes = work.publishes || next.publishes
-      work.mayWait = work.mayWait || next.mayWait
-      work.mayShare = work.mayShare && next.mayShare
-    }
-  }
-
-  /// The maximum number of reads after the last write that stay in its step. All replicas execute them, which is
-  /// wasteful if there are many. It's higher if the pipeline has already taken a step.
+  /// The maximum number of reads after the last write that stay in its group. All replicas execute them, which is
+  /// wasteful if there are many. It's higher if the pipeline has already taken a group.
   private static var trailingReadsMax: (first: Int, later: Int) { (16, 128) }
   /// The memory that a slot takes besides its reply or its keys, in bytes.
   private static var slotBytes: Int { 64 }
@@ -76,7 +59,7 @@ final class Pipeline {
   private var openWatches: [Int] = []
   /// The size of the calls in the log, plus that of the other slots, in bytes.
   private var bytes = 0
-  /// The number of calls from which a step takes no more slots; nil until calls have to run again.
+  /// The number of calls from which a group takes no more slots; nil until calls have to run again.
   private var portion: Int?
   private var isPortionGrowing = false
   /// The number of calls that it last had, which the next requests probably have too.
@@ -155,30 +138,30 @@ final class Pipeline {
     slots.append(.unwatch)
   }
 
-  // MARK: - Steps
+  // MARK: - Groups
 
-  /// Returns the next step, or nil if the first slot is a WATCH that needs its versions.
+  /// Returns the next group, or nil if the first slot is a WATCH that needs its versions.
   ///
   /// - Parameters:
   ///   - level: The cluster's feature level.
-  ///   - isLate: Whether requests have waited for the previous step. Their first reads then join the entry.
+  ///   - isLate: Whether requests have waited for the previous group. Their first reads then join the entry.
   ///     Counter-example: a pipeline arrives in two packets, and each half takes a query and an entry.
-  func nextStep(at level: UInt8, isLate: Bool) -> Step? {
+  func nextGroup(at level: UInt8, isLate: Bool) -> RequestGroup? {
     checkInvariants()
-    var (step, throughWrite, trailingReads) = (Step(), Step(), 0)
+    var (group, throughWrite, trailingReads) = (RequestGroup(), RequestGroup(), 0)
     var isWatching = watched.count > 0
-    let hasMarks = level >= FeatureLevel.ofSharedSteps
-    step.work.mayShare = portion == nil
+    let hasMarks = level >= FeatureLevel.ofSharedGroups
+    group.work.mayShare = portion == nil
     planning: for place in firstSlot..<slots.count {
       var next = Work()
       switch slots[place] {
       case .call(let work): next = work
       case .transaction(let work, _):
         next = work
-        guard work.isAlone || isWatching || !hasMarks && step.work.isWrite else { break }
+        guard work.isAlone || isWatching || !hasMarks && group.work.isWrite else { break }
         guard place == firstSlot else { break planning }
         (next.isAlone, next.mayShare) = (true, false)
-        return Step(end: place + 1, work: next)
+        return RequestGroup(end: place + 1, work: next)
       case .watch(_, let exec):
         guard let exec, portion == nil, !isWatching else { break planning }
         next.isWrite = slots[exec].work.isWrite
@@ -189,32 +172,32 @@ final class Pipeline {
       }
       // Reads before the first write run as a query, which allows larger answers.
       if place == firstSlot {
-        step.work.isWrite = next.isWrite
-      } else if next.isWrite, !step.work.isWrite {
+        group.work.isWrite = next.isWrite
+      } else if next.isWrite, !group.work.isWrite {
         guard isLate, hasMarks, portion == nil, trailingReads <= Self.trailingReadsMax.later else { break }
-        step.work.isWrite = true
+        group.work.isWrite = true
       }
-      step.add(next, at: place)
-      if next.isWrite { (throughWrite, trailingReads) = (step, 0) } else { trailingReads += 1 }
-      if step.work.isWrite, step.work.callCount >= portion ?? .max || next.mayWait && !hasMarks { break }
+      group.add(next, at: place)
+      if next.isWrite { (throughWrite, trailingReads) = (group, 0) } else { trailingReads += 1 }
+      if group.work.isWrite, group.work.callCount >= portion ?? .max || next.mayWait && !hasMarks { break }
     }
     let readsMax = firstSlot == 0 && !isLate ? Self.trailingReadsMax.first : Self.trailingReadsMax.later
-    return step.end == 0 ? nil : step.work.isWrite && trailingReads > readsMax ? throughWrite : step
+    return group.end == 0 ? nil : group.work.isWrite && trailingReads > readsMax ? throughWrite : group
   }
 
-  /// The step that runs only the first command, which has waited.
-  var repeatedStep: Step { Step(end: firstSlot + 1, work: slots[firstSlot].work) }
+  /// The group that runs only the first command, which has waited.
+  var repeatedGroup: RequestGroup { RequestGroup(end: firstSlot + 1, work: slots[firstSlot].work) }
 
-  /// Returns the calls of a step. A transaction that runs alone has no mark.
-  func calls(of step: Step) -> [KeyValueCall] {
-    let range = firstCall + (step.work.isAlone ? 1 : 0)..<firstCall + step.work.callCount
+  /// Returns the calls of a group. A transaction that runs alone has no mark.
+  func calls(of group: RequestGroup) -> [KeyValueCall] {
+    let range = firstCall + (group.work.isAlone ? 1 : 0)..<firstCall + group.work.callCount
     return range.count == calls.count ? calls : Array(calls[range])
   }
 
-  /// Returns the calls of a step whose replies the client may cache.
-  func cachedCalls(of step: Step) -> [KeyValueCall] {
+  /// Returns the calls of a group whose replies the client may cache.
+  func cachedCalls(of group: RequestGroup) -> [KeyValueCall] {
     var (cached, start) = ([KeyValueCall](), firstCall)
-    for work in slots[firstSlot..<step.end].lazy.map(\.work) {
+    for work in slots[firstSlot..<group.end].lazy.map(\.work) {
       if work.isCached { cached += calls[start..<start + work.callCount] }
       start += work.callCount
     }
@@ -247,8 +230,8 @@ final class Pipeline {
     isPortionGrowing = grows
   }
 
-  /// Doubles a growing portion after a complete step. Otherwise, one long reply would split the thousand short writes after it
-  /// into hundreds of steps.
+  /// Doubles a growing portion after a complete group. Otherwise, one long reply would split the thousand short writes after it
+  /// into hundreds of groups.
   func growPortion() { if isPortionGrowing, let count = portion, count < countMax { portion = 2 * count } }
 
   /// Replaces the first call by the form in which it runs again.
@@ -274,12 +257,12 @@ final class Pipeline {
 // MARK: - Invariants
 
 extension Pipeline {
-  /// Traps with the broken rule if the state is inconsistent. Runs before and after every step in debug builds.
+  /// Traps with the broken rule if the state is inconsistent. Runs before and after every group in debug builds.
   @inline(__always)
   private func checkInvariants() {
     #if DEBUG
     precondition(firstSlot <= slots.count, "only accepted requests are answered")
-    precondition(portion ?? 1 > 0, "every step makes progress")
+    precondition(portion ?? 1 > 0, "every group makes progress")
     precondition(
       !isEmpty || bytes == 0 && portion == nil && !isSealed && !mayWait, "an empty pipeline has no state")
     var call = firstCall

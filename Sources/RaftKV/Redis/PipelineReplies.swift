@@ -1,15 +1,15 @@
 import RaftCore
 import RaftServer
 
-/// Turns the results of steps into the replies of the first slots in a ``Pipeline``. It decides which calls run again, and
+/// Turns the results of groups into the replies of the first slots in a ``Pipeline``. It decides which calls run again, and
 /// which command waits.
 final class PipelineReplies {
   private let state: RESPClientState
   private let pipeline: Pipeline
   private let channels: Channels
   private let counts: CommandCounts
-  /// The slots of the latest step.
-  var step = Pipeline.Step()
+  /// The slots of the latest group.
+  var group = RequestGroup()
   /// The first command of the pipeline, if it's waiting for an element.
   var waiting: WaitingCall?
   /// The time from which a new wait counts, in milliseconds.
@@ -26,21 +26,21 @@ final class PipelineReplies {
   /// Whether a command waits for an element.
   var isWaiting: Bool { if case .none = waiting { false } else { true } }
 
-  /// Handles the result of ``step``.
+  /// Handles the result of ``group``.
   func answer(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
-    _ tally: inout StepTally
+    _ tally: inout GroupTally
   ) {
     switch result {
-    case .success(.replies(let replies)) where !step.work.isAlone:
+    case .success(.replies(let replies)) where !group.work.isAlone:
       answerSlots(replies, sharedFrom: start, level, &tally)
-    case .success(let outcome) where step.work.isAlone: answerTransaction(outcome, level, &tally)
+    case .success(let outcome) where group.work.isAlone: answerTransaction(outcome, level, &tally)
     case .success: fail(.unknown(.unreadable), isShared: false, &tally)
     case .failure(let error): fail(error, isShared: start != nil, &tally)
     }
   }
 
-  /// Writes the replies of the first slots, as long as they need no step.
+  /// Writes the replies of the first slots, as long as they need no group.
   func answerReadySlots() {
     var place = pipeline.firstSlot
     while place < pipeline.slots.count, answerIfReady(at: place) { place += 1 }
@@ -60,13 +60,13 @@ final class PipelineReplies {
 
   /// Answers the slots whose calls have ended. The others run again.
   private func answerSlots(
-    _ replies: [Reply], sharedFrom start: Int?, _ level: UInt8, _ tally: inout StepTally
+    _ replies: [Reply], sharedFrom start: Int?, _ level: UInt8, _ tally: inout GroupTally
   ) {
     let first = min(start ?? 0, replies.count)
-    let end = min(first + step.work.callCount, replies.count)
-    // Unless the step may stop early, writes without a reply may have run, and must not run again.
-    let mayStop = step.stopsAtWait || level >= FeatureLevel.ofBackpressure
-    guard end - first == step.work.callCount || !step.work.isWrite || mayStop else {
+    let end = min(first + group.work.callCount, replies.count)
+    // Unless the group may stop early, writes without a reply may have run, and must not run again.
+    let mayStop = group.stopsAtWait || level >= FeatureLevel.ofBackpressure
+    guard end - first == group.work.callCount || !group.work.isWrite || mayStop else {
       return fail(.unknown(.unreadable), isShared: false, &tally)
     }
     // From the first rejection on, no command has run. A rejection is final only for a request that had the whole
@@ -76,7 +76,7 @@ final class PipelineReplies {
     if done == first, start == nil {
       let work = pipeline.slots[pipeline.firstSlot].work
       // A read that didn't fit into an entry gets another try as a query.
-      if work.isWrite == step.work.isWrite { done = min(work.callCount, end) }
+      if work.isWrite == group.work.isWrite { done = min(work.callCount, end) }
     }
     let isRepeated = isWaiting
     let (place, count) = write(replies, in: first..<done, &tally)
@@ -86,32 +86,33 @@ final class PipelineReplies {
         from: first,
         nanoseconds: tally.nanoseconds)
     }
-    if place < step.end, !isRepeated {
-      let isAtLongReplies = done == end && end - first < step.work.callCount && !isWaiting
+    if place < group.end, !isRepeated {
+      let isAtLongReplies = done == end && end - first < group.work.callCount && !isWaiting
       let portion =
         isAtLongReplies
-        ? max(2 * count, 4) : step.stopsAtWait && done == end ? max(2 * count, Self.portionAfterWait) : count
+        ? max(2 * count, 4) : group.stopsAtWait && done == end ? max(2 * count, Self.portionAfterWait) : count
       pipeline.retry(
-        inPortionsOf: step.work.isWrite && start == nil && portion > 0 ? portion : nil, grows: isAtLongReplies
+        inPortionsOf: group.work.isWrite && start == nil && portion > 0 ? portion : nil,
+        grows: isAtLongReplies
       )
-    } else if step.work.isWrite {
+    } else if group.work.isWrite {
       pipeline.growPortion()
     }
     pipeline.remove(upTo: place, callCount: count)
     if isWaiting, let call = waiting?.call { pipeline.replaceFirstCall(by: call) }
   }
 
-  /// The minimum number of calls in the steps after a command that has found nothing.
+  /// The minimum number of calls in the groups after a command that has found nothing.
   private static var portionAfterWait: Int { 64 }
 
   /// Writes the replies in a range, and the ready ones between them. Returns the position of the first slot that is
   /// left, and the number of calls before it.
-  private func write(_ replies: [Reply], in range: Range<Int>, _ tally: inout StepTally) -> (
+  private func write(_ replies: [Reply], in range: Range<Int>, _ tally: inout GroupTally) -> (
     place: Int, count: Int
   ) {
     var (place, next) = (pipeline.firstSlot, range.lowerBound)
     let (distance, hasSubscribers) = (pipeline.firstCall - next, channels.hasSubscribers)
-    writing: while place < step.end, next < range.upperBound {
+    writing: while place < group.end, next < range.upperBound {
       switch pipeline.slots[place] {
       case .call(let work):
         let reply = replies[next]
@@ -151,8 +152,8 @@ final class PipelineReplies {
     return (place, next - range.lowerBound)
   }
 
-  /// Answers a transaction that had a step of its own.
-  private func answerTransaction(_ outcome: KeyValueOutcome, _ level: UInt8, _ tally: inout StepTally) {
+  /// Answers a transaction that had a group of its own.
+  private func answerTransaction(_ outcome: KeyValueOutcome, _ level: UInt8, _ tally: inout GroupTally) {
     guard case .transaction(let work, let details) = pipeline.slots[pipeline.firstSlot] else { return }
     tally.note(isWrite: work.isWrite)
     switch outcome {
@@ -174,11 +175,11 @@ final class PipelineReplies {
       state.writer.write(.discarded(because: "NOPERM this user may no longer run one of its commands"))
     default: state.writer.write(.unreadable)
     }
-    pipeline.remove(upTo: step.end, callCount: work.callCount)
+    pipeline.remove(upTo: group.end, callCount: work.callCount)
   }
 
-  private func fail(_ error: ReplicaError, isShared: Bool, _ tally: inout StepTally) {
-    var places = pipeline.firstSlot..<step.end
+  private func fail(_ error: ReplicaError, isShared: Bool, _ tally: inout GroupTally) {
+    var places = pipeline.firstSlot..<group.end
     // The reason may be the command of another client, or only one of this client's.
     if case .notExecuted(let reason) = error, [.notSupportedYet, .tooLarge, .dataFull].contains(reason),
       isShared || places.count > 1
@@ -186,13 +187,13 @@ final class PipelineReplies {
       return pipeline.retry(inPortionsOf: isShared ? nil : 1)
     }
     let isRepeated = isWaiting
-    if keepsWaiting(after: error) { return tally.note(isWrite: step.work.isWrite) }
+    if keepsWaiting(after: error) { return tally.note(isWrite: group.work.isWrite) }
     waiting = nil
     // Reads after the last write run again as queries. Reads between writes certainly had no effect.
     if let last = places.last(where: { pipeline.slots[$0].work.isWrite }) {
       places = places.lowerBound..<last + 1
     }
-    let refusal = step.work.isWrite ? .notExecuted(error.reason) : error
+    let refusal = group.work.isWrite ? .notExecuted(error.reason) : error
     var count = 0
     for place in places where !answerIfReady(at: place) {
       let work = pipeline.slots[place].work

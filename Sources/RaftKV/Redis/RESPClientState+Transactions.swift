@@ -42,7 +42,7 @@ extension RESPClientState {
     var (calls, work) = (transaction.calls, transaction.work)
     let details = transaction.isPlain ? nil : answerLocally(&calls, &work, facts)
     (work.callCount, work.isCached) = (calls.count + 1, useCachingMark())
-    if work.isWrite, level < FeatureLevel.ofSharedSteps { work.isAlone = true }
+    if work.isWrite, level < FeatureLevel.ofSharedGroups { work.isAlone = true }
     pipeline.append(transaction: consume calls, work, details)
     transaction.close()
   }

@@ -5,7 +5,7 @@ import RaftTransport
 /// The settings of a client's connection, and the answers that wait to be sent. It checks each request, and
 /// passes those that don't access data to the type that answers them.
 final class RESPClientState {
-  typealias Begun = (step: RESPStep, underway: UnderwayStep)
+  typealias Begun = (operation: RESPOperation, underway: PendingOperation)
 
   let id: UInt64
   let server: ServerCommands
@@ -128,9 +128,9 @@ final class RESPClientState {
     if channels.monitors.isWatching { channels.monitors.note(request, info, in: session.namespace) }
     let work = Pipeline.Work(
       callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking ? info.mayWait(request) : false,
-      mayShare: info.mayShareStep,
+      mayShare: info.mayShareGroup,
       isCached: session.tracking.isOn && useCachingMark(),
-      publishes: !info.mayShareStep && CommandRole(info) == .publishing)
+      publishes: !info.mayShareGroup && CommandRole(info) == .publishing)
     pipeline.append(request, info, in: session.namespace, work)
     if info.mayAmplify, level >= FeatureLevel.ofBackpressure { pipeline.makeLastCallResumable() }
   }
@@ -157,7 +157,7 @@ final class RESPClientState {
     if pipeline.isEmpty { writer.write(reply) } else { pipeline.append(reply) }
   }
 
-  /// Runs a request that doesn't access data, or returns the step that it starts.
+  /// Runs a request that doesn't access data, or returns the operation that it starts.
   ///
   /// - Parameter part: Its subcommand, or else its command.
   func perform(
@@ -197,7 +197,9 @@ final class RESPClientState {
   private func run(_ request: Words, _ info: CommandInfo, _ role: CommandRole, _ facts: () -> ServerInfo)
     -> Begun?
   {
-    if role == .dependent || role == .hello, let begun = step(for: request, info.name, facts) { return begun }
+    if role == .dependent || role == .hello, let begun = operation(for: request, info.name, facts) {
+      return begun
+    }
     switch role {
     case .multi: beginTransaction()
     case .exec: endTransaction(facts)
@@ -235,18 +237,18 @@ final class RESPClientState {
     return nil
   }
 
-  /// Returns the step of a command that needs the replica, but not the pipeline.
-  private func step(for request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
+  /// Returns the operation of a command that needs the replica, but not the pipeline.
+  private func operation(for request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
     switch name {
     case "config": return ConfigChange(request, server.settings).map { (.write([$0.call]), .config($0)) }
     case "namespaces": return (.namespaces, .namespaces)
     case "auth", "hello", "acl":
-      guard let step = gate.step(for: request, name) else { return nil }
-      if case .logIn = step {
+      guard let operation = gate.operation(for: request, name) else { return nil }
+      if case .logIn = operation {
         let facts = facts()
         gate.loginNote = (description(facts).line, facts.wallMicroseconds)
       }
-      return (.access(step), .access(request))
+      return (.access(operation), .access(request))
     default: return nil
     }
   }
@@ -280,7 +282,7 @@ final class RESPClientState {
     respond(.error(text))
   }
 
-  /// Handles the result of a step with users, and returns the request if it needs another look.
+  /// Handles the result of an operation with users, and returns the request if it needs another look.
   func take(_ answer: AccessAnswer, to request: Words) -> Words? {
     var changed = session
     defer { session = changed }
@@ -336,7 +338,7 @@ final class RESPClientState {
     case "hello":
       let topology = server.settings.cluster().redisMode.hasReplicas ? facts().topology() : Topology()
       return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn, topology: topology)
-    // If a password is needed, AUTH is a step of its own.
+    // If a password is needed, AUTH is an operation of its own.
     case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")
     case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)
     case "client":

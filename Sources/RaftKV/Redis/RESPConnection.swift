@@ -3,32 +3,30 @@ import RaftServer
 import RaftSystem
 import RaftTransport
 
-/// The Redis protocol on one connection, without I/O. Bytes go in and steps come out. Answers go in and bytes come out.
+/// The Redis protocol on one connection, without I/O. Bytes go in and operations come out. Answers go in and bytes come out.
 ///
 /// Requests take effect in order, and their answers have the same order. Those that have arrived together enter the
-/// ``Pipeline``, which runs them in few steps. Each step starts after the previous one is answered.
+/// ``Pipeline``, which runs them in few groups. Each operation starts after the previous one is answered.
 ///
 /// The shell calls ``received(_:at:)``. After that, and after each answer, it calls ``next(_:)`` until that
 /// returns nil. It then sends ``takeOutput()``, and follows ``wantsReading`` and ``isFinished``.
 package final class RESPConnection {
-  package typealias Step = RESPStep
-
   let state: RESPClientState
   let pipeline: Pipeline
   private let replies: PipelineReplies
   private let statistics: ClientStatistics
   private let reader: RequestReader
   private let outputBytesMax: Int
-  private var underway: UnderwayStep?
+  private var underway: PendingOperation?
   /// The memory use of a request that is in progress outside the pipeline, in bytes.
-  private var stepBytes = 0
+  private var operationBytes = 0
   /// Whether bytes have arrived since the node last began to confirm its users.
   private var hasNewInput = false
-  /// Whether bytes have arrived during the latest step.
+  /// Whether bytes have arrived during the latest operation.
   private var isInputLate = false
   /// The last message to the client.
   private var farewell: String?
-  /// The time when the latest step ended, in milliseconds. A wait in a pipeline starts only then.
+  /// The time when the latest operation ended, in milliseconds. A wait in a pipeline starts only then.
   var answerTime: UInt64 = 0
 
   package init(
@@ -48,12 +46,12 @@ package final class RESPConnection {
   var arrival: UInt64 { reader.arrival }
   var isRequestOverdue: Bool { reader.isOverdue }
 
-  /// Whether a step is in progress. This matches the pattern, because Swift would copy the value to compare
+  /// Whether an operation is in progress. This matches the pattern, because Swift would copy the value to compare
   /// it with nil.
   var isUnderway: Bool { if case .none = underway { false } else { true } }
 
-  /// The slots of the latest step.
-  var step: Pipeline.Step { replies.step }
+  /// The slots of the latest request group.
+  var group: RequestGroup { replies.group }
   /// The command that is waiting for an element; nil if there is none.
   var waiting: WaitingCall? { replies.waiting }
   var isWaiting: Bool { replies.isWaiting }
@@ -69,12 +67,12 @@ package final class RESPConnection {
 
   /// Returns the description of this client for other clients.
   func description(_ facts: ServerInfo) -> ClientDescription {
-    state.description(facts, waitingIn: waiting?.call.info, pipelineBytes: reader.heldBytes + stepBytes)
+    state.description(facts, waitingIn: waiting?.call.info, pipelineBytes: reader.heldBytes + operationBytes)
   }
 
   /// Releases all that the connection holds, without an answer.
   func removeAll() {
-    (underway, replies.waiting, farewell, stepBytes) = (nil, nil, nil, 0)
+    (underway, replies.waiting, farewell, operationBytes) = (nil, nil, nil, 0)
     _ = reader.takeHeld()
     reader.discard()
     state.removeAll()
@@ -134,7 +132,7 @@ package final class RESPConnection {
   func takeBack(_ job: RESPWriter.EncodingJob) { state.writer.takeBack(job) }
 
   /// The connection's memory use in bytes.
-  package var heldBytes: Int { reader.heldBytes &+ stepBytes &+ state.heldBytes }
+  package var heldBytes: Int { reader.heldBytes &+ operationBytes &+ state.heldBytes }
 
   /// Whether all requests are answered and nothing is in progress.
   var isIdle: Bool {
@@ -155,7 +153,7 @@ package final class RESPConnection {
       && !state.writer.hasRest
   }
 
-  // MARK: - Steps
+  // MARK: - Operations
 
   /// The maximum number of requests answered without access to data before other clients get their turn. Among
   /// commands on data, a turn costs a round trip, so twice as many are allowed, and light ones don't count.
@@ -170,7 +168,7 @@ package final class RESPConnection {
   /// Whether requests have arrived that aren't in the pipeline yet.
   var hasUnacceptedRequests: Bool { !reader.isDrained }
 
-  /// Whether a step is in progress that begins with a transaction.
+  /// Whether an operation is in progress that begins with a transaction.
   var isExecuting: Bool {
     guard case .slots? = underway, case .transaction = pipeline.slots[pipeline.firstSlot] else {
       return false
@@ -178,26 +176,26 @@ package final class RESPConnection {
     return true
   }
 
-  /// The calls of the step in progress, and those whose replies the client may cache; nil if it has no calls.
-  var calls: [KeyValueCall]? { if case .slots? = underway { pipeline.calls(of: step) } else { nil } }
+  /// The calls of the operation in progress, and those whose replies the client may cache; nil if it has no calls.
+  var calls: [KeyValueCall]? { if case .slots? = underway { pipeline.calls(of: group) } else { nil } }
   var cachedCalls: [KeyValueCall]? {
-    if case .slots? = underway { pipeline.cachedCalls(of: step) } else { nil }
+    if case .slots? = underway { pipeline.cachedCalls(of: group) } else { nil }
   }
 
   private var hasRoomForOutput: Bool { state.writer.bytes.count < outputBytesMax }
 
-  /// Returns the next step, or nil if there is none at the moment.
+  /// Returns the next operation, or nil if there is none at the moment.
   @inline(__always)
-  package func next(_ facts: () -> ServerInfo) -> Step? {
+  package func next(_ facts: () -> ServerInfo) -> RESPOperation? {
     hasMore = state.writer.hasRest
-    return hasRequests && !hasMore && !isUnderway && hasRoomForOutput ? findStep(facts) : nil
+    return hasRequests && !hasMore && !isUnderway && hasRoomForOutput ? findOperation(facts) : nil
   }
 
-  private func findStep(_ facts: () -> ServerInfo) -> Step? {
-    if isWaiting { return waiting?.isWoken == true ? begin(pipeline.repeatedStep) : nil }
+  private func findOperation(_ facts: () -> ServerInfo) -> RESPOperation? {
+    if isWaiting { return waiting?.isWoken == true ? begin(pipeline.repeatedGroup) : nil }
     if !pipeline.isEmpty { replies.answerReadySlots() }
     let isLate = exchange(&isInputLate, with: false)
-    if !state.writer.hasRest, let step = acceptRequests(facts) { return step }
+    if !state.writer.hasRest, let operation = acceptRequests(facts) { return operation }
     // UNWATCH may have answered a WATCH in the first slot.
     if pipeline.watchingCount > 0 { replies.answerReadySlots() }
     guard !pipeline.isEmpty else {
@@ -205,22 +203,22 @@ package final class RESPConnection {
       return nil
     }
     hasMore = false
-    if let step = pipeline.nextStep(at: state.level, isLate: isLate && !state.isDataFull) {
-      return begin(step)
+    if let group = pipeline.nextGroup(at: state.level, isLate: isLate && !state.isDataFull) {
+      return begin(group)
     }
     underway = .watch
     return .watch(pipeline.keysToWatch)
   }
 
-  /// Answers the requests that have arrived, or adds them to the pipeline. Returns the step of one that does neither.
-  private func acceptRequests(_ facts: () -> ServerInfo) -> Step? {
+  /// Answers the requests that have arrived, or adds them to the pipeline. Returns the operation of one that does neither.
+  private func acceptRequests(_ facts: () -> ServerInfo) -> RESPOperation? {
     answeredCount = 0
     defer { if state.transaction.isOpen { state.transaction.detach() } }
     while !hasMore, !state.isClosing, hasRoomForOutput, let request = takeRequest() {
       switch accept(request, facts) {
       case .accepted: continue
       case .putBack: return nil
-      case .begun(let step): return step
+      case .begun(let operation): return operation
       }
     }
     return nil
@@ -230,7 +228,7 @@ package final class RESPConnection {
     case accepted
     /// The request has to wait until the pipeline is empty.
     case putBack
-    case begun(Step)
+    case begun(RESPOperation)
   }
 
   @inline(never)
@@ -270,10 +268,10 @@ package final class RESPConnection {
     // A transaction counts once it ends.
     if pipeline.calls.count == callCount { statistics.requests.note(.resp, .other) }
     guard let begun else { return noteAnswer(isLight: role.isLight && !isFaulty, endsTurn: role == .pubsub) }
-    (underway, stepBytes) = (begun.underway, request.memoryBytes)
-    replies.step.work = Pipeline.Work(mayShare: false)
-    if case .access(.confirm) = begun.step { hasNewInput = false }
-    return .begun(begun.step)
+    (underway, operationBytes) = (begun.underway, request.memoryBytes)
+    replies.group.work = Pipeline.Work(mayShare: false)
+    if case .access(.confirm) = begun.operation { hasNewInput = false }
+    return .begun(begun.operation)
   }
 
   /// Counts a request for ``turnMax``. PUBSUB ends the turn, because it may go through hundreds of thousands of channels.
@@ -283,16 +281,16 @@ package final class RESPConnection {
     return .accepted
   }
 
-  private func begin(_ step: Pipeline.Step) -> Step {
-    (underway, replies.step) = (.slots, step)
-    let calls = pipeline.calls(of: step)
-    if step.work.isAlone {
+  private func begin(_ group: RequestGroup) -> RESPOperation {
+    (underway, replies.group) = (.slots, group)
+    let calls = pipeline.calls(of: group)
+    if group.work.isAlone {
       let watched = exchange(&pipeline.watched, with: WatchedKeys()).keys
-      return step.work.isWrite
+      return group.work.isWrite
         ? .transaction(calls, watched: watched) : .readTransaction(calls, watched: watched)
     }
-    guard step.work.isWrite else { return .read(calls) }
-    return .write(step.stopsAtWait ? [ReservedCall.marks(.stopsAtWait).call] + calls : calls)
+    guard group.work.isWrite else { return .read(calls) }
+    return .write(group.stopsAtWait ? [ReservedCall.marks(.stopsAtWait).call] + calls : calls)
   }
 
   @inline(__always)
@@ -312,24 +310,24 @@ package final class RESPConnection {
 
   // MARK: - Answers
 
-  /// Ends the step in progress, and returns it.
-  private func endStep() -> UnderwayStep? {
-    stepBytes = 0
+  /// Ends the operation in progress, and returns it.
+  private func endOperation() -> PendingOperation? {
+    operationBytes = 0
     return underway.take()
   }
 
-  /// Handles the result of a step with calls.
+  /// Handles the result of a request group.
   ///
   /// - Parameters:
   ///   - level: The feature level that was committed when a write was proposed.
-  ///   - start: The position of the client's first reply, if the step also had the calls of other clients.
+  ///   - start: The position of the client's first reply, if the group also had the calls of other clients.
   ///   - nanoseconds: The time since the requests arrived.
   package func answer(
     _ result: Result<KeyValueOutcome, ReplicaError>, proposedAt level: UInt8 = FeatureLevel.highest,
     sharedFrom start: Int? = nil, nanoseconds: UInt64 = 0
   ) {
-    var tally = StepTally(outcome: RequestOutcome(result), nanoseconds: nanoseconds)
-    switch endStep() {
+    var tally = GroupTally(outcome: RequestOutcome(result), nanoseconds: nanoseconds)
+    switch endOperation() {
     case nil: return
     case .slots?:
       replies.waitStart = max(arrival, answerTime)
@@ -342,9 +340,9 @@ package final class RESPConnection {
     statistics.count(tally)
   }
 
-  /// Handles the result of a ``Step/watch(_:)``.
+  /// Handles the result of a ``RESPOperation/watch(_:)``.
   package func answer(versions: Result<[WatchedKey], ReplicaError>) {
-    guard case .watch? = endStep() else { return }
+    guard case .watch? = endOperation() else { return }
     switch versions {
     // The user has lost the right since the request was checked.
     case .success([]): pipeline.answerWatches(with: .error(Denial.key([]).text))
@@ -356,9 +354,9 @@ package final class RESPConnection {
     replies.answerReadySlots()
   }
 
-  /// Handles the result of a ``Step/namespaces``.
+  /// Handles the result of a ``RESPOperation/namespaces``.
   package func answer(namespaces: Result<[Bytes]?, ReplicaError>) {
-    guard case .namespaces? = endStep() else { return }
+    guard case .namespaces? = endOperation() else { return }
     switch namespaces {
     case .success(nil): state.writer.write(.error(Denial.command("namespaces").text))
     case .success(let names?) where names.count > AnswerLimit.namespaces:
@@ -371,9 +369,9 @@ package final class RESPConnection {
     }
   }
 
-  /// Handles the result of a ``Step/access(_:)``.
+  /// Handles the result of a ``RESPOperation/access(_:)``.
   package func answer(access answer: AccessAnswer) {
-    guard case .access(let request)? = endStep() else { return }
+    guard case .access(let request)? = endOperation() else { return }
     if let rest = state.take(answer, to: request) { reader.putBack(rest) }
   }
 }
@@ -391,7 +389,7 @@ extension RESPConnection {
     return true
   }
 
-  /// Closes the connection after the answers so far, without later requests and retries. If a step is in progress, the
+  /// Closes the connection after the answers so far, without later requests and retries. If an operation is in progress, the
   /// caller must call this again after its answer.
   func dismiss(because reason: String) {
     if isWaiting, !isUnderway { replies.endWaiting(with: .error("UNBLOCKED \(reason)")) }

@@ -3,7 +3,7 @@ import RaftServer
 import RaftTransport
 
 extension RESPHandler {
-  /// Returns whether the replies of a step must wait until its messages are delivered. If so, it answers the step then.
+  /// Returns whether the replies of a group must wait until its messages are delivered. If so, it answers the group then.
   @inline(never)
   func awaitsDeliveries(before result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
     guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
@@ -44,7 +44,7 @@ extension RESPHandler {
     var tally = peers
     tally.add(replica.ownDeliveries, at: revision)
     clients.channels.counting(by: tally, at: revision) { answered(result) }
-    // A blocking command in the step must look again. Otherwise, it would miss an element that arrived during the wait.
+    // A blocking command in the group must look again. Otherwise, it would miss an element that arrived during the wait.
     guard !isOver, client.isWaiting else { return }
     client.wake()
     pump()

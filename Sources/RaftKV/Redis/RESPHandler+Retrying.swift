@@ -7,7 +7,7 @@ import RaftTransport
 extension RESPHandler {
   /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
   func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
-    stepLevel = FeatureLevel.ofReservedCalls
+    groupLevel = FeatureLevel.ofReservedCalls
     let isResumable = client.state.level >= FeatureLevel.ofBackpressure && !calls.isEmpty
     let marks: RunMarks = isResumable ? [.transaction, .resumable] : .transaction
     propose(login.marking(.run(calls, watched: watched, marks: marks))) { [self] result in
@@ -16,8 +16,8 @@ extension RESPHandler {
       guard result == .failure(.notExecuted(.notSupportedYet)), !calls.contains(where: \.isBundle) else {
         return answered(result)
       }
-      stepLevel = FeatureLevel.lowest
-      propose(login.marking(.run(calls, watched: watched)), for: .step)
+      groupLevel = FeatureLevel.lowest
+      propose(login.marking(.run(calls, watched: watched)), for: .group)
     }
   }
 
@@ -27,14 +27,14 @@ extension RESPHandler {
     if case .success(.replies(let replies)) = result { replies.isEmpty } else { false }
   }
 
-  /// Proposes the calls of a postponed step again.
+  /// Proposes the calls of a postponed group again.
   @inline(never)
-  func retryStep() {
+  func retryGroup() {
     guard !isOver, let calls = client.calls else { return }
-    let marks: RunMarks = client.step.stopsAtWait ? [.resumable, .stopsAtWait] : .resumable
+    let marks: RunMarks = client.group.stopsAtWait ? [.resumable, .stopsAtWait] : .resumable
     // These calls were only postponed together with those of other clients.
     guard calls.mayAmplify else {
-      return propose(client.state.session.login.marking(.run(calls, marks: marks)), for: .step)
+      return propose(client.state.session.login.marking(.run(calls, marks: marks)), for: .group)
     }
     retry(calls, watched: [], marks)
   }

@@ -19,8 +19,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
   private var laterArrival: UInt64?
-  /// The feature level by which the replies of the step in progress are read.
-  var stepLevel = FeatureLevel.highest
+  /// The feature level by which the replies of the group in progress are read.
+  var groupLevel = FeatureLevel.highest
   private var isPumping = false
   private var transfer: RDBTransfer?
   private var waiter: WaitingClients.Waiter?
@@ -252,13 +252,13 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     trackers.update(self)
   }
 
-  private func endTrackedStep(at revision: UInt64?) {
+  private func endTrackedGroup(at revision: UInt64?) {
     let former = tracking
     updateTracking()
     guard tracking.isOn else { return }
     // A transaction may have switched the tracking on, and then read.
     let isUntracked = former.mode != tracking.mode || former.prefixes != tracking.prefixes
-    trackers.endStep(of: client.id, ignoring: revision, isUntracked: isUntracked)
+    trackers.endGroup(of: client.id, ignoring: revision, isUntracked: isUntracked)
   }
 
   // MARK: - Between connection and replica
@@ -276,7 +276,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       if client.hasRequests, !client.isUnderway { updateConditions() }
       let counted = statistics.commands
       let hadOutput = client.hasOutput
-      let step = client.next { facts() }
+      let operation = client.next { facts() }
       // CONFIG RESETSTAT lowers the count.
       commandCount &+= max(statistics.commands, counted) - counted
       updateTracking()
@@ -289,7 +289,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         // Counting the memory of a monitor can end any client.
         if isOver { break }
       }
-      guard let step else {
+      guard let operation else {
         if state.writer.isLent { break }
         // Counter-example to continuing here: a client sends INFO nine thousand times at once. The node does
         // nothing else for a second, and the other nodes elect a new leader.
@@ -301,7 +301,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         if !hasSent || !client.hasRequests && !client.hasOutput { break }
         continue
       }
-      carryOut(step)
+      carryOut(operation)
       if client.isUnderway { break }
     }
     // Even if the client doesn't read, the memory of its long answer must count.
@@ -345,28 +345,28 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     }
   }
 
-  /// Runs a step. The handler stays alive until the answer arrives, which always happens.
-  private func carryOut(_ step: RESPConnection.Step) {
+  /// Runs an operation. The handler stays alive until the answer arrives, which always happens.
+  private func carryOut(_ operation: RESPOperation) {
     if tracking.isOn, let calls = client.cachedCalls {
-      trackers.beginStep(of: client.id, caching: calls)
+      trackers.beginGroup(of: client.id, caching: calls)
     }
     let login = state.session.login
-    switch step {
+    switch operation {
     case .write(let calls):
-      if client.step.work.mayWait {
+      if client.group.work.mayWait {
         clients.waiting.askingCount += 1
         clients.follow(replica)
         isAsking = true
       }
-      stepLevel = state.level
-      // NOLOOP recognizes the client's changes by their revision, which all members of a step share.
-      write(calls, as: login, mayShare: client.step.work.mayShare && !tracking.isNoLoop, at: stepLevel)
+      groupLevel = state.level
+      // NOLOOP recognizes the client's changes by their revision, which all members of a group share.
+      write(calls, as: login, mayShare: client.group.work.mayShare && !tracking.isNoLoop, at: groupLevel)
     case .read(let calls):
-      stepLevel = FeatureLevel.highest
-      read(calls, as: login, mayShare: client.step.work.mayShare)
+      groupLevel = FeatureLevel.highest
+      read(calls, as: login, mayShare: client.group.work.mayShare)
     case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)
     case .readTransaction(let calls, let watched):
-      stepLevel = FeatureLevel.highest
+      groupLevel = FeatureLevel.highest
       read(login.marking(.transaction(calls, watched: watched))) { [self] in answered($0.outcome) }
     case .watch(var keys):
       if replica.currentStatus.level >= FeatureLevel.ofAbsentKeys {
@@ -383,8 +383,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         client.answer(namespaces: answer.map { if case .namespaces(let names) = $0 { names } else { nil } })
         pump()
       }
-    case .access(let step):
-      access.carryOut(step, as: login, from: connection) { [self] answer in
+    case .access(let operation):
+      access.carryOut(operation, as: login, from: connection) { [self] answer in
         claimOutcome()
         guard !isOver else { return }
         if case .loggedIn(.success(let login)) = answer {
@@ -399,8 +399,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override func answered(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
   ) {
-    if Self.isPostponed(result), client.step.work.isWrite, !client.step.work.isAlone { return retryStep() }
-    if client.step.work.publishes, !isAwaitingDeliveries, awaitsDeliveries(before: result) { return }
+    if Self.isPostponed(result), client.group.work.isWrite, !client.group.work.isAlone { return retryGroup() }
+    if client.group.work.publishes, !isAwaitingDeliveries, awaitsDeliveries(before: result) { return }
     take(result, sharedFrom: start, at: end)
   }
 
@@ -418,7 +418,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(microseconds: nanoseconds / 1_000)
     // A CONFIG SET must apply to the client's next command.
-    if !client.step.work.mayShare { limiter.currentSettings() }
+    if !client.group.work.mayShare { limiter.currentSettings() }
     client.answerTime = now / 1_000_000
     isServed = false
     if case .failure(.notExecuted(.dataFull)) = result {
@@ -432,11 +432,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
     }
     endAsking()
-    if client.step.work.callCount > 4 { state.writer.borrow(&clients.spareOutput) }
-    client.answer(result, proposedAt: stepLevel, sharedFrom: start, nanoseconds: nanoseconds)
+    if client.group.work.callCount > 4 { state.writer.borrow(&clients.spareOutput) }
+    client.answer(result, proposedAt: groupLevel, sharedFrom: start, nanoseconds: nanoseconds)
     if isAwaitingDeliveries { releaseMessages() }
     guard tracking.isOn || state.session.tracking.isOn else { return pump() }
-    endTrackedStep(at: revision)
+    endTrackedGroup(at: revision)
     pump()
     // The client may have stopped reading or tracking, while another one awaits its invalidations.
     trackers.send()

@@ -5,7 +5,7 @@ final class RequestReader {
   private let wordBytesMax: Int
   private let timeout: UInt64
   private var parser: RESPParser
-  /// A request that was put back, because it did not fit into the previous step.
+  /// A request that was put back, because it did not fit into the previous group.
   private var held: Words?
   private var heldRequestBytes = 0
   /// Whether every whole request that has arrived has been taken.

@@ -91,7 +91,7 @@ final class Transaction {
     if role != .data { (isPlain, isLight) = (false, isLight && role.isLight) }
     mayGrowData = mayGrowData || info.addsData(with: request)
     work.isWrite = work.isWrite || info.isWrite
-    work.mayShare = work.mayShare && (info.isConnection || info.mayShareStep)
+    work.mayShare = work.mayShare && (info.isConnection || info.mayShareGroup)
     if role == .publishing { work.publishes = true }
     encodedBytes += request.bytes.count + 15
     guard usesBundles, role == .data, info.mayBeBundled, CallBundle.Packer.takes(request) else {

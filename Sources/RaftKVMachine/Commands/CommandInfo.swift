@@ -32,9 +32,9 @@ public final class CommandInfo: Sendable {
   let mayGrowData: Bool
   /// Whether it runs a script or a function. Only running it shows whether it adds data.
   package let isScript: Bool
-  /// Whether it may be in one step with the commands of other clients. It never waits, and names its keys. If it is a
+  /// Whether it may be in one request group with the commands of other clients. It never waits, and names its keys. If it is a
   /// write, it takes little time.
-  package let mayShareStep: Bool
+  package let mayShareGroup: Bool
   /// Whether it only inspects keys. As in Redis, that doesn't save them from eviction.
   let isInspecting: Bool
   let replyLength: ReplyLength
@@ -92,7 +92,7 @@ public final class CommandInfo: Sendable {
     isScript = name == "eval" || name == "evalsha" || name == "fcall"
     // Redis calls some commands slow only because of rare options, or of long values.
     let isShort = words.contains("fast") || ["set", "setex", "psetex", "del"].contains(name)
-    mayShareStep =
+    mayShareGroup =
       keys.first > 0 && !isConnection && !isBlocking && subcommands.isEmpty && (isShort || !isWrite)
     isInspecting = Self.inspecting.contains(name)
     replyLength = ReplyLength(of: name)

@@ -110,10 +110,10 @@ package struct Keyspace: Sendable {
     history.record(change, key: stored, content: record)
   }
 
-  /// Returns the seed of a script's random numbers. Counter-example to one seed for a step: two scripts of a pipeline
+  /// Returns the seed of a script's random numbers. Counter-example to one seed for a request group: two scripts of a pipeline
   /// share it, and draw the same token.
   mutating func nextScriptSeed() -> UInt64 {
-    randomSeed ^ time ^ (rules.sharesSteps ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)
+    randomSeed ^ time ^ (rules.sharesGroups ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)
   }
 
   /// Returns a number that differs for each random choice in a log entry.

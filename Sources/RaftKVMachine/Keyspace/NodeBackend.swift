@@ -327,8 +327,8 @@ public struct NodeBackend: Sendable {
 
   /// Undoes the changes after a position in the ``undoLog``.
   mutating func undo(to mark: UndoLog.Mark) {
-    while let step = undoLog.takeStep(after: mark) {
-      switch step {
+    while let action = undoLog.takeAction(after: mark) {
+      switch action {
       case .restore(let key, let former): write(former, for: key)
       case .patch(let key, let same, let former):
         guard let value = get(key) else { continue }

@@ -22,12 +22,12 @@ struct UndoLog: Sendable {
 
   /// A position in the log.
   struct Mark: Sendable {
-    fileprivate var stepCount = 0
+    fileprivate var actionCount = 0
     fileprivate(set) var surroundings = Surroundings()
   }
 
   /// The way to undo one change.
-  enum Step: Sendable {
+  enum Action: Sendable {
     /// Writes back the value of a stored key; nil if it was absent.
     case restore(Bytes, former: Bytes?)
     /// Writes back the middle of the value of a stored key.
@@ -36,7 +36,7 @@ struct UndoLog: Sendable {
     case uncover
   }
 
-  /// The place of a step.
+  /// The place of an action.
   private enum Place {
     /// The key and the former value are in ``packed`` with these sizes.
     case whole(key: UInt16, former: UInt16?)
@@ -45,11 +45,11 @@ struct UndoLog: Sendable {
     case packed(lane: UInt8, shared: UInt8, rest: UInt16, former: UInt16?)
     /// The key, the former middle, their sizes and the ``SharedEnds`` (4 bytes each) are in ``packed``.
     case patch
-    /// The step is in ``unpacked``.
+    /// The action is in ``unpacked``.
     case unpacked
   }
 
-  /// The length of the key of a table's latest packed step, and the ``round`` in which it was noted.
+  /// The length of the key of a table's latest packed action, and the ``round`` in which it was noted.
   private struct Lane {
     var keyBytes = 0
     var round = 0
@@ -57,8 +57,8 @@ struct UndoLog: Sendable {
 
   /// The maximum size of a packed pair in bytes. Longer ones share their memory with the backend.
   private static var packedBytesMax: Int { 1_024 }
-  /// The number of steps from which it pays to shorten their keys.
-  static var wholeStepsMax: Int { 32 }
+  /// The number of actions from which it pays to shorten their keys.
+  static var wholeActionsMax: Int { 32 }
   /// All logs start with the same arrays, so that creating one allocates nothing.
   private static let emptyLanes = [Lane](repeating: Lane(), count: StoredTable.allCases.count + 1)
   private static let emptyKeys = Bytes(repeating: 0, count: emptyLanes.count * packedBytesMax)
@@ -69,7 +69,7 @@ struct UndoLog: Sendable {
   private(set) var start = Mark()
   private var places: [Place] = []
   private var packed = ByteBuffer()
-  private var unpacked: [Step] = []
+  private var unpacked: [Action] = []
   private var lanes = emptyLanes
   /// The keys of the lanes, each in a place of the largest size.
   private var laneKeys = emptyKeys
@@ -82,7 +82,7 @@ struct UndoLog: Sendable {
     isOpen = true
   }
 
-  /// Stops recording, and forgets all steps.
+  /// Stops recording, and forgets all actions.
   mutating func close() {
     isOpen = false
     if places.count > 256 { places = [] } else { while places.popLast() != nil {} }
@@ -104,7 +104,8 @@ struct UndoLog: Sendable {
   /// Notes the value of a stored key before a change, or only its difference from the new value.
   @inline(__always)
   mutating func note<Value: ByteString>(_ key: some ByteString, former: Value?, new: Value?) {
-    if places.count >= Self.wholeStepsMax, let former, let new, min(former.count, new.count) > Self.headBytes,
+    if places.count >= Self.wholeActionsMax, let former, let new,
+      min(former.count, new.count) > Self.headBytes,
       key.lend({ key in former.lend { former in new.lend { noteDifference(key, former: former, new: $0) } } })
     {
       return
@@ -146,7 +147,7 @@ struct UndoLog: Sendable {
     }
   }
 
-  private mutating func takePatch() -> Step {
+  private mutating func takePatch() -> Action {
     let numbers = packed.takeLast(16)
     let (sizes, ends) = (Int(numbers.littleEndian(at: 0)), Int(numbers.littleEndian(at: 8)))
     let former = packed.takeLast(sizes & 0xFFFF_FFFF)
@@ -155,7 +156,7 @@ struct UndoLog: Sendable {
   }
 
   private mutating func pack(_ key: BorrowedBytes, former: BorrowedBytes?) {
-    guard places.count < Self.wholeStepsMax else { return shorten(key, former: former) }
+    guard places.count < Self.wholeActionsMax else { return shorten(key, former: former) }
     places.append(.whole(key: UInt16(key.count), former: former.map { UInt16($0.count) }))
     packed.append(key, former)
   }
@@ -182,22 +183,22 @@ struct UndoLog: Sendable {
   /// Notes that a range was hidden.
   mutating func noteClearedRange() { add(.uncover) }
 
-  private mutating func add(_ step: Step) {
+  private mutating func add(_ action: Action) {
     places.append(.unpacked)
-    unpacked.append(step)
+    unpacked.append(action)
   }
 
   /// Returns the current position.
   mutating func mark(in surroundings: Surroundings) -> Mark {
     round += 1
-    return Mark(stepCount: places.count, surroundings: surroundings)
+    return Mark(actionCount: places.count, surroundings: surroundings)
   }
 
   /// Whether any pair has changed since a position.
-  func hasChanges(since mark: Mark) -> Bool { places.count > mark.stepCount }
+  func hasChanges(since mark: Mark) -> Bool { places.count > mark.actionCount }
 
-  /// Forgets the latest change after a position, and returns the step that undoes it; nil if there is none.
-  mutating func takeStep(after mark: Mark) -> Step? {
+  /// Forgets the latest change after a position, and returns the action that undoes it; nil if there is none.
+  mutating func takeAction(after mark: Mark) -> Action? {
     guard hasChanges(since: mark) else { return nil }
     round += 1
     let (key, former): (Bytes, Bytes?)

@@ -16,7 +16,7 @@ extension KeyValueMachine {
       return .done
     case .reserved(.start(let changes)) where keyspace.rules.hasFirstSettings && rights == nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
-    case .reserved(.query(let read)) where keyspace.rules.sharesSteps:
+    case .reserved(.query(let read)) where keyspace.rules.sharesGroups:
       return perform(read, with: rights)
     case .reserved(.limitMemory(let bytes)) where keyspace.rules.hasBackpressure:
       memory.limitCommands(to: bytes, in: &keyspace.backend)
@@ -66,9 +66,9 @@ extension KeyValueMachine {
       }
     }
     logContext = logContext.limited(to: rights)
-    var step = Step(calls, from: first, in: logContext)
+    var cursor = CallCursor(calls, from: first, in: logContext)
     // All rights are charged before any command.
-    if let rights { step.checkAll(against: rights, &keyspace.meter) }
+    if let rights { cursor.checkAll(against: rights, &keyspace.meter) }
     guard areUnchanged(watched) else { return .changed }
     keyspace.isFull = marks.contains(.whileFull)
     defer {
@@ -80,17 +80,17 @@ extension KeyValueMachine {
       }
     }
     if marks.contains(.transaction) {
-      let denial = transact(&step, upTo: calls.count)
+      let denial = transact(&cursor, upTo: calls.count)
       if let refusal = keyspace.meter.refusal { return .replies([.error(refusal.text)]) }
       if let denial {
         return .refused(KeyChangeRefusal(position: 0, reason: denial.changeReason, version: 0))
       }
     } else if keyspace.rules.limitsWork {
-      pipeline(&step, marks)
+      pipeline(&cursor, marks)
     } else {
-      pipelineByBytes(&step)
+      pipelineByBytes(&cursor)
     }
-    return .replies(step.replies)
+    return .replies(cursor.replies)
   }
 
   mutating func areUnchanged(_ watched: [WatchedKey]) -> Bool {
@@ -102,22 +102,22 @@ extension KeyValueMachine {
     return true
   }
 
-  private mutating func pipeline(_ step: inout Step, _ marks: RunMarks) {
-    let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesSteps
+  private mutating func pipeline(_ cursor: inout CallCursor, _ marks: RunMarks) {
+    let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesGroups
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
     // Only connections set the mark.
-    step.takesFlatLists = isResumable && isOutcomePrivate
+    cursor.takesFlatLists = isResumable && isOutcomePrivate
     // The mark is at the position from which the first group of calls is prefetched.
-    if isResumable { keyspace.backend.store.warm(step.calls, at: 0) }
-    while !step.isOver {
-      if keyspace.rules.sharesSteps, let members = step.beginTransaction() {
-        let denial = transact(&step, upTo: members.upperBound)
+    if isResumable { keyspace.backend.store.warm(cursor.calls, at: 0) }
+    while !cursor.isOver {
+      if keyspace.rules.sharesGroups, let members = cursor.beginTransaction() {
+        let denial = transact(&cursor, upTo: members.upperBound)
         if let error = keyspace.meter.refusal ?? denial.map({ CommandError($0.text) }) {
-          step.refuse(members, with: error)
+          cursor.refuse(members, with: error)
         }
       } else {
-        _ = executeNext(of: &step, isInTransaction: false)
-        if stopsAtWait, step.hasToWait { return }
+        _ = executeNext(of: &cursor, isInTransaction: false)
+        if stopsAtWait, cursor.hasToWait { return }
       }
       guard isResumable else { continue }
       if keyspace.meter.answeredBytes >= AnswerLimit.pipelineBytes { return }
@@ -127,13 +127,13 @@ extension KeyValueMachine {
 
   /// Runs the calls of an entry of version 0.2.
   @inline(never)
-  private mutating func pipelineByBytes(_ step: inout Step) {
+  private mutating func pipelineByBytes(_ cursor: inout CallCursor) {
     var budget = ByteBudget()
-    for call in step.calls {
+    for call in cursor.calls {
       let reply =
-        step.denial.map { Reply.error($0.text) }
+        cursor.denial.map { Reply.error($0.text) }
         ?? budget.execute(call.arguments, namespace: call.namespace, on: &keyspace)
-      step.add(reply)
+      cursor.add(reply)
     }
   }
 
@@ -142,13 +142,13 @@ extension KeyValueMachine {
   ///
   /// Counter-example to stopping at the limit: a transaction takes 100 from one account, adds many members to a set,
   /// and never gives the 100 to the other account.
-  private mutating func transact(_ step: inout Step, upTo end: Int) -> Denial? {
+  private mutating func transact(_ cursor: inout CallCursor, upTo end: Int) -> Denial? {
     let formerSettings = settings
     let firstCall = keyspace.history.trail?.calls.count ?? 0
     var denial: Denial?
     keyspace.beginTransaction()
-    while step.position < end, !keyspace.meter.hasRefused, denial == nil {
-      if let found = executeNext(of: &step, isInTransaction: true), keyspace.rules.sharesSteps {
+    while cursor.position < end, !keyspace.meter.hasRefused, denial == nil {
+      if let found = executeNext(of: &cursor, isInTransaction: true), keyspace.rules.sharesGroups {
         denial = found
       }
     }
@@ -161,19 +161,19 @@ extension KeyValueMachine {
 
   /// Answers the next call. Returns the reason if it, or a call in its bundle, is denied.
   @inline(__always)
-  private mutating func executeNext(of step: inout Step, isInTransaction: Bool) -> Denial? {
-    if let denial = step.denial {
-      step.add(.error(denial.text))
+  private mutating func executeNext(of cursor: inout CallCursor, isInTransaction: Bool) -> Denial? {
+    if let denial = cursor.denial {
+      cursor.add(.error(denial.text))
       return denial
     }
-    if step.executeNext(on: &keyspace, isQuery: false) { return nil }
-    let (call, context) = (step.calls[step.position], step.context)
+    if cursor.executeNext(on: &keyspace, isQuery: false) { return nil }
+    let (call, context) = (cursor.calls[cursor.position], cursor.context)
     guard isInTransaction, let bundle = CallBundle(call) else {
-      step.add(execute(other: call, in: context))
+      cursor.add(execute(other: call, in: context))
       return nil
     }
     let (reply, denial) = execute(bundle, in: context) { $0.execute(other: $1, in: context) }
-    step.add(reply)
+    cursor.add(reply)
     return denial
   }
 

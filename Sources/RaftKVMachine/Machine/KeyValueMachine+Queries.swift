@@ -121,34 +121,36 @@ extension KeyValueMachine {
   ///
   /// - Parameter reserve: The units that must be left after a call for its reply to count.
   private mutating func replies(to calls: [KeyValueCall], leaving reserve: Int) -> [Reply] {
-    var step = Step(calls, from: 0, in: readContext)
+    var cursor = CallCursor(calls, from: 0, in: readContext)
     var wasDenied = false
     // A brief read starts with most of its budget counted as used.
     let lastUnit = keyspace.meter.units + WorkMeter.pipelineUnits
     keyspace.replyArrays.rewind()
-    while !step.isOver, keyspace.meter.answeredBytes < AnswerLimit.readBytes {
-      let start = step.position
+    while !cursor.isOver, keyspace.meter.answeredBytes < AnswerLimit.readBytes {
+      let start = cursor.position
       var isDenied = false
-      if let members = step.beginTransaction() {
-        let denial = firstDenial(in: calls[step.position..<members.upperBound]).map { CommandError($0.text) }
-        if let refusal = denial ?? read(&step, upTo: members.upperBound) {
-          step.refuse(members, with: refusal)
+      if let members = cursor.beginTransaction() {
+        let denial = firstDenial(in: calls[cursor.position..<members.upperBound]).map {
+          CommandError($0.text)
+        }
+        if let refusal = denial ?? read(&cursor, upTo: members.upperBound) {
+          cursor.refuse(members, with: refusal)
         }
       } else {
-        isDenied = denyNext(of: &step)
-        if !isDenied, !wasDenied { readNext(of: &step, isInTransaction: false) }
+        isDenied = denyNext(of: &cursor)
+        if !isDenied, !wasDenied { readNext(of: &cursor, isInTransaction: false) }
       }
       // After a refusal, the next batch starts with that call, and has its own budget.
       let isLeftOver = start > 0 && (keyspace.meter.hasRefused || isDenied != wasDenied)
       if isLeftOver || keyspace.meter.unitsLeft < reserve {
-        step.replies.removeLast(step.position - start)
+        cursor.replies.removeLast(cursor.position - start)
         break
       }
       wasDenied = isDenied
       // Only connections take flat replies. A program's own query isn't a pipeline, and has one time.
-      if keyspace.meter.units >= lastUnit, calls[step.position - 1].takesFlatReply { break }
+      if keyspace.meter.units >= lastUnit, calls[cursor.position - 1].takesFlatReply { break }
     }
-    return step.replies
+    return cursor.replies
   }
 
   /// Answers a ``KeyValueQuery/transaction(_:watched:)``.
@@ -162,9 +164,9 @@ extension KeyValueMachine {
       return .replies(reserve > 0 ? [] : [.error(keyspace.meter.refusal?.text ?? denial.text)])
     }
     guard areUnchanged(watched) else { return .versions([]) }
-    var step = Step(calls, from: 1, in: readContext)
-    if let refusal = read(&step, upTo: calls.count) { step.replies = [.error(refusal.text)] }
-    return .replies(keyspace.meter.unitsLeft < reserve ? [] : step.replies)
+    var cursor = CallCursor(calls, from: 1, in: readContext)
+    if let refusal = read(&cursor, upTo: calls.count) { cursor.replies = [.error(refusal.text)] }
+    return .replies(keyspace.meter.unitsLeft < reserve ? [] : cursor.replies)
   }
 
   /// Returns the reason why one of a transaction's calls must not run; nil if all may.
@@ -182,28 +184,29 @@ extension KeyValueMachine {
   }
 
   /// Runs the calls of a transaction that the rights allow as a whole. If they exceed a limit, it stops, and returns that error.
-  private mutating func read(_ step: inout Step, upTo end: Int) -> CommandError? {
-    while step.position < end, !keyspace.meter.hasRefused {
-      readNext(of: &step, isInTransaction: true)
+  private mutating func read(_ cursor: inout CallCursor, upTo end: Int) -> CommandError? {
+    while cursor.position < end, !keyspace.meter.hasRefused {
+      readNext(of: &cursor, isInTransaction: true)
     }
     return keyspace.meter.refusal
   }
 
   /// Answers the next call if its user has no right to it, and returns whether that is so.
   @inline(__always)
-  private mutating func denyNext(of step: inout Step) -> Bool {
-    guard let denial = step.context.rights?.denial(of: step.position, in: step.calls, &keyspace.meter) else {
+  private mutating func denyNext(of cursor: inout CallCursor) -> Bool {
+    guard let denial = cursor.context.rights?.denial(of: cursor.position, in: cursor.calls, &keyspace.meter)
+    else {
       return false
     }
-    step.add(.error(denial.text))
+    cursor.add(.error(denial.text))
     return true
   }
 
   @inline(__always)
-  private mutating func readNext(of step: inout Step, isInTransaction: Bool) {
-    if step.executeNext(on: &keyspace, isQuery: true) { return }
-    let reply = read(other: step.calls[step.position], takesBundle: isInTransaction)
-    step.add(reply)
+  private mutating func readNext(of cursor: inout CallCursor, isInTransaction: Bool) {
+    if cursor.executeNext(on: &keyspace, isQuery: true) { return }
+    let reply = read(other: cursor.calls[cursor.position], takesBundle: isInTransaction)
+    cursor.add(reply)
   }
 
   /// Answers a call whose name isn't that of a read, or one of a bundle.

@@ -42,10 +42,10 @@ package enum ReservedCall: Hashable, Sendable {
       return FeatureLevel.ofBackpressure
     }
     if kind == memoryKind { return FeatureLevel.ofBackpressure }
-    if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedSteps }
+    if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedGroups }
     if let marks = call.marks {
       if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
-      if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedSteps }
+      if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
     }
     if kind == 2, case .set(let changes) = Self(call), changes.contains(where: { $0.setting == .redisMode }) {
       return FeatureLevel.ofRedisMode

@@ -154,9 +154,9 @@ struct Rules: Hashable, Sendable {
   var pagesLongValues: Bool { level >= 8 }
   /// Whether memory that is only held during a call counts toward the limit, such as the lists of Lua's library.
   var countsPassingMemory: Bool { level >= 8 }
-  /// Whether a step can have several transactions, can end at a command that has to wait, and gives each script its own
+  /// Whether a request group can have several transactions, can end at a command that has to wait, and gives each script its own
   /// random numbers. A denied call then undoes its transaction, which may have waited since its connection checked it.
-  var sharesSteps: Bool { level >= FeatureLevel.ofSharedSteps }
+  var sharesGroups: Bool { level >= FeatureLevel.ofSharedGroups }
   /// Whether commands and scripts answer as Redis 7.4 does, where they followed 7.0 or differed from both. Reads follow
   /// the log in this. Otherwise, ZINCRBY and ZSCORE would write one score in two ways.
   var followsRedis74: Bool { logLevel >= 8 }

@@ -12,7 +12,7 @@ public enum FeatureLevel {
   /// The level supported by every version that can take part in a cluster with this one.
   public static let lowest: UInt8 = 1
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
-  /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 shared steps and
+  /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 merged request groups and
   /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, long values in chunks, and
   /// idempotency keys.
   public static let highest: UInt8 = 9
@@ -42,8 +42,8 @@ extension FeatureLevel {
   package static var ofBackupChecks: UInt8 { 8 }
   /// The level from which options can give settings their first values.
   package static var ofFirstSettings: UInt8 { 7 }
-  /// The level from which transactions, scripts and blocking commands may be in one step with other calls.
-  @inlinable package static var ofSharedSteps: UInt8 { 8 }
+  /// The level from which transactions, scripts and blocking commands may be in one request group with other calls.
+  @inlinable package static var ofSharedGroups: UInt8 { 8 }
   /// The level from which an operator can correct the cluster's time.
   static var ofTimeOffsets: UInt8 { 8 }
   /// The level at which a new member accepts a term that counts milliseconds.

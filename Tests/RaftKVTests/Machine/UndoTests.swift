@@ -81,7 +81,7 @@ struct UndoTests {
       }
     }
     var (keyspace, key) = (Keyspace(), keys[0])
-    for earlierSteps in [0, UndoLog.wholeStepsMax - 4, UndoLog.wholeStepsMax, UndoLog.wholeStepsMax] {
+    for earlierSteps in [0, UndoLog.wholeActionsMax - 4, UndoLog.wholeActionsMax, UndoLog.wholeActionsMax] {
       keyspace.beginUndo()
       for _ in 0..<earlierSteps { keyspace.backend.delete([9]) }
       var marks = [(keyspace.mark, Self.pairs(of: keyspace))]

@@ -158,7 +158,7 @@ struct PipelineTests {
   }
 }
 
-extension RESPStep {
+extension RESPOperation {
   fileprivate var isLogged: Bool {
     switch self {
     case .write, .transaction: true

@@ -17,7 +17,7 @@ struct RESPConnectionTests {
     var index: UInt64 = 0
     /// The time in milliseconds.
     var now: UInt64 = 1_000
-    var steps: [RESPConnection.Step] = []
+    var steps: [RESPOperation] = []
     var facts = ServerInfo()
     /// The largest number of bytes sent at once.
     var largestPiece = 0
@@ -57,7 +57,7 @@ struct RESPConnectionTests {
       }
     }
 
-    private mutating func answer(_ step: RESPConnection.Step) {
+    private mutating func answer(_ step: RESPOperation) {
       index += 1
       let context = ApplyContext(revision: index, time: 1_000)
       let login = connection.state.session.login
@@ -90,7 +90,7 @@ struct RESPConnectionTests {
     }
 
     /// Logs in without checking passwords. Those of existing users are always accepted.
-    private mutating func carryOut(_ step: AccessStep, at context: ApplyContext) -> AccessAnswer {
+    private mutating func carryOut(_ step: AccessOperation, at context: ApplyContext) -> AccessAnswer {
       let login = connection.state.session.login
       switch step {
       case .confirm: return knowsUsers ? .confirmed : .unconfirmed

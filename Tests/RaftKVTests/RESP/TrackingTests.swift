@@ -30,8 +30,8 @@ struct TrackingTests {
     }
 
     mutating func read(_ line: String, by client: UInt64) {
-      table.beginStep(of: client, caching: [MachineLog.call(line)])
-      table.endStep(of: client, ignoring: nil)
+      table.beginGroup(of: client, caching: [MachineLog.call(line)])
+      table.endGroup(of: client, ignoring: nil)
     }
 
     mutating func write(_ line: String) {
@@ -50,11 +50,11 @@ struct TrackingTests {
   func steps() {
     var bench = Bench()
     bench.read("GET a", by: 2)
-    bench.table.beginStep(of: 1, caching: [MachineLog.call("MGET a b")])
+    bench.table.beginGroup(of: 1, caching: [MachineLog.call("MGET a b")])
     bench.write("SET a other")
     bench.write("MSET a own b own")
     var told = [bench.told()]
-    bench.table.endStep(of: 1, ignoring: bench.log.revision)
+    bench.table.endGroup(of: 1, ignoring: bench.log.revision)
     told.append(bench.told())
     bench.write("DEL a b")
     told.append(bench.told())

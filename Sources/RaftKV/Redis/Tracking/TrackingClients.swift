@@ -25,16 +25,16 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
     if isFollowing { feed.start(on: handler.replica) }
   }
 
-  func beginStep(of client: UInt64, caching calls: [KeyValueCall]) {
-    table.beginStep(of: client, caching: calls)
+  func beginGroup(of client: UInt64, caching calls: [KeyValueCall]) {
+    table.beginGroup(of: client, caching: calls)
   }
 
-  /// Ends a step whose replies are in the client's output, and adds the invalidations that have waited for that.
+  /// Ends a group whose replies are in the client's output, and adds the invalidations that have waited for that.
   ///
   /// - Parameter isUntracked: Whether the client may cache replies whose keys weren't noted.
-  func endStep(of client: UInt64, ignoring revision: UInt64?, isUntracked: Bool) {
+  func endGroup(of client: UInt64, ignoring revision: UInt64?, isUntracked: Bool) {
     if isUntracked { table.void(client) }
-    table.endStep(of: client, ignoring: revision)
+    table.endGroup(of: client, ignoring: revision)
     route()
   }
 

@@ -1,9 +1,9 @@
 import RaftCore
 
-/// The keys that a node's clients may have cached, as a value without I/O. Steps and changes go in, and
+/// The keys that a node's clients may have cached, as a value without I/O. Groups and changes go in, and
 /// invalidations come out. As in Redis, a name stands for its keys in all databases.
 ///
-/// A step's keys count from its beginning, and its client is told nothing until its end. Counter-example to counting
+/// A group's keys count from its beginning, and its client is told nothing until its end. Counter-example to counting
 /// them from the reply: a long read runs on a frozen view while its key changes. Counter-example to telling at once:
 /// the client drops the key, then gets the old value, and keeps it.
 struct TrackingTable {
@@ -24,15 +24,15 @@ struct TrackingTable {
     var bytes = 0
     /// Whether the client has yet to be told to drop everything.
     var isVoid = false
-    var isInStep = false
+    var isInGroup = false
     /// The revision of the client's latest write, if it doesn't want to be told of it.
     var ownRevision: UInt64?
   }
 
   /// The approximate memory for a key besides its name, in bytes.
   private static let overheadBytes = 256
-  /// The number of calls and keys from which a step voids its cache, because noting them would hold up the loop.
-  private static let stepWorkMax = 1 << 17
+  /// The number of calls and keys from which a group voids its cache, because noting them would hold up the loop.
+  private static let groupWorkMax = 1 << 17
 
   private let bytesMax: Int
   private(set) var bytes = 0
@@ -74,19 +74,19 @@ struct TrackingTable {
     renew(rights, of: client)
   }
 
-  /// Begins a step, with the calls whose replies the client may cache.
-  mutating func beginStep(of client: UInt64, caching calls: [KeyValueCall]) {
-    caches[client]?.isInStep = true
-    var workLeft = Self.stepWorkMax
+  /// Begins a group, with the calls whose replies the client may cache.
+  mutating func beginGroup(of client: UInt64, caching calls: [KeyValueCall]) {
+    caches[client]?.isInGroup = true
+    var workLeft = Self.groupWorkMax
     add(calls, to: client, &workLeft)
     if workLeft <= 0 { void(client) }
   }
 
-  /// Ends a step, after its replies.
+  /// Ends a group, after its replies.
   ///
-  /// - Parameter revision: That of the step, if it has only writes that the client doesn't want to be told of.
-  mutating func endStep(of client: UInt64, ignoring revision: UInt64?) {
-    caches[client]?.isInStep = false
+  /// - Parameter revision: That of the group, if it has only writes that the client doesn't want to be told of.
+  mutating func endGroup(of client: UInt64, ignoring revision: UInt64?) {
+    caches[client]?.isInGroup = false
     if let revision { caches[client]?.ownRevision = revision }
     if caches[client]?.isVoid == true || caches[client]?.changes.isEmpty == false { due.insert(client) }
   }
@@ -182,7 +182,7 @@ struct TrackingTable {
   /// Returns what clients must be told now. Those keys are no longer tracked until they are read again.
   mutating func takeInvalidations() -> [Invalidation] {
     var all: [Invalidation] = []
-    for client in exchange(&due, with: []).sorted() where caches[client]?.isInStep == false {
+    for client in exchange(&due, with: []).sorted() where caches[client]?.isInGroup == false {
       if caches[client]?.isVoid == true { all.append(Invalidation(client: client, keys: nil)) }
       caches[client]?.isVoid = false
       let keys = takeChangedKeys(of: client)

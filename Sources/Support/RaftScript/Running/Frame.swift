@@ -1,14 +1,14 @@
 /// The position of an instruction. The code of its function must outlive it.
-struct Step {
+struct InstructionPointer {
   private let pointer: UnsafeMutablePointer<Instruction>
 
   init(startOf layout: FunctionCode.Layout) { pointer = layout.instructions }
   private init(_ pointer: UnsafeMutablePointer<Instruction>) { self.pointer = pointer }
 
   /// The next instruction. The last one of a function always returns, so it's never read past the end.
-  var following: Step { Step(pointer + 1) }
+  var following: InstructionPointer { InstructionPointer(pointer + 1) }
   /// The instruction that a jump leads to.
-  var goal: Step { Step(pointer + target) }
+  var goal: InstructionPointer { InstructionPointer(pointer + target) }
 
   var operation: Instruction.Operation { pointer.pointee.operation }
   var flag: Bool { pointer.pointee.flag }
@@ -58,7 +58,7 @@ struct Frame {
   }
 
   /// Returns a title of an instruction, for messages.
-  func title(_ step: Step, _ index: Int = 0) -> Title? {
-    unowned._withUnsafeGuaranteedRef { $0.code.titles[step.detail + index] }
+  func title(_ instruction: InstructionPointer, _ index: Int = 0) -> Title? {
+    unowned._withUnsafeGuaranteedRef { $0.code.titles[instruction.detail + index] }
   }
 }

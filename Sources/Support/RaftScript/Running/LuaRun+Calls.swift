@@ -26,13 +26,16 @@ extension LuaRun {
     return stack.take(open.start..<open.start + open.count)
   }
 
-  @inline(__always) func call(_ step: Step, _ frame: Frame, keepsAll: Bool) throws(LuaError) {
-    line = step.line
+  @inline(__always) func call(_ instruction: InstructionPointer, _ frame: Frame, keepsAll: Bool)
+    throws(LuaError)
+  {
+    line = instruction.line
     try call(
-      at: frame.base &+ step.left, count: step.flag ? open.count : step.right, title: frame.title(step))
+      at: frame.base &+ instruction.left, count: instruction.flag ? open.count : instruction.right,
+      title: frame.title(instruction))
     guard !keepsAll else { return }
     let result = open.count > 0 ? stack.take(open.start) : .nil
-    stack.put(result, step.target, frame)
+    stack.put(result, instruction.target, frame)
   }
 
   @inline(__always)
@@ -125,9 +128,9 @@ extension LuaRun {
   // MARK: - Loops with an iterator
 
   /// Sets the variables of a loop, and returns whether the loop continues.
-  @inline(never) func iterate(_ step: Step, _ frame: Frame) throws(LuaError) -> Bool {
-    line = step.line
-    let (first, place) = (frame.base + step.left, frame.base + step.free)
+  @inline(never) func iterate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) -> Bool {
+    line = instruction.line
+    let (first, place) = (frame.base + instruction.left, frame.base + instruction.free)
     stack.reserve(upTo: place + 3)
     if try !iterateTable(from: first, to: place) {
       stack.copy(first..<first + 3, to: place)
@@ -135,10 +138,10 @@ extension LuaRun {
     }
     guard open.count > 0, !stack[open.start].isNil else { return false }
     stack.put(stack[open.start], at: first + 2)
-    try charge(Work.item * step.detail)
-    for offset in 0..<step.detail {
+    try charge(Work.item * instruction.detail)
+    for offset in 0..<instruction.detail {
       let value = offset < open.count ? stack.take(open.start + offset) : .nil
-      stack.put(value, step.right + offset, frame)
+      stack.put(value, instruction.right + offset, frame)
     }
     return true
   }

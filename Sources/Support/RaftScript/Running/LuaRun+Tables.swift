@@ -58,101 +58,118 @@ extension LuaRun {
 
   // MARK: - Instructions
 
-  @inline(never) func makeTable(_ step: Step, _ frame: Frame) throws(LuaError) {
-    line = step.line
+  @inline(never) func makeTable(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+    line = instruction.line
     // The deposit of ``TableExpression``.
-    unitsLeft += (Work.item &>> costShift) * (step.right + step.detail)
-    let (pairs, items) = (frame.base + step.left, frame.base + step.left + 2 * step.right)
-    let table = try makeTable(count: step.flag ? open.count : step.detail) { stack.take(items + $0) }
+    unitsLeft += (Work.item &>> costShift) * (instruction.right + instruction.detail)
+    let (pairs, items) = (
+      frame.base + instruction.left, frame.base + instruction.left + 2 * instruction.right
+    )
+    let table = try makeTable(count: instruction.flag ? open.count : instruction.detail) {
+      stack.take(items + $0)
+    }
     for pair in stride(from: pairs, to: items, by: 2) {
       let (key, value) = (stack.take(pair), stack.take(pair + 1))
       try set(table, key, value)
     }
-    stack.put(.table(table), step.target, frame)
+    stack.put(.table(table), instruction.target, frame)
   }
 
-  @inline(never) func loadGlobal(_ step: Step, _ frame: Frame) throws(LuaError) {
+  @inline(never) func loadGlobal(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     try chargeForSlowCase(Work.item)
-    var value = global(stack[step.left, frame])
-    if value.isNil { value = library.globals.value(at: guesses[step.guess], named: stack[step.left, frame]) }
-    if value.isNil { value = search(stack[step.left, frame], in: library.globals, step) }
-    guard !value.isNil else {
-      let name = String(decoding: stack[step.left, frame].bytes ?? [], as: UTF8.self)
-      throw failure("Script attempted to access nonexistent global variable '\(name)'", at: step.line)
+    var value = global(stack[instruction.left, frame])
+    if value.isNil {
+      value = library.globals.value(at: guesses[instruction.guess], named: stack[instruction.left, frame])
     }
-    stack.put(value, step.target, frame)
+    if value.isNil { value = search(stack[instruction.left, frame], in: library.globals, instruction) }
+    guard !value.isNil else {
+      let name = String(decoding: stack[instruction.left, frame].bytes ?? [], as: UTF8.self)
+      throw failure("Script attempted to access nonexistent global variable '\(name)'", at: instruction.line)
+    }
+    stack.put(value, instruction.target, frame)
   }
 
   /// Returns the value at a name, and remembers its position for the next time.
-  private func search(_ name: LuaValue, in table: LuaTable, _ step: Step) -> LuaValue {
+  private func search(_ name: LuaValue, in table: LuaTable, _ instruction: InstructionPointer) -> LuaValue {
     guard let place = table.place(of: name) else { return .nil }
-    guesses[step.guess] = place
+    guesses[instruction.guess] = place
     return table.value(at: place, named: name)
   }
 
-  @inline(__always) func loadIndex(_ step: Step, _ frame: Frame) throws(LuaError) {
-    guard let key = stack.number(step.right, frame), case .table(let table) = stack[step.left, frame] else {
-      return try loadOthers(step, frame)
+  @inline(__always) func loadIndex(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+    guard let key = stack.number(instruction.right, frame),
+      case .table(let table) = stack[instruction.left, frame]
+    else {
+      return try loadOthers(instruction, frame)
     }
-    try finishLoad(table.item(at: key), units: Work.node, step, frame)
+    try finishLoad(table.item(at: key), units: Work.node, instruction, frame)
   }
 
-  @inline(__always) func loadField(_ step: Step, _ frame: Frame) throws(LuaError) {
-    guard case .table(let table) = stack[step.left, frame] else { return try loadOthers(step, frame) }
-    let value = table.value(at: guesses[step.guess], named: stack[step.right, frame])
-    try finishLoad(value, units: Work.lookup(stack[step.right, frame]), step, frame)
+  @inline(__always) func loadField(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+    guard case .table(let table) = stack[instruction.left, frame] else {
+      return try loadOthers(instruction, frame)
+    }
+    let value = table.value(at: guesses[instruction.guess], named: stack[instruction.right, frame])
+    try finishLoad(value, units: Work.lookup(stack[instruction.right, frame]), instruction, frame)
   }
 
   @inline(__always)
-  private func finishLoad(_ value: consuming LuaValue, units: Int, _ step: Step, _ frame: Frame)
+  private func finishLoad(
+    _ value: consuming LuaValue, units: Int, _ instruction: InstructionPointer, _ frame: Frame
+  )
     throws(LuaError)
   {
-    if value.isNil { return try loadOthers(step, frame) }
-    line = step.line
+    if value.isNil { return try loadOthers(instruction, frame) }
+    line = instruction.line
     try charge(units)
-    stack.put(value, step.target, frame)
+    stack.put(value, instruction.target, frame)
   }
 
-  @inline(never) private func loadOthers(_ step: Step, _ frame: Frame) throws(LuaError) {
-    prepare(step, frame)
-    let (object, key) = (stack[step.left, frame], stack[step.right, frame])
-    if step.operation == .loadField, case .table(let table) = object {
-      let value = search(key, in: table, step)
+  @inline(never) private func loadOthers(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+    prepare(instruction, frame)
+    let (object, key) = (stack[instruction.left, frame], stack[instruction.right, frame])
+    if instruction.operation == .loadField, case .table(let table) = object {
+      let value = search(key, in: table, instruction)
       if !value.isNil || table.metatable == nil {
         try charge(Work.lookup(key))
-        return stack.put(value, step.target, frame)
+        return stack.put(value, instruction.target, frame)
       }
     }
-    let value = try index(object, key, title: frame.title(step))
-    stack.put(value, step.target, frame)
+    let value = try index(object, key, title: frame.title(instruction))
+    stack.put(value, instruction.target, frame)
   }
 
   // The shortcuts of a table can't fail and run no metamethod. They may therefore precede their charge: if that
   // ends the run, nobody sees the table again.
 
-  @inline(__always) func storeIndex(_ step: Step, _ frame: Frame) throws(LuaError) {
-    guard let key = stack.number(step.left, frame), case .table(let table) = stack[step.target, frame],
-      table.storeItem(stack[step.right, frame], at: key)
-    else { return try storeOthers(step, frame) }
-    line = step.line
+  @inline(__always) func storeIndex(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+    guard let key = stack.number(instruction.left, frame),
+      case .table(let table) = stack[instruction.target, frame],
+      table.storeItem(stack[instruction.right, frame], at: key)
+    else { return try storeOthers(instruction, frame) }
+    line = instruction.line
     try charge(Work.entry)
     try allocate(Work.pairBytes)
   }
 
-  @inline(never) func storeField(_ step: Step, _ frame: Frame) throws(LuaError) {
-    guard case .table(let table) = stack[step.target, frame],
+  @inline(never) func storeField(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+    guard case .table(let table) = stack[instruction.target, frame],
       table.replaceValue(
-        at: guesses[step.guess], named: stack[step.left, frame], with: stack[step.right, frame])
-    else { return try storeOthers(step, frame) }
-    line = step.line
-    try charge(Work.store(stack[step.left, frame]))
+        at: guesses[instruction.guess], named: stack[instruction.left, frame],
+        with: stack[instruction.right, frame])
+    else { return try storeOthers(instruction, frame) }
+    line = instruction.line
+    try charge(Work.store(stack[instruction.left, frame]))
     try allocate(Work.pairBytes)
   }
 
-  @inline(never) private func storeOthers(_ step: Step, _ frame: Frame) throws(LuaError) {
-    prepare(step, frame)
-    let (object, key) = (stack[step.target, frame], stack[step.left, frame])
-    if step.operation == .storeField, case .table(let table) = object { _ = search(key, in: table, step) }
-    try setIndex(object, key, stack[step.right, frame], title: frame.title(step))
+  @inline(never) private func storeOthers(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError)
+  {
+    prepare(instruction, frame)
+    let (object, key) = (stack[instruction.target, frame], stack[instruction.left, frame])
+    if instruction.operation == .storeField, case .table(let table) = object {
+      _ = search(key, in: table, instruction)
+    }
+    try setIndex(object, key, stack[instruction.right, frame], title: frame.title(instruction))
   }
 }

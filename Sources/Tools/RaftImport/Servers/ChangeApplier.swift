@@ -11,7 +11,7 @@ import RaftRDB
 /// when it reaches exactly that offset.
 final class ChangeApplier {
   /// A change, with the offset after it, and the place of its first command in the batch.
-  private typealias Step = (change: SourceChange, end: UInt64, place: Int)
+  private typealias SentChange = (change: SourceChange, end: UInt64, place: Int)
 
   /// The number of changes so far, and the offset after the latest one that wasn't an expiry.
   private(set) var (count, writtenOffset) = (0, UInt64(0))
@@ -58,7 +58,7 @@ final class ChangeApplier {
   func advance() throws -> Bool {
     if copies.isEmpty, !doubtful.isEmpty { try fetchCopies() }
     let (start, databases) = (offset, try loader.target.usableDatabases(probe.databaseCount))
-    var (steps, batch, isAsked) = ([Step](), [DatabaseCommand](), false)
+    var (sentChanges, batch, isAsked) = ([SentChange](), [DatabaseCommand](), false)
     while offset < min(copies.first?.offset ?? .max, start + Self.batchBytesMax),
       batch.count < Self.batchCountMax,
       let words = try feed.next()
@@ -70,12 +70,12 @@ final class ChangeApplier {
         database = number
       }
       guard change.isOfData else { continue }
-      steps.append((change, offset, batch.count))
+      sentChanges.append((change, offset, batch.count))
       batch += commands(for: change, databases)
     }
     let answers = Result { try loader.target.run(batch) }
-    for (step, end) in zip(steps, steps.dropFirst().map(\.place) + [batch.count]) {
-      try check(step, try? answers.get()[step.place..<end])
+    for (sent, end) in zip(sentChanges, sentChanges.dropFirst().map(\.place) + [batch.count]) {
+      try check(sent, try? answers.get()[sent.place..<end])
     }
     _ = try answers.get()
     let isRepaired = try repair()
@@ -94,12 +94,12 @@ final class ChangeApplier {
   }
 
   /// - Parameter answers: The answers to the commands for the change; nil if they are lost.
-  private func check(_ step: Step, _ answers: ArraySlice<Reply>?) throws {
-    let (change, hasFailed) = (step.change, answers == nil || answers?.last?.failure != nil)
+  private func check(_ sent: SentChange, _ answers: ArraySlice<Reply>?) throws {
+    let (change, hasFailed) = (sent.change, answers == nil || answers?.last?.failure != nil)
     let keys = try change.keys ?? probe.keys(of: change)
     let isExpiry = change.expiryRequest != nil && answers?.first.map(showsExpiry) == true
     count += 1
-    if !isExpiry { writtenOffset = step.end }
+    if !isExpiry { writtenOffset = sent.end }
     for key in keys { if isExpiry { comparison.note(expired: key) } else { comparison.note(changed: key) } }
     if answers == nil { comparison.note(unconfirmed: keys) }
     if hasFailed || keys.contains(where: { doubts($0) || loader.lacks($0) }) { try doubt(keys) }

@@ -2,8 +2,8 @@ import RaftCore
 import RaftServer
 import RaftTransport
 
-/// A step in handling a request that needs the list of users.
-package enum AccessStep: Hashable, Sendable {
+/// An operation in handling a request that needs the list of users.
+package enum AccessOperation: Hashable, Sendable {
   /// Makes sure that the node knows the latest users before it rejects a request.
   case confirm
   /// Checks a password.
@@ -25,7 +25,7 @@ package enum AccessError: Error, Hashable, Sendable {
 
 }
 
-/// The result of an ``AccessStep``.
+/// The result of an ``AccessOperation``.
 package enum AccessAnswer {
   case confirmed
   /// The node could not make sure that it knows the latest users.
@@ -38,7 +38,7 @@ package enum AccessAnswer {
   case removed(Result<Int, AccessError>)
 }
 
-extension AccessStep {
+extension AccessOperation {
   fileprivate var isRemoval: Bool { if case .remove = self { true } else { false } }
 }
 
@@ -49,20 +49,20 @@ extension Rights {
 }
 
 extension AccessControl {
-  /// Runs a step for a client.
+  /// Runs an operation for a client.
   func carryOut(
-    _ step: AccessStep, as login: Login, from client: StreamConnection,
+    _ operation: AccessOperation, as login: Login, from client: StreamConnection,
     then handler: @escaping (AccessAnswer) -> Void
   ) {
     let needsKey = needsKey(login)
-    switch step {
+    switch operation {
     case .change, .remove:
       guard needsKey else { break }
       let refusal = AccessError.refused(Denial.command("acl|setuser").text)
-      return handler(step.isRemoval ? .removed(.failure(refusal)) : .changed(.failure(refusal)))
+      return handler(operation.isRemoval ? .removed(.failure(refusal)) : .changed(.failure(refusal)))
     default: break
     }
-    switch step {
+    switch operation {
     case .confirm: confirm { handler($0 ? .confirmed : .unconfirmed) }
     case .logIn(let credentials): logIn(credentials, from: client) { handler(.loggedIn($0)) }
     case .users:

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// An operation that a ``RESPConnection`` needs from the replica.
-package enum RESPStep: Hashable, Sendable {
+package enum RESPOperation: Hashable, Sendable {
   /// Commands and transactions, the first of which changes data.
   case write([KeyValueCall])
   /// Commands and transactions that only read.
@@ -14,17 +14,17 @@ package enum RESPStep: Hashable, Sendable {
   case watch([WatchedKey])
   /// Gets the names of all namespaces.
   case namespaces
-  /// A step that needs the list of users.
-  indirect case access(AccessStep)
+  /// An operation that needs the list of users.
+  indirect case access(AccessOperation)
 }
 
-/// The step in progress.
-enum UnderwayStep {
+/// The operation in progress.
+enum PendingOperation {
   /// The first slots of the ``Pipeline``.
   case slots
   case watch
   case namespaces
-  /// A step on behalf of this request, which is then answered or checked again.
+  /// An operation on behalf of this request, which is then answered or checked again.
   indirect case access(Words)
   indirect case config(ConfigChange)
 }

@@ -1,0 +1,17 @@
+/// The first slots of a ``Pipeline``, which run together as one write or one query.
+struct RequestGroup {
+  /// The position after the last slot.
+  var end = 0
+  var work = Pipeline.Work()
+  /// Whether calls follow one that may wait.
+  var stopsAtWait = false
+
+  mutating func add(_ next: Pipeline.Work, at slot: Int) {
+    end = slot + 1
+    stopsAtWait = work.mayWait
+    work.callCount += next.callCount
+    work.publishes = work.publishes || next.publishes
+    work.mayWait = work.mayWait || next.mayWait
+    work.mayShare = work.mayShare && next.mayShare
+  }
+}
