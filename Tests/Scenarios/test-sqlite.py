@@ -158,7 +158,8 @@ def kill_repeatedly(nodes: list[Node], kills: int) -> None:
         node.start()
         resumed = int(node.wait_for(r"state as of entry (\d+)")[1])
         expect(resumed == int.from_bytes(progress[9:17], "little"), "a node goes on where its file ends")
-        restarts.append([int(number) for number in node.wait_for(r"recovered in (\d+) ms: (\d+) entries").groups()])
+        recovery = node.wait_for(r"recovered in (\d+) ms: replayed (\d+) log entries")
+        restarts.append([int(number) for number in recovery.groups()])
     milliseconds, entries = map(max, zip([0, 0], *restarts, strict=True))
     print(f"{kills} kills: a restart took at most {milliseconds} ms and {entries} entries", flush=True)
 
