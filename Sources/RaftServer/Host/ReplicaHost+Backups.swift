@@ -23,7 +23,7 @@ extension ReplicaHost {
 
   /// Whether the state may not be what the node's log leads to. That of a node with another history is intact.
   var isStateInDoubt: Bool {
-    running.map { $0.driver.isWithdrawn && !$0.driver.core.history.isStopped } ?? false
+    running?.driver.isStateInDoubt ?? false
   }
 
   /// Takes a copy of the state and holds it.
@@ -39,7 +39,7 @@ extension ReplicaHost {
       return handler(.failure(.notExecuted(.diskFull)))
     }
     let isWhole = !isMachineBusy && running?.driver.freeApplier.isBetweenEntries == true
-    guard isWhole || !isMachineBusy && running?.driver.core.applyingThrough == nil else {
+    guard isWhole || !isMachineBusy && running?.driver.isApplying != true else {
       return whenMachineIsFree { [self] in holdSnapshot(isLabelled: isLabelled, then: handler) }
     }
     guard isWhole, !held.isFull, let state = withDriver({ $0.frozenState() }) ?? nil else {

@@ -30,7 +30,7 @@ extension ReplicaHost {
     }
     checkCounts()
     guard let running else { return }
-    appliedNote?.update(to: running.driver.core.lastApplied, at: latestTime / 1_000_000)
+    appliedNote?.update(to: running.driver.lastApplied, at: latestTime / 1_000_000)
     note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()
     tellFellows(.beat) { space.room.own?.encode(into: &$0) }
@@ -60,7 +60,7 @@ extension ReplicaHost {
     space.watch(path) { [weak self] folderBytes in
       guard let self else { return }
       note(room: space.room.own, of: identity.node)
-      running?.driver.core.space = space.volume
+      running?.driver.setVolumeSpace(space.volume)
       measurements.metrics.databaseBytes = folderBytes
     }
   }

@@ -15,7 +15,7 @@ extension ReplicaHost {
     running?.settledMark = nil
     committedLevel = standing?.committed?.configuration.level ?? FeatureLevel.lowest
     let peers = standing?.isLeader == true ? running?.driver.node.status.peers ?? [] : []
-    cluster.around.rivals = running?.driver.core.history.rivals.map(\.node) ?? []
+    cluster.around.rivals = running?.driver.rivals ?? []
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
     let value = input(&cluster)
     for action in cluster.takeActions() where !isStopped { carryOut(action) }

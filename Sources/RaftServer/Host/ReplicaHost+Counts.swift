@@ -45,7 +45,7 @@ extension ReplicaHost {
 
   private func isHeard(_ peer: NodeID) -> Bool {
     let now = Ticks(latestTime / 1_000_000 / UInt64(options.tickMilliseconds))
-    return running?.driver.core.links.isReachable(peer, now: now) ?? false
+    return running?.driver.isReachable(peer, now: now) ?? false
   }
 
   func receiveCounts(_ frame: Frame, from peer: NodeID) {

@@ -41,13 +41,13 @@ extension ReplicaHost {
   @inline(never)
   func fetchForEntries(_ running: Running) {
     noticeDiskSpeed(running)
-    let applied = running.driver.core.lastApplied.index
+    let applied = running.driver.appliedIndex
     let end = min(
-      running.driver.core.node.lastEntry.index, LogIndex(applied.rawValue + Self.aheadMax.entries))
+      running.driver.withNode { $0.lastEntry.index }, LogIndex(applied.rawValue + Self.aheadMax.entries))
     // Another leader may have shortened the log.
     readAhead.through = min(readAhead.through, end)
     guard max(applied, readAhead.through) < end,
-      let entries = running.driver.core.node.entries(after: applied, through: end)
+      let entries = running.driver.withNode({ $0.entries(after: applied, through: end) })
     else { return }
     var (records, bytes) = ([WantedRecord](), 0)
     for entry in entries where bytes < Self.aheadMax.bytes {

@@ -21,8 +21,8 @@ extension ReplicaHost {
       isMachineBusy || !running.driver.isMachineBusy, "the applier is lent only while the state machine works"
     )
     assert(
-      running.driver.core.disk.writingSince == nil || tasksUnderWay > 0, "the store has the driver's write")
-    assert(running.driver.core.readQueue.views <= longReads.count, "each frozen view has a running query")
+      !running.driver.isWriting || tasksUnderWay > 0, "the store has the driver's write")
+    assert(running.driver.viewCount <= longReads.count, "each frozen view has a running query")
     assert(
       !isApplyingPutOff || tasksUnderWay > 0 || isMachineBusy || isFlushScheduled,
       "a flush will follow that applies the postponed entries")

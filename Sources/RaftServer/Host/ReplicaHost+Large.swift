@@ -17,9 +17,8 @@ extension ReplicaHost {
       return handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
     }
     beginInput(running)
-    let deadline = running.driver.core.requestDeadline(in: milliseconds)
-    let ticket = running.driver.core.submit(
-      pieces, session: session, level: level, version: version, deadline: deadline)
+    let ticket = running.driver.submit(
+      pieces, session: session, level: level, version: version, within: milliseconds)
     let many = pieces.count >= Self.manyPieces ? pieces : nil
     let waiter = WriteWaiter(begunAt: latestTime) { result in
       if let many { SystemMemory.releaseLater(many) }

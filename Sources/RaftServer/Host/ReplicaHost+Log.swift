@@ -39,11 +39,11 @@ extension ReplicaHost: AppliedLog {
 
   var readableRange: ClosedRange<LogIndex>? {
     guard let running else { return nil }
-    let (base, applied) = (running.driver.core.node.baseIndex, running.driver.core.node.appliedIndex)
+    let (base, applied) = running.driver.withNode { ($0.baseIndex, $0.appliedIndex) }
     return base <= applied ? base...applied : nil
   }
 
-  func retainEntries(after index: LogIndex?) { running?.driver.core.compactor.backedUp = index }
+  func retainEntries(after index: LogIndex?) { running?.driver.retainEntries(after: index) }
 
   /// Retains entries from the start. Counter-example to waiting for the schedule: a restarted node compacts while it
   /// reapplies its log.
@@ -55,8 +55,8 @@ extension ReplicaHost: AppliedLog {
   func timeOfChange(after index: LogIndex) -> UInt64? {
     guard let running, let applied = readableRange?.upperBound, index < applied else { return nil }
     // A new member may start from a snapshot, and be the only one left a few seconds later.
-    if running.driver.core.node.configuration(at: applied)?.index ?? .zero > index { return 0 }
-    guard let entries = running.driver.core.node.entries(after: index, through: applied) else { return 0 }
+    if running.driver.withNode({ $0.configuration(at: applied)?.index }) ?? .zero > index { return 0 }
+    guard let entries = running.driver.withNode({ $0.entries(after: index, through: applied) }) else { return 0 }
     for entry in entries {
       guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
         continue
@@ -78,7 +78,7 @@ extension ReplicaHost: AppliedLog {
     guard let running, let range = readableRange, index >= range.lowerBound else { return (index, false) }
     var last = range.upperBound
     var (kept, earlier) = (Self.pieceBytes, last)
-    while case let next = running.driver.core.node.compactionIndex(keepingAppliedBytes: kept), next > index {
+    while case let next = running.driver.withNode({ $0.compactionIndex(keepingAppliedBytes: kept) }), next > index {
       (last, earlier, kept) = (earlier, next, kept + Self.pieceBytes)
     }
     let limit = index.advanced(by: Self.pieceEntries)
@@ -89,8 +89,8 @@ extension ReplicaHost: AppliedLog {
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void
   ) {
     guard let running, !isStopped else { return handler([]) }
-    let border = min(max(after, running.driver.core.node.loadedBase), through)
-    let loaded = Array(running.driver.core.node.entries(after: border, through: through) ?? [])
+    let border = min(max(after, running.driver.withNode { $0.loadedBase }), through)
+    let loaded = Array(running.driver.withNode { $0.entries(after: border, through: through) } ?? [])
     guard after < border else { return handler(loaded) }
     disk.use { store throws(StoreError) in
       try store.entries(after: after, through: border).map { Array($0) + loaded } ?? []

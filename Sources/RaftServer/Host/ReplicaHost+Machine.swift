@@ -30,7 +30,7 @@ extension ReplicaHost {
     let counted = taken > 0 && options.flushes.savesWrites ? applyClock.count(taken) : taken
     let isKept = running.driver.takeBack(&running.job, after: Int(counted))
     summarize(running)
-    appliedNote?.update(to: running.driver.core.lastApplied, at: begin + taken)
+    appliedNote?.update(to: running.driver.lastApplied, at: begin + taken)
     if taken > 0 { noticeDiskSpeed(running) }
     if isKept { progress.didObserve(through: running.driver.appliedIndex) }
     if isKept, isObserved { passOnChanges(running) }
@@ -63,8 +63,8 @@ extension ReplicaHost {
 
   /// Brings the summary up to date. Call this after anything that may change the machine, before any caller runs.
   func summarize(_ running: Running) {
-    guard running.driver.core.machine.hasChanged, !running.driver.isMachineBusy else { return }
-    (running.driver.core.machine.hasChanged, running.isRareSummaryOld) = (false, true)
+    guard running.driver.takeMachineChange() else { return }
+    running.isRareSummaryOld = true
     dataSize.bytes = running.driver.dataBytes
     let changes = machine.summarize(&running.driver.ownApplier)
     if !changes.isEmpty { note(changes) }

@@ -52,12 +52,3 @@ extension ReplicaHost {
     if progress.notice(leadingTerm: term) { observers.leadership.send(term) }
   }
 }
-
-extension Driver {
-  fileprivate var leadingTerm: Term? {
-    mutating get {
-      core.node.isLeader && !core.isWithdrawn && core.lastApplied.term == core.node.term
-        ? core.node.term : nil
-    }
-  }
-}

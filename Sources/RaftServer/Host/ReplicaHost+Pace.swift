@@ -18,7 +18,7 @@ extension ReplicaHost {
     let around =
       measurements.vitals.hasDelays || placement.isWorthTelling
       ? surroundings(status, configuration, own: placement) : nil
-    running.driver.core.node.pace = around?.pace(tick: options.tickMilliseconds) ?? Pace()
+    running.driver.pace = around?.pace(tick: options.tickMilliseconds) ?? Pace()
     measurements.problemsOfPace = around?.problems(at: address) ?? []
     if disk.syncs.areSlow {
       measurements.problemsOfPace.append(.slowSyncs(at: address, milliseconds: disk.syncs.milliseconds))
@@ -41,7 +41,7 @@ extension ReplicaHost {
         lastingRoundTrip: peer?.recent.lasting)
     }
     return Surroundings(
-      own: identity.node, leaderID: running?.driver.core.node.leader, voters: reached,
+      own: identity.node, leaderID: running?.driver.leader, voters: reached,
       majority: voters.count / 2 + 1, electionTimeout: UInt64(options.electionMilliseconds))
   }
 
@@ -65,7 +65,7 @@ extension ReplicaHost {
 
   func note(_ arrival: Arrival) {
     guard cluster.isFellow(arrival.peer) else { return }
-    _ = withDriver { $0.core.note(arrival) }
+    _ = withDriver { $0.note(arrival) }
     guard arrival.trafficClass == .consensus, arrival.milliseconds >= Surroundings.slowLinkMilliseconds,
       let sender = running?.driver.configuration.name(of: arrival.peer)
     else { return }

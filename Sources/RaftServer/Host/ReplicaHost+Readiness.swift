@@ -69,7 +69,7 @@ extension ReplicaHost {
   var isCutOff: Bool {
     let patience = max(4_000, 4 * electionMillisecondsMax, options.requestMilliseconds / 5 * 2)
     guard readiness.leaderlessBeats > patience / LinkTable.beatMilliseconds, let running else { return false }
-    let election = UInt64(running.driver.core.node.pace.election * options.tickMilliseconds)
+    let election = UInt64(running.driver.pace.election * options.tickMilliseconds)
     return readiness.leaderlessBeats > 2 * election / LinkTable.beatMilliseconds && leaderlessReason != nil
   }
 

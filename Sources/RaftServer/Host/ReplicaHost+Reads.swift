@@ -29,9 +29,8 @@ extension ReplicaHost {
       return nil
     }
     beginInput(running)
-    let deadline = running.driver.core.requestDeadline(in: milliseconds)
-    let ticket = running.driver.core.submitRead(
-      deadline: deadline, isLinearizable: isLinearizable, isShared: clients > 1)
+    let ticket = running.driver.submitRead(
+      within: milliseconds, isLinearizable: isLinearizable, isShared: clients > 1)
     waiter.begin = latestTime
     if isLinearizable { waiter.clients = clients }
     waiter.mayAwaitTick = isLinearizable
@@ -53,7 +52,7 @@ extension ReplicaHost {
       loop.awaitWorkAside()
     }
     var result = Result<Machine.Answer, ReplicaError>.failure(.notExecuted(.stopping))
-    let moment = running.driver.core.readMoment()
+    let moment = running.driver.readMoment()
     func ask(_ applier: inout any DrivenApplier) -> StoreError? {
       if let shortcuts = machine.shortcuts {
         applier.lendMachine(as: Machine.self) { state, _ in
@@ -65,7 +64,7 @@ extension ReplicaHost {
       return applier.failure
     }
     let failure = isLent ? ask(&running.job.applier) : ask(&running.driver.ownApplier)
-    return failure ?? running.driver.core.obstacle == nil ? result : .failure(.notExecuted(.stopping))
+    return failure == nil && !running.driver.hasUnreadableEntry ? result : .failure(.notExecuted(.stopping))
   }
 
   /// The maximum time by which the state machine may be out of date, in milliseconds; nil if unknown.
@@ -94,7 +93,7 @@ extension ReplicaHost {
       readClock()
       now = latestTime
     }
-    if running.driver.core.reads.needsTick { proposeTick(running) }
+    if running.driver.needsTick { proposeTick(running) }
     if now - begin >= 1_000_000 { noticeDiskSpeed(running) }
     // During a slow query, the stand-in may have received entries that it couldn't apply.
     if usesMachine, running.driver.hasReadActions || now - begin >= 1_000_000 { scheduleFlush() }
@@ -112,7 +111,7 @@ extension ReplicaHost {
   func displaceForsakenReads() {
     guard !longReads.forsaken.isEmpty, let running else { return }
     longReads.forsaken = longReads.forsaken.filter { readers[$0] != nil }
-    for ticket in running.driver.core.readQueue.obstacles(among: longReads.forsaken)
+    for ticket in running.driver.readsBlockingViews(among: longReads.forsaken)
     where waiter(for: ticket).begin + 1_000_000_000 <= loop.nanoseconds {
       cancel(ticket)
     }
@@ -126,14 +125,14 @@ extension ReplicaHost {
   private func answer(_ ticket: UInt64, in running: Running, at now: UInt64) {
     let waiter = waiter(for: ticket)
     summarizeRarely(running, at: now / 1_000_000)
-    var moment = running.driver.core.readMoment()
+    var moment = running.driver.readMoment()
     (moment.mayAwaitTick, moment.isMemoryTight) = (waiter.mayAwaitTick, memory.isTight)
     var attempt = ReadAttempt.tooLong
     running.driver.lend(forQuery: &running.job)
     useMachine { attempt = waiter.run(on: &running.job.applier, at: moment) }
     if attempt == .needsTick {
       waiter.mayAwaitTick = false
-      running.driver.core.postponeQueryUntilTick()
+      running.driver.postponeQueryUntilTick()
     } else if waiter.clients > 0 {
       measurements.metrics.readDurations.record(now &- min(now, waiter.begin), times: UInt64(waiter.clients))
     }
@@ -146,12 +145,12 @@ extension ReplicaHost {
   /// Proposes one tick for all reads that need one, unless a tick is under way.
   @inline(never)
   private func proposeTick(_ running: Running) {
-    guard let tick = machine.tick, let ticket = running.driver.core.submitTick(tick) else { return }
+    guard let tick = machine.tick, let ticket = running.driver.submitTick(tick) else { return }
     scheduleFlush()
     whenEnded(ticket) { [weak self, driver = driversEnded] result in
       guard let self, driver == driversEnded, let running = self.running else { return }
       let failure: ReplicaError.Reason? = if case .failure(let error) = result { error.reason } else { nil }
-      running.driver.core.didEndTick(failure: failure)
+      running.driver.didEndTick(failure: failure)
       scheduleFlush()
       proposeTick(running)
     }
@@ -161,7 +160,7 @@ extension ReplicaHost {
     let state = running.driver.freeApplier.state
     let view = state?.view()
     let long = LongQuery { [budget = YieldBudget()] in budget.yield() }
-    let moment = running.driver.core.readMoment()
+    let moment = running.driver.readMoment()
     // The replica is about to stop if there is no view.
     guard state == nil || view != nil,
       let query = waiter(for: ticket).detach(

@@ -99,11 +99,10 @@ extension ReplicaHost {
       return false
     }
     first = nil
-    running?.driver.core.node.alignHeartbeats()
-    running?.driver.core.node.allowForSlowFirstReplies()
-    running?.driver.core.space = space.volume
+    running?.driver.adaptToRealLinks()
+    running?.driver.setVolumeSpace(space.volume)
     let shelf = CheckFolder(forHistoryIn: self.folder, of: identity.node, cluster)
-    running?.driver.core.resumeHistory(from: history, on: shelf)
+    running?.driver.resumeHistory(from: history, on: shelf)
     guard let path = options.checks?.folder, let cluster else { return true }
     let folder = CheckFolder(
       path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)

@@ -49,13 +49,13 @@ extension ReplicaHost {
   @inline(never)
   func receive(_ frame: Frame, fromStranger peer: NodeID) {
     guard frame.header.kind == .history else { return withCluster { $0.reportStranger(frame) } }
-    running?.driver.core.holdHistory(frame, from: peer)
+    running?.driver.holdHistory(frame, from: peer)
   }
 
   /// Compares the histories of the nodes that have turned out to belong to the cluster since they sent them.
   func compareEarlyHistories() {
-    for early in running?.driver.core.history.early ?? [] where cluster.isFellow(early.node) {
-      _ = withDriver { $0.core.compareHistory(with: early.note, of: early.node, boot: early.boot) }
+    for early in running?.driver.earlyHistories ?? [] where cluster.isFellow(early.node) {
+      _ = withDriver { $0.compareHistory(with: early.note, of: early.node, boot: early.boot) }
     }
   }
 

@@ -6,12 +6,12 @@ extension ReplicaHost {
   /// The largest error that is no problem, in milliseconds. Clocks that count as equal may differ by half of it.
   private static var timeErrorMax: UInt64 { 2 * ClusterVerdict.clockMillisecondsMax }
 
-  var timeOffset: TimeOffset { running?.driver.core.time.offset ?? .zero }
+  var timeOffset: TimeOffset { running?.driver.timeOffset ?? .zero }
 
   /// Returns the problem of the cluster's time, if this node leads.
   func problemOfTime(_ status: NodeStatus) -> Problem? {
-    guard running?.driver.core.node.isLeader == true, let error = running?.driver.core.time.error,
-      error.magnitude > Self.timeErrorMax, running?.driver.core.time.clocks.isSettled == true
+    guard running?.driver.isLeader == true, let error = running?.driver.timeError,
+      error.magnitude > Self.timeErrorMax
     else { return nil }
     // Readings that wait on a narrow link make the other clocks look slow.
     let delay = (status.members.compactMap(\.roundTripMicroseconds).max() ?? 0) / 1_000
@@ -41,12 +41,12 @@ extension ReplicaHost {
   }
 
   private func proposeCorrection(then handler: @escaping (Result<Bool, ReplicaError>) -> Void) {
-    guard let time = withDriver({ $0.core.time }), time.clocks.isSettled, let error = time.error else {
+    guard let error = withDriver({ $0.timeError }) ?? nil else {
       return handler(.failure(.notExecuted(.notReady)))
     }
     guard error.magnitude > ClusterVerdict.clockMillisecondsMax else { return handler(.success(false)) }
     // The entry has the whole offset. With a difference, two operators at once would correct the time twice.
-    let offset = TimeOffset(milliseconds: time.offset.milliseconds &- error)
+    let offset = TimeOffset(milliseconds: timeOffset.milliseconds &- error)
     write(
       .timeOffset, session: .none, level: FeatureLevel.ofTimeOffsets, within: nil,
       command: { offset.encode(into: &$0) }, then: { handler($0.map { _ in true }) })

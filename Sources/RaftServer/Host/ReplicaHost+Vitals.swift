@@ -20,7 +20,7 @@ extension ReplicaHost {
     status.space = space.volume
     status.founders = cluster.founders
     if cluster.around.given.isEmpty, status.members.count > 1 { status.lacksPeers = true }
-    status.dataBytes = running?.driver.core.estimatedDataBytes ?? 0
+    status.dataBytes = running?.driver.estimatedDataBytes ?? 0
     status.dataBytesMax = [dataSize.limit, dataPolicy.bytesMax].compactMap { $0 }.min()
     status.evicts = dataPolicy.evicts ? true : nil
     addVitals(to: &status)

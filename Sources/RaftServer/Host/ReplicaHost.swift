@@ -184,9 +184,8 @@ final class ReplicaHost: @unchecked Sendable {
       return nil
     }
     beginInput(running)
-    let deadline = running.driver.core.requestDeadline(in: milliseconds)
-    let ticket = running.driver.core.submit(
-      kind, session: session, level: level, version: version, deadline: deadline, encoded: encoded,
+    let ticket = running.driver.submit(
+      kind, session: session, level: level, version: version, within: milliseconds, encoded: encoded,
       isSurelyReadable: isSurelyReadable, command: command)
     writers.add(WriteWaiter(begunAt: latestTime, clients: clients, handler), under: ticket)
     measurements.metrics.pendingWrites += clients
@@ -277,7 +276,7 @@ final class ReplicaHost: @unchecked Sendable {
     // All at once, because each call goes through every pending request.
     if !cancelled.isEmpty {
       let tickets = exchange(&cancelled, with: [])
-      running.driver.core.cancel(where: tickets.contains)
+      running.driver.cancel(tickets)
     }
     guard flushDriver(running, usesMachine: usesMachine) else { return }
     schedule(at: running.driver.nextDeadline)
@@ -416,7 +415,7 @@ extension ReplicaHost: TransportDelegate {
     guard trafficClass == .consensus else { return }
     strangers.noteFriend(at: peer.address)
     measurements.clientAddresses.note(peer.identity, keeping: isMember)
-    running?.driver.core.links.setAddress(peer.identity.address, of: peer.node)
+    running?.driver.setAddress(peer.identity.address, of: peer.node)
     // A node must know this history before it believes that it was removed in it.
     if let running, !isMember(peer.node) { sendAll(running) }
     didDial(peer.address)
@@ -431,7 +430,7 @@ extension ReplicaHost: TransportDelegate {
       _ = withDriver { $0.linkDown(node, trafficClass) }
       ownCounts.scheduleFlush()
     } else if trafficClass == .bulk {
-      _ = withDriver { $0.core.didLoseFrames(isFull: false) }
+      _ = withDriver { $0.didLoseBulkLink() }
     }
     if trafficClass == .consensus { withCluster { $0.disconnected(from: address) } }
   }
@@ -446,7 +445,7 @@ extension ReplicaHost: TransportDelegate {
 
   func received(_ frame: Frame, from peer: NodeID) {
     guard !Cluster.takes(frame.header.kind) else {
-      if running?.driver.core.history.shuns(peer, boot: frame.header.boot) == true { return }
+      if running?.driver.shuns(peer, boot: frame.header.boot) == true { return }
       return withCluster { $0.receive(frame, from: peer) }
     }
     guard cluster.isFellow(peer) else { return receive(frame, fromStranger: peer) }

@@ -70,7 +70,7 @@ extension Replica {
   ) {
     loop.preconditionOnLoop()
     guard let reader = host.disk.reader,
-      let state = host.withDriver({ $0.core.checks.useKeptState(at: index, in: $0.core.situation) }) ?? nil
+      let state = host.withDriver({ $0.useCheckedState(at: index) }) ?? nil
     else { return handler(nil) }
     reader.read(state) { [loop, host] state in
       let value = (state.machine as? Machine).map(body)

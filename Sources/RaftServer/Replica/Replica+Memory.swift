@@ -25,12 +25,11 @@ extension Replica {
     if !running.driver.isMachineBusy { memory.cachedBytes = running.driver.freeApplier.state?.cachedBytes }
     if let cachedBytes = memory.cachedBytes {
       usage.caches = cachedBytes
-      usage.writeBuffers = running.driver.core.disk.recentBytes + running.driver.core.disk.sealedBytes
+      usage.writeBuffers = running.driver.writeBufferBytes
     } else {
       usage.data = dataSize.bytes
     }
-    usage.log = Int(clamping: running.driver.withNode { $0.loadedBytes }) + running.driver.core.writes.bytes
-    usage.log += running.driver.core.largeWrites.race.bytes
+    usage.log = Int(clamping: running.driver.withNode { $0.loadedBytes }) + running.driver.pendingWriteBytes
     for member in running.driver.configuration.members {
       usage.peers += host.transport.pendingBytes(to: member.id, class: .bulk)
     }

@@ -1,0 +1,174 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+
+// The inputs and queries that only a real replica needs. The getters are mutating, so that Swift accesses the driver in
+// place instead of copying it.
+
+// MARK: - Requests
+
+extension Driver {
+  /// Accepts a write, and returns its ticket. It is inlined, so that no request pays for a second call.
+  ///
+  /// - Parameter milliseconds: The timeout; nil for the default one.
+  @inline(__always)
+  mutating func submit(
+    _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
+    encoded: Bytes?, isSurelyReadable: Bool, command: (inout ByteWriter) -> Void
+  ) -> UInt64 {
+    let deadline = core.requestDeadline(in: milliseconds)
+    return core.submit(
+      kind, session: session, level: level, version: version, deadline: deadline, encoded: encoded,
+      isSurelyReadable: isSurelyReadable, command: command)
+  }
+
+  /// Accepts a write that is larger than an entry, and returns its ticket.
+  mutating func submit(
+    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?
+  ) -> UInt64 {
+    let deadline = core.requestDeadline(in: milliseconds)
+    return core.submit(pieces, session: session, level: level, version: version, deadline: deadline)
+  }
+
+  /// Accepts a read, and returns its ticket. It is inlined for the same reason as a write.
+  @inline(__always)
+  mutating func submitRead(within milliseconds: UInt64?, isLinearizable: Bool, isShared: Bool) -> UInt64 {
+    let deadline = core.requestDeadline(in: milliseconds)
+    return core.submitRead(deadline: deadline, isLinearizable: isLinearizable, isShared: isShared)
+  }
+
+  /// Completes the requests whose callers no longer wait.
+  mutating func cancel(_ tickets: Set<UInt64>) { core.cancel(where: tickets.contains) }
+
+  /// Returns the inputs of a query that starts now.
+  mutating func readMoment() -> ReadMoment { core.readMoment() }
+
+  /// Whether reads wait for a tick that hasn't been proposed yet.
+  var needsTick: Bool { mutating get { core.reads.needsTick } }
+
+  /// Makes the read whose query has just run wait for a tick. Call this before ``takeBack(_:hasAnswer:)``.
+  mutating func postponeQueryUntilTick() { core.postponeQueryUntilTick() }
+
+  /// Proposes the tick that reads wait for. Returns its ticket, or nil if none is due.
+  mutating func submitTick(_ command: Bytes) -> UInt64? { core.submitTick(command) }
+
+  mutating func didEndTick(failure: ReplicaError.Reason?) { core.didEndTick(failure: failure) }
+
+  /// The number of reads that run on a frozen view.
+  var viewCount: Int { mutating get { core.readQueue.views } }
+
+  /// Returns those of some reads that keep another read from getting a view.
+  mutating func readsBlockingViews(among tickets: Set<UInt64>) -> [UInt64] {
+    core.readQueue.obstacles(among: tickets)
+  }
+}
+
+// MARK: - The state machine and the store
+
+extension Driver {
+  /// The last applied entry.
+  var lastApplied: EntryID { mutating get { core.lastApplied } }
+  /// Whether some committed entries have been released for applying, but aren't applied yet.
+  var isApplying: Bool { mutating get { core.applyingThrough != nil } }
+  /// Whether a committed entry can't be read, so that no more entries can be applied.
+  var hasUnreadableEntry: Bool { mutating get { core.obstacle != nil } }
+  /// Whether the store is writing entries in the background.
+  var isWriting: Bool { mutating get { core.disk.writingSince != nil } }
+  var estimatedDataBytes: Int { mutating get { core.estimatedDataBytes } }
+  /// The size of the state's changes that aren't flushed yet.
+  var writeBufferBytes: Int { mutating get { core.disk.recentBytes + core.disk.sealedBytes } }
+  /// The size of the commands that this node holds for its pending writes.
+  var pendingWriteBytes: Int { mutating get { core.writes.bytes + core.largeWrites.race.bytes } }
+
+  /// Returns whether the state machine is free, and has changed since this last returned true.
+  mutating func takeMachineChange() -> Bool {
+    guard core.machine.hasChanged, !core.machine.isBusy else { return false }
+    core.machine.hasChanged = false
+    return true
+  }
+
+  /// Records the space on the node's disk; nil if it is unknown.
+  mutating func setVolumeSpace(_ space: VolumeSpace?) { core.space = space }
+
+  /// Keeps the entries after an index from being compacted, within limits.
+  mutating func retainEntries(after index: LogIndex?) { core.compactor.backedUp = index }
+
+  /// Returns the state of the check at `index` if this node still has it, and keeps it for longer.
+  mutating func useCheckedState(at index: LogIndex) -> FrozenState? {
+    core.checks.useKeptState(at: index, in: core.situation)
+  }
+}
+
+// MARK: - Leadership and time
+
+extension Driver {
+  var leader: NodeID? { mutating get { core.node.leader } }
+
+  /// The term in which this node leads, once its state reflects all earlier terms; nil otherwise.
+  var leadingTerm: Term? {
+    mutating get {
+      core.node.isLeader && !core.isWithdrawn && core.lastApplied.term == core.node.term
+        ? core.node.term : nil
+    }
+  }
+
+  /// The timeouts that follow from the measured delays.
+  var pace: Pace {
+    mutating get { core.node.pace }
+    set { core.node.pace = newValue }
+  }
+
+  /// Aligns heartbeats to round times, and allows for slow first replies. Call this before any input.
+  mutating func adaptToRealLinks() {
+    core.node.alignHeartbeats()
+    core.node.allowForSlowFirstReplies()
+  }
+
+  var timeOffset: TimeOffset { mutating get { core.time.offset } }
+
+  /// The milliseconds by which the cluster's time is ahead of its members' clocks; nil until their readings have settled.
+  var timeError: Int64? { mutating get { core.time.clocks.isSettled ? core.time.error : nil } }
+}
+
+// MARK: - Peers
+
+extension Driver {
+  /// Returns whether a peer is connected and was heard from recently.
+  mutating func isReachable(_ peer: NodeID, now: Ticks) -> Bool { core.links.isReachable(peer, now: now) }
+
+  mutating func setAddress(_ address: String, of peer: NodeID) { core.links.setAddress(address, of: peer) }
+
+  /// Handles the loss of a bulk connection that doesn't make a peer unreachable. Frames on it may be lost.
+  mutating func didLoseBulkLink() { core.didLoseFrames(isFull: false) }
+
+  /// Handles a frame that is still arriving.
+  mutating func note(_ arrival: Arrival) { core.note(arrival) }
+}
+
+// MARK: - Histories
+
+extension Driver {
+  /// The nodes that have another history than this one.
+  var rivals: [NodeID] { mutating get { core.history.rivals.map(\.node) } }
+
+  /// Whether the state may not be what the node's log leads to. That of a node with another history is intact.
+  var isStateInDoubt: Bool { mutating get { core.isWithdrawn && !core.history.isStopped } }
+
+  /// The histories of nodes that weren't known to belong to the cluster when they sent them.
+  var earlyHistories: [(node: NodeID, boot: UInt64, note: HistoryNote)] { mutating get { core.history.early } }
+
+  /// Continues from the record of an earlier process. Call this before any input.
+  mutating func resumeHistory(from record: HistoryRecord, on shelf: (any CheckShelf)?) {
+    core.resumeHistory(from: record, on: shelf)
+  }
+
+  /// Returns whether a process must not influence this node.
+  mutating func shuns(_ peer: NodeID, boot: UInt64) -> Bool { core.history.shuns(peer, boot: boot) }
+
+  /// Adds a history to ``earlyHistories``.
+  mutating func holdHistory(_ frame: Frame, from peer: NodeID) { core.holdHistory(frame, from: peer) }
+
+  mutating func compareHistory(with note: HistoryNote, of peer: NodeID, boot: UInt64) {
+    core.compareHistory(with: note, of: peer, boot: boot)
+  }
+}
