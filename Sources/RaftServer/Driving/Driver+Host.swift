@@ -155,7 +155,9 @@ extension Driver {
   var isStateInDoubt: Bool { mutating get { core.isWithdrawn && !core.history.isStopped } }
 
   /// The histories of nodes that weren't known to belong to the cluster when they sent them.
-  var earlyHistories: [(node: NodeID, boot: UInt64, note: HistoryNote)] { mutating get { core.history.early } }
+  var earlyHistories: [(node: NodeID, boot: UInt64, note: HistoryNote)] {
+    mutating get { core.history.early }
+  }
 
   /// Continues from the record of an earlier process. Call this before any input.
   mutating func resumeHistory(from record: HistoryRecord, on shelf: (any CheckShelf)?) {

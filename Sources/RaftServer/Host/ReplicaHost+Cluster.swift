@@ -18,6 +18,7 @@ extension ReplicaHost {
     cluster.around.rivals = running?.driver.rivals ?? []
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
     let value = input(&cluster)
+    context.clusterDidChange(identity: cluster.identity, linkedPeers: cluster.around.linked)
     for action in cluster.takeActions() where !isStopped { carryOut(action) }
     if let deadline = cluster.nextDeadline { clusterAlarm.fire(by: deadline, on: loop) }
     return value
@@ -34,7 +35,7 @@ extension ReplicaHost {
 
   private func carryOut(_ action: Cluster.Action) {
     switch action {
-    case .connect(let addresses): connect(to: addresses)
+    case .connect(let addresses): duplicates.connect(to: addresses)
     case .send(let bytes, let node): _ = transport.send(bytes, to: node, class: .consensus)
     case .identify(let identity): transport.setIdentity(identity)
     case .write(let note):
@@ -74,7 +75,7 @@ extension ReplicaHost {
       switch result {
       case .failure(let error): fail(error)
       case .success(let keepsLog):
-        guard beginDriver(first, beginning.state, in: beginning.identity.cluster, keepsLog: keepsLog) else {
+        guard beginDriver(beginning.state, in: beginning.identity.cluster, keepsLog: keepsLog) else {
           return
         }
         withCluster { $0.entered() }
@@ -85,8 +86,9 @@ extension ReplicaHost {
 
   private func beginAgain() {
     endDriver()
-    let node = NodeID(max(random.next(), 1))
-    let machine = machine, address = address
+    let node = driverFactory.makeNodeID()
+    let machine = machine
+    let address = address
     disk.use { store throws(StoreError) in
       let (fresh, applier) = try machine.openAfresh(as: node, at: address)
       store = fresh
@@ -95,13 +97,11 @@ extension ReplicaHost {
       switch result {
       case .failure(let error): self?.fail(error)
       case .success(let applier):
-        self?.first = applier
+        self?.driverFactory.applier = applier
         self?.withCluster { $0.beginAgain(as: node) }
       }
     }
   }
-
-  // MARK: - The operator
 
   /// Removes this node from its cluster, then stops it. After a timeout, stops it in any case.
   func leave(then done: @escaping @Sendable () -> Void) {
@@ -109,79 +109,5 @@ extension ReplicaHost {
     guard shutdown.whenLeft == nil, !shutdown.hasBegun else { return stopGracefully(then: done) }
     shutdown.whenLeft = done
     withCluster { $0.leave() }
-  }
-
-  /// Permits a new node at `address` to join within the next hour.
-  func permitJoining(at address: String) -> Result<Void, MembershipError> {
-    loop.preconditionOnLoop()
-    if let obstacle = obstacleToLeading { return .failure(obstacle) }
-    return .success(withCluster { $0.permitJoining(at: address) })
-  }
-
-  /// Returns the member to remove, demote, or replace, given its ID or address.
-  func departingMember(named name: String) -> NodeID? {
-    loop.preconditionOnLoop()
-    return withCluster { $0.departingMember(named: name) }
-  }
-
-  func replaceMember(
-    _ old: NodeID, at place: String, then handler: @escaping (Result<Void, MembershipError>) -> Void
-  ) {
-    loop.preconditionOnLoop()
-    if let obstacle = obstacleToLeading { return handler(.failure(obstacle)) }
-    let changes = withCluster { cluster in
-      Result { () throws(MembershipError) in try cluster.replace(old, at: place) }
-    }
-    switch changes {
-    case .failure(let error): handler(.failure(error))
-    case .success([]): handler(.success(()))
-    case .success(let changes):
-      changeMembers(changes, within: nil) { result in handler(result.mapError(\.untilLater)) }
-    }
-  }
-
-  /// Starts a change. Returns its ticket, or nil if it has ended already.
-  @discardableResult
-  func changeMembers(
-    _ changes: [ConfigurationChange], within milliseconds: UInt64?,
-    then handler: @escaping (Result<Void, MembershipError>) -> Void
-  ) -> UInt64? {
-    loop.preconditionOnLoop()
-    if let obstacle = obstacleToLeading {
-      handler(.failure(obstacle))
-      return nil
-    }
-    let begun = withDriver { driver in
-      Result { () throws(ConfigurationChangeError) in
-        try driver.changeConfiguration(changes, deadline: driver.deadline(in: milliseconds))
-      }
-    }
-    switch begun {
-    case .success(let ticket): whenEnded(ticket) { handler($0.mapError(MembershipError.failed)) }
-    case .failure(.changesNothing): handler(.success(()))
-    case .failure(let error): handler(.failure(.refused(error)))
-    case nil: handler(.failure(.failed(.notExecuted(.notReady))))
-    }
-    return try? begun?.get()
-  }
-
-  func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {
-    loop.preconditionOnLoop()
-    if let obstacle = obstacleToLeading { return .failure(obstacle) }
-    measurements.harm.transferredAt = loop.milliseconds
-    guard let target else {
-      let isBegun = withDriver { $0.handOver() } ?? false
-      return isBegun ? .success(()) : .failure(.notTransferred(.notAVoter))
-    }
-    let begun = withDriver { driver in
-      Result { () throws(TransferError) in try driver.transferLeadership(to: target) }
-    }
-    return begun?.mapError(MembershipError.notTransferred) ?? .failure(.failed(.notExecuted(.notReady)))
-  }
-
-  var obstacleToLeading: MembershipError? {
-    guard let node = running?.driver.node, !isStopped else { return .failed(.notExecuted(.notReady)) }
-    if node.isLeader { return nil }
-    return .notLeader(address: node.leader.flatMap { node.configuration.member($0)?.address })
   }
 }

@@ -8,6 +8,7 @@ extension ReplicaHost {
   func checkInvariants() {
     #if DEBUG
     assert(loop.isCurrent, "a replica is used on its event loop only")
+    assert(context.running === running && context.identity == identity, "the parts see the current node")
     assert(tasksUnderWay == 0 || tasksUnderWay == 1, "the store has one task at a time")
     assert(tasksUnderWay == 0 || disk.isDetached, "a store on the loop ends its tasks at once")
     assert(measurements.metrics.pendingWrites >= 0, "each write ends once")
@@ -16,7 +17,7 @@ extension ReplicaHost {
       return assert(writers.isEmpty && readers.isEmpty, "every request ends with its driver")
     }
     assert(!isStopped, "a stopped replica has no driver")
-    assert(first == nil, "only the driver has the applier")
+    assert(driverFactory.applier == nil, "only the driver has the applier")
     assert(
       isMachineBusy || !running.driver.isMachineBusy, "the applier is lent only while the state machine works"
     )

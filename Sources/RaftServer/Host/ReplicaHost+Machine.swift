@@ -15,7 +15,7 @@ extension ReplicaHost {
   func applyCommitted(_ running: Running) -> Bool {
     noticeReplacement(running)
     // The leader waits for a brief write, and nobody here for the entries before it. The write ends with a flush.
-    // Counter-example to putting them off twice: each of these flushes begins another write, and nothing is applied.
+    // They are postponed only once. Otherwise, each of these flushes could begin another write, and nothing be applied.
     isApplyingPutOff =
       tasksUnderWay > 0 && !isApplyingPutOff && loop.hasBriefJob && !running.driver.hasRequests
     guard !isApplyingPutOff, running.driver.hasJob() else { return false }
@@ -31,7 +31,7 @@ extension ReplicaHost {
     let isKept = running.driver.takeBack(&running.job, after: Int(counted))
     summarize(running)
     appliedNote?.update(to: running.driver.lastApplied, at: begin + taken)
-    if taken > 0 { noticeDiskSpeed(running) }
+    if taken > 0 { prefetcher.noticeDiskSpeed(running) }
     if isKept { progress.didObserve(through: running.driver.appliedIndex) }
     if isKept, isObserved { passOnChanges(running) }
     return true
@@ -67,7 +67,7 @@ extension ReplicaHost {
     running.isRareSummaryOld = true
     dataSize.bytes = running.driver.dataBytes
     let changes = machine.summarize(&running.driver.ownApplier)
-    if !changes.isEmpty { note(changes) }
+    if !changes.isEmpty { recorder.note(changes, isReplaying: replay != nil) }
   }
 
   /// Copies the costly parts of the summary if they are due. Call this before the machine becomes busy.
@@ -82,5 +82,39 @@ extension ReplicaHost {
   func noticeAvailability() {
     if let running { summarize(running) } else { dataSize.bytes = 0 }
     machine.setAvailable(running != nil && replay == nil)
+  }
+
+  // MARK: - Observers
+
+  /// Tells the observers if the state was replaced. Call this before entries are applied, because the event that says
+  /// so comes after the commands that follow the gap.
+  private func noticeReplacement(_ running: Running) {
+    if progress.noticeGap(before: running.driver.appliedIndex, isWithdrawn: running.driver.isWithdrawn) {
+      machine.interruptChanges()
+    }
+  }
+
+  /// Tells the handlers of changes. Call this after the responses to clients.
+  func noticeApplied() {
+    if progress.hasHandlers, let running { progress.notice(applied: running.driver.appliedIndex) }
+    if ownDeliveries.hasQueries { ownDeliveries.answerQueries() }
+  }
+
+  /// Passes the commands of a job to the observers.
+  private func passOnChanges(_ running: Running) {
+    guard let record = running.driver.freeApplier.takeRecord(), running.driver.freeApplier.failure == nil
+    else {
+      return
+    }
+    machine.passOn(record)
+  }
+
+  /// The term in which this node leads, once its state reflects all earlier terms; nil otherwise, and while it
+  /// serves no requests.
+  var leadingTerm: Term? { shutdown.hasBegun ? nil : running?.driver.leadingTerm }
+
+  func noticeLeadership() {
+    let term = leadingTerm
+    if progress.notice(leadingTerm: term) { observers.leadership.send(term) }
   }
 }

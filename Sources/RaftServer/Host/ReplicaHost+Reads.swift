@@ -3,18 +3,7 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-// The callers of reads, and the threads for the driver's `ReadAction`s.
-
-/// The threads that query frozen views.
-struct LongReads {
-  var idle: [EventLoop] = []
-  /// The queries at work. They may outlast the driver.
-  var running: [(ticket: UInt64, query: LongQuery)] = []
-  /// The tickets of the reads whose clients have hung up.
-  var forsaken: Set<UInt64> = []
-
-  var count: Int { running.count }
-}
+// The callers of reads, and the driver's `ReadAction`s.
 
 extension ReplicaHost {
   /// Accepts a read. Returns its ticket, or nil if it has ended already.
@@ -94,7 +83,7 @@ extension ReplicaHost {
       now = latestTime
     }
     if running.driver.needsTick { proposeTick(running) }
-    if now - begin >= 1_000_000 { noticeDiskSpeed(running) }
+    if now - begin >= 1_000_000 { prefetcher.noticeDiskSpeed(running) }
     // During a slow query, the stand-in may have received entries that it couldn't apply.
     if usesMachine, running.driver.hasReadActions || now - begin >= 1_000_000 { scheduleFlush() }
   }
@@ -102,16 +91,16 @@ extension ReplicaHost {
   /// Ends a read, and stops its query if that runs on a view.
   @inline(never)
   func fail(read ticket: UInt64, _ error: ReplicaError) {
-    for read in longReads.running where read.ticket == ticket { read.query.abandon() }
+    longReads.abandon(ticket)
     readers.remove(ticket)?.fail(error)
   }
 
-  /// Ends the long reads of clients that have hung up, if others wait for a view. Counter-example to ending them at once: a
-  /// client that has closed only its sending side looks the same, and still expects its reply.
-  func displaceForsakenReads() {
-    guard !longReads.forsaken.isEmpty, let running else { return }
-    longReads.forsaken = longReads.forsaken.filter { readers[$0] != nil }
-    for ticket in running.driver.readsBlockingViews(among: longReads.forsaken)
+  /// Ends the long reads of clients that have disconnected, but only if others wait for a view. Otherwise, a client
+  /// that has closed only its sending side would lose the reply that it still expects.
+  func displaceDisconnectedReads() {
+    guard longReads.hasDisconnectedClients, let running else { return }
+    let disconnected = longReads.disconnectedReads { readers[$0] != nil }
+    for ticket in running.driver.readsBlockingViews(among: disconnected)
     where waiter(for: ticket).begin + 1_000_000_000 <= loop.nanoseconds {
       cancel(ticket)
     }
@@ -171,24 +160,31 @@ extension ReplicaHost {
     }
     // The view is released before the loop learns of the end, because the store may then be closed.
     let frozen = Parcel((consume query, view))
-    let thread =
-      longReads.idle.popLast()
-      ?? EventLoop.inBackground(label: "raftnode.read", isAwaited: true, beside: loop)
-    longReads.running.append((ticket, long))
-    thread.async { [self, driver = driversEnded, budget = memory.budget] in
-      let failure = frozen.open().flatMap { query, view -> StoreError? in
-        if let budget { budget.reading(while: { long.isWanted }, query) } else { query() }
-        return view?.failure
+    longReads.start(frozen, as: long, ticket: ticket) { [self, driver = driversEnded] failure in
+      if let failure, !isStopped { fail(failure) }
+      if driver == driversEnded, self.running?.driver.didReadOnView(ticket) == true {
+        readers.remove(ticket)?.succeed()
       }
-      loop.async { [self] in
-        longReads.idle.append(thread)
-        longReads.running.removeAll { $0.query === long }
-        if let failure, !isStopped { fail(failure) }
-        if driver == driversEnded, self.running?.driver.didReadOnView(ticket) == true {
-          readers.remove(ticket)?.succeed()
-        }
-        if isStopped { noticeMachine() } else { scheduleFlush() }
-      }
+      if isStopped { noticeMachine() } else { scheduleFlush() }
     }
+  }
+
+  // MARK: - Backups
+
+  func appliedBackups<Machine>(of machine: MachineAccess<Machine>) -> Result<BackupState, ReplicaError> {
+    if let own = machine.ownBackups { return readStale(own.query, of: machine).map(own.state) }
+    guard let running, replay == nil, !running.driver.isWithdrawn else {
+      return .failure(.notExecuted(reasonNotRunning))
+    }
+    if !running.driver.isMachineBusy {
+      running.backups = running.driver.ownApplier.backupState ?? BackupState()
+    }
+    return running.backups.map { .success($0) } ?? .failure(.notExecuted(.busy))
+  }
+
+  /// Accepts a linearizable read without a query, because no query exists that every machine knows.
+  func whenCurrent(within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void)
+  {
+    read(CurrentWaiter(result: .success(()), handler: handler), within: milliseconds)
   }
 }

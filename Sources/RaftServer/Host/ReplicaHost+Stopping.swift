@@ -18,6 +18,14 @@ extension ReplicaHost {
     stop(isFailing: true)
   }
 
+  /// Announces that this node will stop, and calls the handler once it may. The node serves meanwhile.
+  func whenSafeToStop(_ done: @escaping @Sendable () -> Void) {
+    loop.preconditionOnLoop()
+    guard safeStop.canBegin else { return done() }
+    cluster.isStopping = true
+    safeStop.begin(status: { [weak self] in self?.status }, then: done)
+  }
+
   /// Stops accepting requests, transfers leadership if this node leads, waits a while for pending work, and
   /// closes everything. A further call can shorten the wait.
   func stopGracefully(within milliseconds: UInt64? = nil, then done: @escaping @Sendable () -> Void) {
@@ -70,9 +78,9 @@ extension ReplicaHost {
     shutdown.stop()
     flushAlarm.stop()
     clusterAlarm.stop()
-    beatTimer?.cancel()
+    heartbeats.stop()
     space.stop()
-    held.stop()
+    snapshots.stop()
     appliedNote = nil
     noticeReadiness()
     noticeLeadership()
@@ -82,7 +90,7 @@ extension ReplicaHost {
     let isKept = !isFailing && running?.driver.isStorable == true
     let state = isKept ? running?.driver.freeApplier.state : nil
     endDriver()
-    first = nil
+    driverFactory.applier = nil
     if let left = shutdown.whenLeft.take() { shutdown.whenClosed(left) }
     // The store is closed before any caller learns that the node has stopped, because callers may then reopen
     // it.

@@ -4,13 +4,13 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-/// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers. A concern with its own
-/// state is an object among its properties, which doesn't retain the host. Only ``machine`` and the waiting
+/// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers. Every other concern is
+/// a part with private state, which reaches the host only through the ``HostContext``. Only ``machine`` and the waiting
 /// callers know the type of the state machine.
 ///
 /// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
 /// point checks.
-final class ReplicaHost: @unchecked Sendable {
+final class ReplicaHost: HostInputs, @unchecked Sendable {
   typealias WriteHandler = (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
 
   let loop: EventLoop
@@ -20,25 +20,13 @@ final class ReplicaHost: @unchecked Sendable {
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void
   let observers = Observers()
-  /// An applier in its initial state.
-  let blank: any DrivenApplier
-  /// The applier that the node starts with; nil once the driver exists.
-  var first: (any DrivenApplier)?
   /// The cluster's membership and its changes.
   var cluster: Cluster
-  var strangers: Strangers
   let disk: DiskQueue
-  /// The directory of the store; nil if it has none.
-  let folder: String?
   var appliedNote: AppliedNote?
   let measurements = Measurements()
-  /// The keeper of this node's certificate; nil without encryption.
-  var certificates: CertificateKeeper?
   let activity = RecentActivity()
-  let ownCounts = OwnCounts()
-  let peerCounts = PeerCounts()
   let ownDeliveries = OwnDeliveries()
-  let peerDeliveries = PeerDeliveries()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
@@ -46,27 +34,26 @@ final class ReplicaHost: @unchecked Sendable {
   let clusterAlarm = Alarm()
   /// The progress of reapplying the log after a restart; nil once that is done.
   var replay: Replay? { didSet { noticeAvailability() } }
-  var random: RandomSource
-  private var accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
+  private(set) var accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
 
   /// The driver; nil while the node isn't in a cluster, and after it has stopped.
-  var running: Running? { didSet { noticeAvailability() } }
+  var running: Running? {
+    didSet {
+      context.driverDidChange(to: running)
+      noticeAvailability()
+    }
+  }
   /// The number of earlier drivers. Each driver's tickets start over.
   private(set) var driversEnded = 0
   let shutdown = Shutdown()
-  var beatTimer: LoopTimer?
-  /// The time of that timer, in milliseconds.
-  var nextBeat: UInt64 = 0
   let space: DiskSpace
   let memory: ReplicaMemory
   /// The committed ``FeatureLevel`` as of the last flush.
   var committedLevel = FeatureLevel.lowest
   var dataPolicy = DataPolicy()
-  let held: HeldSnapshots
   var isTestingBackups = false
 
   let progress = ProgressWatch()
-  let readiness = ReadinessWatch()
   /// The revision of the write whose handler is running.
   private(set) var endingRevision: UInt64?
 
@@ -74,7 +61,6 @@ final class ReplicaHost: @unchecked Sendable {
   var writers = TicketTable<WriteWaiter>()
   /// The callers waiting for a read, by ticket.
   var readers = TicketTable<PendingRead>()
-  var longReads = LongReads()
   let readAhead: ReadAhead
   let machine: any HostedMachine
   /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
@@ -95,6 +81,27 @@ final class ReplicaHost: @unchecked Sendable {
   var gatherers: [() -> Void] = []
   let flushAlarm = Alarm()
 
+  // The parts.
+  let context: HostContext
+  var heartbeats: Heartbeats
+  let archivableLog: ArchivableLog
+  let certificates: CertificateMonitor
+  let clock: ClusterClock
+  let counts: CountExchange
+  let driverFactory: DriverFactory
+  let duplicates: DuplicateDetector
+  let longReads: LongReads
+  let members: MemberAdministration
+  let prefetcher: Prefetcher
+  let readiness: ReadinessWatch
+  let recorder: ActivityRecorder
+  let reporter: StatusReporter
+  let safeStop: SafeStopCoordinator
+  let snapshots: SnapshotExporter
+  let timeouts: TimeoutTuner
+  let vitals: VitalsExchange
+
+  var status: NodeStatus { reporter.status(in: cluster, dataPolicy: dataPolicy) }
   var isStopped: Bool { shutdown.isStopped }
   var dataSize: DataSize { space.dataSize }
 
@@ -112,26 +119,52 @@ final class ReplicaHost: @unchecked Sendable {
       observers.report($0)
       if $0 == .stopped { machine.endChanges() }
     }
-    self.random = random
     self.machine = machine
-    blank = machine.blank
-    first = opened.applier
-    (folder, strangers) = (opened.folder, Strangers(options.transport))
     appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedNote(in: $0) } : nil
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
+    var random = random
     // Two lives of a real node must differ, even with a fixed seed.
-    let boot = loop.world == nil ? UInt64.random(in: 0 ... .max) : self.random.next()
+    let boot = loop.world == nil ? UInt64.random(in: 0 ... .max) : random.next()
     cluster = Cluster(
       opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil,
       peers: peers, file: memberFile.map { Cluster.Record(note: $0.note, isDamaged: $0.isDamaged) },
-      options: options, seed: self.random.next())
-    transport = DispatchTransport(loop: loop, options: options.transport, seed: self.random.next())
+      options: options, seed: random.next())
+    transport = DispatchTransport(loop: loop, options: options.transport, seed: random.next())
     self.memberFile = memberFile
     readAhead = ReadAhead(beside: loop)
     memory = ReplicaMemory(on: loop)
     space = DiskSpace(options, loop: loop, report: self.report)
-    held = HeldSnapshots(disk, loop: loop, notices: observers.checks)
-    held.whenStoreFails = { [weak self] in self?.fail($0) }
+    context = HostContext(
+      loop: loop, options: options, address: address, identity: cluster.identity, transport: transport,
+      shutdown: shutdown, report: self.report)
+    heartbeats = Heartbeats(context, space: space)
+    archivableLog = ArchivableLog(context, disk: disk, machine: machine, shutdown: shutdown)
+    certificates = CertificateMonitor(context)
+    clock = ClusterClock(context, machine: machine)
+    counts = CountExchange(context, ownDeliveries: ownDeliveries)
+    driverFactory = DriverFactory(
+      context, blank: machine.blank, applier: opened.applier, directory: opened.folder, random: random)
+    duplicates = DuplicateDetector(context)
+    longReads = LongReads(loop: loop, budget: memory.budget)
+    members = MemberAdministration(context, measurements: measurements)
+    prefetcher = Prefetcher(context, readAhead: readAhead, machine: machine)
+    readiness = ReadinessWatch(context)
+    recorder = ActivityRecorder(
+      context, activity: activity, measurements: measurements, space: space, memory: memory,
+      notable: observers.notable)
+    safeStop = SafeStopCoordinator(context, notable: observers.notable)
+    snapshots = SnapshotExporter(
+      context, shutdown: shutdown, held: HeldSnapshots(disk, loop: loop, notices: observers.checks))
+    timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
+    vitals = VitalsExchange(context, measurements: measurements, space: space, readiness: readiness)
+    reporter = StatusReporter(
+      context, measurements: measurements, disk: disk, space: space, clock: clock, vitals: vitals,
+      duplicates: duplicates, safeStop: safeStop, certificates: certificates, timeouts: timeouts)
+    attachParts()
+  }
+
+  private func attachParts() {
+    context.attach(to: self)
     flushAlarm.action = { [weak self] due in
       self?.noteDelay(ofTimerAt: due)
       self?.flush()
@@ -146,13 +179,15 @@ final class ReplicaHost: @unchecked Sendable {
   ) throws(TransportError) {
     loop.preconditionOnLoop()
     self.accept = accept
-    if options.servesOperators, !machine.hasShortcuts { measureCalls() }
-    startSharingCounts()
+    if options.servesOperators, !machine.hasShortcuts { measurements.measureCalls() }
+    counts.start()
     transport.delegate = self
-    transport.whileArriving = { [weak self] in self?.note($0) }
+    transport.whileArriving = { [weak self] in
+      if let self, cluster.isFellow($0.peer) { timeouts.note($0) }
+    }
     // The interrupted flush has not sent its frames or set its timer yet.
     loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
-    if let security { protect(by: security) }
+    if let security { certificates.protect(by: security) }
     transport.setIdentity(cluster.identity)
     try transport.listen(on: endpoint)
     if let memberFile, memberFile.isDamaged {
@@ -192,6 +227,31 @@ final class ReplicaHost: @unchecked Sendable {
     return ticket
   }
 
+  /// The number of chunks from which freeing a command would hold up the loop.
+  private static var manyPieces: Int { 100_000 }
+
+  /// Accepts a command that is larger than an entry.
+  func write(
+    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
+    then handler: @escaping WriteHandler
+  ) {
+    loop.preconditionOnLoop()
+    guard refusal == nil, let running else {
+      measurements.metrics.refusedWrites &+= 1
+      return handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
+    }
+    beginInput(running)
+    let ticket = running.driver.submit(
+      pieces, session: session, level: level, version: version, within: milliseconds)
+    let many = pieces.count >= Self.manyPieces ? pieces : nil
+    let waiter = WriteWaiter(begunAt: latestTime) { result in
+      if let many { SystemMemory.releaseLater(many) }
+      handler(result)
+    }
+    writers.add(waiter, under: ticket)
+    measurements.metrics.pendingWrites += 1
+  }
+
   /// Ends a request in the next flush, as if its deadline had passed.
   func cancel(_ ticket: UInt64?) {
     guard let ticket, running != nil else { return }
@@ -212,6 +272,32 @@ final class ReplicaHost: @unchecked Sendable {
   }
 
   var reasonNotRunning: ReplicaError.Reason { shutdown.hasBegun ? .stopping : .notReady }
+
+  // MARK: - Readiness
+
+  var lifecycle: ReadinessWatch.Lifecycle {
+    ReadinessWatch.Lifecycle(
+      isJoining: cluster.around.isJoining, isReplaying: replay != nil, isRemoved: cluster.around.isGone,
+      isStopping: shutdown.hasBegun)
+  }
+
+  /// Calls the handler as soon as the replica can serve requests, once it is certain that it never will, or
+  /// after the timeout.
+  ///
+  /// - Returns: A function that ends the wait at once.
+  func whenReady(
+    within milliseconds: UInt64?, _ handler: @escaping (Result<Void, ReplicaError>) -> Void
+  ) -> () -> Void {
+    loop.preconditionOnLoop()
+    let giveUp = readiness.wait(within: milliseconds, handler)
+    noticeReadiness()
+    return giveUp
+  }
+
+  /// Calls the waiting handlers if the replica's readiness is known.
+  func noticeReadiness() {
+    if readiness.hasWaiters { readiness.endWaitsIfKnown(in: lifecycle) }
+  }
 
   // MARK: - The loop
 
@@ -256,14 +342,15 @@ final class ReplicaHost: @unchecked Sendable {
     running?.driver.advance(to: moment)
     hasTurnBegun = true
     for submit in gatherers { submit() }
-    (isFlushScheduled, hasTurnBegun) = (false, false)
+    isFlushScheduled = false
+    hasTurnBegun = false
     flushAtKnownTime(mayUseMachine: true)
     checkInvariants()
   }
 
   /// Does the work that the latest inputs have made possible.
   ///
-  /// - Parameter mayUseMachine: Whether the caller can bear that the loop runs on before this returns.
+  /// - Parameter mayUseMachine: Whether the caller tolerates reentrancy.
   func flush(mayUseMachine: Bool = true) {
     running?.driver.advance(to: moment)
     flushAtKnownTime(mayUseMachine: mayUseMachine)
@@ -272,7 +359,7 @@ final class ReplicaHost: @unchecked Sendable {
   func flushAtKnownTime(mayUseMachine: Bool) {
     let usesMachine = mayUseMachine && !isMachineBusy
     guard let running else { return }
-    beatEarly()
+    if heartbeats.isDueSoon(at: latestTime / 1_000_000) { beat() }
     // All at once, because each call goes through every pending request.
     if !cancelled.isEmpty {
       let tickets = exchange(&cancelled, with: [])
@@ -312,7 +399,7 @@ final class ReplicaHost: @unchecked Sendable {
       repeat { running.driver.flushRequests() } while serveStore(running)
       guard self.running === running else { return false }
       summarize(running)
-      if readAhead.isOn { fetchForEntries(running) }
+      if readAhead.isOn { prefetcher.fetchForEntries(running) }
       hasApplied = usesMachine && applyCommitted(running)
       guard self.running === running else { return false }
       if hasApplied, running.driver.needsFurtherTurn() { scheduleFlush() }
@@ -343,7 +430,7 @@ final class ReplicaHost: @unchecked Sendable {
     }
   }
 
-  private func sendAll(_ running: Running) {
+  func sendAll(_ running: Running) {
     guard running.driver.effects.hasFrames else { return }
     let outboxes = running.driver.effects.takeOutboxes()
     for position in outboxes.indices where outboxes[position].writer.count > 0 {
@@ -373,7 +460,7 @@ final class ReplicaHost: @unchecked Sendable {
   private func schedule(at deadline: Ticks) {
     let instant = deadline.rawValue.multipliedReportingOverflow(by: UInt64(options.tickMilliseconds))
     // The beat flushes too. So a follower isn't woken for an election that the next heartbeat will have postponed.
-    if !instant.overflow, instant.partialValue < nextBeat {
+    if !instant.overflow, instant.partialValue < heartbeats.next {
       flushAlarm.fire(by: instant.partialValue, on: loop)
     }
   }
@@ -381,95 +468,18 @@ final class ReplicaHost: @unchecked Sendable {
   /// Completes all of the driver's pending requests, then discards the driver.
   func endDriver() {
     let ended = running
-    publishWaitingChanges(at: .max)
+    recorder.publishWaitingChanges(at: .max)
     ended?.driver.endAll()
     if let ended { sendAll(ended) }
     running = nil
-    (cancelled, driversEnded) = ([], driversEnded + 1)
+    cancelled = []
+    driversEnded += 1
     progress.didObserve(through: nil)
     if let ended { finishWrites(ended) }
-    peerDeliveries.endAll()
+    counts.peerDeliveries.endAll()
     while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
       fail(read: ticket, error)
     }
     noticeMachine()
-  }
-}
-
-// MARK: - Transport events
-
-extension ReplicaHost: TransportDelegate {
-  func inboundUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
-    guard trafficClass == .consensus else { return }
-    dropCounts(of: peer.node)
-    noteCall(from: peer)
-    measurements.clientAddresses.note(peer.identity, keeping: isMember)
-    shutdown.safeStop.noteProcess(of: peer.node, boot: peer.boot)
-    withCluster { $0.called(by: peer) }
-  }
-
-  func linkUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
-    _ = withDriver {
-      $0.linkUp(peer.node, trafficClass, reading: peer.identity.level, running: peer.identity.machineVersion)
-    }
-    guard trafficClass == .consensus else { return }
-    strangers.noteFriend(at: peer.address)
-    measurements.clientAddresses.note(peer.identity, keeping: isMember)
-    running?.driver.setAddress(peer.identity.address, of: peer.node)
-    // A node must know this history before it believes that it was removed in it.
-    if let running, !isMember(peer.node) { sendAll(running) }
-    didDial(peer.address)
-    withCluster { $0.connected(to: peer) }
-    compareEarlyHistories()
-    shareCounts(with: peer)
-  }
-
-  func linkDown(address: String, node: NodeID?, class trafficClass: TrafficClass, reason: String) {
-    // Counter-example to counting any link: a copy of a member ends, and the member counts as unreachable for good.
-    if let node, !transport.hasLink(to: node, class: trafficClass) {
-      _ = withDriver { $0.linkDown(node, trafficClass) }
-      ownCounts.scheduleFlush()
-    } else if trafficClass == .bulk {
-      _ = withDriver { $0.didLoseBulkLink() }
-    }
-    if trafficClass == .consensus { withCluster { $0.disconnected(from: address) } }
-  }
-
-  func inboundDown(node: NodeID, class trafficClass: TrafficClass, reason: String) {
-    if trafficClass == .consensus {
-      dropCounts(of: node)
-      withCluster { $0.hungUp(node) }
-    }
-    _ = withDriver { $0.inboundDown(node, trafficClass) }
-  }
-
-  func received(_ frame: Frame, from peer: NodeID) {
-    guard !Cluster.takes(frame.header.kind) else {
-      if running?.driver.shuns(peer, boot: frame.header.boot) == true { return }
-      return withCluster { $0.receive(frame, from: peer) }
-    }
-    guard cluster.isFellow(peer) else { return receive(frame, fromStranger: peer) }
-    switch frame.header.kind {
-    case .vitals: receiveVitals(frame, from: peer)
-    case .problems: receiveProblems(frame, from: peer)
-    case .processLoad, .author: receiveActivity(frame, from: peer)
-    case .placement: receivePlacement(frame, from: peer)
-    case .counts, .countReceipt, .deliveryQuery, .deliveryReport: receiveCounts(frame, from: peer)
-    case .beat: receiveBeat(frame, from: peer)
-    case .stopPhase: receiveStopPhase(frame, from: peer)
-    default: _ = withDriver { $0.receive(frame, from: peer) }
-    }
-  }
-
-  func violation(from address: String, reason: String) {
-    report(.violation(from: address, reason: reason))
-  }
-
-  func isMember(_ node: NodeID) -> Bool {
-    running?.driver.configuration.member(node) != nil
-  }
-
-  func acceptedClient(_ connection: StreamConnection, firstBytes: Bytes) -> (any StreamHandler)? {
-    accept?(connection, firstBytes)
   }
 }

@@ -15,8 +15,9 @@ package final class ReplicaMemory {
   var cachedBytes: Int?
 
   init(on loop: EventLoop) { budget = loop.world == nil ? .shared : nil }
-}
 
-extension ReplicaHost {
-  var ownCommandBytesMax: Int? { memory.budget?.commandBytesMax(isDataInMemory: identity.store == .memory) }
+  /// Returns the most memory that one command may take on this node; nil without a budget.
+  func commandBytesMax(with store: StoreKind) -> Int? {
+    budget?.commandBytesMax(isDataInMemory: store == .memory)
+  }
 }

@@ -4,8 +4,6 @@ import RaftTransport
 final class Shutdown {
   typealias Handler = @Sendable () -> Void
 
-  /// The wait that precedes the drain.
-  var safeStop = SafeStop()
   /// Whether the node was told to stop. It finishes pending work and accepts no new requests.
   private(set) var isDraining = false
   private(set) var isStopped = false

@@ -1,9 +1,9 @@
 extension Replica {
   package var recentActivity: RecentActivity { host.activity }
-  package var ownCounts: OwnCounts { host.ownCounts }
-  package var peerCounts: PeerCounts { host.peerCounts }
+  package var ownCounts: OwnCounts { host.counts.ownCounts }
+  package var peerCounts: PeerCounts { host.counts.peerCounts }
   package var ownDeliveries: OwnDeliveries { host.ownDeliveries }
-  package var peerDeliveries: PeerDeliveries { host.peerDeliveries }
+  package var peerDeliveries: PeerDeliveries { host.counts.peerDeliveries }
 
   /// The lines for a log that name flushes, and changes of settings, users and members.
   package var notableLines: AsyncStream<String> {
@@ -12,8 +12,8 @@ extension Replica {
 
   /// Names the client of the command whose outcome a handler is receiving.
   package func attributeOutcome(to address: String) {
-    if let revision = revisionOfOutcome { host.attribute(revision, to: address) }
+    if let revision = revisionOfOutcome { host.recorder.attribute(revision, to: address) }
   }
 
-  package func announceChangeOfMembers(_ text: String) { host.announceChangeOfMembers(text) }
+  package func announceChangeOfMembers(_ text: String) { host.recorder.announceChangeOfMembers(text) }
 }

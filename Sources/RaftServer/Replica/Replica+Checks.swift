@@ -40,7 +40,7 @@ extension Replica {
   /// Starts a check, like ``checkStates()``.
   package func beginCheck() -> Result<LogIndex, MembershipError> {
     loop.preconditionOnLoop()
-    if let obstacle = host.obstacleToLeading { return .failure(obstacle) }
+    if let obstacle = host.members.obstacleToLeading { return .failure(obstacle) }
     guard host.options.checks != nil else {
       return .failure(.waiting(reason: "verification is turned off on the leader"))
     }

@@ -7,7 +7,3 @@ extension Replica {
   /// Sets the time after which an idle client is dropped; 0 for never. Call this on ``loop``.
   package func dropIdleClients(afterSeconds seconds: Int) { host.transport.idleSecondsMax = seconds }
 }
-
-extension ReplicaHost: DropLogger {
-  func log(drop line: String) { observers.notable.send(line) }
-}

@@ -10,7 +10,12 @@ import RaftTransport
 extension Replica {
   /// Whether the data is larger than ``ReplicaOptions/dataBytesMax``. Client protocols then reject commands
   /// that may make it grow. The replica itself rejects none because it can't tell which ones do.
-  public var isDataFull: Bool { onLoop { host.isDataFull } }
+  public var isDataFull: Bool {
+    onLoop {
+      guard let limit = host.dataSize.limit, let running = host.running else { return false }
+      return running.driver.dataBytes > limit
+    }
+  }
 
   /// The size of the data, and its limit. The object stays the same for the life of the replica.
   package var dataSize: DataSize { host.dataSize }

@@ -10,7 +10,7 @@ extension Replica {
   /// Starts to read those records from the disk that aren't in memory. Returns whether there are any; only then does it
   /// call `resume`, in a later turn.
   package func fetch(_ records: [WantedRecord], then resume: (() -> Void)? = nil) -> Bool {
-    host.fetch(records, then: resume)
+    host.prefetcher.fetch(records, then: resume)
   }
 
   /// Accepts a read once its records are in memory, or half of its time is over. Returns a function that withdraws it.
@@ -26,7 +26,7 @@ extension Replica {
       ticket = submit(waiter, isLinearizable: isLinearizable, within: left)
     }
     let records = access.shortcuts?.wantedRecords(ofQuery: waiter.query) ?? []
-    if !host.fetch(records, within: (milliseconds ?? .max) / 2, then: start) { start() }
+    if !host.prefetcher.fetch(records, within: (milliseconds ?? .max) / 2, then: start) { start() }
     return { [host] in
       held.open()?.fail(.notExecuted(.deadline))
       host.cancel(ticket)

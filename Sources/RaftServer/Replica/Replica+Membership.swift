@@ -13,7 +13,7 @@ extension Replica {
     _ changes: [ConfigurationChange], within milliseconds: UInt64? = nil
   ) async throws(MembershipError) {
     try await call { [host] done in
-      let ticket = host.changeMembers(changes, within: milliseconds, then: done)
+      let ticket = host.members.changeMembers(changes, within: milliseconds, then: done)
       return { host.cancel(ticket) }
     }
   }
@@ -25,7 +25,7 @@ extension Replica {
   /// - Throws: ``MembershipError``.
   public func transferLeadership(to target: NodeID? = nil) async throws(MembershipError) {
     try await call { [host] done in
-      done(host.beginTransfer(to: target))
+      done(host.members.beginTransfer(to: target))
       return nil
     }
   }
@@ -38,7 +38,7 @@ extension Replica {
   ///   to vote.
   public func replaceMember(_ member: NodeID, at address: String) async throws(MembershipError) {
     try await call { [host] done in
-      host.replaceMember(member, at: address, then: done)
+      host.members.replaceMember(member, at: address, then: done)
       return nil
     }
   }
@@ -49,7 +49,7 @@ extension Replica {
   /// - Throws: ``MembershipError``.
   public func permitJoining(at address: String) async throws(MembershipError) {
     try await call { [host] done in
-      done(host.permitJoining(at: address))
+      done(host.members.permitJoining(at: address))
       return nil
     }
   }
@@ -80,19 +80,21 @@ extension Replica {
 
   /// Permits a new node to join, like ``permitJoining(at:)``.
   public func beginPermission(at address: String) -> Result<Void, MembershipError> {
-    onLoop { host.permitJoining(at: address) }
+    onLoop { host.members.permitJoining(at: address) }
   }
 
   /// Replaces a member, like ``replaceMember(_:at:)``. Call this on ``loop``, which also runs the handler.
   public func replaceMember(
     _ member: NodeID, at address: String, then handler: @escaping (Result<Void, MembershipError>) -> Void
   ) {
-    host.replaceMember(member, at: address, then: handler)
+    host.members.replaceMember(member, at: address, then: handler)
   }
 
   /// Returns the member to remove, demote, or replace, given its address or ID. If a new node runs at the
   /// address of a member that is gone, returns the member, not the new node.
-  public func departingMember(named name: String) -> NodeID? { onLoop { host.departingMember(named: name) } }
+  public func departingMember(named name: String) -> NodeID? {
+    onLoop { host.members.departingMember(named: name) }
+  }
 
   /// Changes the cluster's members, like ``changeMembers(_:within:)``. Call this on ``loop``, which also runs
   /// the handler.
@@ -100,11 +102,11 @@ extension Replica {
     _ changes: [ConfigurationChange], within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, MembershipError>) -> Void
   ) {
-    host.changeMembers(changes, within: milliseconds, then: handler)
+    host.members.changeMembers(changes, within: milliseconds, then: handler)
   }
 
   /// Starts transferring leadership, like ``transferLeadership(to:)``.
   public func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {
-    onLoop { host.beginTransfer(to: target) }
+    onLoop { host.members.beginTransfer(to: target) }
   }
 }

@@ -9,7 +9,9 @@ extension Replica {
   /// The most that one command may take on the smallest member, and whether all members have reported theirs. It is nil
   /// without a budget. Use this on ``loop``.
   package var affordableCommandBytes: (least: Int, isComplete: Bool)? {
-    guard let own = host.ownCommandBytesMax, let running = host.running else { return nil }
+    guard let own = host.memory.commandBytesMax(with: host.identity.store), let running = host.running else {
+      return nil
+    }
     let others = running.driver.configuration.members.filter { $0.id != host.identity.node }
     let told = others.compactMap { host.measurements.vitals.peer($0.id)?.load?.commandBytesMax }
     return (told.reduce(own) { min($0, Int(clamping: $1)) }, told.count == others.count)

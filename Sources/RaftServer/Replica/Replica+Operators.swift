@@ -18,9 +18,9 @@ extension Replica: OperatedReplica {
   }
 
   package var isStopped: Bool { host.isStopped }
-  package var isStateInDoubt: Bool { host.isStateInDoubt }
+  package var isStateInDoubt: Bool { host.snapshots.isStateInDoubt }
   package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups(of: access) }
-  package var appliedLog: any AppliedLog { host }
+  package var appliedLog: any AppliedLog { host.archivableLog }
   package var awaitsSpace: Bool { host.space.isAwaited }
 
   package var isTestingBackups: Bool {
@@ -37,7 +37,7 @@ extension Replica: OperatedReplica {
   package func holdCurrentSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void) {
     whenCurrent(within: nil) { [host] result in
       if case .failure(let error) = result { return handler(.failure(error)) }
-      host.holdSnapshot(isLabelled: !host.machine.hasOwnBackups, then: handler)
+      host.snapshots.hold(isLabelled: !host.machine.hasOwnBackups, then: handler)
     }
   }
 
@@ -45,7 +45,7 @@ extension Replica: OperatedReplica {
     guard host.replay == nil, !host.cluster.isJoining else {
       return handler(.failure(.notExecuted(.notReady)))
     }
-    host.holdSnapshot(isLabelled: !host.machine.hasOwnBackups, then: handler)
+    host.snapshots.hold(isLabelled: !host.machine.hasOwnBackups, then: handler)
   }
 
   package func changeBackups(
@@ -64,10 +64,10 @@ extension Replica: OperatedReplica {
       command: { change.encode(into: &$0) }, then: { finish($0.map { _ in }) })
   }
 
-  package var timeOffset: TimeOffset { host.timeOffset }
+  package var timeOffset: TimeOffset { host.clock.offset }
 
   package func correctTime(then handler: @escaping (Result<Void, ReplicaError>) -> Void) {
-    host.correctTime { [self] result in
+    proposeTimeCorrection { [self] result in
       // A restore to a time of day needs a backup with a right date to start from.
       if case .success(true) = result, let backups = latestBackups, backups.schedule != nil, !backups.isPaused
       {
@@ -77,16 +77,24 @@ extension Replica: OperatedReplica {
     }
   }
 
+  /// Corrects the cluster's time once the state is current. The handler learns whether the time was wrong.
+  private func proposeTimeCorrection(then handler: @escaping (Result<Bool, ReplicaError>) -> Void) {
+    host.whenCurrent(within: nil) { [host] result in
+      switch result.flatMap({ host.clock.correctedOffset() }) {
+      case .failure(let error): handler(.failure(error))
+      case .success(nil): handler(.success(false))
+      case .success(let offset?):
+        host.write(
+          .timeOffset, session: .none, level: FeatureLevel.ofTimeOffsets, within: nil,
+          command: { offset.encode(into: &$0) }, then: { handler($0.map { _ in true }) })
+      }
+    }
+  }
+
   /// Switches to new certificates, or reports that they can't be read. Returns the reason if the former ones stay.
   package func offer(_ security: Result<TransportSecurity, TLSError>) async -> String? {
     await withCheckedContinuation { done in
-      loop.async { [self] in
-        switch security {
-        case .success(let security): host.certificates?.offer(security)
-        case .failure(let error): host.certificates?.reject(because: error.description)
-        }
-        done.resume(returning: host.certificates?.rejection)
-      }
+      loop.async { [self] in done.resume(returning: host.certificates.offer(security)) }
     }
   }
 

@@ -32,11 +32,11 @@ extension Replica {
 
 extension Replica {
   /// The reason not to send requests to this replica right now, for load balancers; nil if it can serve them.
-  public var unreadyReason: String? { onLoop { host.unreadyReason } }
+  public var unreadyReason: String? { onLoop { host.readiness.unreadyReason(in: host.lifecycle) } }
 
   /// Ends one of ``ReplicaOptions/readinessHolds``.
   package func releaseReadiness(from hold: String) {
-    loop.async { [host] in host.readiness.releasedHolds.insert(hold) }
+    loop.async { [host] in host.readiness.release(hold: hold) }
   }
 
   /// Announces a stop, and calls the handler on ``loop`` once the cluster can do without this replica.
@@ -45,8 +45,8 @@ extension Replica {
   }
 
   /// Whether the replica has been without a leader for some seconds.
-  package var isCutOff: Bool { onLoop { host.isCutOff } }
+  package var isCutOff: Bool { onLoop { host.readiness.isCutOff } }
 
   /// Adds a handler that runs several times a second while the replica ``isCutOff``. Call this on ``loop``.
-  package func whileCutOff(_ handler: @escaping () -> Void) { host.readiness.whileCutOff.append(handler) }
+  package func whileCutOff(_ handler: @escaping () -> Void) { host.readiness.whileCutOff(handler) }
 }

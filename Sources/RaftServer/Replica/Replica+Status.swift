@@ -11,7 +11,7 @@ extension Replica {
 
   /// Reports a problem for some time, or until the node stops. It replaces one of the same kind and node.
   package func raise(_ problem: Problem, for milliseconds: UInt64? = nil) {
-    onLoop { host.raise(problem, for: milliseconds) }
+    onLoop { host.reporter.raise(problem, for: milliseconds) }
   }
 
   /// Reports that a limit has turned a client away. Call this on ``loop``.
@@ -33,5 +33,5 @@ extension Replica {
   }
 
   /// Measurements since startup.
-  public var currentMetrics: ReplicaMetrics { onLoop { host.metrics } }
+  public var currentMetrics: ReplicaMetrics { onLoop { host.reporter.metrics } }
 }

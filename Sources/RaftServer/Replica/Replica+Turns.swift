@@ -34,7 +34,7 @@ extension Replica {
 
   /// Notes that the client of a read has hung up. If the read is long, it now gives way to others.
   package func forsake(read ticket: UInt64) {
-    if host.readers[ticket] != nil { host.longReads.forsaken.insert(ticket) }
+    if host.readers[ticket] != nil { host.longReads.noteDisconnect(of: ticket) }
   }
 
   /// Returns whether a condition holds for the state that this node has applied; nil while the machine is busy or absent.

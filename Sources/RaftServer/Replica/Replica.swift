@@ -177,7 +177,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///
   /// The switch happens even if other nodes reject the new certificate, because they may be about to switch too.
   public func protect(by security: TransportSecurity) {
-    loop.async { [self] in host.protect(by: security) }
+    loop.async { [self] in host.certificates.protect(by: security) }
   }
 
   /// Waits until the replica can serve requests. By then it is in a cluster, has reapplied everything it had

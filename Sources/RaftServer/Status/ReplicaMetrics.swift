@@ -61,14 +61,22 @@ final class Measurements {
   var harm = HarmWatch()
   /// Returns whether clients must log in; nil without a server that has users.
   var needsLogin: (() -> Bool?)?
-  /// The slow disks and links that the last second showed.
-  var problemsOfPace: [Problem] = []
   var vitals = VitalsTable()
   var clientAddresses = ClientAddresses()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?
   private(set) var traffic: ClientTraffic?
   private var summedUp: (durations: RequestDurations, nanoseconds: UInt64)?
+
+  /// Takes a program's calls for its traffic, because its own state machine has no server that counts requests.
+  func measureCalls() {
+    clientDurations = { [unowned self] in
+      var durations = RequestDurations()
+      durations.writes = metrics.writeDurations
+      durations.reads = metrics.readDurations
+      return durations
+    }
+  }
 
   /// Summarizes the requests since the last call.
   func sumUpTraffic(at now: UInt64) {

@@ -2,8 +2,6 @@ import RaftCore
 import RaftStore
 import RaftTransport
 
-// Reading ahead on a slow disk; see Docs/internals/fetching.md.
-
 /// The state of a replica's reading ahead. Servers look at it for every read, so it isn't behind generic code. Use it on
 /// the replica's loop.
 package final class ReadAhead {
@@ -18,14 +16,25 @@ package final class ReadAhead {
   init(beside loop: EventLoop) { pool = FetchPool(beside: loop) }
 }
 
-extension ReplicaHost {
-  /// The limits of the entries that are fetched but not applied. Counter-example to having none: during catch-up, later
-  /// records push the next ones out of the cache.
+/// Reads the records of coming commands and queries ahead on a slow disk; see Docs/internals/fetching.md.
+final class Prefetcher {
+  /// The limits of the entries that are fetched but not applied. Otherwise, during catch-up, later records
+  /// would push the next ones out of the cache.
   private static var aheadMax: (entries: UInt64, bytes: Int) { (256, 128 << 10) }
   /// The maximum time for which a read waits for its fetches. It then goes on, so that its timeout holds if the disk hangs.
   private static var fetchMillisecondsMax: UInt64 { 500 }
 
-  /// Turns reading ahead on or off. While it's off, this is called only after slow work of the machine.
+  private let context: HostContext
+  private let readAhead: ReadAhead
+  private let machine: any HostedMachine
+
+  init(_ context: HostContext, readAhead: ReadAhead, machine: any HostedMachine) {
+    self.context = context
+    self.readAhead = readAhead
+    self.machine = machine
+  }
+
+  /// Turns reading ahead on or off. While it's off, this is called only after slow work of the state machine.
   func noticeDiskSpeed(_ running: Running) {
     guard machine.hasShortcuts, !running.driver.isMachineBusy else { return }
     let state = running.driver.ownApplier.state
@@ -49,7 +58,8 @@ extension ReplicaHost {
     guard max(applied, readAhead.through) < end,
       let entries = running.driver.withNode({ $0.entries(after: applied, through: end) })
     else { return }
-    var (records, bytes) = ([WantedRecord](), 0)
+    var records: [WantedRecord] = []
+    var bytes = 0
     for entry in entries where bytes < Self.aheadMax.bytes {
       bytes += Int(entry.bytes)
       guard entry.id.index > readAhead.through else { continue }
@@ -73,7 +83,7 @@ extension ReplicaHost {
   func fetch(_ records: [WantedRecord], within milliseconds: UInt64 = .max, then resume: (() -> Void)?)
     -> Bool
   {
-    guard let running else { return false }
+    guard let running = context.running else { return false }
     noticeDiskSpeed(running)
     guard let cache = readAhead.cache else { return false }
     let missing = missing(records, in: cache, running)
@@ -81,7 +91,7 @@ extension ReplicaHost {
     guard let resume else { return readAhead.pool.add(missing, to: cache) }
     let waiter = Parcel(resume)
     let timer = Parcel(
-      loop.schedule(after: min(milliseconds, Self.fetchMillisecondsMax)) { waiter.open()?() })
+      context.loop.schedule(after: min(milliseconds, Self.fetchMillisecondsMax)) { waiter.open()?() })
     let isAdded = readAhead.pool.add(missing, to: cache) {
       guard let resume = waiter.open() else { return }
       timer.open()?.cancel()

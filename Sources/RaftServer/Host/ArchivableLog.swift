@@ -26,11 +26,26 @@ package protocol AppliedLog: AnyObject {
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void)
 }
 
-extension ReplicaHost: AppliedLog {
-  /// The size from which a piece is full. It may have twice as much.
-  private static var pieceBytes: UInt64 { 4 << 20 }
-  /// The number of entries in a full piece. The clock of an idle cluster needs over two hours for them.
-  private static var pieceEntries: Int { 16_384 }
+/// The log archive's view of a replica's log.
+///
+/// `@unchecked Sendable`: confined to the replica's loop.
+final class ArchivableLog: AppliedLog, @unchecked Sendable {
+  /// The size from which an archived segment is full. It may have twice as much.
+  private static var segmentBytes: UInt64 { 4 << 20 }
+  /// The number of entries in a full segment. The clock of an idle cluster needs over two hours for them.
+  private static var segmentEntries: Int { 16_384 }
+
+  private let context: HostContext
+  private let disk: DiskQueue
+  private let machine: any HostedMachine
+  private let shutdown: Shutdown
+
+  init(_ context: HostContext, disk: DiskQueue, machine: any HostedMachine, shutdown: Shutdown) {
+    self.context = context
+    self.disk = disk
+    self.machine = machine
+    self.shutdown = shutdown
+  }
 
   var keeper: (any LogKeeper)? {
     get { shutdown.keeper }
@@ -38,25 +53,29 @@ extension ReplicaHost: AppliedLog {
   }
 
   var readableRange: ClosedRange<LogIndex>? {
-    guard let running else { return nil }
+    guard let running = context.running else { return nil }
     let (base, applied) = running.driver.withNode { ($0.baseIndex, $0.appliedIndex) }
     return base <= applied ? base...applied : nil
   }
 
-  func retainEntries(after index: LogIndex?) { running?.driver.retainEntries(after: index) }
+  func retainEntries(after index: LogIndex?) { context.running?.driver.retainEntries(after: index) }
 
-  /// Retains entries from the start. Counter-example to waiting for the schedule: a restarted node compacts while it
-  /// reapplies its log.
+  /// Retains entries from the start. Otherwise, a restarted node would compact its log while it reapplies it, before it
+  /// knows the schedule.
   func retainEntries(for applier: any DrivenApplier) {
     let state = machine.backups(in: applier)
     retainEntries(after: state?.storedSpan.map { LogIndex($0.stored) })
   }
 
   func timeOfChange(after index: LogIndex) -> UInt64? {
-    guard let running, let applied = readableRange?.upperBound, index < applied else { return nil }
+    guard let running = context.running, let applied = readableRange?.upperBound, index < applied else {
+      return nil
+    }
     // A new member may start from a snapshot, and be the only one left a few seconds later.
     if running.driver.withNode({ $0.configuration(at: applied)?.index }) ?? .zero > index { return 0 }
-    guard let entries = running.driver.withNode({ $0.entries(after: index, through: applied) }) else { return 0 }
+    guard let entries = running.driver.withNode({ $0.entries(after: index, through: applied) }) else {
+      return 0
+    }
     for entry in entries {
       guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
         continue
@@ -75,20 +94,27 @@ extension ReplicaHost: AppliedLog {
 
   func endOfPiece(after index: LogIndex) -> (last: LogIndex, isFull: Bool) {
     // If the log has dropped the next entry, the search below would never end.
-    guard let running, let range = readableRange, index >= range.lowerBound else { return (index, false) }
-    var last = range.upperBound
-    var (kept, earlier) = (Self.pieceBytes, last)
-    while case let next = running.driver.withNode({ $0.compactionIndex(keepingAppliedBytes: kept) }), next > index {
-      (last, earlier, kept) = (earlier, next, kept + Self.pieceBytes)
+    guard let running = context.running, let range = readableRange, index >= range.lowerBound else {
+      return (index, false)
     }
-    let limit = index.advanced(by: Self.pieceEntries)
-    return (min(last, limit), kept > Self.pieceBytes || last >= limit)
+    var last = range.upperBound
+    var earlier = last
+    var kept = Self.segmentBytes
+    while case let next = running.driver.withNode({ $0.compactionIndex(keepingAppliedBytes: kept) }),
+      next > index
+    {
+      last = earlier
+      earlier = next
+      kept += Self.segmentBytes
+    }
+    let limit = index.advanced(by: Self.segmentEntries)
+    return (min(last, limit), kept > Self.segmentBytes || last >= limit)
   }
 
   func readEntries(
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void
   ) {
-    guard let running, !isStopped else { return handler([]) }
+    guard let running = context.running, !context.isStopped else { return handler([]) }
     let border = min(max(after, running.driver.withNode { $0.loadedBase }), through)
     let loaded = Array(running.driver.withNode { $0.entries(after: border, through: through) } ?? [])
     guard after < border else { return handler(loaded) }
@@ -96,7 +122,7 @@ extension ReplicaHost: AppliedLog {
       try store.entries(after: after, through: border).map { Array($0) + loaded } ?? []
     } then: { [weak self] result in
       handler((try? result.get()) ?? [])
-      if case .failure(let error) = result, let self, !isStopped { fail(error) }
+      if case .failure(let error) = result, let self, !context.isStopped { context.inputs?.fail(error) }
     }
   }
 }

@@ -1,16 +1,23 @@
 import RaftCore
 
-// A cluster's time that differs from its members' clocks, and its correction.
-
-extension ReplicaHost {
+/// Finds a cluster's time that differs from its members' clocks, and computes its correction.
+final class ClusterClock {
   /// The largest error that is no problem, in milliseconds. Clocks that count as equal may differ by half of it.
   private static var timeErrorMax: UInt64 { 2 * ClusterVerdict.clockMillisecondsMax }
 
-  var timeOffset: TimeOffset { running?.driver.timeOffset ?? .zero }
+  private let context: HostContext
+  private let machine: any HostedMachine
+
+  init(_ context: HostContext, machine: any HostedMachine) {
+    self.context = context
+    self.machine = machine
+  }
+
+  var offset: TimeOffset { context.running?.driver.timeOffset ?? .zero }
 
   /// Returns the problem of the cluster's time, if this node leads.
-  func problemOfTime(_ status: NodeStatus) -> Problem? {
-    guard running?.driver.isLeader == true, let error = running?.driver.timeError,
+  func problem(_ status: NodeStatus) -> Problem? {
+    guard context.running?.driver.isLeader == true, let error = context.running?.driver.timeError,
       error.magnitude > Self.timeErrorMax
     else { return nil }
     // Readings that wait on a narrow link make the other clocks look slow.
@@ -21,7 +28,7 @@ extension ReplicaHost {
       machine.hasShortcuts
       ? "keys keep their remaining lifetimes"
       : "that moves ApplyContext.timeOfDay, and never ApplyContext.time"
-    let canCorrect = running?.driver.configuration.level ?? 0 >= FeatureLevel.ofTimeOffsets
+    let canCorrect = context.running?.driver.configuration.level ?? 0 >= FeatureLevel.ofTimeOffsets
     return Problem(
       .clusterTime, at: nil,
       "The cluster's time is \(Prose.time(error.magnitude)) \(distance) the clocks of its members, "
@@ -32,23 +39,14 @@ extension ReplicaHost {
       commands: [Prose.command("raftnode", "clock", "correct", "--ip", status.address)])
   }
 
-  /// Sets the cluster's time of day to the clocks that most members agree on. The handler learns whether it was wrong.
-  func correctTime(then handler: @escaping (Result<Bool, ReplicaError>) -> Void) {
-    whenCurrent(within: nil) { [self] result in
-      if case .failure(let error) = result { return handler(.failure(error)) }
-      proposeCorrection(then: handler)
+  /// Returns the offset that sets the cluster's time of day to the clocks that most members agree on; nil if the time is
+  /// right. Call this only while the state is current.
+  func correctedOffset() -> Result<TimeOffset?, ReplicaError> {
+    guard let error = context.withDriver({ $0.timeError }) ?? nil else {
+      return .failure(.notExecuted(.notReady))
     }
-  }
-
-  private func proposeCorrection(then handler: @escaping (Result<Bool, ReplicaError>) -> Void) {
-    guard let error = withDriver({ $0.timeError }) ?? nil else {
-      return handler(.failure(.notExecuted(.notReady)))
-    }
-    guard error.magnitude > ClusterVerdict.clockMillisecondsMax else { return handler(.success(false)) }
+    guard error.magnitude > ClusterVerdict.clockMillisecondsMax else { return .success(nil) }
     // The entry has the whole offset. With a difference, two operators at once would correct the time twice.
-    let offset = TimeOffset(milliseconds: timeOffset.milliseconds &- error)
-    write(
-      .timeOffset, session: .none, level: FeatureLevel.ofTimeOffsets, within: nil,
-      command: { offset.encode(into: &$0) }, then: { handler($0.map { _ in true }) })
+    return .success(TimeOffset(milliseconds: offset.milliseconds &- error))
   }
 }

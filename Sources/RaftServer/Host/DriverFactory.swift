@@ -1,0 +1,51 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+
+/// Makes the drivers of a host: one after a restart or on entering a cluster, and another whenever the node starts over.
+final class DriverFactory {
+  /// The applier that the next driver starts with; nil while a driver exists.
+  var applier: (any DrivenApplier)?
+  private let context: HostContext
+  /// An applier in its initial state.
+  private let blank: any DrivenApplier
+  /// The directory of the store; nil if it has none.
+  private let directory: String?
+  private var random: RandomSource
+
+  init(
+    _ context: HostContext, blank: any DrivenApplier, applier: any DrivenApplier, directory: String?,
+    random: RandomSource
+  ) {
+    self.context = context
+    self.blank = blank
+    self.applier = applier
+    self.directory = directory
+    self.random = random
+  }
+
+  /// Returns an ID for a node that starts over.
+  func makeNodeID() -> NodeID { NodeID(max(random.next(), 1)) }
+
+  func makeDriver(from recovered: RecoveredState<Bytes>, keepsLog: Bool, now: Moment) throws(RecoveryError)
+    -> Driver
+  {
+    try Driver(
+      id: context.identity.node, boot: context.identity.boot, address: context.address, blank: blank,
+      applier: applier,
+      recovered: recovered, keepsLogBehindSnapshot: keepsLog, options: context.options, seed: random.next(),
+      now: now)
+  }
+
+  /// Gives a new driver its history and the files of its checks. Call this before any input.
+  func prepare(_ driver: inout Driver, in cluster: ClusterID?, history: HistoryRecord, space: VolumeSpace?) {
+    let identity = context.identity
+    driver.adaptToRealLinks()
+    driver.setVolumeSpace(space)
+    driver.resumeHistory(from: history, on: CheckFolder(forHistoryIn: directory, of: identity.node, cluster))
+    guard let path = context.options.checks?.folder, let cluster else { return }
+    let folder = CheckFolder(
+      path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
+    driver.resumeChecks(from: folder.record(), on: folder)
+  }
+}

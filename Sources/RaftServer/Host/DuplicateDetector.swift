@@ -1,0 +1,93 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+
+/// Dials the peers, and watches the handshakes for a second cluster, or for a second process under one ID.
+final class DuplicateDetector {
+  private var strangers: Strangers
+  private let context: HostContext
+
+  init(_ context: HostContext) {
+    self.context = context
+    strangers = Strangers(context.options.transport)
+  }
+
+  /// Dials the peers. A member that starts at a new address first dials only its former one, and so sends nothing to others.
+  ///
+  /// Otherwise, a copy that is closer to the leader than to its original could acknowledge an entry in the original's name,
+  /// and then stop. The entry would be committed without a majority.
+  func connect(to addresses: [String]) {
+    guard strangers.mayBeCopy, let former = recordedAddress, former != context.address else {
+      if context.running != nil { strangers.mayBeCopy = false }
+      return context.transport.setPeers(addresses)
+    }
+    context.transport.setPeers([former])
+  }
+
+  /// Handles the end of an attempt to dial, whatever its result is.
+  func didDial(_ other: String) {
+    guard strangers.mayBeCopy, !context.isStopped, other == recordedAddress else { return }
+    strangers.mayBeCopy = false
+    context.withCluster { $0.refreshPeers() }
+  }
+
+  /// Records that a node of this cluster answers at an address.
+  func noteLink(to address: String) { strangers.noteFriend(at: address) }
+
+  func problems(of status: NodeStatus) -> [Problem] {
+    strangers.problems(of: status, now: context.loop.milliseconds)
+  }
+
+  func refused(byAddress address: String, _ refusal: Refusal) {
+    defer { didDial(address) }
+    if refusal.code == .sameNode { return didDialOwnID(at: address, refusal) }
+    note(refusal, at: address)
+    if refusal.code == .wrongCluster { context.withCluster { $0.isElsewhere(address) } }
+  }
+
+  func refusedInbound(address: String, _ refusal: Refusal) {
+    guard refusal.code == .sameNode, address != context.address else { return note(refusal, at: address) }
+    // The caller is the original if the cluster knows this node at the caller's address.
+    let (copy, original) =
+      address == recordedAddress ? (context.address, address) : (address, context.address)
+    log(strangers.noteCopy(at: copy, of: original, now: context.loop.milliseconds))
+  }
+
+  func noteCall(from peer: RemotePeer) {
+    strangers.noteFriend(at: peer.address)
+    guard let member = context.running?.driver.configuration.member(peer.node) else { return }
+    log(strangers.noteCall(of: member, from: (peer.boot, peer.address), now: context.loop.milliseconds))
+  }
+
+  private var recordedAddress: String? {
+    context.running?.driver.configuration.member(context.identity.node)?.address
+  }
+
+  /// Stops this node if another process has its ID at the address that the cluster knows.
+  ///
+  /// Otherwise, when the original restarts, the copy could replace it with an outdated log and vote.
+  private func didDialOwnID(at other: String, _ refusal: Refusal) {
+    guard other == recordedAddress, !context.identity.isOwnEcho(refusal) else {
+      note(refusal, at: other)
+      context.withCluster { $0.stopProbing(other) }
+      return
+    }
+    let reason =
+      "its directory is a copy of that of \(other); start this node with an empty directory"
+    context.report(.storeFailed(reason: FailureCause.copy.label(reason)))
+    // Last words would be taken for those of the original.
+    context.inputs?.stop(isFailing: true)
+  }
+
+  private func note(_ refusal: Refusal, at other: String) {
+    guard refusal.code == .wrongCluster else {
+      return context.report(.refused(address: other, reason: refusal.message))
+    }
+    guard strangers.noteForeign(at: other, now: context.loop.milliseconds) else { return }
+    context.report(.refused(address: other, reason: "\(refusal.message). \(Problem.wayToOneCluster)"))
+  }
+
+  private func log(_ problem: Problem?) {
+    if let problem { context.report(.violation(from: problem.node ?? context.address, reason: problem.line)) }
+  }
+}

@@ -1,0 +1,69 @@
+import RaftCore
+import RaftStore
+
+/// A store and the data recovered from it.
+struct OpenedStore<Machine: StateMachine>: Sendable {
+  let store: any LogStore & SnapshotStore
+  let kind: StoreKind
+  /// The node's identity from now on.
+  let identity: NodeIdentity
+  /// The state that the node starts from; nil if it isn't in a cluster yet.
+  let recovered: RecoveredState<Bytes>?
+  /// The applier as of `recovered.appliedIndex`.
+  var applier: Applier<Machine>
+  let keepsLogBehindSnapshot: Bool
+  /// The directory of the store; nil if it has none.
+  let folder: String?
+  var history = HistoryRecord()
+
+  /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
+  ///
+  /// - Throws: `StoreError` if the data can't be read, is inconsistent, or belongs to another node.
+  init(
+    _ store: consuming any LogStore & SnapshotStore, _ kind: StoreKind, blank: Applier<Machine>,
+    address: String, newNode: NodeID, folder: String? = nil
+  ) throws(StoreError) {
+    var store = store
+    self.kind = kind
+    self.folder = folder
+    var recovered: RecoveredState<Bytes>?
+    if var sparing = store as? any SparingStore {
+      recovered = try sparing.recover(isSparing: Machine.self is any StoredStateMachine.Type)
+      store = sparing
+    } else {
+      recovered = try store.recover()
+    }
+    if let known = try store.identity() {
+      if recovered != nil {
+        guard known.cluster != nil else {
+          throw .corrupt("the data directory has a Raft log, but no cluster id")
+        }
+      }
+      // An initial member is a member even if it stopped before it learned of its cluster.
+      identity = NodeIdentity(
+        node: known.node, cluster: known.cluster, address: address, isJoining: known.isJoining)
+      if known.address != address { try store.setIdentity(identity) }
+    } else {
+      guard recovered == nil else {
+        throw .corrupt("the data directory has a Raft log, but the node's identity record is missing")
+      }
+      identity = NodeIdentity(node: newNode, cluster: nil, address: address)
+      try store.setIdentity(identity)
+    }
+    applier = try Self.applier(from: blank, &recovered, in: &store)
+    applier.state?.reclaimSpace(keeping: applier.machine.dataBytes)
+    self.recovered = recovered
+    keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
+    self.store = store
+    guard let recovered else { return }
+    let stored = CheckFolder(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
+    history = HistoryRecord(stored, continuedBy: recovered, in: store)
+  }
+
+  private static func applier(
+    from blank: Applier<Machine>, _ recovered: inout RecoveredState<Bytes>?,
+    in store: inout some LogStore & SnapshotStore
+  ) throws(StoreError) -> Applier<Machine> {
+    try Applier.starting(from: blank, &recovered, in: &store)
+  }
+}
