@@ -8,6 +8,7 @@ extension ReplicaHost {
   func checkInvariants() {
     #if DEBUG
     assert(loop.isCurrent, "a replica is used on its event loop only")
+    assert(context.running === running && context.identity == identity, "the parts see the current node")
     assert(tasksUnderWay == 0 || tasksUnderWay == 1, "the store has one task at a time")
     assert(tasksUnderWay == 0 || disk.isDetached, "a store on the loop ends its tasks at once")
     assert(measurements.metrics.pendingWrites >= 0, "each write ends once")
@@ -16,13 +17,13 @@ extension ReplicaHost {
       return assert(writers.isEmpty && readers.isEmpty, "every request ends with its driver")
     }
     assert(!isStopped, "a stopped replica has no driver")
-    assert(first == nil, "only the driver has the applier")
+    assert(driverFactory.applier == nil, "only the driver has the applier")
     assert(
       isMachineBusy || !running.driver.isMachineBusy, "the applier is lent only while the state machine works"
     )
     assert(
-      running.driver.core.disk.writingSince == nil || tasksUnderWay > 0, "the store has the driver's write")
-    assert(running.driver.core.readQueue.views <= longReads.count, "each frozen view has a running query")
+      !running.driver.isWriting || tasksUnderWay > 0, "the store has the driver's write")
+    assert(running.driver.viewCount <= longReads.count, "each frozen view has a running query")
     assert(
       !isApplyingPutOff || tasksUnderWay > 0 || isMachineBusy || isFlushScheduled,
       "a flush will follow that applies the postponed entries")

@@ -3,18 +3,7 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-// The callers of reads, and the threads for the driver's `ReadAction`s.
-
-/// The threads that query frozen views.
-struct LongReads {
-  var idle: [EventLoop] = []
-  /// The queries at work. They may outlast the driver.
-  var running: [(ticket: UInt64, query: LongQuery)] = []
-  /// The tickets of the reads whose clients have hung up.
-  var forsaken: Set<UInt64> = []
-
-  var count: Int { running.count }
-}
+// The callers of reads, and the driver's `ReadAction`s.
 
 extension ReplicaHost {
   /// Accepts a read. Returns its ticket, or nil if it has ended already.
@@ -29,9 +18,8 @@ extension ReplicaHost {
       return nil
     }
     beginInput(running)
-    let deadline = running.driver.core.requestDeadline(in: milliseconds)
-    let ticket = running.driver.core.submitRead(
-      deadline: deadline, isLinearizable: isLinearizable, isShared: clients > 1)
+    let ticket = running.driver.submitRead(
+      within: milliseconds, isLinearizable: isLinearizable, isShared: clients > 1)
     waiter.begin = latestTime
     if isLinearizable { waiter.clients = clients }
     waiter.mayAwaitTick = isLinearizable
@@ -53,7 +41,7 @@ extension ReplicaHost {
       loop.awaitWorkAside()
     }
     var result = Result<Machine.Answer, ReplicaError>.failure(.notExecuted(.stopping))
-    let moment = running.driver.core.readMoment()
+    let moment = running.driver.readMoment()
     func ask(_ applier: inout any DrivenApplier) -> StoreError? {
       if let shortcuts = machine.shortcuts {
         applier.lendMachine(as: Machine.self) { state, _ in
@@ -65,7 +53,7 @@ extension ReplicaHost {
       return applier.failure
     }
     let failure = isLent ? ask(&running.job.applier) : ask(&running.driver.ownApplier)
-    return failure ?? running.driver.core.obstacle == nil ? result : .failure(.notExecuted(.stopping))
+    return failure == nil && !running.driver.hasUnreadableEntry ? result : .failure(.notExecuted(.stopping))
   }
 
   /// The maximum time by which the state machine may be out of date, in milliseconds; nil if unknown.
@@ -94,8 +82,8 @@ extension ReplicaHost {
       readClock()
       now = latestTime
     }
-    if running.driver.core.reads.needsTick { proposeTick(running) }
-    if now - begin >= 1_000_000 { noticeDiskSpeed(running) }
+    if running.driver.needsTick { proposeTick(running) }
+    if now - begin >= 1_000_000 { prefetcher.noticeDiskSpeed(running) }
     // During a slow query, the stand-in may have received entries that it couldn't apply.
     if usesMachine, running.driver.hasReadActions || now - begin >= 1_000_000 { scheduleFlush() }
   }
@@ -103,16 +91,16 @@ extension ReplicaHost {
   /// Ends a read, and stops its query if that runs on a view.
   @inline(never)
   func fail(read ticket: UInt64, _ error: ReplicaError) {
-    for read in longReads.running where read.ticket == ticket { read.query.abandon() }
+    longReads.abandon(ticket)
     readers.remove(ticket)?.fail(error)
   }
 
-  /// Ends the long reads of clients that have hung up, if others wait for a view. Counter-example to ending them at once: a
-  /// client that has closed only its sending side looks the same, and still expects its reply.
-  func displaceForsakenReads() {
-    guard !longReads.forsaken.isEmpty, let running else { return }
-    longReads.forsaken = longReads.forsaken.filter { readers[$0] != nil }
-    for ticket in running.driver.core.readQueue.obstacles(among: longReads.forsaken)
+  /// Ends the long reads of clients that have disconnected, but only if others wait for a view. Otherwise, a client
+  /// that has closed only its sending side would lose the reply that it still expects.
+  func displaceDisconnectedReads() {
+    guard longReads.hasDisconnectedClients, let running else { return }
+    let disconnected = longReads.disconnectedReads { readers[$0] != nil }
+    for ticket in running.driver.readsBlockingViews(among: disconnected)
     where waiter(for: ticket).begin + 1_000_000_000 <= loop.nanoseconds {
       cancel(ticket)
     }
@@ -126,14 +114,14 @@ extension ReplicaHost {
   private func answer(_ ticket: UInt64, in running: Running, at now: UInt64) {
     let waiter = waiter(for: ticket)
     summarizeRarely(running, at: now / 1_000_000)
-    var moment = running.driver.core.readMoment()
+    var moment = running.driver.readMoment()
     (moment.mayAwaitTick, moment.isMemoryTight) = (waiter.mayAwaitTick, memory.isTight)
     var attempt = ReadAttempt.tooLong
     running.driver.lend(forQuery: &running.job)
     useMachine { attempt = waiter.run(on: &running.job.applier, at: moment) }
     if attempt == .needsTick {
       waiter.mayAwaitTick = false
-      running.driver.core.postponeQueryUntilTick()
+      running.driver.postponeQueryUntilTick()
     } else if waiter.clients > 0 {
       measurements.metrics.readDurations.record(now &- min(now, waiter.begin), times: UInt64(waiter.clients))
     }
@@ -146,12 +134,12 @@ extension ReplicaHost {
   /// Proposes one tick for all reads that need one, unless a tick is under way.
   @inline(never)
   private func proposeTick(_ running: Running) {
-    guard let tick = machine.tick, let ticket = running.driver.core.submitTick(tick) else { return }
+    guard let tick = machine.tick, let ticket = running.driver.submitTick(tick) else { return }
     scheduleFlush()
     whenEnded(ticket) { [weak self, driver = driversEnded] result in
       guard let self, driver == driversEnded, let running = self.running else { return }
       let failure: ReplicaError.Reason? = if case .failure(let error) = result { error.reason } else { nil }
-      running.driver.core.didEndTick(failure: failure)
+      running.driver.didEndTick(failure: failure)
       scheduleFlush()
       proposeTick(running)
     }
@@ -161,7 +149,7 @@ extension ReplicaHost {
     let state = running.driver.freeApplier.state
     let view = state?.view()
     let long = LongQuery { [budget = YieldBudget()] in budget.yield() }
-    let moment = running.driver.core.readMoment()
+    let moment = running.driver.readMoment()
     // The replica is about to stop if there is no view.
     guard state == nil || view != nil,
       let query = waiter(for: ticket).detach(
@@ -172,24 +160,31 @@ extension ReplicaHost {
     }
     // The view is released before the loop learns of the end, because the store may then be closed.
     let frozen = Parcel((consume query, view))
-    let thread =
-      longReads.idle.popLast()
-      ?? EventLoop.inBackground(label: "raftnode.read", isAwaited: true, beside: loop)
-    longReads.running.append((ticket, long))
-    thread.async { [self, driver = driversEnded, budget = memory.budget] in
-      let failure = frozen.open().flatMap { query, view -> StoreError? in
-        if let budget { budget.reading(while: { long.isWanted }, query) } else { query() }
-        return view?.failure
+    longReads.start(frozen, as: long, ticket: ticket) { [self, driver = driversEnded] failure in
+      if let failure, !isStopped { fail(failure) }
+      if driver == driversEnded, self.running?.driver.didReadOnView(ticket) == true {
+        readers.remove(ticket)?.succeed()
       }
-      loop.async { [self] in
-        longReads.idle.append(thread)
-        longReads.running.removeAll { $0.query === long }
-        if let failure, !isStopped { fail(failure) }
-        if driver == driversEnded, self.running?.driver.didReadOnView(ticket) == true {
-          readers.remove(ticket)?.succeed()
-        }
-        if isStopped { noticeMachine() } else { scheduleFlush() }
-      }
+      if isStopped { noticeMachine() } else { scheduleFlush() }
     }
+  }
+
+  // MARK: - Backups
+
+  func appliedBackups<Machine>(of machine: MachineAccess<Machine>) -> Result<BackupState, ReplicaError> {
+    if let own = machine.ownBackups { return readStale(own.query, of: machine).map(own.state) }
+    guard let running, replay == nil, !running.driver.isWithdrawn else {
+      return .failure(.notExecuted(reasonNotRunning))
+    }
+    if !running.driver.isMachineBusy {
+      running.backups = running.driver.ownApplier.backupState ?? BackupState()
+    }
+    return running.backups.map { .success($0) } ?? .failure(.notExecuted(.busy))
+  }
+
+  /// Accepts a linearizable read without a query, because no query exists that every machine knows.
+  func whenCurrent(within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void)
+  {
+    read(CurrentWaiter(result: .success(()), handler: handler), within: milliseconds)
   }
 }

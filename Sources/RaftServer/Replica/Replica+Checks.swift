@@ -40,7 +40,7 @@ extension Replica {
   /// Starts a check, like ``checkStates()``.
   package func beginCheck() -> Result<LogIndex, MembershipError> {
     loop.preconditionOnLoop()
-    if let obstacle = host.obstacleToLeading { return .failure(obstacle) }
+    if let obstacle = host.members.obstacleToLeading { return .failure(obstacle) }
     guard host.options.checks != nil else {
       return .failure(.waiting(reason: "verification is turned off on the leader"))
     }
@@ -70,7 +70,7 @@ extension Replica {
   ) {
     loop.preconditionOnLoop()
     guard let reader = host.disk.reader,
-      let state = host.withDriver({ $0.core.checks.useKeptState(at: index, in: $0.core.situation) }) ?? nil
+      let state = host.withDriver({ $0.useCheckedState(at: index) }) ?? nil
     else { return handler(nil) }
     reader.read(state) { [loop, host] state in
       let value = (state.machine as? Machine).map(body)
