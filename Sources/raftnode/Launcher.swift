@@ -54,7 +54,7 @@ struct Launcher {
         }
       }
       let provision = try settings.provision.map(ProvisionFile.read)
-      let port = try clientPort(expectingUsers: provision?.restrictsDefault == true)
+      let port = try clientPort(expecting: provision)
       let isRestored = try staging.install()
       let replica = try await start(security?.first, port, isRestored: isRestored)
       let tasks = [
@@ -107,11 +107,14 @@ struct Launcher {
       """)
   }
 
-  private func clientPort(expectingUsers: Bool) throws -> ClientPort {
+  private func clientPort(expecting provision: ProvisionFile?) throws -> ClientPort {
     let port = try ClientPort(settings.clients, process: { .current })
     port.masterName = settings.masterName
     if settings.showsKeysToAll { port.showKeysToAll() }
-    port.expectsUsers = expectingUsers
+    if let provision {
+      port.expectsUsers = provision.restrictsDefault
+      port.pendingUsers = provision.users
+    }
     return port
   }
 

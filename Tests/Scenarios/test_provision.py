@@ -1,6 +1,7 @@
 """Clusters that get their users, settings, backups and first data from options, without a command."""
 
 import http.client
+import json
 import os
 import shutil
 from collections.abc import Iterator
@@ -133,6 +134,59 @@ def test_only_the_file_opens_the_cluster_again(raftnode: Path) -> None:
             eventually("anyone may read", lambda: not client.call("GET", "a").is_error)
 
 
+def test_former_credentials_fail_until_the_file_is_applied(raftnode: Path) -> None:
+    """As after a restore, the stored users aren't the declared ones. Without a majority, that lasts."""
+    users = ["root", "rotated", "demoted", "unprotected", "removed", "undeclared"]
+    passwords = {"rotated": "former", "unprotected": "any"}
+    with Cluster(raftnode, starts=False) as cluster:
+        node, *others = cluster.nodes
+        declare(cluster, "user add root --role admin --password-file ../password")
+        start(cluster.nodes)
+        for name in users[1:]:
+            rule = "nopass" if name == "unprotected" else f">{passwords.get(name, 'secret')}"
+            assert call(node, f"ACL SETUSER {name} on {rule} ~* &* +@all") == b"+OK\r\n"
+        assert call(node, "ACL SETUSER default off") == b"+OK\r\n"
+        assert [each.stop() for each in cluster.nodes] == [0, 0, 0]
+
+        roles = {"rotated": "admin", "demoted": "read", "unprotected": "admin"}
+        lines = [f"user add {name} --role {role} --password-file ../password\n" for name, role in roles.items()]
+        declare(cluster, f"{SECURE}{''.join(lines)}user remove removed")
+
+        def admitted() -> list[str]:
+            return [name for name in users if call(node, "PING", name, passwords.get(name, "secret")) == b"+PONG\r\n"]
+
+        node.start()
+        eventually("an unchanged user logs in", lambda: call(node, "PING") == b"+PONG\r\n")
+        assert admitted() == ["root", "undeclared"]
+        start(others)
+        eventually("the file is applied", lambda: probe(node))
+        assert admitted() == ["root", "demoted", "undeclared"]
+        assert call(node, "PING", "rotated") == b"+PONG\r\n"
+
+
+def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
+        (node,) = cluster.nodes
+        declare(cluster, SECURE)
+        start([node])
+
+        def problems() -> dict[str, JSON]:
+            command = f"RAFTNODE_PASSWORD=secret raftnode status --json --ip {node.address} --user root || true"
+            return {each["code"]: each for each in json.loads(shell.run(command))["troubles"]}
+
+        for text, code, reason in [
+            (f"{SECURE}config set maxmemory much", "provision_invalid", "line 3: maxmemory is 'much'"),
+            ("user add root --role read --password-file ../password", "provision_pending", "nobody could change"),
+        ]:
+            declare(cluster, text)
+            problem = eventually(f"status reports {code}", lambda code=code: problems().get(code), 30)
+            assert problem["node"] == node.address
+            assert reason in problem["what"]
+            assert problem["do"]
+            declare(cluster, SECURE)
+            eventually("the problem ends", lambda code=code: code not in problems())
+
+
 @pytest.mark.parametrize(
     ("text", "message"),
     [
@@ -228,6 +282,19 @@ def test_a_point_in_time_with_declared_users(raftnode: Path, archive: Archive, t
         start_among_strangers(cluster.nodes)
         assert [call(node, "GET stage") for node in cluster.nodes] == [b"$1\r\n2\r\n"] * 3
         eventually("backups resume", lambda: list(tmp_path.glob("*/*.snapshot")))
+
+
+def test_a_restored_default_user_admits_nobody(raftnode: Path, tmp_path: Path) -> None:
+    with Cluster(raftnode, 1) as original:
+        assert call(original.nodes[0], "ACL SETUSER root on >former ~* &* +@all", "default") == b"+OK\r\n"
+        assert call(original.nodes[0], "ACL SETUSER default -flushall", "default") == b"+OK\r\n"
+        operator = Place(original)
+        operator.environment |= {"RAFTNODE_USER": "root", "RAFTNODE_PASSWORD": "former"}
+        operator.run("snapshot", "save", tmp_path / "snapshot")
+    with restoring(raftnode, str(tmp_path / "snapshot")) as cluster:
+        declare(cluster, SECURE)
+        start_among_strangers(cluster.nodes)
+        assert [call(node, "SET a 1") for node in cluster.nodes] == [b"+OK\r\n"] * 3
 
 
 def test_a_failed_or_interrupted_restore_is_repeated(raftnode: Path, archive: Archive, tmp_path: Path) -> None:

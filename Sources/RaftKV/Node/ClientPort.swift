@@ -61,6 +61,12 @@ public final class ClientPort: @unchecked Sendable {
     set { context.access.expectsUsers = newValue }
   }
 
+  /// The declared users that the node has yet to apply. It rejects logins that they wouldn't allow. Set it like ``expectsUsers``.
+  package var pendingUsers: [DeclaredUser] {
+    get { context.access.pendingUsers }
+    set { context.access.pendingUsers = newValue }
+  }
+
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
   public func accept(
     _ replica: KeyValueReplica, _ connection: StreamConnection, _ firstBytes: Bytes

@@ -84,8 +84,18 @@ final class AccessControl: @unchecked Sendable {
   /// The number of logins with an unknown user or a wrong password.
   private(set) var failedLogins: UInt64 = 0
 
-  /// The users for anonymous clients while the cluster is open, or may be; nil to let them in.
-  private var closedUsers: UserTable?
+  /// The users for anonymous clients while the node expects other users than it has; nil to let them in.
+  private var closedUsers: UserTable? {
+    didSet { editionMask &+= 1 << 32 }
+  }
+  /// The part of ``edition`` that changes with what the node expects.
+  private var editionMask = 0
+
+  /// The declared users, until the node has applied them. Meanwhile, a client must satisfy both the stored user and the
+  /// declared one. Otherwise, the old passwords in a backup would work between the restore and the entry that replaces them.
+  var pendingUsers: [DeclaredUser] = [] {
+    didSet { editionMask &+= 1 << 32 }
+  }
 
   /// Whether the node keeps anonymous clients out until the cluster's own users do. Otherwise, anyone could use a new or
   /// restored cluster between its first election and the entry with its users.
@@ -95,7 +105,17 @@ final class AccessControl: @unchecked Sendable {
   }
 
   /// The users that the node has applied; nil if it doesn't know them, or expects others.
-  private var appliedUsers: UserTable? { summary?.users.flatMap { expectsUsers && $0.isOpen ? nil : $0 } }
+  private var appliedUsers: UserTable? {
+    guard let users = summary?.users else { return nil }
+    guard expectsUsers else { return users }
+    guard !users.isOpen else { return nil }
+    guard let declared = pendingUser(User.defaultName), let anonymous = users.entry(for: .anonymous) else {
+      return users
+    }
+    return declared.hasSameRules(as: anonymous.user) ? users : nil
+  }
+
+  private func pendingUser(_ name: Bytes) -> DeclaredUser? { pendingUsers.first { $0.name == name } }
 
   /// Connects to a replica. Only the first call has an effect, because there is only one replica.
   func attach(to replica: KeyValueReplica) {
@@ -130,13 +150,17 @@ final class AccessControl: @unchecked Sendable {
 
   /// Returns the users if the client's requests need checks, or nil if everything is allowed.
   func users(for login: Login) -> UserTable? {
-    guard login.isAnonymous, summary?.users?.isOpen ?? true else { return summary?.users }
-    if case .none = closedUsers { return nil }
-    return closedUsers
+    guard login.isAnonymous else { return summary?.users }
+    guard case .none = closedUsers else { return usersForAnonymousClients() }
+    return summary?.users?.isOpen ?? true ? nil : summary?.users
   }
 
+  /// This is out of line, so that only a node that expects users pays for it.
+  @inline(never)
+  private func usersForAnonymousClients() -> UserTable? { appliedUsers ?? closedUsers }
+
   /// A number that changes whenever the users that the node knows do.
-  var edition: Int { (summary?.usersEdition ?? 0) ^ (expectsUsers ? -1 : 0) }
+  var edition: Int { (summary?.usersEdition ?? 0) ^ editionMask }
 
   /// The users that the node knows, whether or not requests need checks.
   var knownUsers: UserTable { source?.users() ?? UserTable() }
@@ -164,13 +188,15 @@ final class AccessControl: @unchecked Sendable {
       return logInAgain(credentials, from: client, ifChangedSince: nil, then: handler)
     }
     let login = Login(user: user.name, generation: user.generation)
-    if user.hasNoPassword {
-      return handler(credentials.isPasswordAlone ? .failure(.notNeeded) : .success(login))
-    }
+    // Only a client that passes the usual check learns this result. Otherwise, it could guess passwords without a delay.
+    let isOutdated =
+      source.users() != nil && pendingUser(user.name)?.accepts(credentials.password, for: user) == false
+    let admission: Result<Login, LoginRefusal> = isOutdated ? .failure(.notReady) : .success(login)
+    if user.hasNoPassword { return handler(credentials.isPasswordAlone ? .failure(.notNeeded) : admission) }
     check(credentials, of: user, from: client) { [self] isRight in
       switch isRight {
       case nil: handler(.failure(.busy))
-      case true?: handler(.success(login))
+      case true?: handler(admission)
       case false? where isCurrent: refuse(as: .wrong, handler)
       case false?:
         logInAgain(credentials, from: client, ifChangedSince: user.generation, then: handler)
@@ -196,7 +222,7 @@ final class AccessControl: @unchecked Sendable {
   /// client must then be rejected, and never treated as `default`.
   private func login(certifiedAs name: Bytes) -> Login? {
     guard let user = source?.users()?[name]?.user, user.isOn, user.generation > 0 else { return nil }
-    return Login(user: name, generation: user.generation)
+    return pendingUser(name)?.isRemoved == true ? nil : Login(user: name, generation: user.generation)
   }
 
   /// Retries a login with the current users of the cluster. Counter-example to rejecting it at once: a client

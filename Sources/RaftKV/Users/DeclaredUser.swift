@@ -46,6 +46,23 @@ package struct DeclaredUser: Sendable {
     return UserTable(only: user)[name]?.rights.isAdministrator == true
   }
 
+  /// Whether the user must not exist.
+  var isRemoved: Bool { user == nil }
+
+  /// Returns whether a stored user has the declared flags and rules. It ignores passwords, whose hashes are slow to compare.
+  func hasSameRules(as current: User) -> Bool {
+    guard var wanted = user else { return false }
+    wanted.generation = current.generation
+    wanted.firstValidGeneration = current.firstValidGeneration
+    wanted.passwords = current.passwords
+    return wanted == current
+  }
+
+  /// Returns whether a login that a stored user accepts would be the same after the declared change.
+  func accepts(_ password: Bytes, for current: User) -> Bool {
+    hasSameRules(as: current) && (current.hasNoPassword || passwordDigest == SHA256Digest.of(password))
+  }
+
   /// Returns the change that the users need; nil if they need none. Each hash of the password takes a tenth of a second.
   package func change(in users: UserTable) throws(CommandError) -> UserChange? {
     let current = users[name]?.user

@@ -61,6 +61,10 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case mixedStores = "mixed_stores"
   case mixedVersions = "mixed_versions"
 
+  // The file of --provision
+  case provisionInvalid = "provision_invalid"
+  case provisionPending = "provision_pending"
+
   // Backups
   case backupFailed = "backup_failed"
   case backupLate = "backup_late"

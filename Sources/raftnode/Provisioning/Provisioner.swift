@@ -20,7 +20,10 @@ actor Provisioner {
   private let logger: Logger
   /// The cluster that has got the file. In-memory nodes can bootstrap another one while this process runs.
   private var appliedTo: ClusterID?
-  private var lastFaults: [String] = []
+  /// Whether the cluster has had the file's users at some time since the start.
+  private var hasAppliedUsers = false
+  /// The reason for each kind of problem, as it was last logged.
+  private var faults: [ProblemKind: String] = [:]
 
   init(_ file: ProvisionFile, _ replica: KeyValueReplica, _ port: ClientPort, _ logger: Logger) {
     self.file = file
@@ -33,18 +36,52 @@ actor Provisioner {
   func follow() async {
     while !Task.isCancelled {
       try? await replica.ready()
-      var faults: [String] = []
-      do { try await reload() } catch { faults.append("the changed file is ignored: \(error)") }
-      do { try await applyIfDue() } catch let error as ReplicaError where error.reason == .stopping {
+      do {
+        try await reload()
+        await clear(.provisionInvalid)
+      } catch {
+        await report(
+          .provisionInvalid, "the changed file is ignored: \(error)",
+          advice:
+            "Correct the file before the node restarts, or it won't start. The node reads it every second.")
+      }
+      do {
+        try await applyIfDue()
+        await clear(.provisionPending)
+      } catch let error as ReplicaError where error.reason == .stopping {
         // The next start applies the file.
       } catch {
-        faults.append("not applied yet: \((error as? CommandError)?.text ?? "\(error)")")
+        let reason = (error as? CommandError)?.text ?? "\(error)"
+        await report(.provisionPending, "not applied yet: \(reason)", advice: Self.advice(after: error))
       }
-      guard !Task.isCancelled else { return }
-      for fault in faults where !lastFaults.contains(fault) { logger.warning("--provision: \(fault)") }
-      lastFaults = faults
       try? await Task.sleep(for: .seconds(1))
     }
+  }
+
+  /// Returns the fix for a failure to apply the file; nil if the cluster is only unavailable, which other problems explain.
+  private static func advice(after error: any Error) -> String? {
+    switch (error as? ReplicaError)?.reason {
+    case .noLeader?, .notReady?, .deadline?, .leaderChanged?, .snapshot?, .busy?: nil
+    case .notSupportedYet?:
+      "Finish the rolling upgrade and remove --hold-level from all nodes, or remove the new declaration from the file."
+    default: "Change the file or the cluster accordingly. The node tries again every second."
+    }
+  }
+
+  /// Logs a fault if it is new. If it has advice, `status` shows it too.
+  private func report(_ kind: ProblemKind, _ fault: String, advice: String?) async {
+    guard !Task.isCancelled, faults.updateValue(fault, forKey: kind) != fault else { return }
+    logger.warning("--provision: \(fault)")
+    let address = await replica.status().address
+    // The fault may quote a long line, and the members exchange their problems every second.
+    let what = "--provision at \(address): \(fault.prefix(500))."
+    replica.raise(Problem(kind, at: address, what, advice: advice ?? ""), for: advice == nil ? 0 : nil)
+  }
+
+  private func clear(_ kind: ProblemKind) async {
+    guard faults.removeValue(forKey: kind) != nil else { return }
+    let address = await replica.status().address
+    replica.raise(Problem(kind, at: address, ""), for: 0)
   }
 
   private func reload() async throws {
@@ -54,7 +91,10 @@ actor Provisioner {
     guard let changed else { return }
     file = changed
     appliedTo = nil
-    replica.loop.async { [port] in port.expectsUsers = changed.restrictsDefault }
+    replica.loop.async { [port, hasAppliedUsers] in
+      port.expectsUsers = changed.restrictsDefault
+      if !hasAppliedUsers { port.pendingUsers = changed.users }
+    }
   }
 
   private func applyIfDue() async throws {
@@ -65,6 +105,8 @@ actor Provisioner {
     }
     do {
       while try await !applyUsers() {}
+      hasAppliedUsers = true
+      replica.loop.async { [port] in port.pendingUsers = [] }
       try await applySettings()
       for change in file.backups?.changes(in: try await replica.backups()) ?? [] {
         try await propose(.backup(change))
