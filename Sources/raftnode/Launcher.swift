@@ -25,15 +25,14 @@ struct Launcher {
   /// Returns when the node has stopped.
   func run() async -> ExitStatus {
     // This comes first, so that a signal during startup can't kill a half-started process.
-    let signals = ProcessSignals()
-    guard let source = settings.restoreSource else { return await runReplica(until: signals) }
-    // A signal that stops the empty replica must also stop the restored one.
-    let laterSignals = ProcessSignals()
+    let signals = ProcessSignals.observe()
+    guard let source = settings.restoreSource else { return await runReplica(until: signals.first) }
     let restore = FirstRestore(from: source, in: staging, at: plan.address, logger)
-    let status = await runReplica(until: signals, restore: restore)
+    let status = await runReplica(until: signals.first, restore: restore)
     switch await restore.finish() {
     case .unused: return status
-    case .restored: return await runReplica(until: laterSignals)
+    // A signal that was meant for the empty replica must also stop the restored one.
+    case .restored: return await runReplica(until: signals.second)
     // `_exit` skips the cleanup of the database library, which the restoring thread still uses.
     case .running: _exit(status.rawValue)
     case .failed(let error):
@@ -42,7 +41,8 @@ struct Launcher {
     }
   }
 
-  private func runReplica(until signals: ProcessSignals, restore: FirstRestore? = nil) async -> ExitStatus {
+  private func runReplica(until signals: AsyncStream<Int32>, restore: FirstRestore? = nil) async -> ExitStatus
+  {
     do {
       if let refusal { throw UsageError(refusal) }
       ResolverWarnings.send { [logger] text in DispatchQueue.global().async { logger.warning("\(text)") } }

@@ -297,6 +297,30 @@ def test_a_restored_default_user_admits_nobody(raftnode: Path, tmp_path: Path) -
         assert [call(node, "SET a 1") for node in cluster.nodes] == [b"+OK\r\n"] * 3
 
 
+def test_a_signal_between_the_empty_and_the_restored_replica(raftnode: Path, archive: Archive) -> None:
+    with restoring(raftnode, archive[0].address, "latest") as cluster:
+        first, *others = cluster.nodes
+        file = first.folder / "provision"
+        file.touch()
+        first.start(extra=["--provision", file.name])
+        eventually("the empty replica runs", first.status)
+        # The restored replica can't start while the node waits for this pipe.
+        file.unlink()
+        os.mkfifo(file)
+        for node in others:
+            node.start()
+        eventually("the empty replica has stopped", lambda: "restored; starting" in first.log)
+        assert first.process
+        first.process.terminate()
+        with file.open("r+b", buffering=0):
+            save(file, "")
+        assert first.await_end() == 0
+        assert "stopping on SIGTERM" in first.log
+
+        start([first])
+        assert stage(first) == b"3"
+
+
 def test_a_failed_or_interrupted_restore_is_repeated(raftnode: Path, archive: Archive, tmp_path: Path) -> None:
     source = tmp_path / "snapshot"
     with restoring(raftnode, str(source)) as cluster:

@@ -25,7 +25,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
   /// Follows the replica, and returns when it has stopped.
   ///
   /// - Parameter place: The address at which the replica listens, for the service manager.
-  package func run(at place: String, until signals: ProcessSignals) async -> ExitStatus {
+  package func run(at place: String, until signals: AsyncStream<Int32>) async -> ExitStatus {
     // The node is ready even without a leader. Otherwise, the first of three machines would wait for the
     // others, and appear to hang.
     Supervisor.tell([("READY", "1"), ("STATUS", "listens at \(place)")])
@@ -41,9 +41,9 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
   }
 
   /// Shuts the node down cleanly on the first signal, and at once on the second.
-  private func stop(on signals: ProcessSignals) async {
+  private func stop(on signals: AsyncStream<Int32>) async {
     var isStopping = false
-    for await number in signals.received {
+    for await number in signals {
       guard number != SIGHUP else {
         if let security {
           logger.info("reloading the certificate and key files on SIGHUP")
