@@ -216,6 +216,15 @@ def test_of_two_stopping_nodes_one_serves_until_the_other_is_back(pods: Pods) ->
     assert [first.await_end(), third.await_end()] == [0, 0]
 
 
+def test_a_cluster_can_shut_down_while_a_node_is_down(pods: Pods) -> None:
+    first, second, third = pods.deploy(3, *unattended())
+    pods.delete(first)
+    terminate(second)
+    pods.await_problem(third, "stop_waits")
+    terminate(third)
+    assert [second.await_end(), third.await_end()] == [0, 0]
+
+
 @pytest.mark.parametrize(("limit", "status"), [("2s", 0), ("1h", 128 + signal.SIGTERM)])
 def test_the_timeout_or_a_second_signal_ends_the_wait(pods: Pods, limit: str, status: int) -> None:
     first, second, third = pods.deploy(3, "--safe-stop", limit)

@@ -96,6 +96,8 @@ struct SafeStop: Sendable {
   }
 
   /// Returns whether waiting protects nothing, because the whole cluster is stopping or has no majority.
+  ///
+  /// A voter that is down counts as stopping. Otherwise, the shutdown of a degraded cluster would take the whole timeout.
   private mutating func isFutile(_ status: NodeStatus, now: UInt64) -> Bool {
     let voters = status.members.filter(\.isVoter)
     let running = voters.count(where: \.isReachable)
