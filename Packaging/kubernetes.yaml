@@ -148,7 +148,7 @@ spec:
             - name: RAFTNODE_LISTEN
               value: "0.0.0.0:5000"
             - name: RAFTNODE_REMOVE_DEAD_AFTER
-              value: "2m"
+              value: "30s"
             - name: RAFTNODE_CONFIG
               value: /run/raftnode/options
             - name: RAFTNODE_PROVISION

@@ -45,7 +45,7 @@ struct Launcher {
   {
     do {
       if let refusal { throw UsageError(refusal) }
-      ResolverWarnings.send { [logger] text in DispatchQueue.global().async { logger.warning("\(text)") } }
+      logResolverWarnings()
       let security = try settings.security.map { files throws(UsageError) in
         try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
           [settings] in
@@ -94,6 +94,19 @@ struct Launcher {
     guard let files = settings.security else { return }
     _ = try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
       TransportSecurity($0)
+    }
+  }
+
+  /// Most names in `--other-peers` belong to nodes that may never exist, so their absence is no reason for a warning.
+  private func logResolverWarnings() {
+    let unknownName = String(cString: gai_strerror(EAI_NONAME))
+    let expected = settings.replica.automation.otherPeers.compactMap { try? Endpoint($0).host }
+      .filter { host in !plan.peers.contains { $0.host == host } }
+      .map { "\(TransportError.cannotResolve(host: $0, reason: unknownName))" }
+    ResolverWarnings.send { [logger] text in
+      DispatchQueue.global().async {
+        logger.log(level: expected.contains(text) ? .debug : .warning, "\(text)")
+      }
     }
   }
 

@@ -138,6 +138,18 @@ def test_empty_nodes_find_a_survivor_that_does_not_dial_them(pods: Pods) -> None
     pods.expect_data(*empty)
 
 
+def test_only_the_missing_names_of_peers_cause_warnings(pods: Pods) -> None:
+    node, peer, other = pods.nodes[:3]
+    node.arguments = ["--store", "database", "--peers", peer.address, "--other-peers", other.address]
+    node.arguments += ["--log-level", "debug"]
+    pods.start(node)
+    for host, level in [("pod1.test", "warning"), ("pod2.test", "debug")]:
+        pattern = f".*'{host}' cannot be resolved.*"
+        lines = eventually(f"the log names {host}", lambda pattern=pattern: re.findall(pattern, node.log))
+        assert level in lines[0].lower()
+    assert not re.findall(r"(?i).*warning.*pod2\.test.*", node.log)
+
+
 @pytest.mark.parametrize("source", ["status", "log"])
 def test_the_advice_works_in_a_pod_that_lost_its_volume(pods: Pods, source: str) -> None:
     node = pods.deploy(3)[1]

@@ -73,7 +73,7 @@ securityContext:
   value: "true"
 - name: RAFTNODE_SAFE_STOP
   value: {{ int .Values.safeStopSeconds }}s
-{{- range $option, $value := dict "listen" "0.0.0.0:5000" "auto-replace" "true" "bootstrap-wait" "5s" "remove-dead-after" "2m" }}
+{{- range $option, $value := dict "listen" "0.0.0.0:5000" "auto-replace" "true" "bootstrap-wait" "5s" "remove-dead-after" "30s" }}
 {{- if not (hasKey ($.Values.options | default dict) $option) }}
 - name: RAFTNODE_{{ upper $option | replace "-" "_" }}
   value: {{ quote $value }}
