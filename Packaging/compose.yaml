@@ -4,7 +4,7 @@
 #   redis-cli -p 5001 set color blue
 #   docker compose --file Packaging/compose.yaml exec node1 raftnode status
 #
-# Sentinel and Cluster clients are sent to the published ports. If yours run in containers, remove RAFTNODE_CLIENT_ADDRESS.
+# Sentinel and Cluster clients are sent to node1:5000 and so on. If yours run on the host, add compose.host-clients.yaml.
 name: raftnode
 
 x-options: &options
@@ -53,7 +53,6 @@ services:
     environment:
       <<: *options
       RAFTNODE_IP: node1:5000
-      RAFTNODE_CLIENT_ADDRESS: 127.0.0.1:5001
     ports: ["127.0.0.1:5001:5000"]
     volumes: ["node1:/var/lib/raftnode", "key:/run/cluster:ro"]
   node2:
@@ -61,7 +60,6 @@ services:
     environment:
       <<: *options
       RAFTNODE_IP: node2:5000
-      RAFTNODE_CLIENT_ADDRESS: 127.0.0.1:5002
     ports: ["127.0.0.1:5002:5000"]
     volumes: ["node2:/var/lib/raftnode", "key:/run/cluster:ro"]
   node3:
@@ -69,7 +67,6 @@ services:
     environment:
       <<: *options
       RAFTNODE_IP: node3:5000
-      RAFTNODE_CLIENT_ADDRESS: 127.0.0.1:5003
     ports: ["127.0.0.1:5003:5000"]
     volumes: ["node3:/var/lib/raftnode", "key:/run/cluster:ro"]
 

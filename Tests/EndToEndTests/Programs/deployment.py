@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -95,10 +96,20 @@ def check_build(build: dict[str, str]) -> None:
     assert needed <= sent, f".dockerignore leaves out {needed - sent}"
 
 
+def check_client_addresses(services: dict[str, Any]) -> None:
+    """Checks that clients in containers get the nodes' names, and that the override announces the published ports."""
+    override = yaml.safe_load((PACKAGING / "compose.host-clients.yaml").read_text())["services"]
+    assert override.keys() == services.keys() - {"key"}
+    for name, service in override.items():
+        assert "RAFTNODE_CLIENT_ADDRESS" not in services[name]["environment"]
+        assert services[name]["ports"] == [service["environment"]["RAFTNODE_CLIENT_ADDRESS"] + ":5000"]
+
+
 def compose() -> tuple[Container, list[str], list[Container]]:
     """Returns the container that creates the key, its command, and the nodes."""
     services = yaml.safe_load((PACKAGING / "compose.yaml").read_text())["services"]
     check_build(services["key"]["build"])
+    check_client_addresses(services)
     containers = {
         name: Container(
             name,
