@@ -25,15 +25,14 @@ struct Launcher {
   /// Returns when the node has stopped.
   func run() async -> ExitStatus {
     // This comes first, so that a signal during startup can't kill a half-started process.
-    let signals = ProcessSignals()
-    guard let source = settings.restoreSource else { return await runReplica(until: signals) }
-    // A signal that stops the empty replica must also stop the restored one.
-    let laterSignals = ProcessSignals()
+    let signals = ProcessSignals.observe()
+    guard let source = settings.restoreSource else { return await runReplica(until: signals.first) }
     let restore = FirstRestore(from: source, in: staging, at: plan.address, logger)
-    let status = await runReplica(until: signals, restore: restore)
+    let status = await runReplica(until: signals.first, restore: restore)
     switch await restore.finish() {
     case .unused: return status
-    case .restored: return await runReplica(until: laterSignals)
+    // A signal that was meant for the empty replica must also stop the restored one.
+    case .restored: return await runReplica(until: signals.second)
     // `_exit` skips the cleanup of the database library, which the restoring thread still uses.
     case .running: _exit(status.rawValue)
     case .failed(let error):
@@ -42,10 +41,11 @@ struct Launcher {
     }
   }
 
-  private func runReplica(until signals: ProcessSignals, restore: FirstRestore? = nil) async -> ExitStatus {
+  private func runReplica(until signals: AsyncStream<Int32>, restore: FirstRestore? = nil) async -> ExitStatus
+  {
     do {
       if let refusal { throw UsageError(refusal) }
-      ResolverWarnings.send { [logger] text in DispatchQueue.global().async { logger.warning("\(text)") } }
+      logResolverWarnings()
       let security = try settings.security.map { files throws(UsageError) in
         try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
           [settings] in
@@ -54,7 +54,7 @@ struct Launcher {
         }
       }
       let provision = try settings.provision.map(ProvisionFile.read)
-      let port = try clientPort(expectingUsers: provision?.restrictsDefault == true)
+      let port = try clientPort(expecting: provision)
       let isRestored = try staging.install()
       let replica = try await start(security?.first, port, isRestored: isRestored)
       let tasks = [
@@ -97,6 +97,19 @@ struct Launcher {
     }
   }
 
+  /// Most names in `--other-peers` belong to nodes that may never exist, so their absence is no reason for a warning.
+  private func logResolverWarnings() {
+    let unknownName = String(cString: gai_strerror(EAI_NONAME))
+    let expected = settings.replica.automation.otherPeers.compactMap { try? Endpoint($0).host }
+      .filter { host in !plan.peers.contains { $0.host == host } }
+      .map { "\(TransportError.cannotResolve(host: $0, reason: unknownName))" }
+    ResolverWarnings.send { [logger] text in
+      DispatchQueue.global().async {
+        logger.log(level: expected.contains(text) ? .debug : .warning, "\(text)")
+      }
+    }
+  }
+
   private func warnOfFewFiles() {
     let files = FileShares.claim()
     guard files.limit < 1_024 else { return }
@@ -107,11 +120,14 @@ struct Launcher {
       """)
   }
 
-  private func clientPort(expectingUsers: Bool) throws -> ClientPort {
+  private func clientPort(expecting provision: ProvisionFile?) throws -> ClientPort {
     let port = try ClientPort(settings.clients, process: { .current })
     port.masterName = settings.masterName
     if settings.showsKeysToAll { port.showKeysToAll() }
-    port.expectsUsers = expectingUsers
+    if let provision {
+      port.expectsUsers = provision.restrictsDefault
+      port.pendingUsers = provision.users
+    }
     return port
   }
 
