@@ -103,7 +103,7 @@ struct JSONRequest: Hashable, Sendable {
       throw fields.refusal(.badType, "the request has no 'type'")
     }
     guard field.kind == .string else {
-      throw fields.refusal(.badType, "the 'type' of a request is a string")
+      throw fields.refusal(.badType, "'type' must be a string")
     }
     guard let kind = Self.kinds.first(where: { field.hasText($0.name) })?.kind else {
       throw fields.refusal(

@@ -34,7 +34,8 @@ package struct RestoreSource: Hashable, Sendable {
     _ = try SnapshotCommand.verified(past.copy.file)
     try past.withSnapshot { saved in
       guard saved.label == nil else {
-        throw VolumeRefusal.unfit("\(source) is of a custom state machine")
+        throw VolumeRefusal.unfit(
+          "\(source) is the backup of a custom state machine, not of a key-value node")
       }
       _ = try saved.restore(KeyValueMachine(), into: volume, as: NodeIdentity(foundingAt: address))
     }
