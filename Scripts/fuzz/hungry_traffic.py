@@ -11,6 +11,7 @@ from harness.clients import Command, RedisClient
 from harness.cluster import Node
 
 MIX_SECONDS = 15
+KEYS_MAX = 48
 SERVED = "served"
 
 
@@ -24,7 +25,7 @@ class Mix:
     def __init__(self, seed: str) -> None:
         chance = random.Random(seed)
         self.seed = seed
-        self.keys = chance.choice([16, 48])
+        self.keys = chance.choice([16, KEYS_MAX])
         self.halvings_max = chance.choice([1, 1, 6])
         self.share_of_zeros = chance.choice([0, 0.5, 1])
         self.bias = chance.choice([0, 8, 8])
@@ -64,6 +65,11 @@ class Traffic:
     def deletion(self) -> Command:
         return ["DEL", *self.keys("string"), *self.keys("list")]
 
+    def cleanup(self) -> Command:
+        """Deletes half of the keys, also of earlier mixes. Otherwise, those could keep the store full for minutes."""
+        keys = [f"hungry:{kind}:{number}" for kind in ("string", "list") for number in range(KEYS_MAX)]
+        return ["DEL", *self.chance.sample(keys, KEYS_MAX)]
+
     def short_command(self) -> Command:
         """Returns a short request that may read or create much data."""
         key, other, size = self.key(), self.key(), self.size()
@@ -90,7 +96,7 @@ class Traffic:
         form = self.chance.choices(range(6), self.mix.weights("form", 6))[0]
         if self.is_full:
             self.is_full = False
-            return [self.deletion()]
+            return [self.cleanup()]
         if form == 0:
             return [["SET", self.key(), self.value()]]
         if form == 1:
