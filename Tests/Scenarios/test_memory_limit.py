@@ -4,6 +4,7 @@ import json
 import random
 import re
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
@@ -230,6 +231,37 @@ def test_long_replies_wait_for_slow_readers(small):
         with node.redis() as other:
             assert other.insist("INCR", "short").text == b"1"
         assert all(pool.map(lambda client: client.read().text == value, clients))
+
+
+def test_a_command_waits_for_a_reader_that_pauses(small):
+    with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster, ExitStack() as stack:
+        node = cluster.nodes[0]
+        writer, *readers = (stack.enter_context(node.redis(600)) for _ in range(4))
+        for number in range(4):
+            writer.insist("SETBIT", f"long{number}", BIT, 1)
+        for client in readers:
+            client.send([["MGET", "long0", "long1"]])
+        eventually("the unread replies hold much memory", lambda: memory_of(node)["raft_mem_replies"] > 256 * MIB)
+        count = writer.send([["MULTI"], *(["SETBIT", f"k{number}", BIT, 1] for number in range(7)), ["EXEC"]])
+        # This is the pause of the readers. It is longer than a command waits for other memory.
+        time.sleep(4.5)
+        assert [len(client.read().items) for client in readers] == [2] * 3
+        assert len([writer.read() for _ in range(count)][-1].items) == 7
+
+
+def test_small_writes_pass_the_large_ones_of_their_address(raftnode):
+    request = framed(["APPEND", "long", bytes(32 * MIB)])[:-2]
+    with Cluster(raftnode, 3, arguments=PATIENT) as cluster, ExitStack() as stack:
+        leader = cluster.await_leader()
+        other, *crowd = (stack.enter_context(leader.redis(600)) for _ in range(13))
+        for number, client in enumerate(crowd):
+            client.socket.sendall(request.replace(b"long", b"k%03d" % number, 1))
+        for client in crowd:
+            client.socket.sendall(b"\r\n")
+        eventually("the first large write has run", lambda: other.insist("DBSIZE").text != b"0")
+        # A queue in the order of arrival would let nine of the twelve run first.
+        assert int(other.transaction([["SET", "short", 1], ["DBSIZE"]]).items[1].text) < 7
+        assert [int(client.read().text) for client in crowd] == [32 * MIB] * 12
 
 
 def test_smallest_member_limits_commands(raftnode, tmp_path):

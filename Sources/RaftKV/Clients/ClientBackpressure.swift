@@ -14,6 +14,8 @@ final class ClientBackpressure: @unchecked Sendable {
   private static var mediumBytes: Int { 1 << 20 }
   /// The interval between two looks while there are large clients, in milliseconds.
   private static var period: UInt64 { 10 }
+  /// The last part of a command's wait for memory, in which connections are closed.
+  private static var closingMilliseconds: Int { 1_000 }
   /// The times after which a client that sends less than a MiB, and one whose request is still running, lose their turn.
   private static var turnMilliseconds: (silent: UInt64, running: UInt64) { (200, 5_000) }
 
@@ -163,17 +165,21 @@ final class ClientBackpressure: @unchecked Sendable {
     if large.values.contains(where: \.isStalled), !budget.hasPlenty {
       for client in large.values where client.isStalled { client.letGo() }
     }
-    guard wait ?? 0 >= 2_000, loop.milliseconds >= nextDrop else { return }
+    guard let wait, wait >= MemoryBudget.commandWaitMax - Self.closingMilliseconds,
+      loop.milliseconds >= nextDrop
+    else { return }
     nextDrop = loop.milliseconds + 100
-    dropLargest()
+    dropLargest(sparingReaders: wait < MemoryBudget.commandWaitMaxForReplies - Self.closingMilliseconds)
   }
 
-  private func dropLargest() {
+  /// - Parameter sparingReaders: Whether to close only a client that can get an error for its request.
+  private func dropLargest(sparingReaders: Bool = false) {
     let open = large.values.filter { !$0.isOver }
-    guard let client = open.max(by: { $0.closableBytes < $1.closableBytes }) else {
-      return memory.shrink(by: Self.mediumBytes)
+    guard !open.isEmpty else { return memory.shrink(by: Self.mediumBytes) }
+    let candidates = open.filter {
+      $0.closableBytes >= Self.largeBytes && (!sparingReaders || $0.canReceiveReason)
     }
-    if client.closableBytes >= Self.largeBytes { client.letGo() }
+    candidates.max { $0.closableBytes < $1.closableBytes }?.letGo()
   }
 }
 

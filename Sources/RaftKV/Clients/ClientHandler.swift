@@ -138,12 +138,15 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     memory.close(account)
   }
 
-  /// Closes the connection at once. The client receives the reason only if all of its requests are answered.
+  /// Whether the client would learn why its connection closes. That needs all of its requests to be answered.
+  final var canReceiveReason: Bool { isIdle && connection.pendingBytes == 0 }
+
+  /// Closes the connection at once, with the reason if the client can receive it.
   /// The client may take the text for the answer to a request that has not arrived yet, and for that request
   /// the text is true.
   func end(telling text: Bytes, _ reason: DropReason) {
     guard !isOver else { return }
-    if isIdle, connection.pendingBytes == 0 {
+    if canReceiveReason {
       connection.noteDrop(reason)
       finish(text)
     } else {
@@ -344,8 +347,11 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
       // An earlier copy of a session's write may have run.
       return pass(.failure(stamp == .none ? .notExecuted(.tooLarge) : .unknown(.tooLarge)), to: recipient)
     }
-    // The replica has a budget of its own for larger writes, and small ones must pass them.
+    // The replica has a budget of its own for larger writes.
     let bytes = min(size, writes.bytesMax / 4)
+    if size > 1 << 20, size > replica.commandBytesMax {
+      return proposeLarge(command, once: stamp, bytes: bytes, for: recipient)
+    }
     if writes.admit(bytes, from: quota) {
       return submit(command, once: stamp, bytes: bytes, for: recipient)
     }
@@ -356,23 +362,39 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     }
   }
 
+  /// Proposes a command that travels in parts. It passes through the queue of small writes first, because it must not
+  /// overtake an earlier write of its own pipeline.
+  private func proposeLarge(
+    _ command: KeyValueCommand, once stamp: SessionStamp, bytes: Int, for recipient: Recipient
+  ) {
+    let deadline = connection.loop.milliseconds &+ timeout
+    writes.begin(0, from: quota, until: deadline) { [self] refusal in
+      if let refusal { return pass(.failure(.notExecuted(refusal)), to: recipient) }
+      writes.begin(bytes, from: quota.large, until: deadline) { [self] refusal in
+        if let refusal { return pass(.failure(.notExecuted(refusal)), to: recipient) }
+        submit(command, once: stamp, bytes: bytes, isLarge: true, for: recipient)
+      }
+      returnQuota(0)
+    }
+  }
+
   /// Proposes a command that has its part of the quota.
   private func submit(
-    _ command: KeyValueCommand, once stamp: SessionStamp, bytes: Int,
+    _ command: KeyValueCommand, once stamp: SessionStamp, bytes: Int, isLarge: Bool = false,
     for recipient: Recipient
   ) {
-    guard !isOver else { return returnQuota(bytes) }
+    guard !isOver else { return returnQuota(bytes, isLarge: isLarge) }
     // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
     // copy may have run.
     let isFull = limiter.isFull && stamp == .none && command.mayGrowData
     guard let command = isFull ? command.whileFull : command else {
-      returnQuota(bytes)
+      returnQuota(bytes, isLarge: isLarge)
       return pass(.failure(.notExecuted(.dataFull)), to: recipient)
     }
     replica.submit(command, once: stamp, for: 1, within: nil) { [self] in
       let result = KeyValueReplica.outcome(in: $0)
       claimOutcome()
-      returnQuota(bytes)
+      returnQuota(bytes, isLarge: isLarge)
       if case .failure = result { noteFailure() }
       // Below feature level 6, a full node runs no scripts.
       let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
@@ -380,7 +402,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     }
   }
 
-  private func returnQuota(_ bytes: Int) {
-    writes.end(bytes, from: quota, at: connection.loop.milliseconds)
+  private func returnQuota(_ bytes: Int, isLarge: Bool = false) {
+    guard isLarge else { return writes.end(bytes, from: quota, at: connection.loop.milliseconds) }
+    writes.end(bytes, from: quota.large, at: connection.loop.milliseconds)
   }
 }

@@ -19,6 +19,19 @@ final class WriteQuota: @unchecked Sendable {
     fileprivate var waitingBytes = 0
     /// Whether waiting writes are being started.
     fileprivate var isBeginning = false
+    private var largeWrites: Origin?
+
+    /// The separate quota of its writes that travel in parts. Otherwise, four of them would block all small writes for seconds.
+    var large: Origin {
+      if let largeWrites { return largeWrites }
+      let created = Origin()
+      largeWrites = created
+      return created
+    }
+
+    fileprivate var isInUse: Bool {
+      clientCount > 0 || count > 0 || isBeginning || largeWrites?.isInUse == true
+    }
   }
 
   fileprivate struct Waiting {
@@ -96,7 +109,7 @@ final class WriteQuota: @unchecked Sendable {
   /// Origins without clients and writes are kept for a while, because most of them come again.
   private func newOrigin(_ id: UInt64) -> Origin {
     if origins.count >= sweepCount {
-      origins = origins.filter { $0.value.clientCount > 0 || $0.value.count > 0 || $0.value.isBeginning }
+      origins = origins.filter { $0.value.isInUse }
       sweepCount = max(64, 2 * origins.count)
     }
     let origin = Origin()

@@ -33,8 +33,12 @@ package final class MemoryBudget: Sendable {
 
   package static let shared = MemoryBudget(of: MemoryLimit())
   private static let currentRead = TaskLocal<Read?>(wrappedValue: nil)
-  /// The longest times for which a committed command and a running read wait for memory, in milliseconds.
-  private static var patience: (command: Int, read: Int) { (3_000, 1_000) }
+  /// The longest times for which a running read and a committed command wait for memory, in milliseconds.
+  private static var readWaitMax: Int { 1_000 }
+  package static var commandWaitMax: Int { 3_000 }
+  /// The same for a command while clients are receiving long replies, which no error can replace any more. It is below the
+  /// time after which the state machine counts as stalled.
+  package static var commandWaitMaxForReplies: Int { 8_000 }
 
   /// The size of the budget.
   package let bytes: Int
@@ -127,7 +131,7 @@ package final class MemoryBudget: Sendable {
     let step = held - read.bytes.exchange(held, ordering: .relaxed)
     change(.reads, by: step)
     longestStep.max(step, ordering: .relaxed)
-    let end = SystemClock.milliseconds + Self.patience.read
+    let end = SystemClock.milliseconds + Self.readWaitMax
     while !hasRoom(toGrow: held) {
       guard commandWait == nil, SystemClock.milliseconds < end else { return false }
       usleep(5_000)
@@ -146,9 +150,13 @@ package final class MemoryBudget: Sendable {
     _ = commandWaitStart.compareExchange(expected: 0, desired: SystemClock.milliseconds, ordering: .relaxed)
     waitingCommands.add(1, ordering: .relaxed)
     defer { waitingCommands.subtract(1, ordering: .relaxed) }
-    while mayBeFreedSoon, commandWait ?? 0 < Self.patience.command, !hasRoom(toGrow: held) { usleep(5_000) }
+    while mayBeFreedSoon, commandWait ?? 0 < Self.commandWaitMax, !hasRoom(toGrow: held) { usleep(5_000) }
     while spares.withLock({ !$0.isEmpty }), !hasRoom(toGrow: held) {
       spares.withLock { $0.isEmpty ? nil : $0.removeFirst() }?.memory?.giveUp()
+    }
+    while self[.replies] >= 1 << 20, commandWait ?? 0 < Self.commandWaitMaxForReplies, !hasRoom(toGrow: held)
+    {
+      usleep(5_000)
     }
   }
 
