@@ -164,6 +164,25 @@ def test_former_credentials_fail_until_the_file_is_applied(raftnode: Path) -> No
         assert call(node, "PING", "rotated") == b"+PONG\r\n"
 
 
+def test_an_outdated_default_user_excludes_only_anonymous_clients(raftnode: Path) -> None:
+    with Cluster(raftnode, starts=False) as cluster:
+        node = cluster.nodes[0]
+        declare(cluster, "user add root --role admin --password-file ../password")
+        start(cluster.nodes)
+        assert call(node, "ACL SETUSER default -flushall") == b"+OK\r\n"
+        assert [each.stop() for each in cluster.nodes] == [0, 0, 0]
+
+        declare(cluster, SECURE, password="mistyped")
+        node.start()
+        eventually("the node knows the users", lambda: call(node, "PING", "default").startswith(b"-TRYAGAIN"))
+        assert not probe(node, "/metrics")
+        with node.redis() as client:
+            assert client.call("GET", "a").text.startswith(b"NOAUTH")
+        assert call(node, "PING").startswith(b"-TRYAGAIN")
+        declare(cluster, SECURE)
+        eventually("the corrected file counts without a majority", lambda: call(node, "PING") == b"+PONG\r\n")
+
+
 def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> None:
     with Cluster(raftnode, 1, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
         (node,) = cluster.nodes

@@ -87,7 +87,7 @@ extension HTTPClientHandler {
   private func refusal(of login: Login) -> HTTPResponse? {
     let access = context.access
     let required = HTTPResponse(.unauthorized, "log in as a user with the role monitor")
-    guard !access.needsKey(login) else { return required }
+    guard !access.needsKey(login), !access.isOutdated(login) else { return required }
     guard let users = access.source?.users() else { return nil }
     guard let entry = users.entry(for: login) else { return required }
     return entry.rights.allows("info") ? nil : HTTPResponse(.forbidden, "this user may not run INFO")

@@ -17,7 +17,7 @@ extension JSONHandler {
       isAdministrative ? access.source?.users() : access.users(for: login)
     if isAdministrative {
       // Until the node knows the users, it can't check any rights.
-      guard users != nil || access.source == nil else {
+      guard users != nil || access.source == nil, !access.isOutdated(login) else {
         let refusal = RequestRefusal(.notReady, "this node does not know the users yet; try again later")
         return client.refuse(number, refusal)
       }

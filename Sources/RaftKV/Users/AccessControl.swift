@@ -106,13 +106,16 @@ final class AccessControl: @unchecked Sendable {
 
   /// The users that the node has applied; nil if it doesn't know them, or expects others.
   private var appliedUsers: UserTable? {
-    guard let users = summary?.users else { return nil }
-    guard expectsUsers else { return users }
-    guard !users.isOpen else { return nil }
-    guard let declared = pendingUser(User.defaultName), let anonymous = users.entry(for: .anonymous) else {
-      return users
+    guard let users = summary?.users, !(expectsUsers && users.isOpen) else { return nil }
+    return users
+  }
+
+  /// Returns whether a client is anonymous, and the stored `default` would admit it with other rules than the declared ones.
+  func isOutdated(_ login: Login) -> Bool {
+    guard login.isAnonymous, expectsUsers, let stored = appliedUsers?.entry(for: .anonymous) else {
+      return false
     }
-    return declared.hasSameRules(as: anonymous.user) ? users : nil
+    return pendingUser(User.defaultName)?.hasSameRules(as: stored.user) == false
   }
 
   private func pendingUser(_ name: Bytes) -> DeclaredUser? { pendingUsers.first { $0.name == name } }
@@ -157,7 +160,9 @@ final class AccessControl: @unchecked Sendable {
 
   /// This is out of line, so that only a node that expects users pays for it.
   @inline(never)
-  private func usersForAnonymousClients() -> UserTable? { appliedUsers ?? closedUsers }
+  private func usersForAnonymousClients() -> UserTable? {
+    isOutdated(.anonymous) ? closedUsers : appliedUsers ?? closedUsers
+  }
 
   /// A number that changes whenever the users that the node knows do.
   var edition: Int { (summary?.usersEdition ?? 0) ^ editionMask }
@@ -189,9 +194,9 @@ final class AccessControl: @unchecked Sendable {
     }
     let login = Login(user: user.name, generation: user.generation)
     // Only a client that passes the usual check learns this result. Otherwise, it could guess passwords without a delay.
-    let isOutdated =
+    let isReplaced =
       source.users() != nil && pendingUser(user.name)?.accepts(credentials.password, for: user) == false
-    let admission: Result<Login, LoginRefusal> = isOutdated ? .failure(.notReady) : .success(login)
+    let admission: Result<Login, LoginRefusal> = isReplaced ? .failure(.notReady) : .success(login)
     if user.hasNoPassword { return handler(credentials.isPasswordAlone ? .failure(.notNeeded) : admission) }
     check(credentials, of: user, from: client) { [self] isRight in
       switch isRight {
@@ -210,6 +215,8 @@ final class AccessControl: @unchecked Sendable {
     if certificate.isForNodes { return .keyHolder }
     let name = Bytes(certificate.commonName.utf8)
     if let login = login(certifiedAs: name) { return login }
+    // A stored user without a password accepts any generation, so only an impossible name keeps the client out.
+    if pendingUser(name) != nil { return Login(user: name + [UInt8(ascii: " ")], generation: 1) }
     // Once there are users, this login matches none of them.
     return source?.users()?.isTouched == false ? .anonymous : Login(user: name, generation: 1)
   }
@@ -222,7 +229,8 @@ final class AccessControl: @unchecked Sendable {
   /// client must then be rejected, and never treated as `default`.
   private func login(certifiedAs name: Bytes) -> Login? {
     guard let user = source?.users()?[name]?.user, user.isOn, user.generation > 0 else { return nil }
-    return pendingUser(name)?.isRemoved == true ? nil : Login(user: name, generation: user.generation)
+    guard pendingUser(name)?.hasSameRules(as: user) != false else { return nil }
+    return Login(user: name, generation: user.generation)
   }
 
   /// Retries a login with the current users of the cluster. Counter-example to rejecting it at once: a client

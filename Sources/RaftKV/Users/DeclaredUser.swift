@@ -46,9 +46,6 @@ package struct DeclaredUser: Sendable {
     return UserTable(only: user)[name]?.rights.isAdministrator == true
   }
 
-  /// Whether the user must not exist.
-  var isRemoved: Bool { user == nil }
-
   /// Returns whether a stored user has the declared flags and rules. It ignores passwords, whose hashes are slow to compare.
   func hasSameRules(as current: User) -> Bool {
     guard var wanted = user else { return false }

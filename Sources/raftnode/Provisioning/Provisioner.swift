@@ -20,8 +20,8 @@ actor Provisioner {
   private let logger: Logger
   /// The cluster that has got the file. In-memory nodes can bootstrap another one while this process runs.
   private var appliedTo: ClusterID?
-  /// Whether the cluster has had the file's users at some time since the start.
-  private var hasAppliedUsers = false
+  /// Whether logins no longer have to satisfy the file too.
+  private var acceptsStoredUsers = false
   /// The reason for each kind of problem, as it was last logged.
   private var faults: [ProblemKind: String] = [:]
 
@@ -35,7 +35,6 @@ actor Provisioner {
   /// Runs until the task is cancelled.
   func follow() async {
     while !Task.isCancelled {
-      try? await replica.ready()
       do {
         try await reload()
         await clear(.provisionInvalid)
@@ -44,6 +43,12 @@ actor Provisioner {
           .provisionInvalid, "the changed file is ignored: \(error)",
           advice:
             "Correct the file before the node restarts, or it won't start. The node reads it every second.")
+      }
+      // The wait is short, because a corrected password must take effect without a leader too.
+      do throws(ReplicaError) {
+        try await replica.ready(timeout: .seconds(1))
+      } catch {
+        if error.reason == .deadline { continue }
       }
       do {
         try await applyIfDue()
@@ -91,9 +96,9 @@ actor Provisioner {
     guard let changed else { return }
     file = changed
     appliedTo = nil
-    replica.loop.async { [port, hasAppliedUsers] in
+    replica.loop.async { [port, acceptsStoredUsers] in
       port.expectsUsers = changed.restrictsDefault
-      if !hasAppliedUsers { port.pendingUsers = changed.users }
+      if !acceptsStoredUsers { port.pendingUsers = changed.users }
     }
   }
 
@@ -105,20 +110,26 @@ actor Provisioner {
     }
     do {
       while try await !applyUsers() {}
-      hasAppliedUsers = true
-      replica.loop.async { [port] in port.pendingUsers = [] }
+      acceptStoredUsers()
       try await applySettings()
       for change in file.backups?.changes(in: try await replica.backups()) ?? [] {
         try await propose(.backup(change))
       }
     } catch let error as ReplicaError where error.reason == .notSupportedYet {
-      // The feature level rises only after a rolling upgrade, which waits for this node.
+      // The feature level rises only after a rolling upgrade, which waits for this node. Meanwhile, the stored credentials
+      // must work. Otherwise, the upgrade would lock each changed user out of all nodes.
+      acceptStoredUsers()
       replica.releaseReadiness(from: Self.hold)
       throw error
     }
     appliedTo = cluster
     replica.releaseReadiness(from: Self.hold)
     logger.info("the cluster matches \(file.path)")
+  }
+
+  private func acceptStoredUsers() {
+    acceptsStoredUsers = true
+    replica.loop.async { [port] in port.pendingUsers = [] }
   }
 
   private func users(_ consistency: ReadConsistency) async throws(ReplicaError) -> UserTable {
