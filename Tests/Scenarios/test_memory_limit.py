@@ -3,6 +3,7 @@
 import json
 import random
 import re
+import signal
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -250,18 +251,21 @@ def test_a_command_waits_for_a_reader_that_pauses(small):
 
 
 def test_small_writes_pass_the_large_ones_of_their_address(raftnode):
-    request = framed(["APPEND", "long", bytes(32 * MIB)])[:-2]
     with Cluster(raftnode, 3, arguments=PATIENT) as cluster, ExitStack() as stack:
         leader = cluster.await_leader()
-        other, *crowd = (stack.enter_context(leader.redis(600)) for _ in range(13))
+        followers = [node for node in cluster.nodes if node is not leader]
+        observer, other, *crowd = (stack.enter_context(leader.redis(600)) for _ in range(10))
+        for node in followers:
+            node.process.send_signal(signal.SIGSTOP)
         for number, client in enumerate(crowd):
-            client.socket.sendall(request.replace(b"long", b"k%03d" % number, 1))
-        for client in crowd:
-            client.socket.sendall(b"\r\n")
-        eventually("the first large write has run", lambda: other.insist("DBSIZE").text != b"0")
-        # A queue in the order of arrival would let nine of the twelve run first.
-        assert int(other.transaction([["SET", "short", 1], ["DBSIZE"]]).items[1].text) < 7
-        assert [int(client.read().text) for client in crowd] == [32 * MIB] * 12
+            client.send([["APPEND", f"k{number}", bytes(5 * MIB)]])
+        eventually("all have arrived", lambda: observer.insist("CLIENT", "LIST").text.count(b"cmd=append") == 8)
+        other.send([["EVAL", "return redis.call('exists', unpack(KEYS))", 8, *(f"k{n}" for n in range(8))]])
+        eventually("the small one has arrived", lambda: b"cmd=eval" in observer.insist("CLIENT", "LIST").text)
+        for node in followers:
+            node.process.send_signal(signal.SIGCONT)
+        assert other.read().text == b"0"
+        assert [int(client.read().text) for client in crowd] == [5 * MIB] * 8
 
 
 def test_smallest_member_limits_commands(raftnode, tmp_path):

@@ -4,6 +4,8 @@ import http.client
 import json
 import os
 import shutil
+import socket
+import ssl
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
@@ -181,6 +183,37 @@ def test_an_outdated_default_user_excludes_only_anonymous_clients(raftnode: Path
         assert call(node, "PING").startswith(b"-TRYAGAIN")
         declare(cluster, SECURE)
         eventually("the corrected file counts without a majority", lambda: call(node, "PING") == b"+PONG\r\n")
+
+
+def test_certificates_of_changed_users_fail_until_the_file_is_applied(raftnode: Path) -> None:
+    with Cluster(raftnode, arguments=["--key", "../key", "--plain-clients", "local"], starts=False) as cluster:
+        node = cluster.nodes[0]
+        users = ["unchanged", "demoted", "removed"]
+        with Shell(raftnode, cluster.folder, []) as shell:
+            shell.run("raftnode key new key; raftnode key authority key > ca.pem")
+            for name in users:
+                shell.run(f"raftnode key client {name} --key key > {name}.pem")
+
+        def writes(name: str) -> bool:
+            context = ssl.create_default_context(cafile=cluster.folder / "ca.pem")
+            context.load_cert_chain(cluster.folder / f"{name}.pem")
+            with socket.create_connection(("127.0.0.1", node.port), 30) as plain:
+                with context.wrap_socket(plain, server_hostname="127.0.0.1") as client:
+                    client.sendall(b"MULTI\r\nSET a 1\r\nQUIT\r\n")
+                    return b"+QUEUED" in client.makefile("rb").read()
+
+        declare(cluster, SECURE)
+        start(cluster.nodes)
+        for name in users:
+            assert call(node, f"ACL SETUSER {name} on nopass ~* &* +@all") == b"+OK\r\n"
+        assert all(map(writes, users))
+        assert [each.stop() for each in cluster.nodes] == [0, 0, 0]
+
+        declare(cluster, f"{SECURE}user add demoted --role read --password-file ../password\nuser remove removed")
+        node.start()
+        eventually("an unchanged user logs in", lambda: writes("unchanged"))
+        assert not writes("demoted")
+        assert not writes("removed")
 
 
 def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> None:
