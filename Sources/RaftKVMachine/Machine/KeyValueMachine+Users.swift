@@ -147,7 +147,9 @@ extension Rights {
     try checkLogin()
     switch query {
     case .get(let namespace, let key), .lookup(let namespace, let key):
-      try check("get", namespace, key, .read, &meter)
+      guard allowsGet else { throw .command("get") }
+      try checkDatabase(namespace)
+      try checkKey(key, .read, &meter)
     case .versions(let keys):
       for key in keys { try check("watch", key.namespace, key.key, [], &meter) }
     case .page(let page):

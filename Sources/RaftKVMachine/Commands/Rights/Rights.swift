@@ -78,6 +78,10 @@ package final class Rights: Sendable {
   /// Whether the user may change users, which opens the way to every other right.
   package var isAdministrator: Bool { allows("acl|setuser") }
 
+  /// Whether the user may run GET. Each JSON read asks twice, so the name isn't looked up each time.
+  var allowsGet: Bool { Self.getCommand.map(commands.contains) ?? false }
+  private static let getCommand = CommandTable.commands(named: "get")?.first
+
   package func allows(_ name: String) -> Bool {
     var text = name
     let info = text.withUTF8 { CommandTable.find(borrowed: BorrowedBytes(UnsafeRawBufferPointer($0))) }
