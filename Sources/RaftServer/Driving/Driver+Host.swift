@@ -126,8 +126,11 @@ extension Driver {
 
   var timeOffset: TimeOffset { mutating get { core.time.offset } }
 
-  /// The milliseconds by which the cluster's time is ahead of its members' clocks; nil until their readings have settled.
-  var timeError: Int64? { mutating get { core.time.clocks.isSettled ? core.time.error : nil } }
+  /// The milliseconds by which the cluster's time is ahead of its members' clocks; nil if unknown.
+  var timeError: Int64? { mutating get { core.time.error } }
+
+  /// Whether the readings of those clocks have settled. This sorts them, so ask only if the error matters.
+  var areClocksSettled: Bool { mutating get { core.time.clocks.isSettled } }
 }
 
 // MARK: - Peers

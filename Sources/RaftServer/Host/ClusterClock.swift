@@ -18,7 +18,7 @@ final class ClusterClock {
   /// Returns the problem of the cluster's time, if this node leads.
   func problem(_ status: NodeStatus) -> Problem? {
     guard context.running?.driver.isLeader == true, let error = context.running?.driver.timeError,
-      error.magnitude > Self.timeErrorMax
+      error.magnitude > Self.timeErrorMax, context.running?.driver.areClocksSettled == true
     else { return nil }
     // Readings that wait on a narrow link make the other clocks look slow.
     let delay = (status.members.compactMap(\.roundTripMicroseconds).max() ?? 0) / 1_000
@@ -42,7 +42,7 @@ final class ClusterClock {
   /// Returns the offset that sets the cluster's time of day to the clocks that most members agree on; nil if the time is
   /// right. Call this only while the state is current.
   func correctedOffset() -> Result<TimeOffset?, ReplicaError> {
-    guard let error = context.withDriver({ $0.timeError }) ?? nil else {
+    guard let error = context.withDriver({ $0.areClocksSettled ? $0.timeError : nil }) ?? nil else {
       return .failure(.notExecuted(.notReady))
     }
     guard error.magnitude > ClusterVerdict.clockMillisecondsMax else { return .success(nil) }
