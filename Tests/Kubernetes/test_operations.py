@@ -69,12 +69,23 @@ def await_new_pod(shell, ordinal, former, condition=is_ready):
     shell.await_pod(ordinal, lambda pod: pod["metadata"]["uid"] not in former and condition(pod))
 
 
+def delete_pods(shell, ordinals, options=""):
+    """kubectl's own wait can miss a deletion if the pod's successor has the same name, and then never ends."""
+    former = shell.uids()
+    shell.run(f"kubectl delete pod --wait=false {options}" + "".join(f" raftnode-{each}" for each in ordinals))
+    await_that("the pods are gone", lambda: not any(is_among(shell.pods().get(each), former) for each in ordinals))
+
+
+def is_among(pod, uids):
+    return pod is not None and pod["metadata"]["uid"] in uids
+
+
 def lose_volumes(shell, *ordinals):
     former = shell.uids()
     # No pod returns before all are gone.
     shell.run("kubectl cordon machine")
     shell.run("kubectl delete pvc --wait=false" + "".join(f" data-raftnode-{each}" for each in ordinals))
-    shell.run("kubectl delete pod --now" + "".join(f" raftnode-{each}" for each in ordinals))
+    delete_pods(shell, ordinals, "--now")
     shell.run("kubectl uncordon machine")
     for ordinal in ordinals:
         await_new_pod(shell, ordinal, former, is_running)
@@ -151,7 +162,7 @@ def test_correcting_a_failed_install(shell):
     shell.await_pod(0, lambda pod: "waiting" in container_of(pod)["state"])
     assert "did you mean log-level" in shell.run("kubectl logs raftnode-0")
     shell.run("helm upgrade raftnode Packaging/chart --reset-values")
-    shell.run("kubectl delete pods --selector app.kubernetes.io/name=raftnode")
+    shell.run("kubectl delete pods --wait=false --selector app.kubernetes.io/name=raftnode")
     shell.await_health()
 
 
@@ -159,7 +170,9 @@ def test_restart_while_a_pod_is_down(shell):
     install(shell)
     former = shell.uids()
     with Writers(shell) as writers:
-        shell.run("kubectl cordon machine; kubectl delete pod raftnode-0; kubectl rollout restart statefulset raftnode")
+        shell.run("kubectl cordon machine")
+        delete_pods(shell, [0])
+        shell.run("kubectl rollout restart statefulset raftnode")
         shell.await_pod(2, is_terminating)
         await_that("status explains the wait", lambda: "stop_waits" in shell.raftnode("status --json", 1))
         writers.await_writes(200)
