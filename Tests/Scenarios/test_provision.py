@@ -216,6 +216,16 @@ def test_certificates_of_changed_users_fail_until_the_file_is_applied(raftnode: 
         assert not writes("removed")
 
 
+def test_a_file_that_leaves_the_cluster_open_warns(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, starts=False) as cluster:
+        (node,) = cluster.nodes
+        declare(cluster, SECURE.replace("default", "defualt"))
+        node.start()
+        eventually("the node answers", lambda: call(node, "PING"))
+        assert call(node, "PING").startswith((b"+PONG", b"-TRYAGAIN"))
+        eventually("the node warns", lambda: "anonymous clients still have all permissions" in node.log)
+
+
 def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> None:
     with Cluster(raftnode, 1, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
         (node,) = cluster.nodes
@@ -252,7 +262,7 @@ def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> Non
         ("acl setuser default +nothing", "Unknown command"),
         ("config set maxmemory '1", "a quote is not closed"),
         ("backup schedule file:///a --keep 1", "--keep is '1'"),
-        ("secret", "line 1: write user add"),
+        ("secret", "line 1: expected user add"),
     ],
 )
 def test_an_invalid_file(raftnode: Path, tmp_path: Path, text: str, message: str) -> None:

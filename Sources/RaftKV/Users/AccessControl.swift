@@ -189,7 +189,9 @@ final class AccessControl: @unchecked Sendable {
       return handler(.failure(.notReady))
     }
     guard let user = users[credentials.user]?.user, user.isOn else {
-      guard !isCurrent else { return refuseUnknown(credentials, from: client, as: .wrong, handler) }
+      // A declared user may be about to be added.
+      let refusal: LoginRefusal = pendingUser(credentials.user) == nil ? .wrong : .unconfirmed
+      guard !isCurrent else { return refuseUnknown(credentials, from: client, as: refusal, handler) }
       return logInAgain(credentials, from: client, ifChangedSince: nil, then: handler)
     }
     let login = Login(user: user.name, generation: user.generation)

@@ -79,7 +79,8 @@ actor Provisioner {
     logger.warning("--provision: \(fault)")
     let address = await replica.status().address
     // The fault may quote a long line, and the members exchange their problems every second.
-    let what = "--provision at \(address): \(fault.prefix(500))."
+    let reason = fault.prefix(500)
+    let what = "--provision at \(address): \(reason)\(reason.last == "." ? "" : ".")"
     replica.raise(Problem(kind, at: address, what, advice: advice ?? ""), for: advice == nil ? 0 : nil)
   }
 
@@ -125,6 +126,12 @@ actor Provisioner {
     appliedTo = cluster
     replica.releaseReadiness(from: Self.hold)
     logger.info("the cluster matches \(file.path)")
+    // A misspelled `user remove default` is valid, and removes nobody.
+    if !file.users.isEmpty, (try? await users(.stale))?.isOpen == true {
+      logger.warning(
+        "--provision: anonymous clients still have all permissions; to require a login, declare 'user remove default'"
+      )
+    }
   }
 
   private func acceptStoredUsers() {

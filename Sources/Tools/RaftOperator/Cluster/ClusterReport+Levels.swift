@@ -24,7 +24,7 @@ extension ClusterReport {
     if !holding.isEmpty {
       return [
         "Feature level \(level) is held by \(Words.list(holding)), so the nodes can be "
-          + "downgraded to version \(oldest). To finish the upgrade, restart without --hold-level."
+          + "downgraded to version \(oldest). To finalize the upgrade irreversibly, restart without --hold-level."
       ]
     }
     guard oldest != Self.releases.first?.version else { return [] }

@@ -104,7 +104,7 @@ package struct ProvisionFile: Sendable {
     case ("backup schedule", _): try add(try BackupCommand.Timetable.parse(arguments))
     default:
       throw UsageError(
-        "write user add NAME OPTIONS, user remove NAME, acl setuser NAME RULES, config set NAME VALUE, "
+        "expected user add NAME OPTIONS, user remove NAME, acl setuser NAME RULES, config set NAME VALUE, "
           + "or backup schedule DESTINATION OPTIONS")
     }
   }
