@@ -160,6 +160,18 @@ def test_in_memory_node_gives_up_its_snapshots_for_a_command(small, form):
             assert operator.ask({"type": "snapshot", "id": copies[0], "offset": 0})["error"]["code"] == "no_snapshot"
 
 
+def test_in_memory_node_gives_up_a_snapshot_that_does_not_fit(small):
+    arguments = [*PATIENT, "--data-bytes-max", "700MB"]
+    with Cluster(small, 1, store="memory", arguments=arguments) as cluster, cluster.nodes[0].redis(600) as client:
+        # A snapshot would share long values with the state, but it copies short ones.
+        for _ in range(70):
+            client.insist("RPUSH", "list", *[bytes(800)] * 10_000)
+        with cluster.nodes[0].json(600) as operator:
+            copy = operator.insist({"type": "snapshot"})["data"]["id"]
+            assert operator.ask({"type": "snapshot", "id": copy, "offset": 0})["error"]["code"] == "no_snapshot"
+        assert client.insist("LLEN", "list").text == b"700000"
+
+
 def test_long_values_that_compress_well(small):
     value = bytes(50_000_000)
     with Cluster(small, 1, arguments=PATIENT) as cluster, cluster.nodes[0].redis(600) as client:

@@ -123,7 +123,7 @@ extension MemoryLogStore {
   /// Begins a snapshot.
   public func beginSnapshot() -> SnapshotDraft {
     let content = MemorySnapshot()
-    return SnapshotDraft(generation: 0, content: content) { _, bytes in content.append(bytes) }
+    return SnapshotDraft(generation: 0, content: content) { _, bytes in content.appendOrGiveUp(bytes) }
   }
 
   /// Keeps a snapshot.

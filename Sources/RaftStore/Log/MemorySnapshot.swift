@@ -25,6 +25,9 @@ final class MemorySnapshot: SpareMemory {
     }
   }
 
+  /// The size below which giving a snapshot up isn't worthwhile.
+  private static var spareBytesMin: Int { 4 << 20 }
+
   private let content = Mutex(Content())
 
   deinit { change { $0.heldBytes = 0 } }
@@ -50,10 +53,18 @@ final class MemorySnapshot: SpareMemory {
     }
   }
 
+  /// Appends a chunk of a snapshot that is being taken, but gives the snapshot up if memory is short. Otherwise, it would grow
+  /// by the size of the data while everything else waits for room, and crash the node.
+  func appendOrGiveUp(_ bytes: Bytes) {
+    append(bytes)
+    let (count, isGivenUp) = content.withLock { ($0.count, $0.discardedCount > 0) }
+    if isGivenUp || count >= Self.spareBytesMin && MemoryBudget.shared.needsSpareMemory { giveUp() }
+  }
+
   /// Lets the budget take a complete snapshot. Once the state has moved on, each one is a further copy of all data, and the
   /// node would otherwise crash at a command that is already committed.
   func offer() {
-    if content.withLock({ $0.heldBytes >= 4 << 20 }) { MemoryBudget.shared.offer(self) }
+    if content.withLock({ $0.heldBytes >= Self.spareBytesMin }) { MemoryBudget.shared.offer(self) }
   }
 
   func giveUp() { discard(upTo: .max) }

@@ -75,6 +75,9 @@ package final class MemoryBudget: Sendable {
   /// Whether the process is about to exceed its limit.
   package var isExhausted: Bool { !isFree(min(bytes / 16, 128 << 20)) }
 
+  /// Whether ``SpareMemory`` must give up instead of growing.
+  package var needsSpareMemory: Bool { commandWait != nil || isExhausted }
+
   /// Returns whether work that holds some bytes may go on. Its next allocation can be a few times as large.
   package func hasRoom(toGrow held: Int) -> Bool {
     isFree(min(bytes / 6, 256 << 20, 16 << 20 + 4 * min(held, bytes)))
@@ -150,13 +153,21 @@ package final class MemoryBudget: Sendable {
     _ = commandWaitStart.compareExchange(expected: 0, desired: SystemClock.milliseconds, ordering: .relaxed)
     waitingCommands.add(1, ordering: .relaxed)
     defer { waitingCommands.subtract(1, ordering: .relaxed) }
-    while mayBeFreedSoon, commandWait ?? 0 < Self.commandWaitMax, !hasRoom(toGrow: held) { usleep(5_000) }
-    while spares.withLock({ !$0.isEmpty }), !hasRoom(toGrow: held) {
-      spares.withLock { $0.isEmpty ? nil : $0.removeFirst() }?.memory?.giveUp()
+    while mayBeFreedSoon, commandWait ?? 0 < Self.commandWaitMax, !hasRoom(toGrow: held) {
+      // The loop goes on receiving entries during the wait.
+      takeSpares(while: { isExhausted })
+      usleep(5_000)
     }
+    takeSpares(while: { !hasRoom(toGrow: held) })
     while self[.replies] >= 1 << 20, commandWait ?? 0 < Self.commandWaitMaxForReplies, !hasRoom(toGrow: held)
     {
       usleep(5_000)
+    }
+  }
+
+  private func takeSpares(while isShort: () -> Bool) {
+    while spares.withLock({ !$0.isEmpty }), isShort() {
+      spares.withLock { $0.isEmpty ? nil : $0.removeFirst() }?.memory?.giveUp()
     }
   }
 
