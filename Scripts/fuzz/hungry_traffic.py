@@ -126,8 +126,9 @@ class Traffic:
 
     def send_json(self, node: Node) -> Iterator[str]:
         key, value = "hungry:string:0", "x" * (self.size() // 2)
+        read = self.chance.choice([{"type": "get", "key": key}, {"type": "scan", "prefix": key}])
         with node.json(120) as client:
-            for request in ({"type": "put", "key": key, "value": value}, {"type": "get", "key": key}):
+            for request in ({"type": "put", "key": key, "value": value}, read):
                 reply = client.ask(request)
                 yield kind_of(f"JSON {reply['error']}") if "error" in reply else SERVED
 

@@ -4,7 +4,7 @@ import RaftSystem
 
 UserProgram.assumeRole()
 SystemMemory.keepLittle()
-SystemMemory.limitStacks()
+SystemMemory.limitAddressSpace()
 
 // Only the owner may read stored files, even in a folder that others can read.
 UserProgram.setOwnMask(0o077)

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 import Testing
 
 @testable import RaftKV
@@ -78,6 +79,25 @@ struct SnapshotContentTests {
       var reader = SnapshotReader(source)
       let read = try? reader.read(Bytes.self)
       #expect((read == value) == (length != .max))
+    }
+  }
+
+  @Test(
+    "shared values are read wherever the chunks end, and a truncated one is rejected",
+    arguments: [0, 1 << 20 - 6, 1 << 20 - 4, 1 << 20 - 3, 3 << 20])
+  func sharedValues(length: Int) {
+    let values = [Bytes(repeating: 7, count: length), [1, 2, 3], Bytes(repeating: 8, count: 1 << 20)]
+    var writer = ByteWriter()
+    for value in values { writer.write(value) }
+    let bytes = writer.bytes
+    for missing in [0, 1] {
+      let source = SnapshotSource(bytes: UInt64(bytes.count - missing)) { offset, count in
+        Bytes(bytes[Int(offset)..<(Int(offset) + count)])
+      }
+      var reader = SnapshotReader(source)
+      let read = values.compactMap { _ in try? reader.readShared() }
+      #expect(read.count == 3 - missing)
+      #expect(zip(read, values).count { compare($0, $1) != 0 } == 0)
     }
   }
 }

@@ -160,6 +160,20 @@ struct LargeCommandTests {
     #expect(network.ending(second, at: origin) == "70" && !network.holdsParts.contains(true))
   }
 
+  @Test("a node that is short of memory rejects them, and the replicas free their parts at once")
+  func shedding() throws {
+    var (network, _, origin) = try cluster(ReplicaOptions())
+    let pieces = CommandPieces([Bytes(repeating: 0, count: 8 << 20)[...]])
+    let ticket = network.drivers[origin].core.submit(
+      pieces, session: .none, level: 1, version: 1, deadline: Deadline(ticks: Ticks(.max)))
+    try network.deliver(batches: 8)
+    #expect(network.drivers[origin].applier.chains.bytes >= 2 << 20)
+    network.drivers[origin].shedMemory()
+    try network.run(ticks: 30)
+    #expect(network.ending(ticket, at: origin) == "\(ReplicaError.notExecuted(.busy))")
+    #expect(network.drivers.map(\.applier.chains.bytes) == [1, 1, 1] && network.values == [0, 0, 0])
+  }
+
   @Test("only the last part counts for a session")
   func sessions() throws {
     var (network, _, origin) = try cluster()

@@ -80,4 +80,16 @@ struct ReadQueueTests {
     try network.run(ticks: 2 * DriverCore.deadlineCheckTicks)
     #expect(driver.takeReadActions() == [.fail(read, .notExecuted(.deadline))])
   }
+
+  @Test("with the default timeout, a read waits at most a minute longer for a view")
+  mutating func queued() throws {
+    let deadline = Deadline(ticks: driver.deadline(in: nil), pauses: true)
+    let reads = (0...ReadQueue.viewsMax).map { _ in driver.core.submitRead(deadline: deadline) }
+    #expect(driver.takeReadActions().last == .answer(reads[2]))
+    let options = network.options[0]
+    try network.run(ticks: (60_000 + Int(options.requestMilliseconds)) / options.tickMilliseconds)
+    #expect(driver.takeReadActions() == [])
+    try network.run(ticks: 2 * DriverCore.deadlineCheckTicks)
+    #expect(driver.takeReadActions() == [.fail(reads[2], .notExecuted(.deadline))])
+  }
 }

@@ -150,4 +150,41 @@ struct ChunkedValueTests {
     }
     #expect(try open(folder).database?.compactor.longestRecord.bytes == 256 << 10)
   }
+
+  @Test("reading the start of a value, or replacing it, loads only its first chunk")
+  func head() throws {
+    let folder = try TestFolder()
+    var random = RandomSource(seed: 1)
+    let value = (0..<Self.longBytes).flatMap { _ in random.next().encoded() }
+    do {
+      let state = try open(folder)
+      state.put(value, for: [1])
+      try flush(state)
+    }
+    let state = try open(folder)
+    let reads = FileReads()
+    let before = reads.bytes
+    #expect(state.part(0..<64, of: [1]) == ValuePart(0..<64, of: value))
+    #expect(state.exchange(nil, for: [1], returning: 0..<64) == ValuePart(0..<64, of: value))
+    let loaded = reads.bytes - before
+    #expect(loaded > 0 && loaded < Self.longBytes / 2)
+  }
+
+  @Test("a removed value is reverted, also after a scan has merged its tombstone", arguments: [false, true])
+  func reverting(scans: Bool) throws {
+    let folder = try TestFolder()
+    let state = try open(folder)
+    let value = Bytes(repeating: 7, count: Self.longBytes)
+    for number in 0..<100 as Range<UInt8> { state.put(number == 50 ? value : [1], for: [number]) }
+    state.spill()
+    for number in 0..<99 as Range<UInt8> { state.delete([number]) }
+    if scans { state.scan(from: [], to: nil) { _, _ in true } }
+    state.revert([50])
+    #expect((state.recentBytes > Self.longBytes) == scans)
+    try state.flush()
+    var found: [Bytes: Bytes] = [:]
+    state.scan(from: [], to: nil) { found.updateValue($1, forKey: $0) == nil }
+    let isRight = found == [[50]: value, [99]: [1]]
+    #expect(isRight && state.failure == nil)
+  }
 }

@@ -34,7 +34,7 @@ final class StateChangesTests {
   private func offer(_ value: Bytes?, for key: Bytes, isAccepted: Bool) -> [Bytes?] {
     var seen: [Bytes?] = []
     key.withUnsafeBytes { key in
-      if !state.withValue(of: key, { seen.append(Bytes($0)) }) { seen.append(nil) }
+      if state.withValue(of: key, { seen.append(Bytes($0)) }) == .absent { seen.append(nil) }
       let isSet = (value ?? []).withUnsafeBytes {
         state.put(value == nil ? nil : $0, for: key) { former in
           seen.append(former.map { Bytes($0) })

@@ -59,6 +59,24 @@ def test_deleting_cold_long_values(raftnode, small, slow_disk, is_whole):
             assert client.insist("DBSIZE").text == b"300"
 
 
+def test_transactions_delete_long_values_without_loading_them(small):
+    keys = [f"k{n}" for n in range(12)]
+    with Cluster(small, 1, arguments=PATIENT) as cluster:
+        node = cluster.nodes[0]
+        with node.redis(600) as client:
+            for key in keys:
+                client.insist("SETBIT", key, BIT, 1)
+        assert node.stop() == 0
+        cluster.start()
+        with node.redis(600) as client:
+            # The second command exceeds work-memory-limit, so the first is undone.
+            assert client.transaction([["DEL", *keys[:9]], ["DEL", *keys[9:]]]).is_error
+            expect_bits(cluster, 12)
+            assert client.transaction([["DEL", *keys[:9]]]).items[0].text == b"9"
+        peak = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[0]
+        assert 1_024 * int(peak) < 9 * BIT // 8
+
+
 def test_pipeline_of_transactions_that_create_much_data(small):
     with Cluster(small, 3, arguments=PATIENT) as cluster:
         commands = [words for n in range(30) for words in (["MULTI"], ["SETBIT", f"k{n}", BIT, 1], ["EXEC"])]
@@ -220,6 +238,51 @@ def test_many_clients_stop_near_the_data_limit_of_in_memory_nodes(small):
         # Six values exceed the limit, and each other node may have had one under way.
         assert 6 <= replies.count(b":0\r\n") <= 8
         assert all(node.is_running for node in cluster.nodes)
+
+
+def test_each_in_memory_node_receives_a_huge_transaction_at_once(small):
+    with Cluster(small, 3, store="memory", arguments=PATIENT) as cluster, ExitStack() as stack:
+        leader = cluster.await_leader()
+        clients = [stack.enter_context(node.redis(600)) for node in cluster.nodes]
+        for number in range(5):
+            clients[0].insist("SETBIT", f"k{number}", BIT, 1)
+        expect_bits(cluster, 5)
+        for place, client in enumerate(clients):
+            client.pipeline([["MULTI"], *(["SETBIT", f"{place}-{n}", BIT, 1] for n in range(7))])
+        leader.process.send_signal(signal.SIGSTOP)
+        for node, client in zip(cluster.nodes, clients, strict=True):
+            client.send([["EXEC"]])
+            if node is not leader:
+                await_command(node, "exec")
+        leader.process.send_signal(signal.SIGCONT)
+        assert sorted(len(client.read().items) for client in clients) == [0, 0, 7]
+        expect_bits(cluster, 5)
+
+
+def await_command(node, name):
+    with node.redis() as client:
+        eventually(f"{name} has arrived", lambda: f"cmd={name}".encode() in client.insist("CLIENT", "LIST").text)
+
+
+@pytest.mark.parametrize("form", ["DUMP", "get", "scan"])
+def test_long_values_are_encoded_for_many_clients(small, form):
+    requests = {"get": {"type": "get", "key": "long"}, "scan": {"type": "scan", "prefix": "k", "values": True}}
+
+    def read(_):
+        if form in requests:
+            with node.json(600) as client:
+                return len(json.dumps(client.insist(requests[form])))
+        with node.redis(600) as client:
+            return len(client.insist("DUMP", "long").text)
+
+    arguments = [*PATIENT, "--data-bytes-max", "700MB"]
+    with Cluster(small, 1, store="memory", arguments=arguments) as cluster, ThreadPoolExecutor(8) as pool:
+        node = cluster.nodes[0]
+        with node.redis(600) as client:
+            client.insist("SET", "long", "v" * 60 * MIB)
+            for number in range(9):
+                client.insist("COPY", "long", f"k{number}")
+        assert all(length > 60 * MIB for length in pool.map(read, range(8)))
 
 
 def test_largest_requests_take_turns(small):

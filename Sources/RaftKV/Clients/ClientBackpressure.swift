@@ -69,9 +69,12 @@ final class ClientBackpressure: @unchecked Sendable {
   /// Returns whether the node may read more from a large client. If not, it calls ``ClientHandler/pump()`` later.
   func admitsInput(of client: ClientHandler) -> Bool {
     let size = client.heldBytes - client.replyBytes
-    guard size >= Self.largeBytes, memory.bytes > shareBytes / 8 else { return true }
+    guard size >= Self.largeBytes, memory.bytes > shareBytes / 16 else { return true }
+    // A request's buffer grows to four times its content, and a JSON value is then copied once more.
+    let isMedium = size <= Self.mediumBytes
+    let hasRoom = budget.hasRoom(toGrow: size, by: isMedium ? 0 : min(5 * size, shareBytes))
     if turn?.client !== client {
-      if size <= Self.mediumBytes ? budget.hasRoom(toGrow: memory.bytes) : waiting.isEmpty && isRoomy {
+      if isMedium ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && waiting.isEmpty && isRoomy {
         return true
       }
       lookSoon()
@@ -81,7 +84,6 @@ final class ClientBackpressure: @unchecked Sendable {
       }
       turn = Turn(client: client, bytes: size, time: loop.milliseconds)
     }
-    let hasRoom = budget.hasRoom(toGrow: size)
     turn?.lacksRoom = !hasRoom
     return hasRoom
   }

@@ -161,7 +161,9 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     if isDismissed { connection.noteDrop(.unavailable) }
     stop()
     connection.write(last)
-    connection.closeAfterFlush()
+    // Most clients read the reason only after they have sent the rest of a large request.
+    let isSending = account.bytes >= ClientBackpressure.largeBytes && replyBytes == 0
+    isSending ? connection.closeAfterFlush(within: max(timeout, 2_000)) : connection.closeAfterFlush()
   }
 
   /// Returns whether the system has accepted all output. If not, stops reading, and ``pump()`` runs once it has.

@@ -41,6 +41,17 @@ final class DataLimiter: @unchecked Sendable {
     guard let replica else { return }
     evictor.refresh()
     if evictor.isStuck { evictor.start(on: replica) }
+    // A large write takes seconds to enter the log. Without this second check, each node could add several to full data.
+    if staysFull { replica.rejectLargeWrites(with: .dataFull) { $0.mayGrowData && $0.whileFull == nil } }
+  }
+
+  /// The ceiling for a ``RunMarks/retry`` that is proposed now; nil if the data has no limit. A cache is always full, so the
+  /// ceiling leaves some room even then.
+  var growthCeiling: UInt64? {
+    guard let size = replica?.dataSize, let limit = size.limit,
+      let summary = replica?.shortcuts as? KeyValueShortcuts
+    else { return nil }
+    return summary.grownBytes &+ UInt64(max(limit - size.bytes, limit / 8))
   }
 
   /// Whether writes that may add data are rejected.

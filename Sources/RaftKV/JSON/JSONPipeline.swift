@@ -261,7 +261,12 @@ struct JSONPipeline: Sendable {
       }
     }
     // Growing step by step would copy a long value twice. Only the pages that it fills take memory.
-    return line(capacity: (bytes < longLineBytes ? bytes : 2 * bytes) + 160) {
+    var capacity = bytes + 160
+    if bytes >= longLineBytes {
+      let isEscaped = if case .read(.success(.value)) = answer { true } else { false }
+      capacity += isEscaped ? template.bytes : bytes
+    }
+    return line(capacity: capacity) {
       $0.write(answer, for: template)
     }
   }

@@ -87,8 +87,15 @@ final class PostponedWrites: @unchecked Sendable {
     write.propose(marks) { [self, write] outcome in
       end(of: client)
       guard RESPHandler.isPostponed(outcome) else { return client.answered(outcome) }
-      // A write that was postponed in its turn keeps its position.
-      if marks == .retry { waiting.prepend(write) } else { enqueue(write) }
+      if marks != .retry {
+        enqueue(write)
+      } else if write.hadTrial {
+        // A write that was postponed in its turn keeps its position.
+        waiting.prepend(write)
+      } else {
+        // Otherwise, a small write could keep losing its turn to the large ones of another node.
+        untried.append(write)
+      }
       advance(on: client.connection.loop)
     }
   }

@@ -42,7 +42,11 @@ extension RESPHandler {
   private func retry(_ calls: [KeyValueCall], watched: [WatchedKey], _ marks: RunMarks) {
     let login = client.state.session.login
     clients.postponed.add(for: self) { [self] further, handler in
-      propose(login.marking(.run(calls, watched: watched, marks: marks.union(further))), then: handler)
+      var command = KeyValueCommand.run(calls, watched: watched, marks: marks.union(further))
+      if further == .retry, command.mayGrowData, let ceiling = limiter.growthCeiling {
+        command = .retry(calls, watched: watched, marks: marks, ceiling: ceiling)
+      }
+      propose(login.marking(command), then: handler)
     }
   }
 }

@@ -87,7 +87,15 @@ public enum CommandTable {
     @inline(__always)
     private static func pack(_ bytes: BorrowedBytes) -> UInt64 {
       var packed: UInt64 = 0
-      for place in 0..<min(bytes.count, 8) { packed = packed << 8 | UInt64(bytes[place]) }
+      let count = min(bytes.count, 8)
+      if count >= 4 {
+        // The two halves may overlap.
+        let first = bytes.memory.loadUnaligned(as: UInt32.self).bigEndian
+        let last = bytes.memory.loadUnaligned(fromByteOffset: count &- 4, as: UInt32.self).bigEndian
+        packed = UInt64(first) &<< UInt64(truncatingIfNeeded: 8 &* (count &- 4)) | UInt64(last)
+      } else {
+        for place in 0..<count { packed = packed << 8 | UInt64(bytes[place]) }
+      }
       // The sums reach the top bit of a byte from `A` on, and after `Z`.
       let ascii = packed & 0x7F7F_7F7F_7F7F_7F7F
       let capitals = (ascii &+ 0x3F3F_3F3F_3F3F_3F3F) & ~(ascii &+ 0x2525_2525_2525_2525)

@@ -11,6 +11,9 @@ struct CurrentRead: Sendable {
   private var notesOverdue = false
   private(set) var hasSeenOverdue = false
   private(set) var isMemoryTight = false
+  /// Whether it runs on the loop, and whether it has met a value that is too long for that.
+  var isBrief = false
+  var hasMetLongValue = false
 
   init() {}
 

@@ -97,14 +97,15 @@ extension Keyspace {
     try meter.charge(WorkMeter.lookupUnits + stored.count)
     var loaded: Int?
     stored.lend { key in
-      backend.seek(key) { value, total in
+      backend.seek(key, upTo: Self.eagerBytesMax) { value, total in
         loaded = total
-        read(value)
+        if total <= Self.eagerBytesMax { read(value) }
       }
     }
     guard let loaded else { return }
     try meter.charge(loaded)
     try meter.gather(loaded)
+    if loaded > Self.eagerBytesMax { stored.lend { key in backend.seek(key) { value, _ in read(value) } } }
   }
 
   /// Whether a member exists at a stored key.
@@ -128,7 +129,7 @@ extension Keyspace {
       try addMember(stored, value, units: WorkMeter.memberUnits)
       return nil
     }
-    try meter.charge(WorkMeter.memberUnits + stored.count + value.count)
+    try meter.charge(copying: WorkMeter.memberUnits + stored.count + value.count)
     beginUndo()
     var former: Int?
     backend.exchange(value, for: stored) { former = $1 }
@@ -144,7 +145,7 @@ extension Keyspace {
   )
     throws(CommandError)
   {
-    try meter.charge(units + stored.count + value.count)
+    try meter.charge(copying: units + stored.count + value.count)
     beginUndo()
     backend.put(value, for: stored, isAbsent: true)
     counts.change(bytes: stored.count + value.count)
@@ -226,6 +227,7 @@ extension Keyspace {
     var end = collection.stored(section, upper ?? []).array
     if upper == nil { end[end.count - 1] += 1 }
     let isKept = collection.kind != .list
+    var undrawnBytes = 0
     let isWanted = backend.scanWhileWanted(
       from: collection.stored(section, lower).array, to: end, upTo: valueBytes
     ) { stored, value in
@@ -233,7 +235,13 @@ extension Keyspace {
         try meter.charge(WorkMeter.visitUnits + stored.count + value.bytes.count)
         try meter.note(loaded: value.total, at: stored)
         // Commands search through lists without keeping their elements.
-        if isKept { try meter.gather(stored.count + value.bytes.count) }
+        if isKept {
+          try meter.gather(stored.count + value.bytes.count)
+        } else {
+          undrawnBytes += value.bytes.count
+        }
+        // But COPY does keep them.
+        if undrawnBytes >= WorkMeter.drawBytes { try meter.makeRoom(for: exchange(&undrawnBytes, with: 0)) }
         return try visit(stored, value.bytes)
       } catch {
         failure = error

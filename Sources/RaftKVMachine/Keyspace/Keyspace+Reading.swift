@@ -2,6 +2,10 @@ import RaftCore
 import RaftStore
 
 extension Keyspace {
+  /// The most that is read of a record before the meter knows its size. A longer one is read again after the charge.
+  /// Otherwise, a command would allocate 64 MiB twice before it draws from the memory budget, or learns that it is too long.
+  static var eagerBytesMax: Int { WorkMeter.drawBytes }
+
   /// Returns the value of `key`, or nil if it's absent or has expired.
   mutating func value(namespace: Bytes, key: some ByteString) throws(CommandError) -> StoredValue? {
     try value(namespace: namespace, key: key, upTo: .max)?.value
@@ -47,13 +51,13 @@ extension Keyspace {
     namespace: Bytes, key: some ByteString
   ) throws(CommandError) -> (header: StoredValue.Header, bytes: Bytes)? {
     try meter.charge(WorkMeter.lookupUnits + key.count)
-    guard let bytes = backend.get(KeyLayout.storedKey(namespace: namespace, key: key.array)) else {
-      return nil
-    }
-    let header = live(bytes)
-    if let header { reading.note(header, of: bytes) }
-    try noteReading(bytes.count, of: bytes.count, namespace, key, isLive: header != nil)
-    return header.map { ($0, bytes) }
+    let stored = KeyLayout.storedKey(namespace: namespace, key: key.array)
+    guard let start = backend.part(0..<Self.eagerBytesMax, of: stored) else { return nil }
+    let header = live(start.bytes)
+    if let header { reading.note(header, of: start.bytes) }
+    try noteReading(start.total, of: start.total, namespace, key, isLive: header != nil)
+    guard let header else { return nil }
+    return (header, start.total > Self.eagerBytesMax ? backend.get(stored) ?? start.bytes : start.bytes)
   }
 
   /// Returns the bytes in `range` of a value's payload, which follows `header`.
@@ -61,7 +65,7 @@ extension Keyspace {
     _ range: Range<Int>, behind header: StoredValue.Header, namespace: Bytes, key: some ByteString
   ) throws(CommandError) -> Bytes {
     if header.isPaged { return try readPages(range, of: key.array, in: namespace).bytes }
-    try meter.charge(WorkMeter.lookupUnits + key.count + range.count)
+    try meter.charge(copying: WorkMeter.lookupUnits + key.count + range.count)
     let place = range.lowerBound + header.length..<range.upperBound + header.length
     return backend.part(place, of: KeyLayout.storedKey(namespace: namespace, key: key.array))?.bytes ?? []
   }
@@ -74,26 +78,43 @@ extension Keyspace {
     _ read: (StoredValue.Header, BorrowedBytes) -> Void
   ) throws(CommandError) -> (header: StoredValue.Header, count: Int)? {
     try meter.charge(WorkMeter.lookupUnits + key.count)
-    let end = length < .max - StoredValue.headRange.count ? length + StoredValue.headRange.count : .max
+    let headBytes = StoredValue.headRange.count
     // A closure that used `self` would get a copy of the whole keyspace.
     let time = time
     var reading = reading
     var (size, live): (Int?, StoredValue.Header?) = (nil, nil)
-    seek(namespace, key, upTo: end) { record, total in
+    seek(namespace, key, upTo: min(length, Self.eagerBytesMax) &+ headBytes) { record, total in
       size = total
       guard let header = StoredValue.Header(borrowed: record), !header.isExpired(at: time) else { return }
       live = header
       reading.note(header, of: record)
-      if !header.isPaged { read(header, record.part(from: header.length, upTo: length)) }
+      guard !header.isPaged, total <= Self.eagerBytesMax else { return }
+      read(header, record.part(from: header.length, upTo: length))
     }
     if reading.hasSeenOverdue { self.reading = reading }
     guard let size else { return nil }
-    try noteReading(min(size, end), of: size, namespace, key, isLive: live != nil)
+    let wanted = min(size &- headBytes, length) &+ headBytes
+    try noteReading(wanted, of: size, namespace, key, isLive: live != nil)
     guard let live else { return nil }
-    guard live.isPaged else { return (live, size - live.length) }
-    let (bytes, count) = try readPages(0..<length, of: key.array, in: namespace)
-    bytes.lend { read(live, $0) }
-    return (live, count)
+    guard live.isPaged || size > Self.eagerBytesMax else { return (live, size &- live.length) }
+    return (live, try lendLong(key.array, in: namespace, behind: live, size: size, upTo: length, read))
+  }
+
+  /// Lends the first `length` bytes of a payload that is paged, or whose record has a large size. Returns the payload's size.
+  @inline(never)
+  private mutating func lendLong(
+    _ key: Bytes, in namespace: Bytes, behind header: StoredValue.Header, size: Int, upTo length: Int,
+    _ read: (StoredValue.Header, BorrowedBytes) -> Void
+  ) throws(CommandError) -> Int {
+    guard header.isPaged else {
+      seek(namespace, key, upTo: header.length + min(length, size)) { record, _ in
+        read(header, record.part(from: header.length, upTo: length))
+      }
+      return size - header.length
+    }
+    let (bytes, count) = try readPages(0..<length, of: key, in: namespace)
+    bytes.lend { read(header, $0) }
+    return count
   }
 
   /// Lends the first `length` bytes of a key's record and its whole size, even if the key has expired.

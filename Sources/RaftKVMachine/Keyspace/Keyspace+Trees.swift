@@ -13,13 +13,16 @@ extension Keyspace: PageSource {
   {
     var size: Int?
     collection.lendStored(page: number) { key in
-      backend.seek(key) { record, total in
+      backend.seek(key, upTo: Self.eagerBytesMax) { record, total in
         size = total
-        read(record)
+        if total <= Self.eagerBytesMax { read(record) }
       }
     }
     guard let size else { throw .damagedCollection }
     try meter.charge(WorkMeter.pageUnits + size / (size > TreeRoot.pageBytesMax ? 2 : 4))
+    guard size > Self.eagerBytesMax else { return }
+    try meter.makeRoom(for: size)
+    collection.lendStored(page: number) { key in backend.seek(key) { record, _ in read(record) } }
   }
 
   mutating func noteVisits(units: Int, keptBytes: Int) throws(CommandError) {

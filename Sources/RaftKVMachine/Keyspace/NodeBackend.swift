@@ -172,9 +172,9 @@ public struct NodeBackend: Sendable {
     share(value.array, as: key.array, former)
   }
 
-  /// Copies a short pair into the store, or removes its key. Does nothing, and returns false, if ranges are hidden, or if
-  /// undoing needs a long former value. Counter-example to copying that too: a transaction overwrites ten values of
-  /// 64 MiB, and they take twice their memory.
+  /// Copies a short pair into the store, or removes its key. Does nothing, and returns false, if ranges are hidden, if the
+  /// former value has chunks, or if undoing needs a long one. Otherwise, a transaction that overwrites ten values of 64 MiB
+  /// would hold them twice.
   @inline(never)
   private mutating func copy(
     _ value: BorrowedBytes?, to key: BorrowedBytes, _ former: (BorrowedBytes, Int) -> Void
@@ -196,7 +196,7 @@ public struct NodeBackend: Sendable {
   private mutating func share(_ value: Bytes, as key: Bytes, _ former: (BorrowedBytes, Int) -> Void) {
     let range = StoredValue.headRange
     let found =
-      undoLog.isOpen
+      undoLog.isOpen && !noteIfChunked(key)
       ? replace(value, for: key).map { ValuePart(range, of: $0) }
       : store.exchange(value, for: key, returning: range)
     if let found { found.bytes.lend { former($0, found.total) } }
@@ -226,11 +226,19 @@ public struct NodeBackend: Sendable {
 
   @inline(never)
   private mutating func share(_ value: Bytes?, as key: Bytes, isAbsent: Bool) {
-    if undoLog.isOpen {
+    if undoLog.isOpen, isAbsent || !noteIfChunked(key) {
       let former = isAbsent ? nil : get(key)
       undoLog.note(key, former: former)
     }
     write(value, for: key, isAbsent: isAbsent)
+  }
+
+  /// Prepares to undo a change without a copy of the former value, and returns whether that is possible. Otherwise, a
+  /// transaction that deletes eight long values would load 512 MiB.
+  private mutating func noteIfChunked(_ key: Bytes) -> Bool {
+    guard store.isDatabase, cleared.layer(of: key) == nil, store.isChunked(key) else { return false }
+    undoLog.note(keptOnDisk: key)
+    return true
   }
 
   /// Replaces a part of the value of `key`, and of the caller's copy of it, with the `size` bytes that `fill` writes.
@@ -333,6 +341,7 @@ public struct NodeBackend: Sendable {
       case .patch(let key, let same, let former):
         guard let value = get(key) else { continue }
         write(value.prefix(same.start).array + former + value.suffix(same.end).array, for: key)
+      case .revert(let key): store.revert(key)
       case .uncover: cleared.layers.removeLast()
       }
     }

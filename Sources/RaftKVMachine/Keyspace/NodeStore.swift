@@ -79,7 +79,8 @@ struct NodeStore: Sendable {
     if let found = part(0..<length, of: key.array) { found.bytes.lend { body($0, found.total) } }
   }
 
-  /// Lends a value without a copy. Returns false if there is no state, or if the heads may have the answer.
+  /// Lends a value without a copy. Returns false if there is no state, if the heads may have the answer, or if the
+  /// value has chunks.
   ///
   /// It is static, because a method would copy both references through the runtime's generic code.
   @inline(never)
@@ -88,11 +89,11 @@ struct NodeStore: Sendable {
     _ body: (BorrowedBytes, Int) -> Void
   ) -> Bool {
     guard let state, let heads, !heads.mayKnow(upTo: length) else { return false }
-    _ = state.withValue(of: key.memory) { value in
+    let lookup = state.withValue(of: key.memory) { value in
       if length <= LongValueHeads.kept.upperBound { heads.note(read: BorrowedBytes(value), of: key) }
       body(BorrowedBytes(value).part(upTo: length), value.count)
     }
-    return true
+    return lookup != .chunked
   }
 
   /// Makes the next lookups of some keys faster.
@@ -167,6 +168,17 @@ struct NodeStore: Sendable {
     let former = memory.part(range, of: key)
     if case .some = former { memory.delete(key) }
     return former
+  }
+
+  /// Returns whether the value of a key is only on the disk, in chunks. ``revert(_:)`` can then undo the changes that the
+  /// running command makes to it.
+  func isChunked(_ key: Bytes) -> Bool {
+    key.withUnsafeBytes { state?.withValue(of: $0) { _ in } == .chunked }
+  }
+
+  func revert(_ key: Bytes) {
+    heads?.note(written: nil, for: key)
+    state?.revert(key)
   }
 
   mutating func delete(from lower: Bytes, to upper: Bytes) {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 import struct RaftSystem.ByteFiller
 
@@ -75,7 +76,8 @@ package struct PagedValue: Sendable {
     }
   }
 
-  /// Returns a range of the bytes in the pages after a prefix. If a damaged snapshot lacks a page, it has zeros.
+  /// Returns a range of the bytes in the pages after a prefix. If a damaged snapshot lacks a page, or the read is abandoned,
+  /// it has zeros.
   static func bytes(_ range: Range<Int>, after prefix: Bytes, in backend: borrowing NodeBackend) -> Bytes {
     var bytes = Bytes(repeating: 0, count: range.count)
     let pages = pages(of: range)
@@ -88,10 +90,11 @@ package struct PagedValue: Sendable {
       }
       return bytes
     }
+    let query = backend.longQuery
     let lower = stored(page: pages.lowerBound, after: prefix).array
     backend.scan(from: lower, to: stored(page: pages.upperBound, after: prefix).array) { key, content in
       Self.copy(content, ofPage: page(at: key[...]), to: &bytes, from: range.lowerBound)
-      return true
+      return query?.isWanted ?? true
     }
     return bytes
   }

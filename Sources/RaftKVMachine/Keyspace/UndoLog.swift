@@ -32,6 +32,8 @@ struct UndoLog: Sendable {
     case restore(Bytes, former: Bytes?)
     /// Writes back the middle of the value of a stored key.
     indirect case patch(Bytes, SharedEnds, former: Bytes)
+    /// Brings back the value that a stored key has on the disk.
+    case revert(Bytes)
     /// Forgets the latest of the ``ClearedRanges``.
     case uncover
   }
@@ -179,6 +181,9 @@ struct UndoLog: Sendable {
     }
     _ = laneKeys.overwrite(from: place) { $0.append(string: key) }
   }
+
+  /// Notes that a stored key is about to change, and that the disk keeps its value.
+  mutating func note(keptOnDisk key: Bytes) { add(.revert(key)) }
 
   /// Notes that a range was hidden.
   mutating func noteClearedRange() { add(.uncover) }

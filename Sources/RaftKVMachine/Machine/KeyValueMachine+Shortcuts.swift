@@ -24,6 +24,8 @@ package final class KeyValueShortcuts: MachineShortcuts {
   /// The most memory that one command may take, and whether writes that may create much data are postponed.
   package var commandBytesMax: Int { memory.commandBytesMax }
   package var isPostponing: Bool { memory.isPostponing }
+  /// The count that the ceiling of a ``RunMarks/retry`` refers to.
+  package var grownBytes: UInt64 { memory.grownBytes }
 
   /// The users and the settings that the node has applied; nil if it doesn't know them yet.
   package var users: UserTable? { isAvailable ? latestUsers : nil }
@@ -84,8 +86,9 @@ package final class KeyValueShortcuts: MachineShortcuts {
     into result: inout Result<KeyValueAnswer, ReplicaError>
   ) -> ReadAttempt {
     machine.keyspace.reading = CurrentRead(moment, after: machine.keyspace.time)
+    machine.keyspace.reading.isBrief = true
     defer { machine.keyspace.reading = CurrentRead() }
-    guard let answer = machine.readBriefly(query) else {
+    guard let answer = machine.readBriefly(query), !machine.keyspace.reading.hasMetLongValue else {
       // A long query waits for a tick if any key is overdue. Otherwise, it might have to run twice.
       if moment.mayAwaitTick { machine.keyspace.noteNextExpiry() }
       return machine.keyspace.reading.hasSeenOverdue ? .needsTick : .tooLong

@@ -20,7 +20,7 @@ extension KeyValueMachine {
     var pairs = RestoredPairs()
     while try reader.read(Bool.self) {
       let key = try reader.read(Bytes.self)
-      let value = try reader.read(Bytes.self)
+      let value = try reader.readShared()
       try pairs.take(key, value, into: &keyspace.backend)
       keyspace.counts.count(restored: key, value)
     }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 import RaftStore
 
 /// A key's value, with the time at which it was read.
@@ -79,7 +80,7 @@ extension KeyPage {
     var (bytes, expired, units) = (0, 0, 0)
     store.backend.scan(
       from: range.lower + query.lower, to: query.upper.map { range.lower + $0 } ?? range.upper,
-      upTo: query.hasValues ? .max : StoredValue.headRange.count
+      upTo: query.hasValues ? Keyspace.eagerBytesMax : StoredValue.headRange.count
     ) { stored, record in
       let key = Bytes(stored[range.lower.count...])
       guard page.items.count < query.limit, bytes < query.bytesMax, expired < Self.expiredMax,
@@ -93,8 +94,14 @@ extension KeyPage {
         return true
       }
       reading.note(header, of: record.bytes)
+      var whole = record.bytes
+      let size = PagedValue(record: whole)?.count ?? record.total
+      if query.hasValues, size > Keyspace.eagerBytesMax {
+        guard mayLoad(size, beside: bytes, from: store, &reading) else { return false }
+        whole = store.backend.get(stored) ?? whole
+      }
       var value = StoredValue(
-        kind: header.kind, payload: query.hasValues ? Bytes(record.bytes[header.length...]) : [],
+        kind: header.kind, payload: query.hasValues ? Bytes(whole[header.length...]) : [],
         expiry: header.expiry, version: header.version)
       if query.hasValues, let paged = PagedValue(record: record.bytes) {
         value = paged.value(in: query.namespace, store.backend)
@@ -108,6 +115,18 @@ extension KeyPage {
     return page
   }
 
+  /// Draws the memory for a long value. If it returns false, the read's answer is discarded.
+  private static func mayLoad(
+    _ size: Int, beside held: Int, from store: Keyspace, _ reading: inout CurrentRead
+  )
+    -> Bool
+  {
+    reading.hasMetLongValue = reading.isBrief
+    guard !reading.isBrief else { return false }
+    let hasRoom = MachineMemory.draw(forRead: held + size, valueBytes: size)
+    if !hasRoom { store.backend.longQuery?.abandon() }
+    return hasRoom
+  }
 }
 
 extension NamespacePage {

@@ -143,6 +143,7 @@ enum MemberForecast: Sendable {
     let wanted = WantedRecord(topic: topic, details: details) { view in
       var keyspace = Keyspace(backend: NodeBackend(view))
       keyspace.meter = WorkMeter()
+      keyspace.meter.isQuery = true
       keyspace.meter.leave(Self.rehearsalUnits)
       if let words {
         _ = CommandInterpreter.execute(words, namespace: namespace, on: &keyspace)

@@ -150,7 +150,8 @@ package struct RunMarks: OptionSet, Hashable, Sendable {
   /// earlier commands have taken that memory, or the ``MemoryGuard`` postpones the calls, there are no replies at all. It
   /// needs feature level 9.
   package static let resumable = RunMarks(rawValue: 8)
-  /// The resumable calls were postponed, and their node has no other retry under way.
+  /// The resumable calls were postponed, and their node has no other retry under way. The marks may be followed by a ceiling
+  /// (8 bytes), beyond which the ``MemoryGuard`` postpones the calls again.
   package static let retry = RunMarks(rawValue: 16)
   /// The resumable calls were postponed, and run at once within the small budget of ``WorkMeter/beginTrial()``. From the first
   /// command or transaction that exceeds it, they neither run nor get a reply.
@@ -162,6 +163,11 @@ extension KeyValueCall {
   var marks: RunMarks? {
     guard namespace.isEmpty, kind == 1 else { return nil }
     return arguments.withWord(0) { $0.count > 2 ? RunMarks(rawValue: $0[2]) : nil }
+  }
+
+  /// The ceiling after the marks of a ``RunMarks/retry``; nil if there is none.
+  var ceiling: UInt64? {
+    marks != nil && arguments.length(of: 0) == 11 ? arguments[0].littleEndian(at: 3) as UInt64 : nil
   }
 }
 
@@ -211,6 +217,15 @@ extension KeyValueCommand {
   /// Returns calls with marks, which need feature level 6.
   package static func run(_ calls: [KeyValueCall], watched: [WatchedKey] = [], marks: RunMarks) -> Self {
     .run(marks.isEmpty ? calls : [ReservedCall.marks(marks).call] + calls, watched: watched)
+  }
+
+  /// Returns calls as a ``RunMarks/retry`` with a ceiling.
+  package static func retry(
+    _ calls: [KeyValueCall], watched: [WatchedKey] = [], marks: RunMarks, ceiling: UInt64
+  ) -> Self {
+    var word = ReservedCall.marks(marks.union(.retry)).word
+    word.append(littleEndian: ceiling)
+    return .run([KeyValueCall(namespace: [], arguments: [word])] + calls, watched: watched)
   }
 
   /// Returns the command that changes settings, all of them or none.

@@ -21,7 +21,7 @@ package struct WorkMeter: Hashable, Sendable {
   /// each create 50 MB, which no flush can separate. A new value needs a new feature level.
   static let entryMemoryBytes = 32 << 20
   /// The memory after which a command's sum is checked again. A new value needs a new feature level.
-  private static let drawBytes = 1 << 20
+  static let drawBytes = 1 << 20
   /// The memory that a changed record takes beyond its key and value, until its command ends.
   static let recordBytes = 96
 
@@ -202,9 +202,9 @@ package struct WorkMeter: Hashable, Sendable {
   /// Checks the sum of the command's memory, and takes it from the budget of the process.
   @inline(never)
   private mutating func draw() throws(CommandError) {
-    bytesUntilDraw = Self.drawBytes
+    let latestBytes = Self.drawBytes &- exchange(&bytesUntilDraw, with: Self.drawBytes)
     guard gatheredBytes <= totalBytesLeft else { throw refuse(with: .overMemory(of: totalBytesMax)) }
-    try makeRoom(for: 0)
+    try makeRoom(for: 0, valueBytes: latestBytes)
   }
 
   /// Charges for a copy that is about to be made.
@@ -215,11 +215,16 @@ package struct WorkMeter: Hashable, Sendable {
 
   /// Draws from the budget of the process before an allocation that isn't counted yet. This changes no result of a committed
   /// command. Otherwise, a script could make three copies of 64 MiB before the node learned that it must free some memory.
+  ///
+  /// - Parameter valueBytes: The size of the value that the command is about to copy; by default, `comingBytes`.
   @inline(never)
-  mutating func makeRoom(for comingBytes: Int) throws(CommandError) {
+  mutating func makeRoom(for comingBytes: Int, valueBytes: Int? = nil) throws(CommandError) {
     let bytes = heldBytes &+ answeredBytes &+ scriptBytes &+ gatheredBytes &+ comingBytes
-    guard isQuery else { return MachineMemory.draw(forCommand: bytes) }
-    guard MachineMemory.draw(forRead: bytes) else { throw refuse(with: .noFreeMemory) }
+    let valueBytes = min(valueBytes ?? comingBytes, limits.valueBytes)
+    guard isQuery else { return MachineMemory.draw(forCommand: bytes, valueBytes: valueBytes) }
+    guard MachineMemory.draw(forRead: bytes, valueBytes: valueBytes) else {
+      throw refuse(with: .noFreeMemory)
+    }
   }
 
   /// Rejects a script that has used up its memory.

@@ -1,13 +1,19 @@
 import RaftCore
 import RaftJSON
+import RaftServer
 
 /// The JSON form of values. A hash is an object, and so is a sorted set, with the scores as values. A list is an array,
 /// and so is a set.
 enum JSONView {
   /// Returns the value of a key for JSON clients, or nil if there is none.
   static func value(of key: Bytes, in namespace: Bytes, _ store: inout Keyspace) -> StoredValue? {
-    guard let value = try? store.value(namespace: namespace, key: key) else {
+    let bytesMax = store.reading.isBrief ? Keyspace.eagerBytesMax : .max
+    guard let (value, count) = try? store.value(namespace: namespace, key: key, upTo: bytesMax) else {
       return store.meter.hasRefused ? unmetered(key, in: namespace, store) : nil
+    }
+    guard count <= bytesMax else {
+      store.reading.hasMetLongValue = true
+      return nil
     }
     var units = 0
     return value.kind.isCollection
@@ -17,9 +23,18 @@ enum JSONView {
   /// Reads a value that exceeds the limit on work or memory. Otherwise, the client would hear that its key is absent.
   @inline(never)
   private static func unmetered(_ key: Bytes, in namespace: Bytes, _ store: Keyspace) -> StoredValue? {
+    guard !abandonIfShortOfMemory(store) else { return nil }
     var view = store
     view.meter = .unlimited
     return try? view.value(namespace: namespace, key: key)
+  }
+
+  /// Makes a long read fail if the node lacks the memory for it, because its answer has no form for that error.
+  @discardableResult
+  private static func abandonIfShortOfMemory(_ store: borrowing Keyspace) -> Bool {
+    guard let query = store.backend.longQuery, store.meter.refusal == .noFreeMemory else { return false }
+    query.abandon()
+    return true
   }
 
   /// Returns a collection as JSON with all of its members. If there are too many, or if one of them isn't
@@ -33,7 +48,10 @@ enum JSONView {
     defer { units += view.meter.refusal == nil ? view.meter.units : WorkMeter.unitsMax }
     guard let collection = StoredCollection(value, namespace: namespace, key: key),
       let text = (try? json(of: collection, &view)) ?? nil
-    else { return value }
+    else {
+      abandonIfShortOfMemory(view)
+      return value
+    }
     return StoredValue(kind: .json, payload: text, expiry: value.expiry, version: value.version)
   }
 

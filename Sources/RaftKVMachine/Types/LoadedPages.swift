@@ -56,7 +56,8 @@ final class LoadedPages {
         backend?.seek(key) { found, _ in contents += found.part(upTo: size).elements }
       }
     }
-    contents.extend(to: (place + 1) * size)
+    // Unlike `extend(to:)`, this leaves spare capacity. Otherwise, each page would copy all earlier ones.
+    contents += repeatElement(0, count: (place + 1) * size - contents.count)
     if isString { former += contents.page(at: place) }
     if place >= Self.searchedMax { laterPlaces[number] = place }
     pages.append(Page(number: number))

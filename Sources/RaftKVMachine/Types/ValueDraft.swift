@@ -13,7 +13,10 @@ package protocol EditableBytes {
 extension Array: EditableBytes where Element == UInt8 {
   package func number(at offset: Int) -> UInt64 { littleEndian(at: offset) }
   package mutating func extend(to length: Int) {
-    if length > count { self += repeatElement(0, count: length - count) }
+    guard length > count else { return }
+    // Growing by doubling would reserve 128 MiB to append one byte.
+    if length >= WorkMeter.drawBytes { reserveCapacity(length) }
+    self += repeatElement(0, count: length - count)
   }
 }
 

@@ -16,6 +16,8 @@ struct LargeWrites: Sendable {
   /// The maximum size of a part in bytes, and the number of parts that may be on their way.
   private static let partBytesMax = 512 << 10
   private static let partsAheadMax = 4
+  /// The size from which an abandoned chain is replaced at once.
+  private static let replacedBytesMin = 4 << 20
 
   private var waiting: [Write] = []
   /// The number of the first write's chain, and how many of its bytes are in parts.
@@ -27,6 +29,8 @@ struct LargeWrites: Sendable {
   private(set) var race = ChainRace()
   /// The time until which the next part waits for the chain of another node; nil if it doesn't.
   private var yieldsUntil: Ticks?
+  /// Whether the replicas hold many parts of a write that has ended.
+  private var hasAbandonedChain = false
 
   /// - Parameter boot: A random number for this process, so that it continues no chain of an earlier one.
   init(boot: UInt64, options: ReplicaOptions) {
@@ -36,7 +40,7 @@ struct LargeWrites: Sendable {
     sharedBytesMax = options.chainBytesMax
   }
 
-  var isEmpty: Bool { waiting.isEmpty }
+  var isEmpty: Bool { waiting.isEmpty && !hasAbandonedChain }
   /// The number of pending writes whose last part doesn't exist yet.
   var count: Int { waiting.count - (isCutUp ? 1 : 0) }
   private var isCutUp: Bool { cursor.offset > 0 && cursor.offset == waiting[0].pieces.bytes }
@@ -64,6 +68,7 @@ struct LargeWrites: Sendable {
   /// Adds the next parts to the node's writes.
   mutating func feed(_ writes: inout ClientWrites, at now: Ticks) {
     if isCutUp, !writes.hasOpenPart { removeFirst() }
+    if exchange(&hasAbandonedChain, with: false) { replaceChain(in: &writes) }
     if let yieldsUntil, now < yieldsUntil { return }
     while let write = waiting.first, !isCutUp, writes.partCount < Self.partsAheadMax {
       let (total, offset) = (write.pieces.bytes, cursor.offset)
@@ -73,6 +78,15 @@ struct LargeWrites: Sendable {
         cursor.write(count, of: write.pieces, into: &$0)
       }
     }
+  }
+
+  /// Begins a chain of one byte that never ends. Otherwise, every replica would hold the abandoned parts for a minute.
+  private mutating func replaceChain(in writes: inout ClientWrites) {
+    writes.addPart(of: nil, bytes: 1) {
+      ChainPart.writeHead(of: chain, total: 2, offset: 0, into: &$0)
+      $0.write(0 as UInt8)
+    }
+    startOver()
   }
 
   /// Starts the first write over, because its last part has found that others were missing.
@@ -104,6 +118,7 @@ struct LargeWrites: Sendable {
     var tickets: [UInt64] = []
     for place in waiting.indices.reversed() where isDue(waiting[place]) && (place > 0 || !isCutUp) {
       tickets.insert(waiting[place].ticket, at: 0)
+      if place == 0, cursor.offset >= Self.replacedBytesMin { hasAbandonedChain = true }
       if place == 0 { removeFirst() } else { waiting.remove(at: place) }
     }
     return tickets

@@ -23,27 +23,32 @@ final class StateReader: Sendable {
     read(state) { [self] state in
       guard wanted.load(ordering: .relaxed) == number else { return }
       let start = thread.milliseconds
+      let budget = thread.world == nil ? MemoryBudget.shared : nil
+      let work = FrozenWork()
       // A state in memory keeps every value that is replaced meanwhile, so its scan hurries when memory is short.
-      let budget = state.view == nil && thread.world == nil ? MemoryBudget.shared : nil
+      let hurrying = state.view == nil ? budget : nil
       func hash() -> Result<Bytes, StoreError> {
         Result { () throws(StoreError) in
           try state.digest { [self] bytes throws(StoreError) in
-            try wait(until: start + bytes * 1_000 / options.bytesPerSecond, number, within: budget)
+            try wait(until: start + bytes * 1_000 / options.bytesPerSecond, number, work, within: hurrying)
           }
         }
       }
-      var result = budget?.scanning(hash) ?? hash()
-      // An error stops the node. Unless its disk has failed, a check that only reports has an empty digest instead.
-      if case .failure = result, !options.stopsOutvotedReplica, state.view?.failure == nil {
+      var result = budget?.scanning(work, bufferBytes: state.view?.bufferBytes, hash) ?? hash()
+      // An error stops the node. Unless its disk has failed, a check that was cancelled or only reports has an empty digest
+      // instead, and the leader repeats it.
+      if case .failure = result, work.isCancelled || !options.stopsOutvotedReplica, state.view?.failure == nil
+      {
         result = .success([])
       }
       if wanted.load(ordering: .relaxed) == number { handler(result) }
     }
   }
 
-  private func wait(until instant: UInt64, _ number: UInt64, within budget: MemoryBudget?) throws(StoreError)
+  private func wait(until instant: UInt64, _ number: UInt64, _ work: FrozenWork, within budget: MemoryBudget?)
+    throws(StoreError)
   {
-    while wanted.load(ordering: .relaxed) == number {
+    while wanted.load(ordering: .relaxed) == number, !work.isCancelled {
       let now = thread.milliseconds
       // A simulated clock stands still during this call.
       guard now < instant, thread.world == nil, budget?.hasPlenty ?? true else { return }

@@ -1,6 +1,7 @@
 import Dispatch
 import RaftCore
 import RaftStore
+import RaftSystem
 import RaftTransport
 import Synchronization
 
@@ -150,7 +151,7 @@ final class DiskQueue: @unchecked Sendable {
         store.beginSnapshot()
       } then: { [self] draft in
         guard case .success(let draft) = draft else { return }
-        inBulk(draft) { draft throws(StoreError) in
+        inBulk(draft, reading: view, as: nil) { draft throws(StoreError) in
           try applier.write(to: draft, configuration, reading: view)
         } then: { [self] written in
           use { store throws(StoreError) in
@@ -179,7 +180,9 @@ final class DiskQueue: @unchecked Sendable {
         loop.async { handler(result.map { .checked(.digest(last, $0)) }) }
       }
     case .check(.copy(let state)):
-      hold(state.write) { held in handler(held.mapError(\.cause).map { .checked(.copied($0)) }) }
+      hold(reading: state.view, state.write) { held in
+        handler(held.mapError(\.cause).map { .checked(.copied($0)) })
+      }
     default: preconditionFailure("work that takes no time is not done beside everything else")
     }
   }
@@ -196,7 +199,10 @@ final class DiskQueue: @unchecked Sendable {
   }
 
   /// Writes a copy of the state in the background and makes the store hold it. Calls the handler on the loop.
+  ///
+  /// - Parameter work: The means to cancel the copy; nil if it must be completed.
   func hold(
+    reading view: MachineStateView? = nil, as work: FrozenWork? = nil,
     _ write: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot,
     then handler: @escaping @Sendable (Result<Snapshot, HoldFailure>) -> Void
   ) {
@@ -206,9 +212,11 @@ final class DiskQueue: @unchecked Sendable {
       guard case .success(let draft) = draft else {
         return handler(.failure(.store(.failed("the store is closed"))))
       }
-      inBulk(draft, write) { [self] written in
+      inBulk(draft, reading: view, as: work, write) { [self] written in
         use { store throws(StoreError) -> Result<Snapshot, HoldFailure> in
-          if draft.hasMachineFailed, case .failure(let error) = written {
+          if draft.hasMachineFailed || draft.wasInterrupted && work?.isCancelled == true,
+            case .failure(let error) = written
+          {
             try draft.discard()
             return .failure(.machine(error))
           }
@@ -224,11 +232,19 @@ final class DiskQueue: @unchecked Sendable {
 
   /// Writes a draft in the background. Calls the handler on the loop.
   private func inBulk<Value: Sendable>(
-    _ draft: SnapshotDraft, _ body: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Value,
+    _ draft: SnapshotDraft, reading view: MachineStateView?, as work: FrozenWork?,
+    _ body: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Value,
     then handler: @escaping @Sendable (Result<Value, StoreError>) -> Void
   ) {
-    draft.isBroken = { [self] in isClosing.load(ordering: .relaxed) }
-    run(on: bulkQueue, { Result { () throws(StoreError) in try body(draft) } }, then: handler)
+    draft.isBroken = { [self] in isClosing.load(ordering: .relaxed) || work?.isCancelled == true }
+    let budget = loop.world == nil ? MemoryBudget.shared : nil
+    let bufferBytes = view?.bufferBytes
+    run(
+      on: bulkQueue,
+      {
+        func write() -> Result<Value, StoreError> { Result { () throws(StoreError) in try body(draft) } }
+        return budget?.scanning(work ?? FrozenWork(), bufferBytes: bufferBytes, write) ?? write()
+      }, then: handler)
   }
 
   private func result<Value>(of body: (inout Store) throws(StoreError) -> Value) -> Result<Value, StoreError>

@@ -3,8 +3,8 @@ import RaftStore
 /// The reason why no copy was taken.
 enum HoldFailure: Error {
   case store(StoreError)
-  /// The machine can't write its state. Counter-example to stopping the node: the backup passes to the next member,
-  /// which has the same state, until no majority is left.
+  /// The machine can't write its state, or the copy was cancelled. The node goes on. Otherwise, the backup would pass to the
+  /// next member, which has the same state, until no majority is left.
   case machine(StoreError)
 
   var cause: StoreError {

@@ -12,6 +12,8 @@ struct DiskWork: Sendable {
   private var isReceptionOver = false
   /// Whether a snapshot is being taken.
   var isSaving = false
+  /// The earliest time for the next snapshot.
+  var nextSave = Ticks.zero
   /// The last entry that the snapshot is certain to reflect. The log must keep all entries after it.
   var savingFrom: LogIndex?
   /// The fingerprint of the last snapshot that consists of database files.

@@ -9,6 +9,8 @@ import RaftStore
 struct MachineUse: Sendable {
   /// The time for which one command or query may run before the machine counts as stalled, in milliseconds.
   static let stallMilliseconds = 10_000
+  /// The time by which the machine may trail that of another member before the default deadlines run again.
+  static let lagMilliseconds = 20_000
   /// The maximum time to apply entries, or to answer reads, before clients and peers get their turn.
   static let sliceMilliseconds: UInt64 = 5
 
@@ -24,6 +26,8 @@ struct MachineUse: Sendable {
   var hasReplacement = false
   /// The time that requests have waited for the machine since their deadlines were last checked, in ticks.
   var pausedTicks = 0
+  /// An entry that another member had applied, and the time at which this node learned that.
+  var goal = (index: LogIndex.zero, since: Ticks.zero)
   /// Whether the machine may get entries that this node hasn't written yet. Counter-example for one that lives in its own
   /// files: it commits entry 9, the node crashes, and its log ends with entry 8.
   var mayRunAhead = true
@@ -48,12 +52,19 @@ extension DriverCore {
 
   /// Moves the default deadlines by the time that the state machine has taken. Counter-example: a write is committed
   /// behind two entries of six seconds, and ends as unknown.
+  ///
+  /// They don't move on a node that has fallen far behind. Otherwise, its clients would wait for minutes, although another
+  /// member could serve them.
   mutating func pauseDeadlines() {
     guard machine.pausedTicks > 0 else { return }
+    defer { machine.pausedTicks = 0 }
+    if lastApplied.index >= machine.goal.index { machine.goal = (checks.appliedElsewhere, now.ticks) }
+    guard now.ticks < machine.goal.since + MachineUse.lagMilliseconds / options.tickMilliseconds else {
+      return
+    }
     writes.pause(for: machine.pausedTicks)
     largeWrites.pause(for: machine.pausedTicks)
     reads.pause(for: machine.pausedTicks)
-    machine.pausedTicks = 0
   }
 }
 

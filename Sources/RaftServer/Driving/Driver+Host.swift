@@ -40,6 +40,14 @@ extension Driver {
   /// Completes the requests whose callers no longer wait.
   mutating func cancel(_ tickets: Set<UInt64>) { core.cancel(where: tickets.contains) }
 
+  /// Rejects those large writes whose commands meet a condition, unless their last part exists. A session's writes are exempt,
+  /// because an earlier copy may have run.
+  mutating func rejectLargeWrites(with reason: ReplicaError.Reason, where isDue: ((any Sendable)?) -> Bool) {
+    core.endLarge(with: reason) { $0.stamp == .none && !$0.pieces.isKeyed && isDue($0.pieces.command) }
+  }
+
+  var hasLargeWrites: Bool { mutating get { !core.largeWrites.isEmpty } }
+
   /// Returns the inputs of a query that starts now.
   mutating func readMoment() -> ReadMoment { core.readMoment() }
 
@@ -85,6 +93,14 @@ extension Driver {
     guard core.machine.hasChanged, !core.machine.isBusy else { return false }
     core.machine.hasChanged = false
     return true
+  }
+
+  /// Frees what the node can do without: large writes that aren't in the log yet, the log for lagging members, and the state
+  /// that a verification has kept for comparisons.
+  mutating func shedMemory() {
+    rejectLargeWrites(with: .busy) { _ in true }
+    core.shedLog()
+    core.checks.dropKeptState()
   }
 
   /// Records the space on the node's disk; nil if it is unknown.

@@ -49,15 +49,18 @@ extension DriverCore {
   }
 
   /// Fails the reads that have waited too long for the machine or for a view. The default timeout runs only while the
-  /// machine has stalled, because the node is at work for its clients until then.
+  /// machine has stalled, because the node is at work for its clients until then. But no read waits over a minute
+  /// longer for a view. Otherwise, the last of thirty long reads from a slow disk would wait for many minutes.
   mutating func expireQueuedReads() {
     let now = now.ticks
     let stall = machine.busySince.map { $0 + MachineUse.stallMilliseconds / options.tickMilliseconds }
     let patience = Int(min(options.requestMilliseconds, 1 << 40)) / options.tickMilliseconds
+    let queuedMax = patience + 60_000 / options.tickMilliseconds
     readQueue.fail(with: .deadline) { read in
       guard read.deadline.pauses, let stall else { return read.isLate(at: now) }
       return now > max(stall, read.arrival) + patience
     }
+    readQueue.failAwaitingView { $0.deadline.pauses && now > $0.arrival + queuedMax }
   }
 
   /// Returns the inputs of a query that starts now.

@@ -27,6 +27,13 @@ extension DriverCore {
     return node.hasUnsavedChanges || !disk.waiting.isEmpty
   }
 
+  /// Drops the entries that an in-memory node keeps for lagging members, which then need a snapshot.
+  mutating func shedLog() {
+    guard disk.flushed == nil, !disk.keepsLogBehindSnapshot else { return }
+    compactor.compactBacklog(&node)
+    compactor.compactStore(&node, &disk)
+  }
+
   /// Whether the next work item concerns the state, which must then be between two entries.
   var isStateNext: Bool {
     guard !disk.waiting.isEmpty else { return false }
@@ -117,6 +124,8 @@ extension DriverCore {
     if bytes == nil, !disk.keepsLogBehindSnapshot, case .installSnapshot(let piece) = message.body,
       piece.fingerprint == disk.newest?.fingerprint
     {
+      // Without a pause, a node that lacks the memory would scan its whole state again and again.
+      disk.nextSave = deadline(in: 1_000)
       return withdrawSnapshot(piece.fingerprint)
     }
     guard !isWithdrawn, let bytes, let configuration = node.configuration(for: message) else { return }
@@ -157,7 +166,7 @@ extension DriverCore {
 
   /// Takes a snapshot if the log has grown enough since the last one, or if a peer is waiting for one.
   private mutating func planSnapshot() {
-    guard !disk.isSaving, isSnapshotDue else { return }
+    guard !disk.isSaving, isSnapshotDue, now.ticks >= disk.nextSave else { return }
     // The files contain only flushed state. Flush first if the last snapshot already includes all of that, or if the
     // log doesn't continue it.
     if let flushed = disk.flushed, sendsFiles,

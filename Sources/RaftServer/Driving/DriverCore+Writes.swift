@@ -316,7 +316,7 @@ extension DriverCore {
   }
 
   /// Completes large writes that are certain not to run, because their last part doesn't exist yet.
-  private mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWrites.Write) -> Bool) {
+  mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWrites.Write) -> Bool) {
     for ticket in largeWrites.end(where: isDue) { endings.append((ticket, .notExecuted(reason))) }
   }
 

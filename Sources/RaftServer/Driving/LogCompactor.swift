@@ -7,6 +7,8 @@ struct LogCompactor: Sendable {
   private static var compactedBytesMax: UInt64 { 16 << 20 }
   /// The size of the longest log that a joining node replays from its start.
   private static var replayedBytesMax: UInt64 { 256 << 10 }
+  /// The most that an in-memory log keeps for the archive.
+  private static var unarchivedBytesMax: UInt64 { 40 << 20 }
 
   private let retainedEntries: Int
   private let retainedBytesMax: UInt64
@@ -31,7 +33,8 @@ struct LogCompactor: Sendable {
   private func lastUnneededIndex(of node: inout RaftNode<Bytes>, isInMemory: Bool) -> LogIndex {
     guard let backedUp else { return node.compactableIndex }
     let start = max(backedUp, node.baseIndex)
-    let (bytesMax, entriesMax): (UInt64, Int) = isInMemory ? (40 << 20, 100_000) : (.max, 300_000)
+    let (bytesMax, entriesMax): (UInt64, Int) =
+      isInMemory ? (Self.unarchivedBytesMax, 100_000) : (.max, 300_000)
     let isWithin =
       start >= node.compactionIndex(keepingAppliedBytes: min(bytesMax, logBytesMax))
       && start.distance(to: node.appliedIndex) <= entriesMax
@@ -86,6 +89,17 @@ struct LogCompactor: Sendable {
         keepingAppliedBytes: node.appliedBytes - min(node.appliedBytes, Self.compactedBytesMax)))
     guard target > base else { return }
     if node.compact(through: target) > base { storeBase = storeBase ?? base }
+  }
+
+  /// Compacts all but the usual number of bytes, even if a member or its snapshot needs them. The archive keeps its share.
+  mutating func compactBacklog(_ node: inout RaftNode<Bytes>) {
+    let base = node.baseIndex
+    let archived = max(
+      backedUp ?? node.appliedIndex, node.compactionIndex(keepingAppliedBytes: Self.unarchivedBytesMax))
+    let target = min(
+      node.compactionIndex(keepingAppliedBytes: retainedBytesMax), archived,
+      base.advanced(by: Self.compactedEntriesMax))
+    if target > base, node.compact(through: target) > base { storeBase = storeBase ?? base }
   }
 
   /// Lets the store's log follow the one in memory, but only as far as the state is flushed. Counter-example: the node

@@ -63,6 +63,11 @@ struct ReadQueue: Sendable {
     ready.removeAll(where: isDue)
   }
 
+  /// Fails the oldest reads that wait for a view, as long as they are overdue.
+  mutating func failAwaitingView(while isOverdue: (WaitingRead) -> Bool) {
+    while let first = long.first, isOverdue(first) { fail(long.removeFirst().ticket, .deadline) }
+  }
+
   /// Returns those of some reads that keep another one from a view.
   func obstacles(among tickets: Set<UInt64>) -> [UInt64] {
     guard let last = long.lastIndex(where: { !tickets.contains($0.ticket) }) else { return [] }

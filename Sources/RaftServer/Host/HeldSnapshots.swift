@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 /// A copy of a node's state that the node holds for a while, so that callers can read it in chunks.
@@ -57,18 +58,25 @@ final class HeldSnapshots: @unchecked Sendable {
     lastNumber += 1
     let number = lastNumber
     takers[number] = handler
-    disk.hold { [write = state.write] draft throws(StoreError) in
+    let work = FrozenWork()
+    disk.hold(reading: state.view, as: work) { [write = state.write] draft throws(StoreError) in
       if let label { try draft.add(label) }
       return try write(draft)
     } then: { [weak self] in
-      self?.didHold($0, of: cluster, number)
+      self?.didHold($0, of: cluster, number, wasCancelled: work.isCancelled)
     }
   }
 
-  private func didHold(_ result: Result<Snapshot, HoldFailure>, of cluster: ClusterID, _ number: UInt64) {
+  private func didHold(
+    _ result: Result<Snapshot, HoldFailure>, of cluster: ClusterID, _ number: UInt64, wasCancelled: Bool
+  ) {
     guard let handler = takers.removeValue(forKey: number) else { return }
     guard !isStopped else { return handler(.failure(.notExecuted(.stopping))) }
     switch result {
+    case .failure(.machine) where wasCancelled:
+      let text = "a snapshot for a backup or export was cancelled, because a write needed its memory"
+      notices.send(CheckNotice(kind: .warning, description: text))
+      handler(.failure(.notExecuted(.busy)))
     case .failure(.machine(let error)):
       notices.send(CheckNotice(kind: .backupFailed, description: "the state cannot be copied: \(error)"))
       handler(.failure(.notExecuted(.unreadable)))

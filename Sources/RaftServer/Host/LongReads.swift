@@ -34,7 +34,7 @@ final class LongReads: @unchecked Sendable {
     running.append((ticket, long))
     thread.async { [self] in
       let failure = frozen.open().flatMap { query, view -> StoreError? in
-        if let budget { budget.reading(while: { long.isWanted }, query) } else { query() }
+        if let budget { budget.reading(long.work, query) } else { query() }
         return view?.failure
       }
       loop.async { [self] in

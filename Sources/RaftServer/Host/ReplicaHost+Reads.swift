@@ -163,7 +163,8 @@ extension ReplicaHost {
     longReads.start(frozen, as: long, ticket: ticket) { [self, driver = driversEnded] failure in
       if let failure, !isStopped { fail(failure) }
       if driver == driversEnded, self.running?.driver.didReadOnView(ticket) == true {
-        readers.remove(ticket)?.succeed()
+        let waiter = readers.remove(ticket)
+        long.isWanted ? waiter?.succeed() : waiter?.fail(.notExecuted(.busy))
       }
       if isStopped { noticeMachine() } else { scheduleFlush() }
     }

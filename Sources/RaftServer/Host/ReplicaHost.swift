@@ -91,6 +91,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   let driverFactory: DriverFactory
   let duplicates: DuplicateDetector
   let longReads: LongReads
+  private let shedder: MemoryShedder
   let members: MemberAdministration
   let prefetcher: Prefetcher
   let readiness: ReadinessWatch
@@ -146,6 +147,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
       context, blank: machine.blank, applier: opened.applier, directory: opened.folder, random: random)
     duplicates = DuplicateDetector(context)
     longReads = LongReads(loop: loop, budget: memory.budget)
+    shedder = MemoryShedder(context, budget: memory.budget)
     members = MemberAdministration(context, measurements: measurements)
     prefetcher = Prefetcher(context, readAhead: readAhead, machine: machine)
     readiness = ReadinessWatch(context)

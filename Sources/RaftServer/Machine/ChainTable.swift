@@ -92,7 +92,7 @@ struct ChainTable: Sendable {
   /// memory twice.
   static func join(_ parts: inout [Bytes]) -> Bytes {
     let size = parts.reduce(0) { $0 + $1.count }
-    if size >= 1 << 20 { MachineMemory.draw(forCommand: size) }
+    if size >= 1 << 20 { MachineMemory.draw(forCommand: size, valueBytes: size / 2) }
     var whole: Bytes = []
     whole.reserveCapacity(size)
     parts.reverse()
@@ -128,7 +128,8 @@ struct ChainTable: Sendable {
     writer.write(UInt64(buffers.count))
     for buffer in buffers {
       writer.write(buffer.head)
-      writer.write(contentsOf: buffer.parts)
+      writer.write(UInt64(buffer.parts.count))
+      for part in buffer.parts { writer.write(sharing: part) }
     }
   }
 

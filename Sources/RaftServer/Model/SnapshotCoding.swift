@@ -100,6 +100,26 @@ public struct SnapshotReader: Sendable {
     try read { reader throws(MalformedBytes) in try Value(from: &reader) }
   }
 
+  /// Reads what ``SnapshotWriter/write(sharing:)`` has written. Long bytes are allocated once, whereas the buffer for any
+  /// other value can take five times its size.
+  package mutating func readShared() throws(MalformedBytes) -> Bytes {
+    let count = Int(try read { reader throws(MalformedBytes) in try reader.readUInt32() })
+    guard count > reader.remaining, let source, count - reader.remaining <= source.remaining else {
+      return try reader.readRaw(count)
+    }
+    var bytes = try reader.readRaw(reader.remaining)
+    // The size of the source may be false too, so only a plausible length is trusted.
+    bytes.reserveCapacity(min(count, 65 << 20))
+    while bytes.count < count, let piece = source.next() {
+      reader = ByteReader(piece)
+      bytes += try reader.readRaw(min(count - bytes.count, piece.count))
+    }
+    guard bytes.count == count else {
+      throw MalformedBytes("a value of \(count) bytes is truncated", offset: bytes.count)
+    }
+    return bytes
+  }
+
   mutating func readByte() throws(MalformedBytes) -> UInt8 {
     try read { reader throws(MalformedBytes) in try reader.readUInt8() }
   }
@@ -167,6 +187,8 @@ final class SnapshotSource: @unchecked Sendable {
     self.bytes = bytes
     self.read = read
   }
+
+  var remaining: UInt64 { bytes - offset }
 
   /// Returns the next chunk, or nil at the end or after an error.
   func next() -> Bytes? {

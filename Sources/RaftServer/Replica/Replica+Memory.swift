@@ -17,6 +17,14 @@ extension Replica {
     return (told.reduce(own) { min($0, Int(clamping: $1)) }, told.count == others.count)
   }
 
+  /// Rejects the large writes that meet a condition and aren't in the log yet. Use this on ``loop``.
+  package func rejectLargeWrites(with reason: ReplicaError.Reason, where isDue: (Machine.Command) -> Bool) {
+    guard host.running?.driver.hasLargeWrites == true else { return }
+    _ = host.withDriver {
+      $0.rejectLargeWrites(with: reason) { ($0 as? Machine.Command).map(isDue) ?? false }
+    }
+  }
+
   /// The memory by component. Use this on ``loop``.
   package var memoryUsage: MemoryUsage {
     var usage = MemoryUsage()

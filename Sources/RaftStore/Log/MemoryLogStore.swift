@@ -154,7 +154,8 @@ extension MemoryLogStore {
       // This store cannot give a state machine the files of a database. The leader will find that out too.
       reception = FolderReception.isMeant(by: bytes) ? nil : (SnapshotReception(piece), MemorySnapshot())
     }
-    guard reception?.progress.continues(with: piece, bytes) == true else {
+    guard reception?.progress.continues(with: piece, bytes) == true, reception?.bytes.hasRoomToGrow == true
+    else {
       reception = nil
       return false
     }

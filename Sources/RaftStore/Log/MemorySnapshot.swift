@@ -61,6 +61,15 @@ final class MemorySnapshot: SpareMemory {
     if isGivenUp || count >= Self.spareBytesMin && MemoryBudget.shared.needsSpareMemory { giveUp() }
   }
 
+  /// Whether a snapshot that is being received may grow. The node keeps its former state until it installs this one, so both
+  /// have to fit, and a copy of one value.
+  var hasRoomToGrow: Bool {
+    let count = content.withLock { $0.count }
+    let budget = MemoryBudget.shared
+    return count < Self.spareBytesMin
+      || budget.hasRoom(toGrow: 0, by: min(count, budget.bytes / 16, 64 << 20))
+  }
+
   /// Lets the budget take a complete snapshot. Once the state has moved on, each one is a further copy of all data, and the
   /// node would otherwise crash at a command that is already committed.
   func offer() {

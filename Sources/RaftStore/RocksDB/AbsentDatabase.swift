@@ -21,7 +21,7 @@ package final class RocksDatabase {
   func apply(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {}
   func withValue(
     of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void
-  ) throws(StoreError) -> Bool { false }
+  ) throws(StoreError) -> ValueLookup { .absent }
   func checkpoint(to folder: String) throws(StoreError) {}
   func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {}
   package func syncLog() throws(StoreError) {}

@@ -28,11 +28,13 @@ extension RocksDatabase {
   func apply(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {
     if isFlush { compactor.awaitRoom() }
     let records = try records(for: changes, mayChunk: mayChunk)
-    guard isWorthTable(changes), compactor.files.newFiles < compactor.limits.addedFilesMax else {
+    let isBehind = compactor.files.newFiles >= compactor.limits.addedFilesMax
+    // A batch takes four times the memory of its changes, which one large command could make more than the node has.
+    guard isWorthTable(changes), !isBehind || changes.bytes >= max(3 * flushBytes, 8 << 20) else {
       try write(records.batch, isSynced: false)
       return noteRemovals(by: changes, records)
     }
-    if !isNumbered { try beginNumbering() }
+    if !isNumbered || isBehind { try writeDummyBatch() }
     // The library would let the file overtake earlier changes to other keys, and a crash could then lose only those.
     try flushBuffer()
     let draft = "\(path)/\(Self.draftName)"
@@ -72,8 +74,8 @@ extension RocksDatabase {
   /// exists, a compaction in RocksDB 7.8 takes those pairs for overwritten, and drops them.
   private var isNumbered: Bool { compactor.files.sequence > 0 }
 
-  /// Removes the empty key, which no state has.
-  private func beginNumbering() throws(StoreError) {
+  /// Removes the empty key, which no state has. That takes a sequence number, and waits while the library stalls writes.
+  private func writeDummyBatch() throws(StoreError) {
     var batch = WriteBatch()
     batch.delete([])
     try apply(batch)

@@ -232,18 +232,16 @@ package final class RocksDatabase: @unchecked Sendable {
 
   static var tooLongToPrefetch: StoreError { .failed("a value is too long to prefetch") }
 
-  /// Lends the value of `key`, if possible from the library's own memory. Returns false if there is none.
+  /// Lends the value of `key` from the library's own memory, unless it may have chunks.
   func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) throws(StoreError)
-    -> Bool
+    -> ValueLookup
   {
-    var chunked: ChunkedValue?
-    let isFound = try withRecord(of: key, manner: nil) {
-      chunked = ChunkedValue(stub: $0)
-      if case .none = chunked { body($0) }
+    var lookup = ValueLookup.absent
+    _ = try withRecord(of: key, manner: nil) {
+      lookup = ChunkedValue(stub: $0) == nil ? .lent : .chunked
+      if lookup == .lent { body($0) }
     }
-    guard let chunked else { return isFound }
-    (try part(0..<Int.max, of: Bytes(key), chunked, manner: nil)?.bytes ?? chunked.stub).withUnsafeBytes(body)
-    return true
+    return lookup
   }
 
   /// Lends the record of `key` if there is one.

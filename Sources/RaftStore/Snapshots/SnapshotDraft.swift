@@ -14,6 +14,8 @@ public final class SnapshotDraft: @unchecked Sendable {
   /// Returns whether writing should end with an error because the node is stopping. Called before every
   /// chunk.
   public var isBroken: @Sendable () -> Bool = { false }
+  /// Whether ``isBroken`` has ended the writing.
+  package private(set) var wasInterrupted = false
   /// The written bytes, if they stay in memory.
   let content: MemorySnapshot?
   /// Whether the state machine has failed to write its state, while the store is sound.
@@ -43,7 +45,8 @@ public final class SnapshotDraft: @unchecked Sendable {
   /// - Throws: ``StoreError``. The node must then stop.
   public func add(_ piece: Bytes) throws(StoreError) {
     guard !piece.isEmpty else { return }
-    guard !isBroken() else { throw .failed("the node is stopping") }
+    wasInterrupted = isBroken()
+    guard !wasInterrupted else { throw .failed("the node is stopping") }
     try put(bytes, piece)
     running.add(piece)
     bytes += UInt64(piece.count)

@@ -143,14 +143,17 @@ public final class MachineState: @unchecked Sendable {
     fetcher(cache.missing(keys().map { WantedRecord($0) }, above: self), cache)
   }
 
-  /// Lends the whole value of `key` to `body`, which must not use the state. Returns false if there is none.
-  package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+  /// Lends the whole value of `key` to `body`, which must not use the state.
+  package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void)
+    -> ValueLookup
+  {
     let key = StateKey(.machine, key)
-    return recent.lendValue(of: key, to: body) ?? withValueBelow(of: key, keeps: true, body)
+    if let isLent = recent.lendValue(of: key, to: body) { return ValueLookup(isLent: isLent) }
+    return withValueBelow(of: key, keeps: true, body)
   }
 
   /// Sets or removes the value of `key` if `accepts` returns true for its whole former value, which is nil if there is
-  /// none. Returns whether it did. `accepts` must not use the state.
+  /// none. Returns whether it did, which it doesn't for a ``ValueLookup/chunked`` one. `accepts` must not use the state.
   package func put(
     _ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
@@ -162,7 +165,7 @@ public final class MachineState: @unchecked Sendable {
     let isHidden = recent.hides(key)
     // Counter-example to not counting these: a cache fills after FLUSHALL, and gets its filter only by a long scan.
     if isHidden { misses &+= 1 }
-    let isNew = isHidden || !withValueBelow(of: key, keeps: false) { isAccepted = accepts($0) }
+    let isNew = isHidden || withValueBelow(of: key, keeps: false) { isAccepted = accepts($0) } == .absent
     guard isNew ? accepts(nil) : isAccepted else { return false }
     if value != nil || !isNew { recent.insert(value, for: key, isNew: isNew) }
     return true
@@ -173,6 +176,15 @@ public final class MachineState: @unchecked Sendable {
   /// - Parameter isNew: Whether the caller knows that there is none, as for ``add(_:for:)``.
   package func write(_ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer, isNew: Bool) {
     recent.set(value.map { LentBytes($0) }, for: StateKey(.machine, key), isNew: isNew)
+  }
+
+  /// Gives `key` the value that it had at the last seal.
+  package func revert(_ key: Bytes) {
+    StateKey.Owner.machine.withKey(key) { key in
+      guard recent.hides(key) else { return recent.dropChange(to: key) }
+      // A scan has merged the key's tombstone into a range, which only a new change can override.
+      recent.set(partBelow(0..<Int.max, of: key).map { LentBytes($0.bytes) }, for: key)
+    }
   }
 
   /// Removes `key` if it exists.
@@ -283,7 +295,7 @@ public final class MachineState: @unchecked Sendable {
     database?.mergeTinyFiles()
     if sealed.liveBytes != nil { cache?.records.sweep() }
     // Otherwise, the result of one huge command would stay in memory while the next one runs.
-    let isKept = sealed.changes.bytes <= max(6 * (database?.flushBytes ?? 0), 64 << 20)
+    let isKept = sealed.changes.bytes <= database.map { max(6 * $0.flushBytes, 16 << 20) } ?? 64 << 20
     let bytesMax = cache?.writtenBytesMax ?? 3 << 19
     let next =
       isKept
@@ -385,12 +397,11 @@ public final class MachineState: @unchecked Sendable {
   }
 
   private func storedPart(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
-    if cache == nil {
-      return read { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
-    }
     var part: ValuePart?
-    _ = withStoredValue(of: key, keeps: true) { part = ValuePart(range, of: $0) }
-    return part
+    if cache != nil, withStoredValue(of: key, keeps: true, { part = ValuePart(range, of: $0) }) != .chunked {
+      return part
+    }
+    return read { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
   }
 
   /// Returns part of the value that a key had before the recent changes.
@@ -399,22 +410,24 @@ public final class MachineState: @unchecked Sendable {
     return storedPart(range, of: key)
   }
 
-  /// Lends the value that a key had before the recent changes. Returns false if there was none.
-  private func withValueBelow(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool
+  /// Lends the value that a key had before the recent changes.
+  private func withValueBelow(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void)
+    -> ValueLookup
   {
-    if isSealed, let isFound = sealed.lendValue(of: key, to: body) { return isFound }
-    return written.lendValue(of: key, to: body) ?? withStoredValue(of: key, keeps: keeps, body)
+    if isSealed, let isLent = sealed.lendValue(of: key, to: body) { return ValueLookup(isLent: isLent) }
+    if let isLent = written.lendValue(of: key, to: body) { return ValueLookup(isLent: isLent) }
+    return withStoredValue(of: key, keeps: keeps, body)
   }
 
   /// Lends the device's value of a key that has no change. If `keeps`, the value enters the cache.
   private func withStoredValue(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void)
-    -> Bool
+    -> ValueLookup
   {
-    if filter.excludes(key.hash) { return false }
+    if filter.excludes(key.hash) { return .absent }
     if let isFound = cache?.records.lendValue(of: key, to: body) {
       // Only a fetch adds an absent key.
       if !isFound { misses &+= 1 }
-      return isFound
+      return ValueLookup(isLent: isFound)
     }
     func pass(_ value: UnsafeRawBufferPointer) {
       // A flush can't overtake this read, because it writes only keys that have a change.
@@ -424,15 +437,18 @@ public final class MachineState: @unchecked Sendable {
       if value.count >= DeviceCache.longBytes { cache?.noteLong(key.hash) }
       body(value)
     }
-    let isFound = withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
+    let lookup = withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
       if let start = stored.baseAddress { key.copy(to: start) }
-      return read { device throws(StoreError) -> Bool in
-        guard let database else { return try device.get(key.stored)?.withUnsafeBytes(pass) != nil }
+      return read { device throws(StoreError) -> ValueLookup in
+        guard let database else {
+          return ValueLookup(isLent: try device.get(key.stored)?.withUnsafeBytes(pass) != nil)
+        }
         return try database.withValue(of: UnsafeRawBufferPointer(stored), pass)
-      } ?? false
+      } ?? .absent
     }
-    if !isFound { misses &+= 1 }
-    return isFound
+    if lookup == .absent { misses &+= 1 }
+    if lookup == .chunked { cache?.noteLong(key.hash) }
+    return lookup
   }
 
   private func scanStored(

@@ -13,6 +13,9 @@ public final class MachineStateView: @unchecked Sendable {
     self.layers = layers
   }
 
+  /// The memory of the write buffers that it keeps alive.
+  package var bufferBytes: Int { layers.reduce(0) { $0 + $1.bytes } }
+
   /// Returns the value of `key`, or nil if there is none.
   public func get(_ key: Bytes) -> Bytes? { part(0..<Int.max, of: key)?.bytes }
 

@@ -169,6 +169,13 @@ struct StateChanges: Sendable {
     index.insert(place, key.hash)
   }
 
+  /// Drops the change to a key, if there is one.
+  mutating func dropChange(to key: StateKey) {
+    guard let place = place(of: key) else { return }
+    if !pairs[place].isUnordered { removeFromOrder(place) }
+    forget(place)
+  }
+
   private mutating func removeFromOrder(_ place: Int) {
     let arena = arena
     arena.withMemory(at: pairs[place].key) { order.remove($0) }

@@ -31,7 +31,7 @@ package final class RDBWriter {
   package func finishDump(mark: UInt8? = nil) -> Bytes {
     if let mark { bytes.append(mark) }
     bytes.append(Self.version, littleEndian: 2)
-    return RDBDump.sealed(bytes)
+    return RDBDump.sealed(exchange(&bytes, with: []))
   }
 
   package func finishFile() {
@@ -105,6 +105,8 @@ package final class RDBWriter {
 
   package func write(_ string: Bytes) {
     write(length: UInt64(string.count))
+    // Without room for the end of a dump, those few bytes would double the buffer of a long string.
+    if string.count > 2 * bytes.capacity { bytes.reserveCapacity(bytes.count + string.count + 16) }
     bytes += string
     if bytes.count >= 1 << 20 { flush() }
   }

@@ -10,14 +10,18 @@ final class FreeMemory: Sendable {
   init(below limit: MemoryLimit) { limits = (limit.dataBytes ?? .max / 2, limit.residentBytes) }
 
   /// Returns whether so many bytes are free, or true if the system doesn't tell.
-  func covers(_ wanted: Int) -> Bool {
-    if covers(wanted, reusing: 0) { return true }
-    return covers(wanted, reusing: reclaim())
-  }
-
-  private func covers(_ wanted: Int, reusing heapBytes: Int) -> Bool {
-    guard let sizes = SystemUsage.memory else { return true }
-    return min(limits.data - sizes.data + heapBytes, limits.resident - sizes.resident) >= wanted
+  ///
+  /// - Parameter largeBytes: The bytes that must be available as large blocks. The allocator's free blocks don't count for
+  ///   them. Otherwise, 160 MiB of scattered blocks would pass for room, and `ulimit -d` would refuse a value of 40 MiB.
+  func covers(_ wanted: Int, largeBytes: Int) -> Bool {
+    func covers(reusing heapBytes: Int) -> Bool {
+      guard let sizes = SystemUsage.memory else { return true }
+      let unmapped = limits.data - sizes.data
+      return unmapped >= largeBytes && unmapped + heapBytes >= wanted
+        && limits.resident - sizes.resident >= max(wanted, largeBytes)
+    }
+    // The size of the free blocks is a few moments old, and many of them are too small for a buffer.
+    return covers(reusing: 0) || covers(reusing: reclaim() / 2)
   }
 
   /// Returns unused pages to the system, and the size of the free blocks, which `ulimit -d` still counts.

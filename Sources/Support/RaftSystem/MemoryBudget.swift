@@ -1,16 +1,13 @@
 import Synchronization
 
-/// Memory that its owner can do without, such as a copy of the data that can be taken again.
-package protocol SpareMemory: AnyObject, Sendable {
-  /// Frees the memory. Any thread may call this.
-  func giveUp()
-}
-
 /// The memory of a process, which all of its replicas share.
 ///
 /// Free memory is measured, not added up, so the budget also covers RocksDB, the allocator and the embedding program. A
 /// committed command can't be rejected, so it comes first. Large requests and long reads start only if there is plenty of
-/// room, or one at a time, and give way when such a command needs their memory. Any thread may use this object.
+/// room, or one at a time, and give way when such a command needs their memory.
+///
+/// Work *claims* the copies of a long value before it allocates them. Otherwise, three threads would measure the same free
+/// memory, and each take it. Any thread may use this object.
 package final class MemoryBudget: Sendable {
   /// A use of memory that its owner reports.
   package enum Use: Int, CaseIterable, Sendable {
@@ -18,59 +15,78 @@ package final class MemoryBudget: Sendable {
     case clients, replies
     /// The data that long reads have collected so far.
     case reads
-    /// The snapshots that are in memory.
+    /// The snapshots that are in memory, and the write buffers that scans keep alive.
     case snapshots
   }
 
-  /// The part of the budget that one long read holds.
-  private final class Read: Sendable {
-    let bytes = Atomic(0)
-  }
-
-  private struct Spare {
-    weak var memory: (any SpareMemory)?
-  }
-
   package static let shared = MemoryBudget(of: MemoryLimit())
-  private static let currentRead = TaskLocal<Read?>(wrappedValue: nil)
-  /// The longest times for which a running read and a committed command wait for memory, in milliseconds.
-  private static var readWaitMax: Int { 1_000 }
+  private static let currentRead = TaskLocal<FrozenWork?>(wrappedValue: nil)
+  /// The size from which a value needs a claim.
+  private static var claimedBytesMin: Int { 2 << 20 }
+  /// The time that other work gets to end by itself before it is cancelled, and then to free its memory, in milliseconds.
+  private static var grace: Int { 250 }
+  /// The longest time for which a running read waits for memory, in milliseconds. Beside other work that will free some, it
+  /// outlasts the default timeout of a paused client.
+  private static var readWaitMax: (alone: Int, besideOthers: Int) { (1_000, 15_000) }
+  /// The same for a committed command.
   package static var commandWaitMax: Int { 3_000 }
-  /// The same for a command while clients are receiving long replies, which no error can replace any more. It is below the
-  /// time after which the state machine counts as stalled.
+  /// The same for a command that would crash, or while clients are receiving long replies, which no error can replace any
+  /// more. It is below the time after which the state machine counts as stalled.
   package static var commandWaitMaxForReplies: Int { 8_000 }
 
   /// The size of the budget.
   package let bytes: Int
-  private let isFree: @Sendable (Int) -> Bool
+  private let gauge: @Sendable (_ bytes: Int, _ largeBytes: Int) -> Bool
   private let used = Mutex([Int](repeating: 0, count: Use.allCases.count))
   private let command = Atomic(0)
-  /// The time at which the running command began to wait; 0 if it hasn't.
-  private let commandWaitStart = Atomic(0)
+  private let commandClaim = Atomic(0)
+  /// The time for which the running command has waited so far, in milliseconds.
+  private let commandWaited = Atomic(0)
   private let waitingCommands = Atomic(0)
   private let waitingReads = Atomic(0)
-  private let runningReads = Atomic(0)
-  /// The most that a read has taken at once, which is about the size of the longest value.
-  private let longestStep = Atomic(0)
-  private let scans = Atomic(0)
-  private let spares = Mutex<[Spare]>([])
+  /// The size of the longest value that any work has drawn for.
+  private let longestValue = Atomic(0)
+  /// The time at which work was last cancelled, in milliseconds.
+  private let lastShedding = Atomic(Int.min / 2)
+  private let frozen = Mutex<[(work: FrozenWork, loadsValues: Bool)]>([])
+  private let spares = SpareList()
+  private let lastResorts = SpareList()
 
-  /// - Parameter isFree: Returns whether the process can take so many more bytes.
-  package init(bytes: Int, isFree: @escaping @Sendable (Int) -> Bool) {
-    (self.bytes, self.isFree) = (bytes, isFree)
+  /// - Parameter gauge: Returns whether the process can take so many more bytes, and so many as large blocks.
+  package init(bytes: Int, gauge: @escaping @Sendable (_ bytes: Int, _ largeBytes: Int) -> Bool) {
+    self.bytes = bytes
+    self.gauge = gauge
   }
 
   private convenience init(of limit: MemoryLimit) {
-    let gauge = FreeMemory(below: limit)
-    self.init(bytes: limit.bytes) { gauge.covers($0) }
+    let free = FreeMemory(below: limit)
+    self.init(bytes: limit.bytes) { free.covers($0, largeBytes: $1) }
   }
 
   // MARK: - Free memory
 
-  /// Whether a large request or read may start beside others. That leaves room for a large command.
-  package var hasPlenty: Bool { isFree(plentyBytes) }
+  private func isFree(_ wanted: Int) -> Bool { gauge(wanted, 0) }
 
-  private var plentyBytes: Int { min(bytes / 8 * 3, 768 << 20) }
+  /// The sum of the claims of commands and reads.
+  private var claimedBytes: Int {
+    frozen.withLock { $0.reduce(0) { $0 + $1.work.claimedBytes.load(ordering: .relaxed) } }
+      + commandClaim.load(ordering: .relaxed)
+  }
+
+  /// Returns the size of the large blocks that must be available for all claims and a further one.
+  private func largeBytes(adding claim: Int = 0) -> Int {
+    let claims = claimedBytes + claim
+    guard claims > 0 else { return 0 }
+    let loads = frozen.withLock { $0.count(where: \.loadsValues) } * longestValue.load(ordering: .relaxed)
+    return claims + loads + min(bytes / 32, 64 << 20)
+  }
+
+  private static func claim(copies: Int, of valueBytes: Int) -> Int {
+    valueBytes < claimedBytesMin ? 0 : copies * valueBytes
+  }
+
+  /// Whether a large request or read may start beside others. That leaves room for a large command.
+  package var hasPlenty: Bool { isFree(min(bytes / 8 * 3, 768 << 20)) }
 
   /// Whether the process is about to exceed its limit.
   package var isExhausted: Bool { !isFree(min(bytes / 16, 128 << 20)) }
@@ -79,8 +95,10 @@ package final class MemoryBudget: Sendable {
   package var needsSpareMemory: Bool { commandWait != nil || isExhausted }
 
   /// Returns whether work that holds some bytes may go on. Its next allocation can be a few times as large.
-  package func hasRoom(toGrow held: Int) -> Bool {
-    isFree(min(bytes / 6, 256 << 20, 16 << 20 + 4 * min(held, bytes)))
+  ///
+  /// - Parameter blockBytes: The size of the large blocks that it needs without a claim.
+  package func hasRoom(toGrow held: Int, by blockBytes: Int = 0) -> Bool {
+    gauge(min(bytes / 6, 256 << 20, 16 << 20 + 4 * min(held, bytes)), largeBytes(adding: blockBytes))
   }
 
   /// Returns the most that one command may take. The rest is for the log, caches, buffers and clients, and in an in-memory
@@ -100,103 +118,132 @@ package final class MemoryBudget: Sendable {
 
   /// The time for which a committed command has waited for memory, in milliseconds; nil if none waits.
   package var commandWait: Int? {
-    guard waitingCommands.load(ordering: .relaxed) > 0 else { return nil }
-    return SystemClock.milliseconds - commandWaitStart.load(ordering: .relaxed)
+    waitingCommands.load(ordering: .relaxed) > 0 ? commandWaited.load(ordering: .relaxed) : nil
   }
 
   package var hasWaitingReads: Bool { waitingReads.load(ordering: .relaxed) > 0 }
 
-  /// Runs a scan of a frozen state, which keeps every value in memory that is replaced meanwhile.
-  package func scanning<Result>(_ body: () -> Result) -> Result {
-    scans.add(1, ordering: .relaxed)
-    defer { scans.subtract(1, ordering: .relaxed) }
-    return body()
-  }
+  /// Lets a committed command take some memory once, if waiting hasn't made room. The oldest offer goes first.
+  package func offer(_ memory: any SpareMemory) { spares.add(memory) }
 
-  /// Lets a committed command take some memory if waiting hasn't made room. The oldest offer goes first.
-  package func offer(_ memory: any SpareMemory) {
-    spares.withLock { $0 = $0.filter { $0.memory != nil } + [Spare(memory: memory)] }
-  }
+  /// Lets a committed command ask for some memory whenever it would otherwise crash.
+  package func offer(asLastResort memory: any SpareMemory) { lastResorts.add(memory) }
 
-  // MARK: - Commands and reads
+  // MARK: - Committed commands
 
-  /// Notes the memory that a committed command holds, and waits briefly if it has no room to grow.
-  package func draw(forCommand held: Int) {
-    command.store(held, ordering: .relaxed)
-    if !hasRoom(toGrow: held) { awaitRoom(forCommandOf: held) }
-  }
-
-  /// Does the same for the read on this thread.
+  /// Notes the memory that a committed command holds, and waits if it has no room to grow.
   ///
-  /// - Returns: False if a long read has to give up. Other reads run on the loop, so they neither wait nor fail.
-  package func draw(forRead held: Int) -> Bool {
-    guard let read = Self.currentRead.get() else { return true }
-    let step = held - read.bytes.exchange(held, ordering: .relaxed)
-    change(.reads, by: step)
-    longestStep.max(step, ordering: .relaxed)
-    let end = SystemClock.milliseconds + Self.readWaitMax
-    while !hasRoom(toGrow: held) {
-      guard commandWait == nil, SystemClock.milliseconds < end else { return false }
-      usleep(5_000)
-    }
-    return true
+  /// - Parameter valueBytes: The size of the value that it is about to load or copy.
+  package func draw(forCommand held: Int, valueBytes: Int) {
+    command.store(held, ordering: .relaxed)
+    commandClaim.store(Self.claim(copies: 2, of: valueBytes), ordering: .relaxed)
+    longestValue.max(valueBytes, ordering: .relaxed)
+    if !hasRoom(toGrow: held) { awaitRoom(forCommandOf: held) }
   }
 
   /// Notes that the state machine has paused, so that the memory of its commands counts elsewhere.
   package func endCommands() {
     guard commandBytes != 0 else { return }
     command.store(0, ordering: .relaxed)
-    commandWaitStart.store(0, ordering: .relaxed)
+    commandClaim.store(0, ordering: .relaxed)
+    commandWaited.store(0, ordering: .relaxed)
   }
 
   private func awaitRoom(forCommandOf held: Int) {
-    _ = commandWaitStart.compareExchange(expected: 0, desired: SystemClock.milliseconds, ordering: .relaxed)
+    let start = SystemClock.milliseconds - commandWaited.load(ordering: .relaxed)
     waitingCommands.add(1, ordering: .relaxed)
     defer { waitingCommands.subtract(1, ordering: .relaxed) }
-    while mayBeFreedSoon, commandWait ?? 0 < Self.commandWaitMax, !hasRoom(toGrow: held) {
-      // The loop goes on receiving entries during the wait.
-      takeSpares(while: { isExhausted })
+    repeat {
+      let now = SystemClock.milliseconds
+      let waited = now - start
+      commandWaited.store(waited, ordering: .relaxed)
+      let isCritical = isExhausted || (waited >= Self.grace || !mayBeFreedSoon) && !gauge(0, largeBytes())
+      if isCritical || waited >= Self.commandWaitMax, !spares.isEmpty {
+        spares.takeFirst()?.giveUp()
+        continue
+      }
+      if isCritical { shedWork(at: now) }
+      let isLong = isCritical || self[.replies] >= 1 << 20
+      let waitMax = isLong ? Self.commandWaitMaxForReplies : Self.commandWaitMax
+      guard mayBeFreedSoon && waited < waitMax || now < lastShedding.load(ordering: .relaxed) + Self.grace
+      else { return }
       usleep(5_000)
-    }
-    takeSpares(while: { !hasRoom(toGrow: held) })
-    while self[.replies] >= 1 << 20, commandWait ?? 0 < Self.commandWaitMaxForReplies, !hasRoom(toGrow: held)
-    {
-      usleep(5_000)
-    }
+    } while !hasRoom(toGrow: held)
   }
 
-  private func takeSpares(while isShort: () -> Bool) {
-    while spares.withLock({ !$0.isEmpty }), isShort() {
-      spares.withLock { $0.isEmpty ? nil : $0.removeFirst() }?.memory?.giveUp()
-    }
+  /// Cancels all work that can be repeated. The last resorts need the loop, and so a wait. They are asked at most once a
+  /// second, or that wait would stall a process whose memory is always short.
+  private func shedWork(at now: Int) {
+    for (work, _) in frozen.withLock({ $0 }) { work.cancel() }
+    guard now >= lastShedding.load(ordering: .relaxed) + 1_000, !lastResorts.isEmpty else { return }
+    lastShedding.store(now, ordering: .relaxed)
+    for memory in lastResorts.all { memory.giveUp() }
   }
 
   /// Whether other work holds memory that it releases without the state machine.
   private var mayBeFreedSoon: Bool {
-    scans.load(ordering: .relaxed) > 0 || self[.clients] + self[.reads] + self[.snapshots] >= 1 << 20
+    frozen.withLock { !$0.isEmpty } || self[.clients] + self[.snapshots] >= 1 << 20
   }
 
-  /// Runs a long read on this thread once it may start, or once nobody wants it.
-  package func reading(while isWanted: () -> Bool, _ body: () -> Void) {
-    waitingReads.add(1, ordering: .relaxed)
-    while !beginRead(isForced: !isWanted()) { usleep(5_000) }
-    waitingReads.subtract(1, ordering: .relaxed)
-    let read = Read()
-    Self.currentRead.withValue(read, operation: body)
-    change(.reads, by: -read.bytes.load(ordering: .relaxed))
-    runningReads.subtract(1, ordering: .relaxed)
+  // MARK: - Work on frozen states
+
+  private func running<Result>(_ work: FrozenWork, loadsValues: Bool, _ body: () -> Result) -> Result {
+    frozen.withLock { $0.append((work, loadsValues)) }
+    defer { frozen.withLock { $0.removeAll { $0.work === work } } }
+    return body()
   }
 
-  /// One read may run even without plenty of room. Otherwise, a node whose data fills most of it would answer none.
-  private func beginRead(isForced: Bool) -> Bool {
-    // A value is loaded and copied before its read can draw for it, and the loop may do the same for another client.
-    let loadBytes = 2 * longestStep.load(ordering: .relaxed)
-    if isForced || isFree(max(plentyBytes, 16 << 20 + 3 * loadBytes)) {
-      runningReads.add(1, ordering: .relaxed)
-      return true
+  /// Runs a scan of a frozen state on this thread.
+  ///
+  /// - Parameter bufferBytes: The size of the write buffers that it keeps alive; nil if the state is in memory. A scan of the
+  ///   disk loads each value without a claim, so all other work leaves room for one.
+  package func scanning<Result>(_ work: FrozenWork, bufferBytes: Int?, _ body: () -> Result) -> Result {
+    change(.snapshots, by: bufferBytes ?? 0)
+    defer { change(.snapshots, by: -(bufferBytes ?? 0)) }
+    return running(work, loadsValues: bufferBytes != nil, body)
+  }
+
+  /// Runs a long read on this thread once unread replies leave room for another one. It doesn't run if it is cancelled first.
+  package func reading(_ read: FrozenWork, _ body: () -> Void) {
+    running(read, loadsValues: false) {
+      wait(as: read) { self[.replies] < bytes / 16 || isFree(min(bytes / 4, 768 << 20)) }
+      if !read.isCancelled { Self.currentRead.withValue(read, operation: body) }
     }
-    guard commandWait == nil, self[.replies] < bytes / 16 || isFree(max(bytes / 4, 16 << 20 + 2 * loadBytes))
-    else { return false }
-    return runningReads.compareExchange(expected: 0, desired: 1, ordering: .relaxed).exchanged
+    change(.reads, by: -read.heldBytes.load(ordering: .relaxed))
+  }
+
+  /// Notes the memory that the read on this thread holds, and waits if it has no room to grow.
+  ///
+  /// - Returns: False if a long read has to give up. Other reads run on the loop, so they neither wait nor fail.
+  package func draw(forRead held: Int, valueBytes: Int) -> Bool {
+    guard let read = Self.currentRead.get() else { return true }
+    let former = read.heldBytes.load(ordering: .relaxed)
+    longestValue.max(valueBytes, ordering: .relaxed)
+    let start = SystemClock.milliseconds
+    var end = start + Self.readWaitMax.alone
+    var isGranted = false
+    wait(as: read) {
+      // The claim precedes the measurement, so that two threads can't overlook each other.
+      read.claimedBytes.store(Self.claim(copies: 3, of: valueBytes), ordering: .relaxed)
+      isGranted = hasRoom(toGrow: held)
+      if isGranted { return true }
+      read.claimedBytes.store(0, ordering: .relaxed)
+      let now = SystemClock.milliseconds
+      if claimedBytes > 0 || self[.replies] >= 1 << 20 {
+        end = min(now + Self.readWaitMax.alone, start + Self.readWaitMax.besideOthers)
+      }
+      return now >= end || former > 0 && commandWait != nil
+    }
+    guard isGranted else { return false }
+    read.heldBytes.store(held, ordering: .relaxed)
+    change(.reads, by: held - former)
+    return true
+  }
+
+  private func wait(as read: FrozenWork, until isOver: () -> Bool) {
+    guard !read.isCancelled, !isOver() else { return }
+    waitingReads.add(1, ordering: .relaxed)
+    defer { waitingReads.subtract(1, ordering: .relaxed) }
+    repeat { usleep(5_000) } while !read.isCancelled && !isOver()
   }
 }

@@ -18,11 +18,12 @@ package enum SystemMemory {
     #endif
   }
 
-  /// Gives the threads of RocksDB and Dispatch smaller stacks if `ulimit -d` applies, which counts their unused pages too.
-  /// Otherwise, they would take a quarter of 256 MiB.
-  package static func limitStacks() {
+  /// Reserves less address space if `ulimit -d` applies, which counts unused pages too. Otherwise, the stacks of RocksDB and
+  /// Dispatch would take a quarter of 256 MiB, and each arena would keep its own peak.
+  package static func limitAddressSpace() {
     #if canImport(Glibc)
     guard MemoryLimit().dataBytes != nil else { return }
+    mallopt(M_ARENA_MAX, 1)
     var attributes = pthread_attr_t()
     pthread_attr_init(&attributes)
     defer { pthread_attr_destroy(&attributes) }

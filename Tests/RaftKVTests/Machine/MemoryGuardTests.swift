@@ -75,6 +75,23 @@ struct MemoryGuardTests {
     #expect(log.run(["COPY a c"], marks: .resumable) == [.integer(1)])
   }
 
+  @Test("a retry is postponed again if other nodes have used up the room that its node saw")
+  func ceiling() throws {
+    var log = MachineLog()
+    func retry(_ key: String, ceiling: UInt64) -> KeyValueOutcome {
+      let words = ["SETRANGE", key, "2000000", "x"].map { Bytes($0.utf8) }
+      let call = KeyValueCall(namespace: MachineLog.namespace, arguments: words)
+      return log.apply(.retry([call], marks: .resumable, ceiling: ceiling))
+    }
+    let done = KeyValueOutcome.replies([.integer(2_000_001)])
+    #expect(retry("a", ceiling: 3_000_000) == done)
+    #expect(log.run(["EXPIRE a 9"], marks: .resumable) == [.integer(1)])
+    #expect(retry("b", ceiling: 3_000_000) == done)
+    log = try restored(log)
+    #expect(retry("c", ceiling: 3_000_000) == .replies([]))
+    #expect(retry("c", ceiling: 5_000_000) == done)
+  }
+
   @Test(
     "a trial runs everyday commands while others are postponed, and stops before one that needs more",
     arguments: [

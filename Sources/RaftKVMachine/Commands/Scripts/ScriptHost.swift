@@ -155,10 +155,11 @@ final class ScriptHost: LuaMemoryHost {
     return reply
   }
 
-  func makeRoom(for run: LuaRun, temporaryBytes: Int) throws(LuaError) {
+  func makeRoom(for run: LuaRun, newBytes: Int, temporaryBytes: Int) throws(LuaError) {
     let uncounted = grant.bytes &- run.bytesLeft &- keyspace.meter.scriptBytes
     do throws(CommandError) {
-      try keyspace.meter.makeRoom(for: max(uncounted, 0) &+ temporaryBytes)
+      try keyspace.meter.makeRoom(
+        for: max(uncounted, 0) &+ temporaryBytes, valueBytes: max(newBytes, temporaryBytes))
     } catch {
       throw .exhausted
     }

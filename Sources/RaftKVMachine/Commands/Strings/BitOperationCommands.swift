@@ -25,7 +25,7 @@ enum BitOperationCommands {
       let length = max(result.count, other.count)
       try store.meter.charge(4 * length)
       // Missing bytes count as zeros.
-      result += repeatElement(0, count: length - result.count)
+      result.extend(to: length)
       // Comparing the word for each byte would take far longer than the operation itself.
       switch word {
       case "AND":

@@ -86,7 +86,7 @@ struct StateChecks: Sendable {
 
   mutating func didHash(_ entry: EntryID, _ digest: Bytes, in node: CheckSituation) -> [CheckAction] {
     if hashing == entry { hashing = nil }
-    let warning = "the state of this node cannot be encoded, so it was not verified"
+    let warning = "the state of this node cannot be encoded, or memory ran short, so it was not verified"
     let actions: [CheckAction] = digest.isEmpty ? [.notify(.warning, warning)] : []
     guard var round = record.ledger.rounds.first(where: { $0.entry == entry }) else { return actions }
     _ = useKeptState(at: entry.index, in: node)
@@ -106,7 +106,12 @@ struct StateChecks: Sendable {
     if isRunning(in: node) { kept?.until = node.deadline(in: Self.keptMilliseconds) } else { kept = nil }
   }
 
+  mutating func dropKeptState() { kept = nil }
+
   // MARK: - Notes
+
+  /// The last entry that another member has reported as applied.
+  var appliedElsewhere: LogIndex { heard.reduce(.zero) { max($0, $1.note.applied) } }
 
   func ownNote(in node: CheckSituation) -> CheckNote {
     CheckNote(

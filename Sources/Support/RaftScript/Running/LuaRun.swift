@@ -203,8 +203,8 @@ package final class LuaRun {
 
   /// Lets the host make room for the run's memory, and for some bytes that it needs only briefly.
   @inline(never) package func announce(temporaryBytes: Int) throws(LuaError) {
-    unannouncedBytesLeft = Self.announcedBytesMin
-    try (host as? any LuaMemoryHost)?.makeRoom(for: self, temporaryBytes: temporaryBytes)
+    let newBytes = Self.announcedBytesMin &- exchange(&unannouncedBytesLeft, with: Self.announcedBytesMin)
+    try (host as? any LuaMemoryHost)?.makeRoom(for: self, newBytes: newBytes, temporaryBytes: temporaryBytes)
   }
 
   /// Charges for copying the results of a call, and returns them.
