@@ -29,9 +29,8 @@ public enum Checksum {
   }
 
   /// Returns the effect of eight bytes that are followed by `rest` more.
-  @inline(__always)
   private static func effect(of word: UInt64, before rest: Int, in tables: [UInt32]) -> UInt32 {
-    @inline(__always) func look(_ byte: Int) -> UInt32 {
+    func look(_ byte: Int) -> UInt32 {
       tables[(rest + 7 - byte) * 256 + Int(truncatingIfNeeded: word >> UInt64(8 * byte) & 0xFF)]
     }
     let low = look(0) ^ look(1) ^ look(2) ^ look(3)

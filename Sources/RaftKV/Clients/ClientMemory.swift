@@ -55,7 +55,7 @@ final class ClientMemory: @unchecked Sendable {
     (self.bytesMax, self.extraBytesMax) = (bytesMax, extraBytesMax)
   }
 
-  @inline(__always) private var isOverLimit: Bool {
+  private var isOverLimit: Bool {
     bytes > bytesMax && excessBytes > 0
   }
 

@@ -34,7 +34,6 @@ final class CommandCounts: @unchecked Sendable {
     (errorCount, errors, receivedBytes, sentBytes) = (0, [:], 0, 0)
   }
 
-  @inline(__always)
   private func place(of info: CommandInfo) -> Int {
     let number = info.number
     return (number < places.count ? places[number] : nil) ?? add(info)
@@ -113,5 +112,5 @@ final class CommandCounts: @unchecked Sendable {
 }
 
 extension Reply {
-  @inline(__always) fileprivate var isFailure: Bool { if case .error = self { !isWaiting } else { false } }
+  fileprivate var isFailure: Bool { if case .error = self { !isWaiting } else { false } }
 }

@@ -37,7 +37,6 @@ final class AccessGate {
   var isLoggedIn: Bool { rights?.needsLogin != true }
 
   /// Whether the user may send a command, whatever its words are.
-  @inline(__always)
   func allowsAnyRequest(for info: CommandInfo) -> Bool { rights?.allowsAnyRequest(for: info) ?? true }
 
   /// Returns the reason why the user has no right to send a request. Returns nil if it's allowed, as far as

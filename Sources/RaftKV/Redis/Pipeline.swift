@@ -258,7 +258,6 @@ final class Pipeline {
 
 extension Pipeline {
   /// Traps with the broken rule if the state is inconsistent. Runs before and after every group in debug builds.
-  @inline(__always)
   private func checkInvariants() {
     #if DEBUG
     precondition(firstSlot <= slots.count, "only accepted requests are answered")
@@ -317,7 +316,6 @@ extension Pipeline.Slot {
 extension CommandInfo {
   /// Whether a request for this blocking command waits if it finds nothing. A stream that is named like the option only
   /// costs a little time.
-  @inline(never)
   func mayWait(_ request: Words) -> Bool {
     keys != .behindStreams
       || request.indices.contains { request.length(of: $0) == 5 && request.option($0) == "BLOCK" }

@@ -28,7 +28,6 @@ extension RESPHandler {
   }
 
   /// Proposes the calls of a postponed group again.
-  @inline(never)
   func retryGroup() {
     guard !isOver, let calls = client.calls else { return }
     let marks: RunMarks = client.group.stopsAtWait ? [.resumable, .stopsAtWait] : .resumable

@@ -72,10 +72,10 @@ struct RESPParser: Sendable {
   init(wordBytesMax: Int) { self.wordBytesMax = wordBytesMax }
 
   /// The memory use in bytes.
-  @inline(__always) var heldBytes: Int { wholeEnd - wholeStart + buffer.count + laterBytes + words.count }
+  var heldBytes: Int { wholeEnd - wholeStart + buffer.count + laterBytes + words.count }
 
   /// Whether a part of a request has arrived.
-  @inline(__always) var isInRequest: Bool {
+  var isInRequest: Bool {
     missing != nil || wholeStart < wholeEnd || start < buffer.count || laterBytes > 0
   }
 

@@ -28,7 +28,7 @@ struct RESPSession: Hashable, Sendable {
   var shortName: Bytes { Bytes(name.prefix(1_024)) }
 
   /// The memory use of these settings in bytes.
-  @inline(__always) var bytes: Int {
+  var bytes: Int {
     namespace.count + name.count + library.count + libraryVersion.count + 2 * TrackingOptions.prefixMax
       * tracking.prefixes.count
   }

@@ -71,12 +71,12 @@ package struct RESPWriter: Sendable {
   private var uncounted: [String] = []
 
   /// The memory use in bytes.
-  @inline(__always) var heldBytes: Int { bytes.count + restBytes }
+  var heldBytes: Int { bytes.count + restBytes }
   /// Whether ``heldBytes`` lacks an answer until the next piece is encoded.
-  @inline(__always) var hasUnmeasured: Bool { !unmeasured.isEmpty }
+  var hasUnmeasured: Bool { !unmeasured.isEmpty }
   /// Whether more output follows the next piece.
-  @inline(__always) var hasRest: Bool { isLent || !rest.isEmpty }
-  @inline(__always) private var isFull: Bool { bytes.count >= pieceBytes || hasRest }
+  var hasRest: Bool { isLent || !rest.isEmpty }
+  private var isFull: Bool { bytes.count >= pieceBytes || hasRest }
 
   /// Returns the next piece of the output.
   mutating func take() -> Bytes {

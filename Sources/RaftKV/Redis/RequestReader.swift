@@ -42,7 +42,6 @@ final class RequestReader {
   }
 
   /// Returns the request that was put back, if there is one.
-  @inline(__always)
   func takeHeld() -> Words? {
     guard heldRequestBytes > 0 else { return nil }
     heldRequestBytes = 0

@@ -24,7 +24,6 @@ struct WordScanner {
 
   /// Reads a request, writes its ``Words``, and returns their number. Returns nil, and stays before the request, if that
   /// can't be measured or doesn't fit.
-  @inline(__always)
   mutating func copyRequest(to words: inout ByteFiller) -> Int? {
     var ahead = self
     guard let count = ahead.number(after: "*"), count > 0 else { return nil }
@@ -63,11 +62,9 @@ struct WordScanner {
   }
 
   /// Returns 10 or more for a byte that isn't a digit.
-  @inline(__always)
   private func digit(at place: Int) -> Int { Int(bytes[place] &- 0x30) }
 
   /// The caller has checked that both bytes have arrived.
-  @inline(__always)
   private func isLineBreak(at place: Int) -> Bool {
     UInt16(littleEndian: bytes.loadUnaligned(fromByteOffset: place, as: UInt16.self)) == 0x0A0D
   }

@@ -139,7 +139,6 @@ public final class CommandInfo: Sendable {
   }
 
   /// Does the same for a request whose words say where its keys are.
-  @inline(never)
   private func search(_ request: Words) -> KeyIndices {
     let lone = keys.first < request.count ? keys.first : 0
     if keys.optionsStart > 0 {

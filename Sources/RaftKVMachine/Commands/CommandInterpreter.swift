@@ -87,7 +87,6 @@ package enum CommandInterpreter {
   }
 
   /// Runs a command's function, and adds the call to the ``CallTrail``.
-  @inline(never)
   private static func trace(_ call: CommandCall, _ body: CommandInfo.Body, on keyspace: inout Keyspace)
     throws(CommandError) -> Reply
   {

@@ -214,7 +214,6 @@ public struct ChangeHistory: Sendable {
     droppedIndex = index
   }
 
-  @inline(__always)
   private mutating func trim() { if bytes > bytesMax || count > eventsMax { forgetOldest() } }
 
   @inline(never)

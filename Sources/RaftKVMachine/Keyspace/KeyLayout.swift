@@ -95,7 +95,6 @@ public enum KeyLayout {
     key.append(bigEndian: 1 as UInt16)
   }
 
-  @inline(__always)
   private static func needsEscapes(_ namespace: Bytes) -> Bool { namespace.lend { $0.elements.contains(0) } }
 
   @inline(never)

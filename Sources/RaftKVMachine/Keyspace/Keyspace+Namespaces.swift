@@ -68,7 +68,6 @@ extension Keyspace {
   static var removedSingly: Int { 1_000 }
 
   /// Removes all keys of a namespace, or of all if it's nil, and notes that for the node's log.
-  @inline(never)
   mutating func flush(_ namespace: Bytes?) {
     let before = counts.keys
     keepPages(in: namespace)

@@ -44,7 +44,6 @@ extension Keyspace {
 
   /// Returns the record that the history keeps for a paged value. For a string, the changes of the ``moment`` follow the
   /// head (8 bytes, little-endian). No event shows the bits of a filter.
-  @inline(never)
   mutating func eventRecord(ofPaged record: Bytes, in namespace: Bytes) -> Bytes {
     guard let paged = PagedValue(record: record) else { return record }
     guard paged.header.kind == .string else { return paged.value(with: []).encoded }

@@ -242,7 +242,6 @@ extension Keyspace {
   }
 
   /// Applies the pending changes.
-  @inline(__always)
   mutating func makeChanges() { if !pending.isEmpty { makePendingChanges() } }
 
   @inline(never)

@@ -207,7 +207,6 @@ struct NodeStore: Sendable {
   }
 
   /// Returns the size that the limits on the data apply to.
-  @inline(__always)
   func dataBytes(_ counts: borrowing KeyspaceCounts) -> Int {
     guard let state else { return memory.bytes - removalBytes }
     return max(counts.bytes &+ max(counts.indexBytes &- state.exemptIndexBytes, 0), 0)

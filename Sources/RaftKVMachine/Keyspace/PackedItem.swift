@@ -111,7 +111,6 @@ struct PackedReader {
   let bytes: BorrowedBytes
   var offset: Int
 
-  @inline(__always)
   private mutating func nextByte() -> Int {
     let place = offset
     offset &+= 1

@@ -120,7 +120,6 @@ struct PackedMembers: Hashable, Sendable {
   // MARK: - Reading
 
   /// The number of items in a row.
-  @inline(__always)
   var width: Int {
     switch kind {
     case .set, .list: 1

@@ -31,7 +31,6 @@ struct PendingChanges: Sendable {
 
   var isEmpty: Bool { changes.isEmpty }
 
-  @inline(__always)
   mutating func add(_ action: consuming Action, in namespace: Bytes, by command: String) {
     changes.append(Change(action: action, namespace: namespace, command: command))
   }
@@ -75,7 +74,6 @@ struct PendingChanges: Sendable {
   }
 
   /// Prepares for ``take()``, and hands over the bytes that the changes refer to.
-  @inline(__always)
   mutating func beginTaking() -> ByteBuffer {
     if changes.count > 1 { changes.reverse() }
     defer { bytes.removeAll() }

@@ -46,7 +46,6 @@ struct RenewableKeys: Sendable {
   ///
   /// The work has a fixed budget of its own, and the keys beyond it expire as usual. With the command's budget, the first write
   /// after an outage would fail. With a larger one, this work could delay the next tick enough to look like another outage.
-  @inline(never)
   mutating func outlast(_ outage: UInt64, in store: inout Keyspace) {
     guard mayHaveRecords else { return }
     var page = Self.records(from: Self.prefix, limit: Self.pageCount, store)

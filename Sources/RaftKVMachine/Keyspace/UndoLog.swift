@@ -163,7 +163,6 @@ struct UndoLog: Sendable {
     packed.append(key, former)
   }
 
-  @inline(never)
   private mutating func shorten(_ key: BorrowedBytes, former: BorrowedBytes?) {
     let lane = StoredTable(of: key)?.rawValue ?? 0
     let previous = exchange(&lanes[Int(lane)], with: Lane(keyBytes: key.count, round: round))

@@ -30,7 +30,6 @@ extension KeyValueMachine {
     var isOver: Bool { position == calls.count }
 
     /// Answers the next call.
-    @inline(__always)
     mutating func add(_ reply: consuming Reply) {
       replies.append(reply)
       position &+= 1

@@ -34,7 +34,6 @@ extension KeyValueCommand {
 
 extension KeyValueCall {
   /// Returns whether it may create much data, or have a long reply before which later calls could stop.
-  @inline(__always)
   fileprivate func needsMark(isFollowed: Bool) -> Bool {
     guard let info else { return isFollowed && transactionCount == nil }
     guard isFollowed, !info.mayAmplify else { return info.mayAmplify }

@@ -30,7 +30,6 @@ extension KeyValueMachine {
     }
   }
 
-  @inline(never)
   private mutating func performTrial(
     _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
   ) -> KeyValueOutcome {

@@ -20,7 +20,6 @@ extension KeyValueMachine {
     return .made(version: keyspace.revision, results)
   }
 
-  @inline(never)
   private mutating func noteRenewableKeys(of changes: [KeyChange]) {
     // The rest of the command's budget limits this work, but can't fail changes that are made.
     var meter = keyspace.meter

@@ -7,7 +7,6 @@ extension KeyValueMachine {
   private static var notableMax: Int { 256 }
 
   /// Turns the deeds of a command that has ended into a notable change.
-  @inline(never)
   mutating func concludeDeeds(of command: KeyValueCommand) {
     let deeds = exchange(&keyspace.deeds, with: Deeds())
     guard let kind = deeds.kept.first?.kind else { return }

@@ -45,7 +45,6 @@ struct MemoryGuard: Hashable, Sendable {
   }
 
   /// Counts the memory that resumable calls have taken.
-  @inline(never)
   mutating func note(_ heldBytes: Int, of calls: [KeyValueCall], in backend: inout NodeBackend) {
     let excess = heldBytes - 2 * calls.bytes
     guard excess > 0, calls.mayAmplify else { return }

@@ -5,7 +5,6 @@ import struct RaftSystem.ByteFiller
 
 extension NodeStore {
   /// The size of a group, which is a power of two.
-  @inline(__always)
   private var warmedMax: Int { isDatabase ? MachineState.warmedMax : MemoryBackend.warmedMax }
 
   /// Prepares the memory for the first keys of the calls from a position on, a group at a time. It changes no result.

@@ -144,13 +144,11 @@ struct BorrowedBytes: ByteString {
     return UInt64(littleEndian: start.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
   }
 
-  @inline(__always)
   func equals(_ other: BorrowedBytes) -> Bool {
     count == other.count && compare(memory: memory, other.memory) == 0
   }
 
   /// Returns up to `length` bytes from `start` on, as far as they reach.
-  @inline(__always)
   func part(from start: Int = 0, upTo length: Int = .max) -> BorrowedBytes {
     precondition(start >= 0 && length >= 0, "a part has no negative bounds")
     let skipped = min(start, count)

@@ -17,7 +17,6 @@ struct ReplyArrays: Sendable {
   mutating func rewind() { next = 0 }
 
   /// Returns an array with any content.
-  @inline(__always)
   mutating func take() -> Bytes { next < arrays.count ? exchange(&arrays[next], with: []) : [] }
 
   /// Keeps an array for the next query, in place of the one that was taken.

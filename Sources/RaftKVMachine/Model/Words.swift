@@ -84,7 +84,6 @@ public struct Words: Sendable {
   func integer(_ index: Int) -> Int64? { withWord(index) { NumberText.integer(borrowed: BorrowedBytes($0)) } }
 
   /// Whether the word at `index` is an option of capital letters, in any case.
-  @inline(__always)
   func has(_ option: StaticString, at index: Int) -> Bool {
     withWord(index) { BorrowedBytes($0).spells(option) }
   }
@@ -116,7 +115,6 @@ extension BorrowedBytes {
   }
 
   /// Whether these are the letters of an option, in any case.
-  @inline(__always)
   func spells(_ option: StaticString) -> Bool {
     guard count == option.utf8CodeUnitCount else { return false }
     for place in 0..<count where self[place] & 0xDF != option.utf8Start[place] { return false }
@@ -131,7 +129,6 @@ extension BorrowedBytes {
   }
 
   /// Removes and returns the first word in the bytes of ``Words``.
-  @inline(__always)
   mutating func takeWord() -> BorrowedBytes {
     precondition(count >= 4, "a length lies within the bytes")
     let word = part(from: 4, upTo: Int(UInt32(littleEndian: memory.loadUnaligned(as: UInt32.self))))

@@ -156,7 +156,6 @@ package struct WorkMeter: Hashable, Sendable {
   /// The limit on what a command may gather in memory.
   var memoryLimit: ByteLimit { limit(memoryBytesLeft, .workMemoryLimit) }
 
-  @inline(__always)
   private func limit(_ bytes: Int, _ setting: ClusterSetting) -> ByteLimit {
     guard totalBytesMax < .max, totalBytesLeft < bytes else {
       return ByteLimit(bytesMax: bytes, setting, of: settings)

@@ -21,7 +21,6 @@ enum JSONView {
   }
 
   /// Reads a value that exceeds the limit on work or memory. Otherwise, the client would hear that its key is absent.
-  @inline(never)
   private static func unmetered(_ key: Bytes, in namespace: Bytes, _ store: Keyspace) -> StoredValue? {
     guard !abandonIfShortOfMemory(store) else { return nil }
     var view = store

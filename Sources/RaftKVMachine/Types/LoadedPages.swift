@@ -48,7 +48,6 @@ final class LoadedPages {
   /// Returns the place of a page, and loads it if necessary.
   private func place(of number: Int) -> Int { knownPlace(of: number) ?? load(number) }
 
-  @inline(never)
   private func load(_ number: Int) -> Int {
     let (place, size) = (pages.count, PagedValue.pageBytes)
     if number < storedCount {

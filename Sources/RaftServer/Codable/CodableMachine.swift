@@ -125,7 +125,6 @@ private enum CodableBytes {
     }
   }
 
-  @inline(never)
   private static func fault(_ error: any Error, of type: Any.Type, at start: Int) -> MalformedBytes {
     let reason = (error as? DecodingError)?.explanation ?? "\(error)"
     return MalformedBytes("\(type) can't be decoded: \(reason)", offset: start)

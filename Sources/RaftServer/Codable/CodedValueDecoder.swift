@@ -43,7 +43,6 @@ final class DecodingAttempt {
   var emptiedNames: [String] { emptied.map(\.name) }
 
   /// Returns an attempt that also fills the field whose absence has caused an error. Throws any other error again.
-  @inline(never)
   fileprivate static func following(_ failed: DecodingAttempt?, after error: any Error) throws
     -> DecodingAttempt
   {
@@ -277,7 +276,6 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
     return try reader(forMissing: key, of: type, defaults: defaults)
   }
 
-  @inline(never)
   private func reader(forMissing key: any CodingKey, of type: Any.Type, defaults: CodedValue?) throws
     -> ValueReader
   {

@@ -117,7 +117,6 @@ final class FetchPool: Sendable {
   }
 
   /// Keeps the results of a key's fetches, and releases their device before the worker can become idle.
-  @inline(never)
   private func finish(_ parcel: Parcel<[Fetch]>, of key: Bytes) {
     let fetches = parcel.open() ?? []
     for fetch in fetches {

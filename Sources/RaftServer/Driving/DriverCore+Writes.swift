@@ -283,7 +283,6 @@ extension DriverCore {
   }
 
   /// Notes the progress of all nodes' large commands. Waiting for another node's doesn't count toward a deadline.
-  @inline(never)
   mutating func follow(_ race: ChainRace) {
     if race.bytesAhead > largeWrites.race.bytesAhead { largeWrites.didProgress(until: deadline(in: nil)) }
     largeWrites.follow(race, until: now.ticks + 2_000 / options.tickMilliseconds)

@@ -47,7 +47,6 @@ final class Prefetcher {
   }
 
   /// Starts to fetch the records of the next entries, committed or not. Applying doesn't wait for that.
-  @inline(never)
   func fetchForEntries(_ running: Running) {
     noticeDiskSpeed(running)
     let applied = running.driver.appliedIndex

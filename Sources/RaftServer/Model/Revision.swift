@@ -20,7 +20,6 @@ package struct Revision: Hashable, Sendable {
   static let millisecondsMax: UInt64 = 1 << 43
 
   /// Returns the time since the count began.
-  @inline(__always)
   static func milliseconds(until time: UInt64) -> UInt64 { min(time - min(time, beginning), millisecondsMax) }
 
   /// The latest time of the log at which it can have been assigned.

@@ -134,7 +134,6 @@ extension Array {
   var address: UnsafeRawPointer? { withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress) } }
 
   /// Starts to fetch an element into the processor's cache.
-  @inline(__always)
   func prefetch(at position: Int) {
     if let address { SystemMemory.prefetch(address + position * MemoryLayout<Element>.stride, bytes: 64) }
   }

@@ -47,7 +47,6 @@ struct PageContent {
     UnsafeRawBufferPointer(start: header + 1, count: header.pointee.prefixCount)
   }
 
-  @inline(__always)
   func child(at position: Int) -> PageContent { header.pointee.children[position].content }
 
   // MARK: - Records
@@ -77,7 +76,6 @@ struct PageContent {
     return Record(start: start, keyField: fields & 0xFFFF, valueField: fields >> 16)
   }
 
-  @inline(__always)
   private func long(_ field: Int) -> Bytes { header.pointee.longs[field - Self.longMark] }
 
   /// Returns a value, which is valid until the page changes.
@@ -89,7 +87,6 @@ struct PageContent {
   }
 
   /// Returns the length of a value; nil if it's long.
-  @inline(__always)
   func shortValueCount(at position: Int) -> Int? {
     let field = record(at: position).valueField
     return field < Self.longMark ? field : nil
@@ -155,7 +152,6 @@ struct PageContent {
   }
 
   /// Returns the position of the child in which `key` belongs.
-  @inline(__always)
   func childPosition(of key: UnsafeRawBufferPointer) -> Int {
     let (position, isFound) = position(of: key)
     return isFound ? position &+ 1 : position
@@ -195,7 +191,6 @@ struct PageContent {
   /// The part of a key after the prefix.
   private typealias Rest = (start: UnsafeRawPointer, count: Int)
 
-  @inline(__always)
   private func rest(of key: UnsafeRawBufferPointer) -> Rest {
     let skipped = header.pointee.prefixCount
     return ((key.baseAddress ?? UnsafeRawPointer(header)) + skipped, key.count &- skipped)
@@ -322,7 +317,6 @@ struct PageContent {
   }
 
   /// Changes the distance of all records that are farther from the end than a distance.
-  @inline(__always)
   private func moveSlots(beyond distance: UInt64, by change: Int) {
     let (slots, count, change) = (slots, count, UInt64(truncatingIfNeeded: change))
     // The compiler can work on several slots at once, because the sign of the difference replaces a comparison.

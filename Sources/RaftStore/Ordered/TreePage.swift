@@ -21,7 +21,6 @@ struct TreePage: @unchecked Sendable {
   ///
   /// Counter-example to leaving it out: the optimizer doesn't know that `content` needs `storage`, and frees a page
   /// that moves before its pairs are copied.
-  @inline(__always)
   func keepAlive() { withExtendedLifetime(storage) {} }
 
   /// Creates an empty leaf.

@@ -25,7 +25,6 @@ struct RecordChanges {
     }
   }
 
-  @inline(__always)
   private func chunked(keyBytes: Int, valueBytes: Int) -> ChunkedValue? {
     guard let longBytes, valueBytes >= longBytes, valueBytes <= UInt32.max,
       keyBytes <= ChunkedValue.keyBytesMax

@@ -41,11 +41,9 @@ struct ByteArena: Sendable {
     withBytes(at: spot) { $0.withMemory(body) }
   }
 
-  @inline(__always)
   func count(at spot: Spot) -> Int { spot.isLong ? blocks[Int(spot.block)].count : Int(spot.count) }
 
   /// Starts to fetch a key, and the value that usually follows it.
-  @inline(__always)
   func prefetch(at spot: Spot) {
     guard let start = blocks[Int(spot.block)].address else { return }
     // The block's reference count lies before its bytes, and each access needs it.

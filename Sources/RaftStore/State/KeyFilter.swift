@@ -82,10 +82,8 @@ struct KeyFilter: Sendable {
     count += 1
   }
 
-  @inline(__always)
   private func place(_ hash: UInt32) -> Int { (Int(hash) &* words.count) >> 32 }
 
-  @inline(__always)
   private static func bits(_ hash: UInt32) -> UInt64 {
     let mixed = UInt64(hash) &* 0x9E37_79B9_7F4A_7C15
     func bit(_ shift: UInt64) -> UInt64 { 1 &<< (mixed &>> shift) }

@@ -47,7 +47,6 @@ struct KeyIndex: Sendable {
   }
 
   /// Returns a position with this hash, without looking at any key.
-  @inline(__always)
   func likelyPlace(_ hash: UInt32) -> Int? { place(hash) { _ in true } }
 
   /// Starts to fetch the slot at which the search for a hash begins.

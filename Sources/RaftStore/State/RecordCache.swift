@@ -37,7 +37,6 @@ final class RecordCache: Sendable {
   var bytes: Int { parts.reduce(0) { sum, part in sum + part.withLock { $0.liveBytes + $0.wastedBytes } } }
 
   /// Chooses by the high bits, because a shard's index uses the low ones.
-  @inline(__always)
   private func part(_ hash: UInt32) -> Part { parts[(Int(hash) &* parts.count) >> 32] }
 
   /// Lends the value of a key to `body`, which must not use the cache. Returns false if the device lacks the key, and nil

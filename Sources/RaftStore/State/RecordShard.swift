@@ -37,7 +37,6 @@ struct RecordShard: Sendable {
   private var liveBytesMax: Int { bytesMax / 5 * 4 }
   var wastedBytes: Int { arena.wasted + unused.count * Self.recordBytes }
 
-  @inline(__always)
   private func place(of key: StateKey) -> Int? {
     index.place(key.hash) { arena.withMemory(at: records[$0].key) { key.compare(with: $0) == 0 } }
   }

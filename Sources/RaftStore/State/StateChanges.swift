@@ -55,7 +55,6 @@ struct StateChanges: Sendable {
   // MARK: - Reading
 
   /// Returns the position of the change to a key, or nil if there is none.
-  @inline(__always)
   func place(of key: StateKey) -> Int? {
     index.place(key.hash) { arena.withMemory(at: pairs[$0].key) { key.compare(with: $0) == 0 } }
   }
@@ -98,7 +97,6 @@ struct StateChanges: Sendable {
 
   /// Brings the changes to some keys into the processor's cache, and leaves the hashes of the other keys. A lookup waits
   /// for the memory three times: for its slot, its pair and its bytes. Here, all keys share these three waits.
-  @inline(never)
   mutating func warm(_ hashes: inout [UInt32]) {
     for hash in hashes { index.prefetch(hash) }
     for hash in hashes { if let place = index.likelyPlace(hash) { pairs.prefetch(at: place) } }
@@ -236,7 +234,6 @@ struct StateChanges: Sendable {
   /// Sorts the keys, as required before ``scan(from:to:_:)``.
   mutating func arrange() { if !unordered.isEmpty { arrange(leaving: 0) } }
 
-  @inline(never)
   private mutating func arrange(leaving left: Int) {
     let arena = arena
     for place in unordered[left...].lazy.map({ Int($0) }) {
@@ -284,7 +281,6 @@ struct StateChanges: Sendable {
   }
 
   /// Starts to fetch the pairs and bytes that a loop will soon reach. In the order of their keys, they are scattered.
-  @inline(__always)
   private func prefetch(after position: Int, in items: [(word: UInt64, place: Int)]) {
     guard position + 16 < items.count else { return }
     pairs.prefetch(at: items[position + 16].place)

@@ -60,7 +60,6 @@ struct StateKey {
   }
 
   /// Copies ``stored`` to memory that has room for it.
-  @inline(__always)
   func copy(to target: UnsafeMutableRawPointer) {
     target.storeBytes(of: mark, as: UInt8.self)
     LentBytes(content).copy(to: target + 1)

@@ -169,7 +169,6 @@ public struct FrameDecoder: Sendable {
   }
 
   /// Returns a field of the header. Eight bytes from its offset on must have arrived.
-  @inline(__always)
   private func integer(at offset: Int, bytes: Int) -> UInt64 {
     precondition(offset + 8 <= bufferedBytes, "the header is complete")
     let word = buffer.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: start + offset, as: UInt64.self) }

@@ -177,7 +177,6 @@ public struct JSONParser: Sendable {
   /// Parses one byte.
   ///
   /// - Returns: False if the byte ended a number and must be parsed again.
-  @inline(__always)
   private mutating func take(_ byte: UInt8) throws(JSONError) -> Bool {
     switch state {
     case .value, .firstValue, .name, .firstName, .colon, .separator:

@@ -166,7 +166,6 @@ final class ScriptHost: LuaMemoryHost {
   }
 
   /// Counts the script's memory together with that of its commands, and leaves it only the rest.
-  @inline(never)
   private func shareMemory(with run: LuaRun) {
     keyspace.meter.scriptBytes = grant.bytes - run.bytesLeft
     let excess = run.bytesLeft - keyspace.meter.totalBytesLeft

@@ -39,7 +39,6 @@ struct BranchPage {
     guard open < count, bytes.count >= Self.headBytes + count * Self.childBytes else { return nil }
   }
 
-  @inline(__always)
   private func position(_ index: Int) -> UInt32 {
     UInt32(truncatingIfNeeded: bytes.littleEndian(at: index < count ? Self.headBytes &+ 4 &* index : 2))
   }
@@ -56,7 +55,6 @@ struct BranchPage {
     return 0 <= start && start <= end && end <= total ? start..<end : nil
   }
 
-  @inline(__always)
   private func link(_ index: Int) -> UInt64 {
     bytes.littleEndian(at: Self.headBytes &+ 4 &* count &+ 8 &* index)
   }

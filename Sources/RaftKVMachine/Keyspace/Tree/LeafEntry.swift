@@ -53,14 +53,12 @@ struct LeafReader {
 
   var isAtEnd: Bool { offset >= bytes.count }
 
-  @inline(__always)
   private mutating func nextByte() -> Int {
     guard offset >= 0, offset < bytes.count else { return 0 }
     defer { offset &+= 1 }
     return Int(bytes[offset])
   }
 
-  @inline(__always)
   private mutating func nextLength() -> Int {
     let first = nextByte()
     return first < 0x80 ? first : (first & 0x7F) << 8 | nextByte()

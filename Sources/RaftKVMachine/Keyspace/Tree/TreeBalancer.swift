@@ -8,7 +8,6 @@ struct TreeBalancer {
   /// The end of the tree at which an entry was added, if any.
   var growth: PageDraft.End?
 
-  @inline(never)
   func run(on collection: inout StoredCollection, _ store: inout Keyspace) throws(CommandError) {
     var path = try Self.openPath(in: collection, &store)
     var page = path.removeLast()

@@ -30,7 +30,7 @@ struct HistoryWatch: Sendable {
   static let earlyMax = 64
 
   var isStopped: Bool { record.stoppedAt != nil }
-  @inline(__always) var isDivided: Bool { !rivals.isEmpty || record.stoppedAt != nil }
+  var isDivided: Bool { !rivals.isEmpty || record.stoppedAt != nil }
 
   func rival(_ node: NodeID) -> Rival? { rivals.first { $0.node == node } }
 

@@ -45,14 +45,14 @@ struct Frame {
 
   var closure: LuaClosure { unowned.takeUnretainedValue() }
 
-  @inline(__always) var layout: FunctionCode.Layout { unowned._withUnsafeGuaranteedRef { $0.code.layout } }
+  var layout: FunctionCode.Layout { unowned._withUnsafeGuaranteedRef { $0.code.layout } }
 
   /// Returns the value of a captured variable.
-  @inline(__always) func outer(_ index: Int) -> LuaValue {
+  func outer(_ index: Int) -> LuaValue {
     unowned._withUnsafeGuaranteedRef { $0.upvalues[index].value }
   }
 
-  @inline(__always) func setOuter(_ index: Int, to value: consuming LuaValue) {
+  func setOuter(_ index: Int, to value: consuming LuaValue) {
     var value = value
     unowned._withUnsafeGuaranteedRef { swap(&$0.upvalues[index].value, &value) }
   }

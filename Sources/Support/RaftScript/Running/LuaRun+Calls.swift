@@ -44,7 +44,7 @@ extension LuaRun {
     try callFunction(at: place, count: count)
   }
 
-  @inline(never) private func callHandler(at place: Int, count: Int, _ title: Title?) throws(LuaError) {
+  private func callHandler(at place: Int, count: Int, _ title: Title?) throws(LuaError) {
     try charge(Work.call + Work.item * count)
     let handler = metamethod(Metamethod.call, of: stack[place])
     guard case .function = handler else { throw failure("attempt to call \(describe(stack[place], title))") }
@@ -54,7 +54,7 @@ extension LuaRun {
     try callFunction(at: place, count: count + 1)
   }
 
-  @inline(never) private func callFunction(at place: Int, count: Int) throws(LuaError) {
+  private func callFunction(at place: Int, count: Int) throws(LuaError) {
     guard let frame = Frame(stack[place]) else { return try callNative(at: place, count: count) }
     try charge((isFirstEdition ? Work.call : Work.closureCall) + Work.item * count)
     callers.append(line)
@@ -94,7 +94,7 @@ extension LuaRun {
     if bytes > bytesLeft, limitsLists { try allocate(bytes) }
   }
 
-  @inline(never) private func callNative(at place: Int, count: Int) throws(LuaError) {
+  private func callNative(at place: Int, count: Int) throws(LuaError) {
     try charge(Work.call + Work.item * count)
     open = (place, 0)
     guard case .function(let called) = stack.take(place), let native = called as? LuaNative else { return }
@@ -128,7 +128,7 @@ extension LuaRun {
   // MARK: - Loops with an iterator
 
   /// Sets the variables of a loop, and returns whether the loop continues.
-  @inline(never) func iterate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) -> Bool {
+  func iterate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) -> Bool {
     line = instruction.line
     let (first, place) = (frame.base + instruction.left, frame.base + instruction.free)
     stack.reserve(upTo: place + 3)

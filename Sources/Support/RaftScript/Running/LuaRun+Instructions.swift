@@ -65,13 +65,13 @@ extension LuaRun {
   }
 
   /// Prepares for an operation that may raise an error, or call a function.
-  @inline(__always) func prepare(_ instruction: InstructionPointer, _ frame: Frame) {
+  func prepare(_ instruction: InstructionPointer, _ frame: Frame) {
     (line, top) = (instruction.line, frame.base + instruction.free)
   }
 
   // MARK: - Variables
 
-  @inline(__always) private func move(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func move(_ instruction: InstructionPointer, _ frame: Frame) {
     if let number = stack.number(instruction.left, frame) {
       stack.put(.number(number), instruction.target, frame)
     } else {
@@ -83,7 +83,7 @@ extension LuaRun {
     stack.put(.cell(try makeCell(stack[instruction.left, frame])), instruction.target, frame)
   }
 
-  @inline(__always) private func loadCell(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func loadCell(_ instruction: InstructionPointer, _ frame: Frame) {
     stack.put(stack[instruction.left, frame].cellValue, instruction.target, frame)
   }
 
@@ -91,7 +91,7 @@ extension LuaRun {
     if case .cell(let cell) = stack[instruction.target, frame] { cell.value = stack[instruction.left, frame] }
   }
 
-  @inline(__always) private func loadOuter(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func loadOuter(_ instruction: InstructionPointer, _ frame: Frame) {
     stack.put(frame.outer(instruction.detail), instruction.target, frame)
   }
 
@@ -100,8 +100,7 @@ extension LuaRun {
     frame.setOuter(instruction.detail, to: stack[instruction.left, frame])
   }
 
-  @inline(never) private func makeClosure(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError)
-  {
+  private func makeClosure(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     let code = frame.closure.code.functions[instruction.detail]
     try chargeForSlowCase(Work.item)
     if !isFirstEdition { try allocate(128 + 8 * code.captures.count) }
@@ -156,7 +155,7 @@ extension LuaRun {
     return holds(one, two)
   }
 
-  @inline(never) private func compareOthers(_ instruction: InstructionPointer, _ frame: Frame)
+  private func compareOthers(_ instruction: InstructionPointer, _ frame: Frame)
     throws(LuaError) -> Bool
   {
     prepare(instruction, frame)
@@ -171,12 +170,12 @@ extension LuaRun {
     return try isEqualByMetatable(stack[instruction.left, frame], stack[instruction.right, frame])
   }
 
-  @inline(__always) private func invert(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func invert(_ instruction: InstructionPointer, _ frame: Frame) {
     line = instruction.line
     stack.put(.boolean(!stack[instruction.left, frame].isTrue), instruction.target, frame)
   }
 
-  @inline(never) private func negate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func negate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     prepare(instruction, frame)
     if let number = stack.number(instruction.left, frame) {
       return stack.put(.number(-number), instruction.target, frame)
@@ -185,7 +184,7 @@ extension LuaRun {
     stack.put(result, instruction.target, frame)
   }
 
-  @inline(never) private func measure(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func measure(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     line = instruction.line
     guard let count = stack[instruction.left, frame].count else {
       throw failure(
@@ -195,8 +194,7 @@ extension LuaRun {
   }
 
   /// Joins the parts from the right. Adjacent strings and numbers are joined at once.
-  @inline(never) private func concatenate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError)
-  {
+  private func concatenate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     prepare(instruction, frame)
     let first = frame.base + instruction.left
     var last = first + instruction.right - 1
@@ -235,8 +233,7 @@ extension LuaRun {
 
   // MARK: - Counting loops
 
-  @inline(never) private func convertBound(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError)
-  {
+  private func convertBound(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     guard let number = try number(stack[instruction.target, frame]) else {
       throw failure(
         "'for' \(["initial value", "limit", "step"][instruction.detail]) must be a number",
@@ -246,7 +243,7 @@ extension LuaRun {
   }
 
   /// Sets the variable of a loop, and returns whether the loop continues.
-  @inline(__always) private func count(_ instruction: InstructionPointer, _ frame: Frame, advancing: Bool)
+  private func count(_ instruction: InstructionPointer, _ frame: Frame, advancing: Bool)
     -> Bool
   {
     let first = frame.base &+ instruction.left

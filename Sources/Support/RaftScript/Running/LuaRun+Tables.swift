@@ -58,7 +58,7 @@ extension LuaRun {
 
   // MARK: - Instructions
 
-  @inline(never) func makeTable(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  func makeTable(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     line = instruction.line
     // The deposit of ``TableExpression``.
     unitsLeft += (Work.item &>> costShift) * (instruction.right + instruction.detail)
@@ -75,7 +75,7 @@ extension LuaRun {
     stack.put(.table(table), instruction.target, frame)
   }
 
-  @inline(never) func loadGlobal(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  func loadGlobal(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     try chargeForSlowCase(Work.item)
     var value = global(stack[instruction.left, frame])
     if value.isNil {
@@ -113,7 +113,6 @@ extension LuaRun {
     try finishLoad(value, units: Work.lookup(stack[instruction.right, frame]), instruction, frame)
   }
 
-  @inline(__always)
   private func finishLoad(
     _ value: consuming LuaValue, units: Int, _ instruction: InstructionPointer, _ frame: Frame
   )
@@ -152,7 +151,7 @@ extension LuaRun {
     try allocate(Work.pairBytes)
   }
 
-  @inline(never) func storeField(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  func storeField(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     guard case .table(let table) = stack[instruction.target, frame],
       table.replaceValue(
         at: guesses[instruction.guess], named: stack[instruction.left, frame],
@@ -163,8 +162,7 @@ extension LuaRun {
     try allocate(Work.pairBytes)
   }
 
-  @inline(never) private func storeOthers(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError)
-  {
+  private func storeOthers(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
     prepare(instruction, frame)
     let (object, key) = (stack[instruction.target, frame], stack[instruction.left, frame])
     if instruction.operation == .storeField, case .table(let table) = object {

@@ -33,9 +33,9 @@ enum Work {
   static let pairBytes = 64
 
   /// Returns the cost of looking up a key in a table.
-  @inline(__always) static func lookup(_ key: LuaValue) -> Int { node + 8 * key.length }
+  static func lookup(_ key: LuaValue) -> Int { node + 8 * key.length }
   /// Returns the cost of setting the value at a key.
-  @inline(__always) static func store(_ key: LuaValue) -> Int { entry + 8 * key.length }
+  static func store(_ key: LuaValue) -> Int { entry + 8 * key.length }
 }
 
 /// A single run of a script, from its first statement to its result.
@@ -186,7 +186,7 @@ package final class LuaRun {
 
   /// Charges for a slow case of an instruction, which only the full cost of the first edition covers. Counter-example:
   /// `"1" + "1"` parses two numbers, but its instruction costs the same as that of `1 + 1`.
-  @inline(__always) func chargeForSlowCase(_ units: Int = Work.node) throws(LuaError) {
+  func chargeForSlowCase(_ units: Int = Work.node) throws(LuaError) {
     if !isFirstEdition { try charge(units) }
   }
 

@@ -21,7 +21,7 @@ struct ValueStack: ~Copyable {
   }
 
   /// Makes all places below `end` usable.
-  @inline(__always) mutating func reserve(upTo end: Int) { if end > capacity { grow(to: end) } }
+  mutating func reserve(upTo end: Int) { if end > capacity { grow(to: end) } }
 
   @inline(never) private mutating func grow(to end: Int) {
     let count = max(end, 2 * capacity)
@@ -48,11 +48,11 @@ struct ValueStack: ~Copyable {
     }
   }
 
-  @inline(__always) func number(_ operand: Int, _ frame: Frame) -> Double? {
+  func number(_ operand: Int, _ frame: Frame) -> Double? {
     if case .number(let number) = self[operand, frame] { number } else { nil }
   }
 
-  @inline(__always) mutating func put(_ value: consuming LuaValue, at place: Int) {
+  mutating func put(_ value: consuming LuaValue, at place: Int) {
     // A number needs no release, and checking for it here saves a call.
     if case .number = self[place] {
       address(place).initialize(to: value)
@@ -61,7 +61,7 @@ struct ValueStack: ~Copyable {
     }
   }
 
-  @inline(__always) mutating func put(_ value: consuming LuaValue, _ register: Int, _ frame: Frame) {
+  mutating func put(_ value: consuming LuaValue, _ register: Int, _ frame: Frame) {
     put(value, at: frame.base &+ register)
   }
 

@@ -188,7 +188,7 @@ package final class LuaTable: @unchecked Sendable {
     holds(name, at: place) ? entries[place].value : .nil
   }
 
-  @inline(__always) private func holds(_ name: LuaValue, at place: Int) -> Bool {
+  private func holds(_ name: LuaValue, at place: Int) -> Bool {
     guard place < entries.count, case .string(let bytes) = name else { return false }
     return entries[place].key.isString(bytes)
   }

@@ -47,7 +47,7 @@ package enum LuaValue: @unchecked Sendable {
   var length: Int { if case .string(let bytes) = self { bytes.count } else { 0 } }
 
   /// The result of `#`, or nil if the value has no length.
-  @inline(__always) var count: Int? {
+  var count: Int? {
     switch self {
     case .string(let bytes): bytes.count
     case .table(let table): table.count
@@ -64,10 +64,10 @@ package enum LuaValue: @unchecked Sendable {
   }
 
   /// The value in a cell.
-  @inline(__always) var cellValue: LuaValue { if case .cell(let cell) = self { cell.value } else { self } }
+  var cellValue: LuaValue { if case .cell(let cell) = self { cell.value } else { self } }
 
   /// Whether the value is this string.
-  @inline(__always) func isString(_ text: Bytes) -> Bool {
+  func isString(_ text: Bytes) -> Bool {
     if case .string(let bytes) = self { bytes == text } else { false }
   }
 
