@@ -100,14 +100,20 @@ class Run:
         if not self.cluster.is_settled():
             return
         leader = self.cluster.await_leader()
-        node = self.restarting = random.choice([node for node in self.cluster.nodes if node is not leader])
+        node = random.choice([node for node in self.cluster.nodes if node is not leader])
+        # A majority of slow disks would hold up all clients, whatever the memory.
+        are_others_fast = not any(other.environment.get("LD_PRELOAD") for other in self.cluster.nodes if other != node)
+        self.restart(node, has_slow_disk=random.random() < 0.3 and are_others_fast)
+
+    def restart(self, node: Node, has_slow_disk: bool) -> None:
+        self.restarting = node
         node.kill()
         node.process = None
         for path in node.volume.rglob("*.sst"):
             with path.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         self.watch(5)
-        node.environment["LD_PRELOAD"] = str(self.slow_disk) if random.random() < 0.3 else ""
+        node.environment["LD_PRELOAD"] = str(self.slow_disk) if has_slow_disk else ""
         logged = len(node.log)
         node.start()
         while "listens at" not in node.log[logged:]:
@@ -115,6 +121,12 @@ class Run:
         self.watch(3)
         self.restarting = None
         self.restarts += 1
+
+    def repair_disks(self) -> None:
+        """A slow disk can leave a node many minutes behind, and the final check needs its data."""
+        for node in self.cluster.nodes:
+            if node.environment.get("LD_PRELOAD") and self.options.store == "database":
+                self.restart(node, has_slow_disk=False)
 
     def during_traffic(self, action: Callable[[], None]) -> None:
         threads = [threading.Thread(target=self.be_hungry, args=(n,), daemon=True) for n in range(self.options.clients)]
@@ -196,6 +208,7 @@ def main() -> int:
                 with run.load:
                     run.during_traffic(run.disturb)
                 run.watch(1)
+                run.repair_disks()
                 for node in cluster.nodes:
                     node.await_ready()
                     run.load.check_writes(node)

@@ -12,6 +12,8 @@ from harness.cluster import Node
 
 MIX_SECONDS = 15
 KEYS_MAX = 48
+# Each mix uses one set of keys, so the values of the others grow cold.
+KEY_SETS = 3
 SERVED = "served"
 
 
@@ -29,6 +31,10 @@ class Mix:
         self.halvings_max = chance.choice([1, 1, 6])
         self.share_of_zeros = chance.choice([0, 0.5, 1])
         self.bias = chance.choice([0, 8, 8])
+        self.first_key = KEYS_MAX * chance.randrange(KEY_SETS)
+
+    def key(self, kind: str, number: int) -> str:
+        return f"hungry:{kind}:{self.first_key + number % self.keys}"
 
     def weights(self, choice: str, count: int) -> list[float]:
         chance = random.Random(f"{self.seed} {choice}")
@@ -53,7 +59,7 @@ class Traffic:
         return max(int(self.value_bytes / 2 ** self.chance.uniform(0, self.mix.halvings_max)) - 8, 1)
 
     def key(self, kind: str = "string") -> str:
-        return f"hungry:{kind}:{self.chance.randrange(self.mix.keys)}"
+        return self.mix.key(kind, self.chance.randrange(self.mix.keys))
 
     def keys(self, kind: str) -> list[str]:
         return [self.key(kind) for _ in range(self.chance.randint(1, self.mix.keys))]
@@ -65,10 +71,14 @@ class Traffic:
     def deletion(self) -> Command:
         return ["DEL", *self.keys("string"), *self.keys("list")]
 
+    def any_keys(self) -> list[str]:
+        """Returns half of all keys, also of earlier mixes."""
+        keys = [f"hungry:{kind}:{number}" for kind in ("string", "list") for number in range(KEYS_MAX * KEY_SETS)]
+        return self.chance.sample(keys, len(keys) // 2)
+
     def cleanup(self) -> Command:
-        """Deletes half of the keys, also of earlier mixes. Otherwise, those could keep the store full for minutes."""
-        keys = [f"hungry:{kind}:{number}" for kind in ("string", "list") for number in range(KEYS_MAX)]
-        return ["DEL", *self.chance.sample(keys, KEYS_MAX)]
+        """Without it, the keys of earlier mixes could keep the store full for minutes."""
+        return ["DEL", *self.any_keys()]
 
     def short_command(self) -> Command:
         """Returns a short request that may read or create much data."""
@@ -85,7 +95,7 @@ class Traffic:
             ["GET", key],
             ["MGET", key, other],
             ["DUMP", key],
-            ["EXISTS", *self.keys("string")],
+            ["EXISTS", *self.any_keys()],
             self.deletion(),
             ["COPY", self.key("list"), self.key("list"), "REPLACE"],
             ["LRANGE", self.key("list"), 0, -1],
@@ -111,7 +121,7 @@ class Traffic:
         """Returns the requests of many connections that do the same to different keys."""
         first, count = self.short_command(), self.chance.randint(2, 32)
         if first[0] in ("SETBIT", "SETRANGE", "GET", "DUMP"):
-            return [[[first[0], f"hungry:string:{number % self.mix.keys}", *first[2:]]] for number in range(count)]
+            return [[[first[0], self.mix.key("string", number), *first[2:]]] for number in range(count)]
         return [[self.short_command()] for _ in range(count)]
 
     def send(self, node: Node) -> Iterator[str]:
@@ -125,7 +135,7 @@ class Traffic:
             yield from self.send_redis(node, [self.pipeline()])
 
     def send_json(self, node: Node) -> Iterator[str]:
-        key, value = "hungry:string:0", "x" * (self.size() // 2)
+        key, value = self.mix.key("string", 0), "x" * (self.size() // 2)
         read = self.chance.choice([{"type": "get", "key": key}, {"type": "scan", "prefix": key}])
         with node.json(120) as client:
             for request in ({"type": "put", "key": key, "value": value}, read):
