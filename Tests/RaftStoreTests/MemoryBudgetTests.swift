@@ -68,11 +68,13 @@ struct MemoryBudgetTests {
   func claims() {
     let budget = Process(large: 250).budget()
     func admitsRequest() -> Bool { budget.hasRoom(toGrow: 32 << 20, by: 128 << 20) }
-    budget.reading(FrozenWork()) {
+    let read = FrozenWork()
+    budget.reading(read) {
       #expect(admitsRequest())
       #expect(budget.draw(forRead: 64 << 20, valueBytes: 64 << 20))
-      #expect(!admitsRequest())
     }
+    #expect(!admitsRequest())
+    budget.end(read)
     budget.draw(forCommand: 64 << 20, valueBytes: 64 << 20)
     #expect(!admitsRequest())
     budget.endCommands()
@@ -84,12 +86,14 @@ struct MemoryBudgetTests {
     let process = Process(large: 500)
     let budget = process.budget()
     var results: [Bool] = []
-    budget.reading(FrozenWork()) {
+    let read = FrozenWork()
+    budget.reading(read) {
       results.append(budget.draw(forRead: 2 << 20, valueBytes: 2 << 20))
       #expect(budget[.reads] == 2 << 20 && budget.commandBytes == 0)
       process.mebibytes.withLock { $0.large = 1 }
       results.append(budget.draw(forRead: 4 << 20, valueBytes: 2 << 20))
     }
+    budget.end(read)
     #expect(results == [true, false] && budget[.reads] == 0)
   }
 

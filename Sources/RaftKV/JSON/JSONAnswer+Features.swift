@@ -119,6 +119,7 @@ extension JSONWriter {
     if hasVersion { added.append("version") }
     if hasTTL { added.append("ttl") }
     if age != nil { added.append("age") }
+    reserve(forValueOf: value?.count ?? 0)
     object(type: "get") {
       $0.object("data") {
         $0.writeFields(of: template.document, replacing: added)
@@ -176,11 +177,18 @@ extension JSONWriter {
     field("key", text)
   }
 
+  /// Makes room for a long value and the fields around it. Otherwise, the closing brace would double the buffer.
+  private mutating func reserve(forValueOf count: Int) {
+    if count >= 256 << 10, count >= bytes.count { bytes.reserveCapacity(bytes.count + count + 32 << 10) }
+  }
+
   /// Writes a value as a further field of an object.
   mutating func write(member value: StoredValue) {
     if let json = value.json {
+      reserve(forValueOf: json.count)
       field("value", json: json)
     } else if value.kind == .string {
+      reserve(forValueOf: value.payload.count / 3 * 4)
       field("value_base64", plain: value.payload.base64)
     } else {
       field("kind", value.kind.jsonName)

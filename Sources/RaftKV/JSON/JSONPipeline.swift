@@ -260,15 +260,8 @@ struct JSONPipeline: Sendable {
       default: break
       }
     }
-    // Growing step by step would copy a long value twice. Only the pages that it fills take memory.
-    var capacity = bytes + 160
-    if bytes >= longLineBytes {
-      let isEscaped = if case .read(.success(.value)) = answer { true } else { false }
-      capacity += isEscaped ? template.bytes : bytes
-    }
-    return line(capacity: capacity) {
-      $0.write(answer, for: template)
-    }
+    // The room for a long value is reserved once its escaped size is known.
+    return line(capacity: min(bytes, longLineBytes) + 160) { $0.write(answer, for: template) }
   }
 
   /// The answers that all plain writes share.

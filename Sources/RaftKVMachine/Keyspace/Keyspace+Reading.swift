@@ -88,7 +88,7 @@ extension Keyspace {
       guard let header = StoredValue.Header(borrowed: record), !header.isExpired(at: time) else { return }
       live = header
       reading.note(header, of: record)
-      guard !header.isPaged, total <= Self.eagerBytesMax else { return }
+      guard !header.isPaged, record.count <= Self.eagerBytesMax else { return }
       read(header, record.part(from: header.length, upTo: length))
     }
     if reading.hasSeenOverdue { self.reading = reading }
@@ -96,11 +96,11 @@ extension Keyspace {
     let wanted = min(size &- headBytes, length) &+ headBytes
     try noteReading(wanted, of: size, namespace, key, isLive: live != nil)
     guard let live else { return nil }
-    guard live.isPaged || size > Self.eagerBytesMax else { return (live, size &- live.length) }
+    guard live.isPaged || wanted > Self.eagerBytesMax else { return (live, size &- live.length) }
     return (live, try lendLong(key.array, in: namespace, behind: live, size: size, upTo: length, read))
   }
 
-  /// Lends the first `length` bytes of a payload that is paged, or whose record has a large size. Returns the payload's size.
+  /// Lends the first `length` bytes of a payload that is paged, or too long to read before its charge. Returns its size.
   @inline(never)
   private mutating func lendLong(
     _ key: Bytes, in namespace: Bytes, behind header: StoredValue.Header, size: Int, upTo length: Int,

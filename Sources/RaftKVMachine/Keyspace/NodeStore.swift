@@ -93,7 +93,7 @@ struct NodeStore: Sendable {
       if length <= LongValueHeads.kept.upperBound { heads.note(read: BorrowedBytes(value), of: key) }
       body(BorrowedBytes(value).part(upTo: length), value.count)
     }
-    return lookup != .chunked
+    return if case .chunked = lookup { false } else { true }
   }
 
   /// Makes the next lookups of some keys faster.

@@ -97,7 +97,10 @@ extension KeyPage {
       var whole = record.bytes
       let size = PagedValue(record: whole)?.count ?? record.total
       if query.hasValues, size > Keyspace.eagerBytesMax {
-        guard mayLoad(size, beside: bytes, from: store, &reading) else { return false }
+        reading.hasMetLongValue = reading.isBrief
+        guard !reading.isBrief, JSONView.makeRoom(for: size, beside: bytes, in: store.backend) else {
+          return false
+        }
         whole = store.backend.get(stored) ?? whole
       }
       var value = StoredValue(
@@ -113,19 +116,6 @@ extension KeyPage {
       return true
     }
     return page
-  }
-
-  /// Draws the memory for a long value. If it returns false, the read's answer is discarded.
-  private static func mayLoad(
-    _ size: Int, beside held: Int, from store: Keyspace, _ reading: inout CurrentRead
-  )
-    -> Bool
-  {
-    reading.hasMetLongValue = reading.isBrief
-    guard !reading.isBrief else { return false }
-    let hasRoom = MachineMemory.draw(forRead: held + size, valueBytes: size)
-    if !hasRoom { store.backend.longQuery?.abandon() }
-    return hasRoom
   }
 }
 

@@ -54,7 +54,11 @@ extension Reply {
     case .status(let text), .error(let text), .double(let text): Self.overheadBytes + text.utf8.count
     case .bulk(let bytes), .verbatim(_, let bytes): Self.overheadBytes + bytes.count
     case .array(let replies), .set(let replies):
-      replies.indices.reduce(Self.overheadBytes) { $0 + replies[$1].bytes }
+      replies.indices.reduce(Self.overheadBytes) { sum, place in
+        // Most elements are strings, which need no recursion.
+        if case .bulk(let bytes) = replies[place] { return sum + Self.overheadBytes + bytes.count }
+        return sum + replies[place].bytes
+      }
     case .map(let pairs), .pairs(let pairs), .streams(let pairs):
       pairs.reduce(Self.overheadBytes) { $0 + $1.key.bytes + $1.value.bytes }
     }

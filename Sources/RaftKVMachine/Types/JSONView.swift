@@ -15,9 +15,19 @@ enum JSONView {
       store.reading.hasMetLongValue = true
       return nil
     }
+    let mayOutgrowClaim =
+      count > Keyspace.eagerBytesMax && StoredValue.jsonBytes(ofString: count) > count / 2 * 3
+    if mayOutgrowClaim, !makeRoom(for: count, beside: 0, in: store.backend) { return nil }
     var units = 0
     return value.kind.isCollection
       ? shown(value, namespace: namespace, key: key, units: &units, store) : value
+  }
+
+  /// Draws the memory for a long value and its JSON text. If it returns false, the read fails.
+  static func makeRoom(for size: Int, beside held: Int, in backend: borrowing NodeBackend) -> Bool {
+    let hasRoom = MachineMemory.draw(forRead: held + size, valueBytes: StoredValue.jsonBytes(ofString: size))
+    if !hasRoom { backend.longQuery?.abandon() }
+    return hasRoom
   }
 
   /// Reads a value that exceeds the limit on work or memory. Otherwise, the client would hear that its key is absent.

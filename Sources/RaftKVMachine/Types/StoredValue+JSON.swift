@@ -34,6 +34,9 @@ extension StoredValue {
   /// Counter-example to no limit: a bitmap of 32 MiB of zeros becomes 192 MiB of JSON, which takes seconds.
   private static var escapedBytesMax: Int { 16 << 20 }
 
+  /// Returns about the largest size that a string of some length has as JSON, with escapes or as Base64.
+  static func jsonBytes(ofString count: Int) -> Int { max(count / 3 * 4, min(6 * count, escapedBytesMax)) }
+
   /// The value as a JSON text; nil if it has no JSON form.
   package var json: Bytes? {
     switch kind {
@@ -42,13 +45,16 @@ extension StoredValue {
     case .string:
       let rest = payload.endOfPlainRun(in: payload.indices, isASCII: true)..<payload.count
       guard let text = rest.isEmpty ? "" : String(validating: payload, as: UTF8.self) else { return nil }
-      var writer = JSONWriter(capacity: payload.count + 2)
       guard payload.endOfPlainRun(in: rest, isASCII: false) == payload.count else {
         let escapes = payload.count { $0 < 0x08 || $0 == 0x0B || (0x0E..<0x20).contains($0) }
         guard 6 * escapes <= Self.escapedBytesMax else { return nil }
+        // Without the exact size, the buffer would double up to three times.
+        let backslashes = payload.count { $0 < 0x20 || $0 == UInt8(ascii: "\"") || $0 == UInt8(ascii: "\\") }
+        var writer = JSONWriter(capacity: payload.count + backslashes + 4 * escapes + 2)
         writer.write(text)
         return writer.bytes
       }
+      var writer = JSONWriter(capacity: payload.count + 2)
       writer.write(plain: payload)
       return writer.bytes
     }

@@ -230,6 +230,9 @@ final class DiskQueue: @unchecked Sendable {
     }
   }
 
+  /// Drops a state in the background. The store doesn't close before that, because the state keeps the directory locked.
+  func release(_ state: Parcel<MachineState?>) { run(on: bulkQueue, { _ = state.open() }, then: { _ in }) }
+
   /// Writes a draft in the background. Calls the handler on the loop.
   private func inBulk<Value: Sendable>(
     _ draft: SnapshotDraft, reading view: MachineStateView?, as work: FrozenWork?,

@@ -41,6 +41,7 @@ final class LongReads: @unchecked Sendable {
         idle.append(thread)
         running.removeAll { $0.query === long }
         handler(failure)
+        budget?.end(long.work)
       }
     }
   }

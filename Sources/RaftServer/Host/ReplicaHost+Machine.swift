@@ -74,6 +74,8 @@ extension ReplicaHost {
   func summarizeRarely(_ running: Running, at now: UInt64) {
     guard running.isRareSummaryOld, now >= running.nextRareSummary else { return }
     (running.isRareSummaryOld, running.nextRareSummary) = (false, now + Self.summaryMilliseconds)
+    // A node that lags is busy at nearly every beat.
+    releaseReplacedState()
     machine.summarizeRarely(&running.driver.ownApplier)
     memory.cachedBytes = running.driver.ownApplier.state?.cachedBytes
   }

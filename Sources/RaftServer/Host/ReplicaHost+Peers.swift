@@ -125,6 +125,7 @@ extension ReplicaHost {
       certificates.check()
       shareLastSecond()
       displaceDisconnectedReads()
+      releaseReplacedState()
     }
     counts.beat { latestTime / 1_000_000 }
     guard let running else { return }

@@ -70,6 +70,15 @@ extension ReplicaHost {
     }
   }
 
+  /// Closes a database that a snapshot has replaced, on another thread. Closing waits for compactions and deletes files.
+  /// Otherwise, a node with a slow disk would answer nobody for minutes.
+  func releaseReplacedState() {
+    guard loop.world == nil, let running, !running.driver.isMachineBusy,
+      let state = running.driver.freeApplier.state, state !== running.retainedState, state.cache != nil
+    else { return }
+    disk.release(Parcel(exchange(&running.retainedState, with: state)))
+  }
+
   // MARK: - Tasks
 
   /// Performs the next task on the loop. Returns whether there was one.

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// An object that holds the driver, so that it can be accessed in place. Counter-example: to read one part of
 /// an optional driver, Swift copies it, and retains and releases each of its parts, on every request.
@@ -13,6 +14,8 @@ final class Running {
   var backups: BackupState?
   /// The mark of the standing that the cluster knows; nil unless that is settled.
   var settledMark: Standing.Mark?
+  /// The state in a database as of the last second, so that replacing it never drops its last reference on the loop.
+  var retainedState: MachineState?
 
   init(_ driver: Driver) {
     self.driver = driver

@@ -113,6 +113,8 @@ final class Compactor: Sendable {
   /// Ends a running compaction, and returns once the database may be closed.
   func stop() {
     isStopping.store(true, ordering: .relaxed)
+    // A manual compaction may be queued behind an automatic one, which can take minutes on a slow disk.
+    rocksdb_cancel_all_background_work(files.handle, 0)
     rocksdb_disable_manual_compaction(files.handle)
     isOpen.withLock { $0 = false }
   }

@@ -30,7 +30,8 @@ extension RocksDatabase {
     let records = try records(for: changes, mayChunk: mayChunk)
     let isBehind = compactor.files.newFiles >= compactor.limits.addedFilesMax
     // A batch takes four times the memory of its changes, which one large command could make more than the node has.
-    guard isWorthTable(changes), !isBehind || changes.bytes >= max(3 * flushBytes, 8 << 20) else {
+    let isLarge = records.hasChunks || changes.bytes >= max(3 * flushBytes, 8 << 20)
+    guard isWorthTable(changes), !isBehind || isLarge else {
       try write(records.batch, isSynced: false)
       return noteRemovals(by: changes, records)
     }

@@ -196,22 +196,6 @@ public final class MachineState: @unchecked Sendable {
     recent.remove(from: StateKey.Owner.machine.stored(lower), to: StateKey.Owner.machine.stored(upper))
   }
 
-  /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
-  ///
-  /// - Complexity: O(log n + pairs visited + removed keys passed). Later scans skip long runs of removed keys.
-  public func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-    scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
-  }
-
-  /// Visits pairs like `scan(from:to:_:)`, but with at most the first `length` bytes of each value.
-  public func scan(
-    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
-  ) {
-    scanStored(
-      from: StateKey.Owner.machine.stored(lower), to: StateKey.machineEnd(upper), upTo: length
-    ) { visit(StateKey.content(of: $0), $1) }
-  }
-
   /// Visits pairs like `scan(from:to:upTo:_:)`, but usually reads a database only once, and leaves its cache alone.
   /// Applying must not depend on it, because it may not notice damage.
   package func skim(
@@ -243,13 +227,6 @@ public final class MachineState: @unchecked Sendable {
 
   /// Sets the owner's value for `key`, or removes it if `value` is nil.
   package func setOwn(_ value: Bytes?, for key: Bytes) { set(value, for: key, .node) }
-
-  /// Visits the owner's pairs with `lower <= key < upper` in ascending order.
-  package func scanOwn(from lower: Bytes, to upper: Bytes, _ visit: (Bytes, Bytes) -> Bool) {
-    scanStored(from: StateKey.Owner.node.stored(lower), to: StateKey.Owner.node.stored(upper), upTo: .max) {
-      visit(StateKey.content(of: $0), $1.bytes)
-    }
-  }
 
   /// The approximate memory used by changes that are not being written to the device yet, in bytes.
   package var recentBytes: Int { recent.bytes }
@@ -356,16 +333,6 @@ public final class MachineState: @unchecked Sendable {
       .map { MachineStateView($0, below: layers()) }
   }
 
-  /// Whether the state is empty.
-  package var isEmpty: Bool {
-    var isEmpty = true
-    scanStored(from: [], to: nil, upTo: 0) { _, _ in
-      isEmpty = false
-      return false
-    }
-    return isEmpty
-  }
-
   // MARK: - The device
 
   /// Returns all changes, sorted by key, with the newest layer first.
@@ -451,7 +418,7 @@ public final class MachineState: @unchecked Sendable {
     return lookup
   }
 
-  private func scanStored(
+  func scanStored(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     let runs = TombstoneRuns(from: lower, on: device, debt: tombstoneDebt)

@@ -55,6 +55,7 @@ struct StateChanges: Sendable {
   // MARK: - Reading
 
   /// Returns the position of the change to a key, or nil if there is none.
+  @inline(__always)
   func place(of key: StateKey) -> Int? {
     index.place(key.hash) { arena.withMemory(at: pairs[$0].key) { key.compare(with: $0) == 0 } }
   }

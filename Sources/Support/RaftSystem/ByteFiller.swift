@@ -42,13 +42,13 @@ import RaftCore
   /// Appends the decimal digits of a number, of which there are at most 20.
   @inlinable package mutating func append(decimal number: UInt64) {
     var (rest, end) = (number / 10, count + 1)
-    while rest > 0 { (rest, end) = (rest / 10, end + 1) }
+    while rest > 0 { (rest, end) = (rest / 10, end &+ 1) }
     precondition(end <= buffer.count, "the capacity covers all bytes")
     var place = end
     rest = number
     while place > count {
-      place -= 1
-      buffer[place] = UInt8(ascii: "0") + UInt8(truncatingIfNeeded: rest % 10)
+      place &-= 1
+      buffer[place] = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: rest % 10)
       rest /= 10
     }
     count = end

@@ -187,12 +187,6 @@ package final class MemoryBudget: Sendable {
 
   // MARK: - Work on frozen states
 
-  private func running<Result>(_ work: FrozenWork, loadsValues: Bool, _ body: () -> Result) -> Result {
-    frozen.withLock { $0.append((work, loadsValues)) }
-    defer { frozen.withLock { $0.removeAll { $0.work === work } } }
-    return body()
-  }
-
   /// Runs a scan of a frozen state on this thread.
   ///
   /// - Parameter bufferBytes: The size of the write buffers that it keeps alive; nil if the state is in memory. A scan of the
@@ -200,16 +194,24 @@ package final class MemoryBudget: Sendable {
   package func scanning<Result>(_ work: FrozenWork, bufferBytes: Int?, _ body: () -> Result) -> Result {
     change(.snapshots, by: bufferBytes ?? 0)
     defer { change(.snapshots, by: -(bufferBytes ?? 0)) }
-    return running(work, loadsValues: bufferBytes != nil, body)
+    frozen.withLock { $0.append((work, loadsValues: bufferBytes != nil)) }
+    defer { end(work) }
+    return body()
   }
 
   /// Runs a long read on this thread once unread replies leave room for another one. It doesn't run if it is cancelled first.
+  ///
+  /// Call ``end(_:)`` once its answer is encoded, which the read's last claim also covers.
   package func reading(_ read: FrozenWork, _ body: () -> Void) {
-    running(read, loadsValues: false) {
-      wait(as: read) { self[.replies] < bytes / 16 || isFree(min(bytes / 4, 768 << 20)) }
-      if !read.isCancelled { Self.currentRead.withValue(read, operation: body) }
-    }
-    change(.reads, by: -read.heldBytes.load(ordering: .relaxed))
+    frozen.withLock { $0.append((read, loadsValues: false)) }
+    wait(as: read) { self[.replies] < bytes / 16 || isFree(min(bytes / 4, 768 << 20)) }
+    if !read.isCancelled { Self.currentRead.withValue(read, operation: body) }
+  }
+
+  /// Returns the memory that some work has drawn or claimed.
+  package func end(_ work: FrozenWork) {
+    frozen.withLock { $0.removeAll { $0.work === work } }
+    change(.reads, by: -work.heldBytes.load(ordering: .relaxed))
   }
 
   /// Notes the memory that the read on this thread holds, and waits if it has no room to grow.

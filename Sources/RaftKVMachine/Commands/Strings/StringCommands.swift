@@ -73,13 +73,14 @@ enum StringCommands {
     var replies: [Reply] = []
     var bytes = 0
     replies.reserveCapacity(min(call.count - 1, 1_024))
+    let limit = store.meter.replyLimit
     for index in 1..<call.count {
       guard let value = try value(ofKeyAt: index, call, &store), value.kind.isString else {
         replies.append(.null)
         continue
       }
       bytes += value.payload.count
-      try store.meter.replyLimit.check(bytes)
+      try limit.check(bytes)
       replies.append(.bulk(value.payload))
     }
     return .array(replies)

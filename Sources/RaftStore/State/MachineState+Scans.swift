@@ -1,0 +1,36 @@
+import RaftCore
+
+extension MachineState {
+  /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
+  ///
+  /// - Complexity: O(log n + pairs visited + removed keys passed). Later scans skip long runs of removed keys.
+  public func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
+    scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
+  }
+
+  /// Visits pairs like `scan(from:to:_:)`, but with at most the first `length` bytes of each value.
+  public func scan(
+    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
+  ) {
+    scanStored(
+      from: StateKey.Owner.machine.stored(lower), to: StateKey.machineEnd(upper), upTo: length
+    ) { visit(StateKey.content(of: $0), $1) }
+  }
+
+  /// Visits the owner's pairs with `lower <= key < upper` in ascending order.
+  package func scanOwn(from lower: Bytes, to upper: Bytes, _ visit: (Bytes, Bytes) -> Bool) {
+    scanStored(from: StateKey.Owner.node.stored(lower), to: StateKey.Owner.node.stored(upper), upTo: .max) {
+      visit(StateKey.content(of: $0), $1.bytes)
+    }
+  }
+
+  /// Whether the state is empty.
+  package var isEmpty: Bool {
+    var isEmpty = true
+    scanStored(from: [], to: nil, upTo: 0) { _, _ in
+      isEmpty = false
+      return false
+    }
+    return isEmpty
+  }
+}
