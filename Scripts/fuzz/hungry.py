@@ -171,7 +171,7 @@ def value_limit(mebibytes: int) -> int:
 
 
 def limits(mebibytes: int) -> list[str]:
-    shares = {"work-memory-limit": 8, "reply-limit": 4, "proto-max-bulk-len": 1}
+    shares = {"work-memory-limit": 8, "reply-limit": 4, "proto-max-bulk-len": 1, "value-bytes-max": 1}
     return [f"--{name}={count * value_limit(mebibytes)}MiB" for name, count in shares.items() if mebibytes < 1_024]
 
 

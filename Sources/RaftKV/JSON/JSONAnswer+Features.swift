@@ -55,7 +55,7 @@ extension JSONWriter {
     case .tooMuchWork:
       code = "too_large"
       message =
-        "the operations take too much work at once; send fewer of them together, or raise the settings work-limit and work-memory-limit"
+        "the request takes too much work or memory; send shorter values or fewer operations, or raise the settings work-limit and work-memory-limit"
     case .loginRequired:
       code = RequestRefusal.Code.loginRequired.rawValue
       message = RequestRefusal.loginRequired

@@ -57,7 +57,8 @@ final class MemoryLimiter: @unchecked Sendable {
     let share = max(((bytes - baseBytes) / shareCount) >> 20, 1) << 20
     // The kernel keeps a part of a machine's memory for itself.
     let exceeded = shares.filter { settings[$0.setting] > $0.count * (share + share / 8) }
-    guard let needed = exceeded.map({ baseBytes + settings[$0.setting] / $0.count * shareCount }).max() else {
+    let lacking = bytes < baseBytes ? shares : exceeded
+    guard let needed = lacking.map({ baseBytes + settings[$0.setting] / $0.count * shareCount }).max() else {
       return nil
     }
     let address = address()
@@ -66,8 +67,10 @@ final class MemoryLimiter: @unchecked Sendable {
       "\(address) has \(bytes >> 20) MiB of memory, but the cluster's limits need "
         + "\(needed >> 20) MiB. Large commands are rejected, or can exhaust that memory.",
       advice:
-        "Give the node more memory, or lower the cluster's limits. A stored value that is longer than reply-limit "
-        + "can then only be read in parts.",
+        exceeded.isEmpty
+        ? "Give the node more memory."
+        : "Give the node more memory, or lower the cluster's limits. A stored value that is longer than reply-limit "
+          + "can then only be read in parts. For JSON clients, also restart each node with a lower --value-bytes-max.",
       commands: exceeded.map {
         let size = "\(($0.count * share) >> 20)MiB"
         return Prose.command("raftnode", "config", "set", $0.setting.name, size, "--ip", address)

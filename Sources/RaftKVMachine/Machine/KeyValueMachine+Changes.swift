@@ -28,11 +28,17 @@ extension KeyValueMachine {
     }
   }
 
-  /// Makes a change whose result nobody asks for.
-  mutating func make(_ change: KeyChange) {
+  /// Makes a change without a condition, which only a limit can refuse.
+  mutating func make(_ change: KeyChange) -> KeyValueOutcome {
     keyspace.command = ""
     var refusal = KeyChangeRefusal(position: 0, reason: .tooMuchWork, version: 0)
-    if (try? prepare(change, &refusal)) == nil { keyspace.rollBack() } else { keyspace.commit() }
+    guard (try? prepare(change, &refusal)) != nil else {
+      keyspace.rollBack()
+      // A session stores its outcomes, so below level 9 they must be those of version 0.6, which reported success.
+      return keyspace.rules.completesReplies || isOutcomePrivate ? .refused(refusal) : .done
+    }
+    keyspace.commit()
+    return .done
   }
 
   /// Prepares one change. If it cannot be made, returns nil and sets `refusal` to the reason.

@@ -104,9 +104,9 @@ public struct KeyValueMachine: StateMachine {
   mutating func perform(_ command: KeyValueCommand) -> KeyValueOutcome {
     switch command {
     case .put(let namespace, let key, let value):
-      make(KeyChange(namespace: namespace, key: key, action: .put(value, milliseconds: nil)))
+      return make(KeyChange(namespace: namespace, key: key, action: .put(value, milliseconds: nil)))
     case .delete(let namespace, let key):
-      make(KeyChange(namespace: namespace, key: key, action: .delete))
+      return make(KeyChange(namespace: namespace, key: key, action: .delete))
     case .run(let calls, let watched): return perform(calls, watched: watched, with: nil)
     case .tick:
       keyspace.reclaimExpired(limit: Self.reclaimedWithTick)

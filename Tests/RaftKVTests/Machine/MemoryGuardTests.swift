@@ -141,5 +141,7 @@ struct MemoryGuardTests {
       settings[setting] = try #require(Int(words[4].dropLast(3))) << 20
     }
     #expect(MemoryLimiter.problem(of: 256 << 20, under: settings, at: "h:1") == nil)
+    for setting in [ClusterSetting.valueLimit, .replyLimit, .workMemoryLimit] { settings[setting] = 1 << 20 }
+    #expect(MemoryLimiter.problem(of: 128 << 20, under: settings, at: "h:1")?.commands == [])
   }
 }
