@@ -193,8 +193,8 @@ def test_in_memory_node_gives_up_a_snapshot_that_does_not_fit(small):
 @pytest.mark.parametrize("level", ["8", "9"])
 def test_plain_json_put_beyond_a_limit_is_not_acknowledged(raftnode, level):
     with Cluster(raftnode, 1, arguments=["--hold-level", level]) as cluster, cluster.nodes[0].json() as client:
-        with cluster.nodes[0].redis() as operator:
-            operator.insist("CONFIG", "SET", "work-memory-limit", MIB)
+        setting = ["config", "set", "work-memory-limit", "1MiB"]
+        subprocess.run([raftnode, *setting, "--ip", cluster.nodes[0].address], check=True)
         client.insist({"type": "put", "key": "k", "value": "old"})
         assert client.ask({"type": "put", "key": "k", "value": "x" * 2 * MIB})["error"]["code"] == "too_large"
         assert client.insist({"type": "get", "key": "k"})["data"]["value"] == "old"

@@ -17,6 +17,9 @@ package final class BackupScheduler: @unchecked Sendable {
   private static var holdPeriod: UInt64 { 15_000 }
   /// The interval between progress reports, in milliseconds.
   private static var reportPeriod: UInt64 { 30_000 }
+  /// The time after which an attempt fails if the node is still too busy for a snapshot. Otherwise, a node whose snapshots are
+  /// cancelled for lack of memory would report progress forever, and no other member would take over.
+  private static var busyMax: UInt64 { 180_000 }
 
   private weak let replica: (any BackupSource)?
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
@@ -31,6 +34,8 @@ package final class BackupScheduler: @unchecked Sendable {
   private var heldAt: UInt64 = 0
   private var reportedAt: UInt64 = 0
   private var waitsUntil: UInt64 = 0
+  /// The attempt that this node has begun last, and the time of its first try.
+  private var firstTry: (run: BackupState.Run, time: UInt64)?
 
   /// Starts to run the backups of a replica, until the replica stops.
   ///
@@ -127,18 +132,18 @@ package final class BackupScheduler: @unchecked Sendable {
     let work = BackupWork(replica, run, schedule, name, address)
     self.work = work
     (heldAt, reportedAt) = (replica.loop.milliseconds, replica.loop.milliseconds)
+    if firstTry?.run.index != run.index || firstTry?.run.attempt != run.attempt { firstTry = (run, heldAt) }
     replica.holdCurrentSnapshot { [weak self, loop = replica.loop] result in
       guard let self else { return }
-      if case .failure(.notExecuted(let cause)) = result, cause == .diskFull || cause == .unreadable {
-        let reason =
-          cause == .diskFull
-          ? cause.explanation : "the state machine cannot write its state; see the node's log"
+      if case .failure(.notExecuted(let cause)) = result,
+        let reason = failure(for: cause, at: loop.milliseconds)
+      {
         return report(
           .fail(run: run.index, attempt: run.attempt, .init(node: address, time: 0, reason: reason)), of: work
         )
       }
       guard case .success(let copy) = result else {
-        // The node is starting, has no leader, or holds other snapshots.
+        // The node is starting, has no leader, holds other snapshots, or is short of memory.
         self.work = nil
         waitsUntil = loop.milliseconds &+ 2_000
         return
@@ -151,6 +156,17 @@ package final class BackupScheduler: @unchecked Sendable {
         let change = work.perform(copy)
         self?.end(work, change)
       }
+    }
+  }
+
+  /// Returns the reason why an attempt fails without a snapshot; nil if the node should try again.
+  private func failure(for cause: ReplicaError.Reason, at now: UInt64) -> String? {
+    switch cause {
+    case .diskFull: cause.explanation
+    case .unreadable: "the state machine cannot write its state; see the node's log"
+    case .busy where now >= (firstTry?.time ?? now) + Self.busyMax:
+      "the node was too busy, or had too little free memory, to take a snapshot"
+    default: nil
     }
   }
 
