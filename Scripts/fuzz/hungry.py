@@ -56,14 +56,26 @@ class Run:
             except OSError as error:
                 was_killed = node is self.restarting or node.process is not process
                 results.append("the node was killed" if was_killed else f"{UNANSWERED}: {type(error).__name__}")
+                if not was_killed:
+                    self.explain(f"{node.address}: {results[-2:]}")
             with self.lock:
                 self.results.update(results)
+
+    def explain(self, event: str) -> None:
+        """Prints an event with the state of each node, which is long gone when the run ends."""
+        lines = [f"{time.strftime('%X')} {event}"]
+        for node in self.cluster.nodes:
+            lines.append(f"  {node.address}{', slow disk' if node.environment.get('LD_PRELOAD') else ''}")
+            lines += [f"    {line}" for line in [*node.log.splitlines()[-5:], *list(self.samples[node])[-1:]]]
+        print(*lines, sep="\n", flush=True)
 
     def follow_writes(self) -> None:
         count, since = 0, time.monotonic()
         while not self.is_over.wait(0.05):
             self.longest_pause = max(self.longest_pause, time.monotonic() - since)
             if (latest := sum(map(len, self.load.acknowledged))) > count:
+                if time.monotonic() - since > PAUSE_SECONDS_MAX / 2:
+                    self.explain(f"writes paused for {time.monotonic() - since:.1f} s")
                 count, since = latest, time.monotonic()
 
     def follow_components(self, node: Node) -> None:

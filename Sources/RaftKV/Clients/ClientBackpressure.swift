@@ -171,13 +171,14 @@ final class ClientBackpressure: @unchecked Sendable {
       loop.milliseconds >= nextDrop
     else { return }
     nextDrop = loop.milliseconds + 100
-    dropLargest(sparingReaders: wait < MemoryBudget.commandWaitMaxForReplies - Self.closingMilliseconds)
+    let isLastChance = wait >= MemoryBudget.commandWaitMaxForReplies - Self.closingMilliseconds
+    dropLargest(sparingReaders: !isLastChance || !budget.isCritical)
   }
 
   /// - Parameter sparingReaders: Whether to close only a client that can get an error for its request.
   private func dropLargest(sparingReaders: Bool = false) {
     let open = large.values.filter { !$0.isOver }
-    guard !open.isEmpty else { return memory.shrink(by: Self.mediumBytes) }
+    guard !open.isEmpty else { return sparingReaders ? () : memory.shrink(by: Self.mediumBytes) }
     let candidates = open.filter {
       $0.closableBytes >= Self.largeBytes && (!sparingReaders || $0.canReceiveReason)
     }

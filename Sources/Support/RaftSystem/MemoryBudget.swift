@@ -91,6 +91,9 @@ package final class MemoryBudget: Sendable {
   /// Whether the process is about to exceed its limit.
   package var isExhausted: Bool { !isFree(min(bytes / 16, 128 << 20)) }
 
+  /// Whether the next allocation of a command or read would probably fail.
+  package var isCritical: Bool { isExhausted || !gauge(0, largeBytes()) }
+
   /// Whether ``SpareMemory`` must give up instead of growing.
   package var needsSpareMemory: Bool { commandWait != nil || isExhausted }
 
@@ -157,7 +160,7 @@ package final class MemoryBudget: Sendable {
       let now = SystemClock.milliseconds
       let waited = now - start
       commandWaited.store(waited, ordering: .relaxed)
-      let isCritical = isExhausted || (waited >= Self.grace || !mayBeFreedSoon) && !gauge(0, largeBytes())
+      let isCritical = waited >= Self.grace || !mayBeFreedSoon ? self.isCritical : isExhausted
       if isCritical || waited >= Self.commandWaitMax, !spares.isEmpty {
         spares.takeFirst()?.giveUp()
         continue
