@@ -89,7 +89,7 @@ class Run:
                     self.samples[node].append(f"{time.strftime('%X')} {', '.join(large)}")
 
     def describe_crash(self, node: Node) -> str:
-        report = re.search(r"Fatal error.*?(?=\n\nRegisters|\Z)", node.log, re.DOTALL)
+        report = re.search(r"(Fatal error|terminate called).*?(?=\n\nRegisters|\Z)", node.log, re.DOTALL)
         heading = f"{node.address} crashed with status {node.await_end()}; its last sizes in MiB:"
         return "\n".join([heading, *self.samples[node], report[0] if report else ""])
 
