@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -270,7 +271,9 @@ def test_a_watch_outlives_its_only_node(raftnode: Path, three: Cluster, tmp_path
 
 def test_a_watch_warns_while_it_has_no_connection(shell: Shell, single: Cluster) -> None:
     shell.run("raftnode put k 0")
-    shell.start("raftnode watch k --current > changes 2> notes")
+    source = Path(__file__).with_name("late_notice.c")
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", shell.folder / "late.so", source], check=True)
+    shell.start("LD_PRELOAD=./late.so raftnode watch k --current > changes 2> notes")
     shell.await_lines("changes")
     single.kill()
     assert "no connection" in shell.await_lines("notes")[0]

@@ -65,12 +65,9 @@ extension KeyValueStore {
   func warnOfOutages() {
     reportOutages { obstacle in
       let warning = obstacle.map { "no connection to the cluster (\($0)); still trying" }
-      // A full pipe must not hold up the store's loop.
-      Self.warnings.async { StandardError.write("raftnode: \(warning ?? "connected to the cluster again")") }
+      Notices.post("raftnode: \(warning ?? "connected to the cluster again")")
     }
   }
-
-  private static let warnings = DispatchQueue(label: "raftnode.warnings")
 }
 
 extension KeyValueError {

@@ -66,11 +66,11 @@ final class ChangeRuns: Sendable {
       guard !foreground.isSignalled else { break }
       let failure = "raftnode: the command exited with status \(status)"
       guard status != 0, retries, input.count <= Self.dueBytesMax else {
-        if status != 0 { StandardError.write("\(failure); the watch continues without its changes") }
+        if status != 0 { Notices.write("\(failure); the watch continues without its changes") }
         (input, pause) = ([], Self.pauses.lowerBound)
         continue
       }
-      StandardError.write("\(failure); it runs again in \(pause) ms")
+      Notices.write("\(failure); it runs again in \(pause) ms")
       retry(run, after: pause)
       pause = min(2 * pause, Self.pauses.upperBound)
     }

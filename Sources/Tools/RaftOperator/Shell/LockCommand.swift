@@ -88,7 +88,7 @@ struct LockCommand: OperatorCommand {
           if wait != 0, isatty(STDERR_FILENO) == 1,
             let holder = try? await LockState(of: name, in: store).holder
           {
-            StandardError.write("raftnode: waiting for \(name.debugDescription), held by \(holder)")
+            Notices.write("raftnode: waiting for \(name.debugDescription), held by \(holder)")
           }
           try await store.withLock(
             name, lease: .milliseconds(ttl), outlasting: wait.map { .milliseconds($0) },

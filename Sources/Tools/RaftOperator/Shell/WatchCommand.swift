@@ -48,7 +48,7 @@ struct WatchCommand: OperatorCommand {
         var follower = PrefixFollower(of: prefix, in: store) { change in
           guard let change else { return try await runs?.endGroup() ?? () }
           if change.kind == .missed {
-            StandardError.write(
+            Notices.write(
               "raftnode: the watch may have missed changes, and continues with the current values")
           }
           let line = (isJSON ? change.object : change.line) + "\n".utf8
