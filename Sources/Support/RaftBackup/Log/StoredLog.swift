@@ -91,7 +91,8 @@ package struct StoredLog {
       throw gap("the entries \(missing.first) to \(last) are missing (\(missing))")
     }
     if end == nil, let last = pieces.last?.last {
-      throw gap("\(LogEnd(folder: folder, last: last)) is missing, so later segments may be lost")
+      let marker = LogEnd(folder: folder, last: last)
+      throw gap("the log archive's end marker \(marker) is missing, so later segments may be lost")
     }
     return []
   }
