@@ -190,6 +190,24 @@ def test_in_memory_node_gives_up_a_snapshot_that_does_not_fit(small):
         assert client.insist("LLEN", "list").text == b"700000"
 
 
+def test_in_memory_node_reports_a_received_snapshot_that_does_not_fit(raftnode, tmp_path):
+    with Cluster(raftnode, store="memory", arguments=["--log-bytes-max", "16MB"]) as cluster:
+        leader = cluster.await_leader()
+        member = next(node for node in cluster.nodes if node is not leader)
+        member.kill()
+        with leader.redis() as client:
+            for number in range(300):
+                client.insist("SET", f"k{number}", bytes(MIB))
+        member.start(with_memory(raftnode, 256, tmp_path))
+        eventually("the member names the cause", lambda: "too little free memory" in member.log)
+        assert member.is_running
+        member.kill()
+        member.start(raftnode)
+        member.await_ready()
+        with member.redis() as client:
+            assert client.insist("DBSIZE").text == b"300"
+
+
 @pytest.mark.parametrize("level", ["8", "9"])
 def test_plain_json_put_beyond_a_limit_is_not_acknowledged(raftnode, level):
     with Cluster(raftnode, 1, arguments=["--hold-level", level]) as cluster, cluster.nodes[0].json() as client:

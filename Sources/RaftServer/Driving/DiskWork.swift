@@ -10,6 +10,8 @@ struct DiskWork: Sendable {
   private var isReceiving = false
   /// Whether the result of that write no longer matters.
   private var isReceptionOver = false
+  /// The earliest time for the next warning about a discarded snapshot. The leader sends it again at once.
+  var nextDiscardWarning = Ticks.zero
   /// Whether a snapshot is being taken.
   var isSaving = false
   /// The earliest time for the next snapshot.

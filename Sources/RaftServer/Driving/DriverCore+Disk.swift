@@ -86,7 +86,20 @@ extension DriverCore {
       node.didStoreChunk(fingerprint: piece.fingerprint, through: piece.end, into: &outputs)
     } else {
       node.didFailToStore(fingerprint: piece.fingerprint, into: &outputs)
+      warnOfDiscardedSnapshot(at: piece)
     }
+  }
+
+  private mutating func warnOfDiscardedSnapshot(at piece: InstallSnapshot) {
+    // An in-memory node rejects the first chunk of database files, and then gets another format.
+    guard piece.offset > 0, now.ticks >= disk.nextDiscardWarning else { return }
+    disk.nextDiscardWarning = deadline(in: 60_000)
+    let cause =
+      disk.flushed == nil ? "this node has too little free memory for it, or it is damaged" : "it is damaged"
+    effects.notify(
+      .warning,
+      "discarded the leader's snapshot after \(piece.offset) of \(piece.bytes) bytes, and requested it again: \(cause)"
+    )
   }
 
   mutating func didPersist(_ proof: consuming DurableWrite) {
