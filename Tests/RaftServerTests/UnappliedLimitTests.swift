@@ -30,6 +30,31 @@ struct UnappliedLimitTests {
     #expect(network.drivers.allSatisfy { $0.applier.machine.value == 2 })
   }
 
+  @Test("a leader that stays at the limit transfers leadership to the fastest voter", arguments: [1, 2])
+  func laggingLeader(role: Int) throws {
+    var cluster = try CheckedNetwork { $0.raft.unappliedBytesMax = 1 }
+    try cluster.run(300)
+    let fast = try cluster.roles[role]
+    for slow in 0..<3 where slow != fast { cluster.network.drivers[slow].beginQuery() }
+    _ = cluster.network.add(1, at: fast)
+    try cluster.run(400)
+    #expect(try cluster.leader != fast)
+    // No machine counts as stalled yet.
+    try cluster.run(400)
+    #expect(try cluster.leader == fast)
+  }
+
+  @Test("a slow leader stays if it blocks no entries, or if no voter is faster", arguments: [false, true])
+  func harmlessLag(areAllSlow: Bool) throws {
+    var cluster = try CheckedNetwork { $0.raft.unappliedBytesMax = areAllSlow ? 1 : 1 << 20 }
+    try cluster.run(300)
+    let roles = try cluster.roles
+    for slow in roles.prefix(areAllSlow ? 3 : 1) { cluster.network.drivers[slow].beginQuery() }
+    _ = cluster.network.add(1, at: roles[1])
+    try cluster.run(800)
+    #expect(try cluster.leader == roles[0])
+  }
+
   @Test("a follower whose machine is busy stops storing entries, and gets them once it has caught up")
   func busyFollower() throws {
     var options = ReplicaOptions()

@@ -11,6 +11,8 @@ struct MachineUse: Sendable {
   static let stallMilliseconds = 10_000
   /// The time by which the machine may trail that of another member before the default deadlines run again.
   static let lagMilliseconds = 20_000
+  /// The same before a leader with a full backlog transfers leadership. Flushes alone cause shorter lags.
+  static let leaderLagMilliseconds = 5_000
   /// The maximum time to apply entries, or to answer reads, before clients and peers get their turn.
   static let sliceMilliseconds: UInt64 = 5
 
@@ -58,13 +60,26 @@ extension DriverCore {
   mutating func pauseDeadlines() {
     guard machine.pausedTicks > 0 else { return }
     defer { machine.pausedTicks = 0 }
-    if lastApplied.index >= machine.goal.index { machine.goal = (checks.appliedElsewhere, now.ticks) }
-    guard now.ticks < machine.goal.since + MachineUse.lagMilliseconds / options.tickMilliseconds else {
-      return
-    }
+    guard !lags(by: MachineUse.lagMilliseconds) else { return }
     writes.pause(for: machine.pausedTicks)
     largeWrites.pause(for: machine.pausedTicks)
     reads.pause(for: machine.pausedTicks)
+  }
+
+  /// Transfers leadership if this node's backlog blocks new entries that a faster voter would accept. A machine that is
+  /// only slow never counts as stalled, so one slow disk would otherwise stop all writes for minutes.
+  mutating func transferLeadershipIfLagging() {
+    guard node.isLeader, node.unappliedBytes > UInt64(options.raft.unappliedBytesMax),
+      lags(by: MachineUse.leaderLagMilliseconds),
+      let target = checks.fastestVoter(past: machine.goal.index, in: situation)
+    else { return }
+    try? node.transferLeadership(to: target, into: &outputs)
+  }
+
+  /// Returns whether this node has yet to apply an entry that another member had applied so long ago.
+  private mutating func lags(by milliseconds: Int) -> Bool {
+    if lastApplied.index >= machine.goal.index { machine.goal = (checks.appliedElsewhere, now.ticks) }
+    return now.ticks >= machine.goal.since + milliseconds / options.tickMilliseconds
   }
 }
 

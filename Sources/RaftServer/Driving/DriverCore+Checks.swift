@@ -48,6 +48,7 @@ extension DriverCore {
     }
     carryOut(lender.advance(to: now.ticks))
     handOverIfWithdrawn()
+    transferLeadershipIfLagging()
     if node.isLeader, checkPlan.isDue(after: checks, in: situation) { _ = requestCheck(isKept: false) }
   }
 

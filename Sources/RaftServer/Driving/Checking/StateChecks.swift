@@ -113,6 +113,15 @@ struct StateChecks: Sendable {
   /// The last entry that another member has reported as applied.
   var appliedElsewhere: LogIndex { heard.reduce(.zero) { max($0, $1.note.applied) } }
 
+  /// Returns the other voter that has applied the most, among those that serve clients and have applied `index`.
+  func fastestVoter(past index: LogIndex, in node: CheckSituation) -> NodeID? {
+    let candidates = heard.filter { member in
+      member.note.applied >= index && node.configuration.voters.contains(member.node)
+        && note(of: member.node, in: node)?.isWithdrawn == false
+    }
+    return candidates.max { $0.note.applied < $1.note.applied }?.node
+  }
+
   func ownNote(in node: CheckSituation) -> CheckNote {
     CheckNote(
       version: version, applied: node.applied.index, hashing: hashing, wantsAfter: wantsAfter,
