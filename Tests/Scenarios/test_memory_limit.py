@@ -371,6 +371,20 @@ def test_small_writes_pass_the_large_ones_of_their_address(raftnode):
         assert [int(client.read().text) for client in crowd] == [5 * MIB] * 8
 
 
+@pytest.mark.parametrize("mebibytes", [256, 1_024])
+def test_in_memory_node_serves_the_large_requests_of_release_0_6(raftnode, tmp_path, mebibytes):
+    with Cluster(with_memory(raftnode, mebibytes, tmp_path), 1, store="memory", arguments=PATIENT) as cluster:
+        node = cluster.nodes[0]
+        eventually("the leader limits commands", lambda: memory_of(node)["raft_command_memory_limit"] > 0)
+        with node.redis(600) as client:
+            if mebibytes == 256:
+                client.insist("SET", "k", bytes(28 * MIB))
+                assert client.insist("GET", "k").text == bytes(28 * MIB)
+            else:
+                assert len(client.transaction([["SETBIT", f"k{n}", BIT, 1] for n in range(10)]).items) == 10
+                expect_bits(cluster, 10)
+
+
 def test_smallest_member_limits_commands(raftnode, tmp_path):
     def transaction():
         with cluster.nodes[0].redis(600) as client:

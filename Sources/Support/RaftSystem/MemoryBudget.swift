@@ -105,9 +105,10 @@ package final class MemoryBudget: Sendable {
   }
 
   /// Returns the most that one command may take. The rest is for the log, caches, buffers and clients, and in an in-memory
-  /// store also for the data and a snapshot of it.
+  /// store also for the data. Snapshots give way to a command. It is never less than two copies of a request of an eighth of
+  /// the budget, which release 0.6 accepted.
   package func commandBytesMax(isDataInMemory: Bool) -> Int {
-    max((bytes >> 20 - 128) * (isDataInMemory ? 3 : 5) / 7, 16) << 20
+    max((bytes >> 20 - 128) * (isDataInMemory ? 4 : 5) / 7, bytes >> 22, 16) << 20
   }
 
   // MARK: - Uses
