@@ -44,6 +44,20 @@ struct UnappliedLimitTests {
     #expect(try cluster.leader == fast)
   }
 
+  @Test("a follower at the limit declines leadership until it has caught up")
+  func laggingFollower() throws {
+    var cluster = try CheckedNetwork { $0.raft.unappliedBytesMax = 1 }
+    try cluster.run(300)
+    let roles = try cluster.roles
+    cluster.network.drivers[roles[1]].beginQuery()
+    _ = cluster.network.add(1, at: roles[0])
+    try cluster.run(400)
+    #expect(roles.map { cluster.network.drivers[$0].node.isReluctant } == [false, true, false])
+    cluster.network.drivers[roles[1]].endUse()
+    try cluster.run(20)
+    #expect(cluster.network.drivers.allSatisfy { !$0.node.isReluctant })
+  }
+
   @Test("a slow leader stays if it blocks no entries, or if no voter is faster", arguments: [false, true])
   func harmlessLag(areAllSlow: Bool) throws {
     var cluster = try CheckedNetwork { $0.raft.unappliedBytesMax = areAllSlow ? 1 : 1 << 20 }

@@ -11,8 +11,9 @@ struct MachineUse: Sendable {
   static let stallMilliseconds = 10_000
   /// The time by which the machine may trail that of another member before the default deadlines run again.
   static let lagMilliseconds = 20_000
-  /// The same before a leader with a full backlog transfers leadership. Flushes alone cause shorter lags.
-  static let leaderLagMilliseconds = 5_000
+  /// The same before a node with a full backlog declines leadership, and before it transfers it. Flushes alone cause lags
+  /// that don't justify a transfer.
+  static var leaderLagMilliseconds: (decline: Int, transfer: Int) { (2_000, 5_000) }
   /// The maximum time to apply entries, or to answer reads, before clients and peers get their turn.
   static let sliceMilliseconds: UInt64 = 5
 
@@ -66,11 +67,16 @@ extension DriverCore {
     reads.pause(for: machine.pausedTicks)
   }
 
-  /// Transfers leadership if this node's backlog blocks new entries that a faster voter would accept. A machine that is
-  /// only slow never counts as stalled, so one slow disk would otherwise stop all writes for minutes.
-  mutating func transferLeadershipIfLagging() {
-    guard node.isLeader, node.unappliedBytes > UInt64(options.raft.unappliedBytesMax),
-      lags(by: MachineUse.leaderLagMilliseconds),
+  /// Leaves leadership to a faster voter while this node's backlog would block new entries. A machine that is only slow
+  /// never counts as stalled, so one slow disk would otherwise stop all writes for minutes.
+  ///
+  /// Attempts need no backoff, because such a leader accepts no writes between them anyway.
+  mutating func avoidLeadershipIfLagging() {
+    let isLagging =
+      node.unappliedBytes > UInt64(options.raft.unappliedBytesMax)
+      && lags(by: MachineUse.leaderLagMilliseconds.decline)
+    node.isReluctant = isWithdrawn || isLagging
+    guard isLagging, node.isLeader, lags(by: MachineUse.leaderLagMilliseconds.transfer),
       let target = checks.fastestVoter(past: machine.goal.index, in: situation)
     else { return }
     try? node.transferLeadership(to: target, into: &outputs)

@@ -48,7 +48,7 @@ extension DriverCore {
     }
     carryOut(lender.advance(to: now.ticks))
     handOverIfWithdrawn()
-    transferLeadershipIfLagging()
+    avoidLeadershipIfLagging()
     if node.isLeader, checkPlan.isDue(after: checks, in: situation) { _ = requestCheck(isKept: false) }
   }
 
