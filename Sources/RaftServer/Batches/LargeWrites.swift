@@ -65,10 +65,11 @@ struct LargeWrites: Sendable {
     yieldsUntil = race.bytesAhead > 0 && race.bytes > sharedBytesMax ? end : nil
   }
 
-  /// Adds the next parts to the node's writes.
-  mutating func feed(_ writes: inout ClientWrites, at now: Ticks) {
+  /// Adds the next parts to the node's writes, unless the ``ApplyWindow`` has paused them.
+  mutating func feed(_ writes: inout ClientWrites, at now: Ticks, isPaused: Bool = false) {
     if isCutUp, !writes.hasOpenPart { removeFirst() }
     if exchange(&hasAbandonedChain, with: false) { replaceChain(in: &writes) }
+    if isPaused { return }
     if let yieldsUntil, now < yieldsUntil { return }
     while let write = waiting.first, !isCutUp, writes.partCount < Self.partsAheadMax {
       let (total, offset) = (write.pieces.bytes, cursor.offset)

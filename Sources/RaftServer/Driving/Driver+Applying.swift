@@ -31,6 +31,7 @@ struct MachineUse: Sendable {
   var pausedTicks = 0
   /// An entry that another member had applied, and the time at which this node learned that.
   var goal = (index: LogIndex.zero, since: Ticks.zero)
+  var window = ApplyWindow()
   /// Whether the machine may get entries that this node hasn't written yet. Counter-example for one that lives in its own
   /// files: it commits entry 9, the node crashes, and its log ends with entry 8.
   var mayRunAhead = true
@@ -178,6 +179,7 @@ extension Driver {
       let entry = work.entries[place]
       if place > 0 || !work.isResumed {
         core.disk.bytesSinceSnapshot += Int(entry.bytes)
+        core.machine.window.add(Int(entry.bytes))
         core.didBegin(entry)
       }
       while position < work.effects.count, work.effects[position].place == place {

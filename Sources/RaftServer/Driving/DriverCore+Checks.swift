@@ -40,7 +40,9 @@ extension DriverCore {
   /// Does the work that depends on time alone.
   mutating func advanceChecks() {
     guard checks.isOn else { return }
-    if now.ticks >= checks.nextNote { sendNote() }
+    // With the periodic notes alone, large writes would advance by one window a second.
+    let hasStepped = machine.window.step(at: lastApplied.index, windowBytes: options.raft.unappliedBytesMax)
+    if hasStepped || now.ticks >= checks.nextNote { sendNote() }
     if let until = checks.kept?.until, now.ticks >= until { checks.expireKeptState(in: situation) }
     if repair.isRunning {
       installCopy()

@@ -98,7 +98,10 @@ extension DriverCore {
   mutating func sendWrites() {
     appendHeld()
     if writes.hasSent, lastApplied.term > writes.term { writes.takeBack() }
-    if !largeWrites.isEmpty { largeWrites.feed(&writes, at: now.ticks) }
+    if !largeWrites.isEmpty {
+      let isPaused = isMajorityLagging()
+      largeWrites.feed(&writes, at: now.ticks, isPaused: isPaused)
+    }
     suspectLoss()
     guard writes.hasWaiting || resend.due != nil, let leader = node.leader, lastApplied.term == node.term,
       leader == id || links.isUp(leader, .bulk), let configuration = ownConfiguration
