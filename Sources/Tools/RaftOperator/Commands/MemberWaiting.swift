@@ -163,6 +163,7 @@ extension MemberCommand {
         return obstacle == .refused
           ? "no node is running there; start it: raftnode --ip \(address) --peers \(view.address)"
             + (view.store == .durable ? " --database" : "")
+            + (view.isEncrypted == true ? " (and the cluster's --key or TLS options)" : "")
           : "\(address) does not answer: \(obstacle)"
       case .success(let newcomer):
         if let learner = members.first(where: { $0.id == newcomer.id }) {
