@@ -136,6 +136,20 @@ def test_crowd_that_creates_much_data_starves_no_client(small, is_transaction):
         assert sorted(int(client.read().text) for client in crowd) == list(range(1, 61))
 
 
+def test_small_writes_pass_large_ones_that_wait_for_flushes(small, tmp_path):
+    library = tmp_path / "slow_flush.so"
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("slow_flush.c")], check=True)
+    create = "redis.call('setbit', KEYS[1], ARGV[1], 1) return tonumber(redis.call('get', 'count') or 0)"
+    with Cluster(small, 1, arguments=PATIENT, environment={"LD_PRELOAD": str(library)}) as cluster:
+        with cluster.nodes[0].redis(600) as hog, cluster.nodes[0].redis(600) as other, ThreadPoolExecutor(1) as pool:
+            replies = pool.submit(lambda: [hog.insist("EVAL", create, 1, f"k{n}", BIT) for n in range(7)])
+            while not replies.done():
+                other.insist("EVAL", "return redis.call('incr', 'count')", 0)
+            counts = [int(reply.text) for reply in replies.result()]
+            # Behind each large write in the log, only one or two small ones would run.
+            assert counts[-1] - counts[-3] > 20
+
+
 def test_postponed_writes_fail_at_the_request_timeout(small):
     create = "redis.call('copy', KEYS[1], 'copy', 'replace') return redis.call('incr', 'copies')"
     with Cluster(small, 1, store="memory", arguments=["--request-timeout", "3"]) as cluster, ExitStack() as stack:

@@ -24,6 +24,8 @@ final class PostponedWrites: @unchecked Sendable {
 
   /// The number of trials that may be under way, which bounds the memory that they take together.
   private static var trialsMax: Int { 64 }
+  /// The longest time for which a retry waits for flushes, in milliseconds. Small writes alone can keep them behind.
+  private static var flushWaitMax: UInt64 { 20_000 }
 
   private var untried: Deque<Write> = []
   private var waiting: Deque<Write> = []
@@ -79,12 +81,29 @@ final class PostponedWrites: @unchecked Sendable {
       return client.answered(.failure(.notExecuted(.deadline)))
     }
     var write = write
-    if marks == .retry { current = client }
-    if marks == .trial {
+    if marks == .trial || marks == .retry && !write.hadTrial && client.replica.isFlushBehind {
       trials.insert(ObjectIdentifier(client))
       write.hadTrial = true
+      propose(write, as: .trial)
+    } else if marks == .retry {
+      current = client
+      retry(write, atLatest: client.connection.loop.milliseconds &+ Self.flushWaitMax)
+    } else {
+      propose(write, as: marks)
     }
-    write.propose(marks) { [self, write] outcome in
+  }
+
+  /// Proposes a retry once the flushes have caught up. In the log, it would wait just as long, but in front of all small writes.
+  private func retry(_ write: Write, atLatest end: UInt64) {
+    let (client, loop) = (write.client, write.client.connection.loop)
+    guard !client.isOver else { return self.end(of: client) }
+    guard client.replica.isFlushBehind, loop.milliseconds < end else { return propose(write, as: .retry) }
+    loop.schedule(after: 20) { [self] in retry(write, atLatest: end) }
+  }
+
+  private func propose(_ write: Write, as marks: RunMarks) {
+    let client = write.client
+    write.propose(marks) { [self] outcome in
       end(of: client)
       guard RESPHandler.isPostponed(outcome) else { return client.answered(outcome) }
       if marks != .retry {

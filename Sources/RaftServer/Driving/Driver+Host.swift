@@ -85,6 +85,13 @@ extension Driver {
   var estimatedDataBytes: Int { mutating get { core.estimatedDataBytes } }
   /// The size of the state's changes that aren't flushed yet.
   var writeBufferBytes: Int { mutating get { core.disk.recentBytes + core.disk.sealedBytes } }
+  /// Whether another large change would make all later entries wait seconds for a flush.
+  var isFlushBehind: Bool {
+    mutating get {
+      guard core.disk.isFlushing, core.disk.wasFlushSlow else { return false }
+      return writeBufferBytes / 2 >= core.options.stateBytes
+    }
+  }
   /// The size of the commands that this node holds for its pending writes.
   var pendingWriteBytes: Int { mutating get { core.writes.bytes + core.largeWrites.race.bytes } }
 

@@ -75,6 +75,7 @@ extension DriverCore {
   /// Records that the state is durable up to `index`.
   mutating func didFlush(through index: LogIndex) {
     disk.isFlushing = false
+    disk.wasFlushSlow = now.ticks >= disk.flushingSince + 2_000 / options.tickMilliseconds
     disk.sealedBytes = 0
     disk.flushed = max(disk.flushed ?? .zero, index)
   }

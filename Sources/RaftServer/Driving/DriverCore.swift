@@ -266,9 +266,10 @@ struct DriverCore: Sendable {
   }
 
   /// A state machine that waits for a flush isn't stuck, and another node's disk is hardly faster. If the disk hangs, the
-  /// time limit reveals it.
+  /// time limit reveals it. Long values get more time, or each of their flushes would cost an election.
   mutating func excuseApplierDuringFlush() {
-    if now.ticks < disk.flushingSince + Self.slowFlushTicks { node.excuseApplier() }
+    let factor = min(1 + disk.sealedBytes / 2 / max(options.stateBytes, 16 << 20), 4)
+    if now.ticks < disk.flushingSince + factor * Self.slowFlushTicks { node.excuseApplier() }
   }
 
   /// The time after which a flush counts as hanging, in ticks.
