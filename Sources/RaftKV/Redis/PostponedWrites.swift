@@ -24,7 +24,7 @@ final class PostponedWrites: @unchecked Sendable {
 
   /// The number of trials that may be under way, which bounds the memory that they take together.
   private static var trialsMax: Int { 64 }
-  /// The longest time for which a retry waits for flushes, in milliseconds. Small writes alone can keep them behind.
+  /// The longest time for which flushes hold back all retries, in milliseconds. Small writes alone can keep them behind.
   private static var flushWaitMax: UInt64 { 20_000 }
 
   private var untried: Deque<Write> = []
@@ -32,6 +32,8 @@ final class PostponedWrites: @unchecked Sendable {
   /// The clients whose trials are under way, and the one whose retry is.
   private var trials: Set<ObjectIdentifier> = []
   private var current: RESPHandler?
+  /// The time since which flushes have held back all retries.
+  private var heldSince: UInt64?
 
   /// Adds a write. Its client gets the outcome, or an error if the write doesn't start within the request timeout.
   func add(for client: RESPHandler, _ propose: @escaping Proposal) {
@@ -87,18 +89,26 @@ final class PostponedWrites: @unchecked Sendable {
       propose(write, as: .trial)
     } else if marks == .retry {
       current = client
-      retry(write, atLatest: client.connection.loop.milliseconds &+ Self.flushWaitMax)
+      retry(write)
     } else {
       propose(write, as: marks)
     }
   }
 
   /// Proposes a retry once the flushes have caught up. In the log, it would wait just as long, but in front of all small writes.
-  private func retry(_ write: Write, atLatest end: UInt64) {
+  private func retry(_ write: Write) {
     let (client, loop) = (write.client, write.client.connection.loop)
-    guard !client.isOver else { return self.end(of: client) }
-    guard client.replica.isFlushBehind, loop.milliseconds < end else { return propose(write, as: .retry) }
-    loop.schedule(after: 20) { [self] in retry(write, atLatest: end) }
+    guard !client.isOver else { return end(of: client) }
+    let since = heldSince.take() ?? loop.milliseconds
+    guard client.replica.isFlushBehind, loop.milliseconds < since &+ Self.flushWaitMax else {
+      return propose(write, as: .retry)
+    }
+    heldSince = since
+    guard loop.milliseconds < write.deadline else {
+      end(of: client)
+      return client.answered(.failure(.notExecuted(.deadline)))
+    }
+    loop.schedule(after: 20) { [self] in retry(write) }
   }
 
   private func propose(_ write: Write, as marks: RunMarks) {
