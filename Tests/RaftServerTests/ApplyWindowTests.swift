@@ -24,8 +24,9 @@ struct ApplyWindowTests {
     }
     let small = cluster.network.add(100, at: leader)
     try cluster.run(10)
-    #expect(cluster.network.ending(small, at: leader) == "\(cluster.values[leader])")
-    #expect((cluster.values[leader] == 124) == (count == 1))
+    let sum = cluster.network.drivers[leader].applier.machine.value
+    #expect(cluster.network.ending(small, at: leader) == "\(sum)")
+    #expect((sum == 124) == (count == 1))
 
     for follower in lagging { cluster.network.drivers[follower].endUse() }
     try cluster.run(500)
