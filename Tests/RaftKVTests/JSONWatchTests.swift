@@ -160,6 +160,17 @@ struct JSONWatchTests {
       ])
   }
 
+  @Test("the first revision of a watch counts as progress, and is reported once")
+  mutating func progressAtStart() {
+    put("k", "0")
+    #expect(ask(#"{"type":"watch","key":"rare","progress":true}"#).hasSuffix(#""from":2}"#))
+    #expect(client.connection.takeProgress(through: 1).isEmpty)
+    put("k", "1")
+    let report = client.connection.takeProgress(through: 2)
+    #expect(String(decoding: report, as: UTF8.self).hasPrefix(#"{"type":"progress","index":2}"#))
+    #expect(client.connection.takeProgress(through: 2).isEmpty)
+  }
+
   @Test("many events arrive in several batches, without loss or repetition, even within one index")
   mutating func pieces() {
     let value = "\"" + String(repeating: "x", count: 30_000) + "\""

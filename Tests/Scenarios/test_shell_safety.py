@@ -248,12 +248,14 @@ def test_a_rolling_restart_runs_no_handler(raftnode: Path, three: Cluster, tmp_p
 
 
 def test_a_ping_tells_how_far_a_watch_has_come(single: Cluster) -> None:
-    with single.nodes[0].json() as watcher, single.nodes[0].json() as writer:
-        writer.insist({"type": "put", "key": "other", "value": 0})
-        watcher.insist({"type": "watch", "key": "quiet", "progress": True, "id": 1})
-        version = writer.insist({"type": "put", "key": "other", "value": 1, "version": True})["version"]
-        line = watcher.ask({"type": "ping"})
-        assert line["type"] == "progress" and line["index"] >= version
+    # In some rounds, both writes share a millisecond, so the second gets the first revision of the watch.
+    for _ in range(100):
+        with single.nodes[0].json() as watcher, single.nodes[0].json() as writer:
+            writer.insist({"type": "put", "key": "other", "value": 0})
+            watcher.insist({"type": "watch", "key": "quiet", "progress": True, "id": 1})
+            version = writer.insist({"type": "put", "key": "other", "value": 1, "version": True})["version"]
+            line = watcher.ask({"type": "ping"})
+            assert line["type"] == "progress" and line["index"] >= version
 
 
 def test_a_watch_outlives_its_only_node(raftnode: Path, three: Cluster, tmp_path: Path) -> None:

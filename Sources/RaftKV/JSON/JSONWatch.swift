@@ -78,7 +78,7 @@ struct WatchTable: Sendable {
     /// The position for the next query. While the watch isn't due, no matching change has occurred since.
     var position: HistoryPosition
     let hasProgress: Bool
-    /// The last index that was reported to the client.
+    /// The last index that was reported to the client; at first, the one before the start of the watch.
     var toldIndex: UInt64
     /// Whether the watch needs a query.
     var isDue = true
@@ -162,7 +162,7 @@ struct WatchTable: Sendable {
       lastNumber += 1
       let watch = Watch(
         number: lastNumber, id: request.id, filter: request.filter, position: HistoryPosition(index: index),
-        hasProgress: request.hasProgress, toldIndex: index)
+        hasProgress: request.hasProgress, toldIndex: index - min(index, 1))
       list.append(watch)
       due.append(lastNumber)
       bytes += watch.bytes
