@@ -310,7 +310,8 @@ struct ClusterReportTests {
     #expect(silentNow.troubles.isEmpty)
     #expect(
       silentNow.text.hasSuffix(
-        "? Not checked: whether followers catch up, no second answer from 10.0.0.2:5000."))
+        "? Not checked: whether followers catch up, no reply to the second status request from 10.0.0.2:5000."
+      ))
   }
 
   @Test("a disk that is almost full, before a write fails, and a node that does not report its disk")

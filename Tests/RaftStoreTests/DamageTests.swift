@@ -38,7 +38,7 @@ struct DamageTests {
     let consensus = sound.consensus.pairs.map { key, record in
       let name =
         switch key {
-        case StoredKey.base: "the record of the log's beginning"
+        case StoredKey.base: "the record of the log's first index"
         case StoredKey.state: "the record of term and vote"
         default: "entry \(StoredKey.index(of: key).map { "\($0)" } ?? "?")"
         }

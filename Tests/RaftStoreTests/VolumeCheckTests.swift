@@ -100,8 +100,8 @@ struct VolumeCheckTests {
         .contains("the data directory has a Raft log, but the node's identity record is missing"))
     #expect(try defects { $0.delete(StoredKey.state) }.contains("the record of term and vote is missing"))
     #expect(
-      try defects { $0.delete(StoredKey.base) }.contains("the record of the log's beginning is missing")
-        || report().defects.contains { $0.what.contains("beginning is missing") })
+      try defects { $0.delete(StoredKey.base) }.contains("the record of the log's first index is missing")
+        || report().defects.contains { $0.what.contains("first index is missing") })
   }
 
   @Test("reports an incomplete snapshot")

@@ -100,7 +100,7 @@ def test_lengths(raftnode: Path) -> None:
             # A node counts equal copies as one.
             for side in (redis, node.redis()):
                 side.insist("INCR", "exports")
-        assert "two copies" in run(node, "export", cluster.folder / "third.rdb", status=75)
+        assert "two snapshots" in run(node, "export", cluster.folder / "third.rdb", status=75)
 
 
 def test_dumps(raftnode: Path) -> None:

@@ -233,7 +233,7 @@ def test_a_script_that_takes_names_from_a_flushed_key_is_reported(place: Place, 
     log_out = "for _, name in ipairs(redis.call('smembers', KEYS[1])) do redis.call('del', name) end"
     client.insist("EVAL", log_out, 1, "sessions:bob")
     done = place.run(*undoing(place, "--by", "deploy"))
-    assert "used one of the accident" in done.stderr
+    assert "used a key that the accident changed" in done.stderr
     assert "with EVAL" in done.stdout and "may still be missing" in done.stdout
 
 

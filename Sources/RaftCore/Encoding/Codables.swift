@@ -104,7 +104,7 @@ extension Configuration: ByteCodable {
     let hasVersion = head & Self.versionFlag != 0
     let version = hasVersion ? try reader.readUInt32() : 1
     guard hasVersion == (version > 1) else {
-      throw MalformedBytes("a stated version of the state machine is 2 or more", offset: start)
+      throw MalformedBytes("an explicit state machine version must be 2 or more", offset: start)
     }
     do {
       self = try Self(

@@ -146,7 +146,7 @@ extension AppendEntries {
     let start = reader.offset
     let count = try reader.readUInt32()
     guard previous.index.advanced(by: Int(count)) <= .highestPlausible else {
-      throw MalformedBytes("the entries end at an index that no cluster reaches", offset: start)
+      throw MalformedBytes("the index of the last entry is out of range", offset: start)
     }
     self.init(previous: previous, entriesTerm: entriesTerm, count: count, commitIndex: commitIndex)
   }
@@ -181,7 +181,7 @@ extension InstallSnapshot {
       last: try reader.readEntryID(), bytes: try reader.readUInt64(), fingerprint: try reader.readUInt64(),
       offset: try reader.readUInt64(), count: try reader.readUInt32())
     guard bytes <= Snapshot.bytesMax, offset <= bytes, end <= bytes else {
-      throw MalformedBytes("a piece that does not lie in its snapshot", offset: start)
+      throw MalformedBytes("a snapshot chunk is out of range", offset: start)
     }
   }
 }
@@ -273,7 +273,7 @@ extension ByteReader {
     let start = offset
     let index = LogIndex(try readUInt64())
     guard index <= .highestPlausible else {
-      throw MalformedBytes("a log index that no cluster reaches", offset: start)
+      throw MalformedBytes("a log index is out of range", offset: start)
     }
     return index
   }

@@ -22,7 +22,8 @@ struct RuleError: Error, Hashable {
     text: "The password you are trying to remove from the user does not exist")
   static let tooManyPasswords = RuleError(text: "a user has at most \(User.passwordsMax) passwords")
   static let tooManyRules = RuleError(text: "a user has at most \(User.commandRulesMax) rules for commands")
-  static let namedDatabase = RuleError(text: "only a number may follow; to allow a namespace, use db=NAME")
+  static let namedDatabase = RuleError(
+    text: "select| must be followed by a database number; to allow a namespace, use db=NAME")
   static let noMemory = RuleError(text: "there is no memory to hash a password")
   static let selector = RuleError(text: "selectors are not supported")
 }

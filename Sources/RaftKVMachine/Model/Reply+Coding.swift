@@ -65,7 +65,7 @@ extension Reply: ByteCodable {
     case 8, 12, 13:
       let flat = try Self.list(from: &reader, depth)
       guard flat.count % 2 == 0 else {
-        throw MalformedBytes("a map has as many keys as values", offset: reader.offset)
+        throw MalformedBytes("a map must have as many keys as values", offset: reader.offset)
       }
       let pairs = stride(from: 0, to: flat.count, by: 2).map { Pair(flat[$0], flat[$0 + 1]) }
       self = mark == 8 ? .map(pairs) : mark == 12 ? .pairs(pairs) : .streams(pairs)

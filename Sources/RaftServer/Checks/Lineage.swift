@@ -111,7 +111,7 @@ extension Lineage: ByteCodable {
       guard spans.count < Self.spansMax, lastIndex < first.index, first.index <= last,
         spans.last.map({ $0.term < first.term }) ?? true
       else {
-        throw MalformedBytes("the terms of a history are too many, or out of order", offset: reader.offset)
+        throw MalformedBytes("the log's list of terms is too long, or out of order", offset: reader.offset)
       }
       spans.append(
         Span(term: first.term, first: first.index, last: last, opening: try UInt64?(from: &reader)))

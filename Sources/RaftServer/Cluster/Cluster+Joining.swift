@@ -65,7 +65,7 @@ extension Cluster {
   mutating func rejoin() {
     guard !around.isJoining, !isStopping else { return }
     around.isJoining = true
-    report(.joinWaits(reason: "this node has lost its vote, and asks for it again"))
+    report(.joinWaits(reason: "this node is no longer a voter, and asks to be promoted again"))
     askToJoin()
   }
 

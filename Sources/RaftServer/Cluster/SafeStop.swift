@@ -19,7 +19,7 @@ enum StopPhase: UInt8, ByteCodable, Sendable {
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     let number = try reader.readUInt8()
     guard let phase = Self(rawValue: number) else {
-      throw MalformedBytes("the phase of a stop must be 1 to 3, not \(number)", offset: 0)
+      throw MalformedBytes("the shutdown phase must be 1 to 3, not \(number)", offset: 0)
     }
     self = phase
   }

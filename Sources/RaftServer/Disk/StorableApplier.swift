@@ -55,7 +55,8 @@ extension Applier: StorableApplier {
       try applier.keep(in: state)
       guard applier.last == snapshot.last else {
         throw .corrupt(
-          "the files of a snapshot that ends at entry \(snapshot.last) hold a state of \(applier.last)")
+          "the files of a snapshot that ends at entry \(snapshot.last) hold the state as of entry \(applier.last)"
+        )
       }
       return applier
     }

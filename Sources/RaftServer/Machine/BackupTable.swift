@@ -17,7 +17,7 @@ struct BackupTable: Sendable {
     try reader.expectEnd()
     guard level >= max(FeatureLevel.ofReplicaBackups, change.level) else {
       throw MalformedBytes(
-        "a change of backups is not allowed at feature level \(level)", offset: body.offset)
+        "this backup command is not supported at feature level \(level)", offset: body.offset)
     }
     return change
   }

@@ -78,7 +78,7 @@ extension ReplicaError.Reason {
     case .busy: "too many requests are waiting; try again later"
     case .tooLarge: "the request is larger than the limit"
     case .leaderChanged: "the leader changed before it confirmed the request"
-    case .snapshot: "the node was caught up by a snapshot, which does not tell what has become of the request"
+    case .snapshot: "the node was caught up by a snapshot, which does not include the outcome of the request"
     case .unreadable:
       "the request or its answer could not be read: it is invalid, the nodes run "
         + "different versions, or data was damaged. If this was a retry with an idempotency "

@@ -84,7 +84,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     // That way in would bypass the rights of users.
     guard !options.servesOperators || Machine.knownBackups == nil else {
       throw ReplicaOptionsError(faults: [
-        "servesOperators is for a custom state machine; this one has ClientPort for that"
+        "servesOperators is for a custom state machine; the key-value store serves operators through ClientPort"
       ])
     }
     let loop = EventLoop()

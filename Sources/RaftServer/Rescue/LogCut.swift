@@ -20,13 +20,13 @@ package struct LogCut {
     guard let mark = report.fatalMark, mark.revision == revision else {
       throw VolumeRefusal.unfit(
         "the node in \(report.path) has no record of a crash at revision \(revision); "
-          + "use a node that names a revision when it starts, and that revision")
+          + "use a node that reports a crash at startup, and the revision in that message")
     }
     var entries = try ForcedCluster.entries(at: report.path, from: mark.entry.index)
     // A node may apply committed entries before it has stored them, and then it may lack earlier ones too.
     guard entries.first?.id == mark.entry, case .payload(let payload) = entries[0].content else {
       throw VolumeRefusal.unfit(
-        "the node in \(report.path) crashed before it had stored \(mark.title); choose another node that names it"
+        "the node in \(report.path) crashed before it had stored \(mark.title); use another node that crashed at this revision"
       )
     }
     self.mark = mark

@@ -62,7 +62,7 @@ extension DurableStore: SparingStore {
       isEmpty = false
       return false
     }
-    guard isEmpty else { throw .corrupt("the record of the log's beginning is missing") }
+    guard isEmpty else { throw .corrupt("the record of the log's first index is missing") }
     // Chunks are stored only after the log has been created durably. If there are chunks, a log has been
     // lost.
     try data.scan(from: StoredKey.piece(generation: 0, offset: 0), to: StoredKey.piecesEnd) { _, _ in

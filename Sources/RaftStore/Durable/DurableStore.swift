@@ -373,7 +373,7 @@ struct BaseRecord: ByteCodable {
   /// Returns the record in a consensus store, or nil if it has none.
   static func read(in consensus: some OrderedView) throws(StoreError) -> BaseRecord? {
     guard let stored = try consensus.get(StoredKey.base) else { return nil }
-    return try StoredRecord.read(StoredKey.base, stored, "the record of the log's beginning") {
+    return try StoredRecord.read(StoredKey.base, stored, "the record of the log's first index") {
       reader throws(MalformedBytes) in try BaseRecord(from: &reader)
     }
   }

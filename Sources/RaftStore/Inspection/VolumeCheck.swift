@@ -137,7 +137,7 @@ package struct VolumeCheck {
     report.identity = read(StoredKey.identity, "the record of the node's identity", in: consensus) {
       reader throws(MalformedBytes) in try NodeIdentity(from: &reader)
     }
-    base = read(StoredKey.base, "the record of the log's beginning", in: consensus) {
+    base = read(StoredKey.base, "the record of the log's first index", in: consensus) {
       reader throws(MalformedBytes) in try BaseRecord(from: &reader)
     }
     state = read(StoredKey.state, "the record of term and vote", in: consensus) {
@@ -150,7 +150,7 @@ package struct VolumeCheck {
     report.configuration = base?.baseConfiguration
     guard report.isSound else { return }
     if (base == nil) != (state == nil) {
-      report.note("the record of \(base == nil ? "the log's beginning" : "term and vote") is missing")
+      report.note("the record of \(base == nil ? "the log's first index" : "term and vote") is missing")
     } else if base != nil, report.identity?.cluster == nil {
       report.note(
         report.identity == nil
@@ -200,7 +200,7 @@ package struct VolumeCheck {
     if base == nil, state == nil, report.isSound {
       scan(consensus, "entries of the log", from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) {
         check, _, _ throws(StoreError) in
-        check.report.note("there are entries, and the record of the log's beginning is missing")
+        check.report.note("there are entries, but the record of the log's first index is missing")
       }
     }
     let known = [StoredKey.state, StoredKey.base, StoredKey.identity]
@@ -273,7 +273,7 @@ package struct VolumeCheck {
     let path = "\(folder.path)/data-\(generation)"
     for files in report.files where files.name.hasPrefix("data-") && files.name != "data-\(generation)" {
       report.notes.append(
-        "\(files.name) is a former state, or one that was being received: the next start removes it")
+        "\(files.name) is obsolete data, or a partly received snapshot: the next start removes it")
     }
     guard VolumeFolder.isFolder(path), let database = open("data-\(generation)") else { return }
     let state = MachineState(database, generation: generation)

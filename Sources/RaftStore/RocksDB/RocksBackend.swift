@@ -67,7 +67,7 @@ public struct RocksBackend: OrderedStore {
   /// - Throws: ``StoreError``, also for a log or snapshots, because a node must never start from a copy of them.
   public mutating func checkpoint() throws(StoreError) -> String {
     guard case .database(let database) = storage else {
-      throw .failed("a node's log and snapshots are never copied")
+      throw .failed("checkpoints are not supported for a node's log and snapshots")
     }
     copies += 1
     let folder = "\(database.path)-copy-\(copies)"

@@ -124,7 +124,7 @@ package struct ChunkFiles: OrderedStore {
     guard StoredKey.isPiece(key), let (number, offset) = StoredKey.place(of: key),
       record.count > StoredRecord.headerBytes, record.count <= Self.recordBytesMax,
       offset == generations.first(where: { $0.number == number })?.snapshotBytes ?? 0
-    else { throw .failed("\(folder.path) takes only the next chunk of a snapshot, and not the key \(key)") }
+    else { throw .failed("\(folder.path) expected the next chunk of a snapshot, but got the key \(key)") }
     let position = generations.firstIndex { $0.number >= number } ?? generations.count
     let isNew = position == generations.count || generations[position].number != number
     if isNew { generations.insert(Generation(number: number), at: position) }

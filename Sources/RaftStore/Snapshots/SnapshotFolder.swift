@@ -187,7 +187,8 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
     }
     let format = try reader.readUInt8()
     guard format == Self.format else {
-      throw MalformedBytes("list of files of format \(format), this version reads \(Self.format)", offset: 1)
+      throw MalformedBytes(
+        "snapshot manifest has format \(format); this version reads \(Self.format)", offset: 1)
     }
     let count = try reader.readUInt32()
     guard count <= Self.countMax else { throw MalformedBytes("\(count) files", offset: 2) }

@@ -54,7 +54,7 @@ package final class MachineFolder: StateDevice, @unchecked Sendable {
       switch operation {
       case .put(let key, let value): changes.append((key, value))
       case .delete(let key): changes.append((key, nil))
-      case .deleteRange: throw .failed("the records in \(place.path) can only be removed one by one")
+      case .deleteRange: throw .failed("the store in \(place.path) does not support range deletion")
       }
     }
     records.apply(batch)

@@ -86,7 +86,7 @@ public struct ClusterKey: Sendable {
   /// - Throws: ``TLSError`` if this key was itself renewed and its former authority has not been retired yet.
   public func renewed() throws(TLSError) -> ClusterKey {
     guard former == nil else {
-      throw TLSError("it was renewed already: retire the former authority first")
+      throw TLSError("it was renewed already: retire the former certificate authority first")
     }
     let key = try PrivateKey()
     let issue = Self.newAuthority()
@@ -99,7 +99,7 @@ public struct ClusterKey: Sendable {
   ///
   /// - Throws: ``TLSError`` if there is no former authority.
   public func retired() throws(TLSError) -> ClusterKey {
-    guard former != nil else { throw TLSError("it has no former authority to retire") }
+    guard former != nil else { throw TLSError("it has no former certificate authority to retire") }
     return ClusterKey(key: key, authority: authority, bridge: nil, former: nil)
   }
 

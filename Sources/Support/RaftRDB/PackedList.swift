@@ -20,7 +20,9 @@ struct PackedList {
   /// Whether the next element of a zipmap is a value.
   private var isAtValue = false
 
-  private static var damaged: RDBError { .damaged("a packed collection contradicts its own lengths") }
+  private static var damaged: RDBError {
+    .damaged("a listpack, ziplist or other packed collection has inconsistent lengths")
+  }
 
   /// - Parameter input: The input that the bytes came from, which counts the work.
   init(_ layout: Layout, _ bytes: Bytes, from input: RDBInput) throws {

@@ -21,7 +21,8 @@ enum ImportMemory {
   /// Throws if the commands of a file have almost filled the memory.
   static func checkRoom() throws(RDBError) {
     guard valueBytesMax < 0 else { return }
-    throw .unsupported("its commands need more than \(title). Run BGREWRITEAOF, or import the running server")
+    throw .unsupported(
+      "replaying its commands needs more than \(title). Run BGREWRITEAOF, or import the running server")
   }
 
   /// Returns a parser for what a server sends, which is either only read, or passed on to the cluster.

@@ -171,6 +171,6 @@ struct ImportRun {
     }
     line.warn(
       "if the source is a single Redis, run `raftnode config set redis-mode standalone --ip \(command.node.ip)`; "
-        + "otherwise, some programs take the nodes for a Redis Cluster, and look for other keys")
+        + "otherwise, some programs take the nodes for a Redis Cluster, and use different key names")
   }
 }

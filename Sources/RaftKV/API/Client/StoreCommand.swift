@@ -31,7 +31,7 @@ struct StoreCommand: Sendable {
     let part = info.part(for: start)
     if let advice = Self.advice(insteadOf: part.name) {
       throw KeyValueError(
-        .invalidArgument, "'\(part.name)' would change a connection that calls share; \(advice)")
+        .invalidArgument, "'\(part.name)' would change the state of a shared connection; \(advice)")
     }
     let mayChangeData = info.isWrite || part.isWrite || part.flags.contains("admin")
     let waits = info.isBlocking && (!info.name.hasPrefix("xread") || words.contains { $0.lowered == "block" })

@@ -60,7 +60,8 @@ extension VerifyRequest {
     case .records, .owner: return nil
     case .repair(let node, let source):
       guard node == status.address || node == status.id.description else {
-        throw RequestRefusal(.refused, "this node is \(status.address); send a repair to its node")
+        throw RequestRefusal(
+          .refused, "this node is \(status.address); send the request to the node that needs repair")
       }
       guard let id = replica.id(of: source) else { return .failure(.unknownMember) }
       if case .failure(let error) = replica.beginRepair(from: id) {

@@ -96,7 +96,7 @@ final class CredentialSource {
       try ask(endpoint, "POST", endpoint.path + "/", fields, form, on: try settings.connect(to: endpoint)))
     func text(_ name: String) -> String? { xml[action + "Result", "Credentials", name] }
     guard let accessKey = text("AccessKeyId"), let secretKey = text("SecretAccessKey") else {
-      throw BackupError("\(endpoint) gives no keys for the role \(role.arn)")
+      throw BackupError("\(endpoint) returned no credentials for the role \(role.arn)")
     }
     return Credentials(
       accessKey: accessKey, secretKey: secretKey, sessionToken: text("SessionToken"),

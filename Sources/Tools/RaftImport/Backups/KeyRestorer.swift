@@ -218,7 +218,10 @@ final class KeyRestorer {
   private func put(_ item: Item) throws {
     let (key, value) = (item.key, item.key.value?.json)
     guard value?.isEmpty != true, let name = String(validating: key.name, as: UTF8.self) else {
-      return settle(item, as: .refused("its namespace needs JSON, but it is not text"))
+      return settle(
+        item,
+        as: .refused(
+          "its namespace can only be restored over the JSON protocol, but the key or value is not text"))
     }
     let fields: [(name: StaticString, text: String?)] = [
       ("key", name), ("namespace", String(decoding: key.namespace, as: UTF8.self)),

@@ -24,7 +24,7 @@ extension ClusterReport {
       "clock, not reported by")
     add(
       lagging.filter { view in !later.contains { $0.id == view.id } },
-      "whether followers catch up, no second answer from")
+      "whether followers catch up, no reply to the second status request from")
     let unresolved = newest.members.filter(isVouchedFor).map(\.address).sorted()
     guard !unresolved.isEmpty else { return unchecked }
     return unchecked + [

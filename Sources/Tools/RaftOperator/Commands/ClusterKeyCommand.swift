@@ -38,7 +38,7 @@ struct ClusterKeyCommand: ParsableCommand {
     func perform() throws {
       try ClusterKey(file: file).renewed().replace(file)
       print(
-        "\(file) is renewed. Copy it to every node, give clients its new authority, then run: \(Words.command("raftnode", "key", "retire", file))"
+        "\(file) is renewed. Copy it to every node, give clients its new CA certificate, then run: \(Words.command("raftnode", "key", "retire", file))"
       )
     }
   }

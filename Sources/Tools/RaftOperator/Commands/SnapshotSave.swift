@@ -101,7 +101,7 @@ extension NodeLink {
     } catch {
       guard case .refused(let failure) = error, failure.code == "busy" else { throw error }
       throw .notInTime(
-        "\(address) is busy. A node keeps at most two copies of its data, each for a minute after it was read; "
+        "\(address) is busy. A node keeps at most two snapshots for download, each for a minute after it was read; "
           + "try again then, or name another node in --ip")
     }
   }

@@ -77,7 +77,7 @@ package struct ClockSkew {
 
   private func warn(_ cause: String, about time: UInt64, of option: String) {
     StandardError.write(
-      "raftnode: warning: \(cause). Unless your time is from raftnode history, "
+      "raftnode: warning: \(cause). Unless you took the time from raftnode history, "
         + "use \(option) \(CalendarTime.text(milliseconds: clusterTime(at: time)))")
   }
 }

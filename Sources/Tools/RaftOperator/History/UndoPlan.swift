@@ -157,7 +157,7 @@ package final class UndoPlan {
     }
     if let script = accident.searchingScript {
       line.warn(
-        "warning: a script has searched for keys, or used one of the accident, at revision \(script.revision); "
+        "warning: a script has searched for keys, or used a key that the accident changed, at revision \(script.revision); "
           + "without the accident, it might also have changed keys that are now undone")
     }
   }
