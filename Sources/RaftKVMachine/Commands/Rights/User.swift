@@ -113,7 +113,7 @@ public struct User: ByteCodable, Hashable {
     guard commands.count <= Self.commandRulesMax,
       commands.allSatisfy({ RuleTarget(rule: $0) != nil })
     else {
-      throw MalformedBytes("a rule of commands that this version does not know", offset: reader.offset)
+      throw MalformedBytes("an ACL command rule is unknown to this version", offset: reader.offset)
     }
     keys = try Self.list(from: &reader).compactMap { item in
       item.first.map { KeyRule(access: KeyAccess(rawValue: $0), pattern: Bytes(item.dropFirst())) }

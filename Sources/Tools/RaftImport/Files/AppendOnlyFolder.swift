@@ -30,7 +30,7 @@ enum AppendOnlyFolder {
     }
     let parts = bases + changes
     guard !parts.isEmpty, bases.count <= 1, Set(parts).count == parts.count else {
-      throw file.refusal("it names no file, several bases, or one file twice")
+      throw file.refusal("the manifest lists no file, several base files, or one file twice")
     }
     return parts
   }
