@@ -271,10 +271,25 @@ def test_a_watch_outlives_its_only_node(raftnode: Path, three: Cluster, tmp_path
         assert shell.await_lines("changes", 3) == [f"put\tk\t{number}" for number in range(3)]
 
 
-def test_a_watch_warns_while_it_has_no_connection(shell: Shell, single: Cluster) -> None:
-    shell.run("raftnode put k 0")
+@pytest.fixture
+def late_notices(shell: Shell) -> None:
     source = Path(__file__).with_name("late_notice.c")
     subprocess.run(["clang", "-shared", "-fPIC", "-o", shell.folder / "late.so", source], check=True)
+
+
+@pytest.mark.usefixtures("late_notices")
+def test_no_notice_follows_the_loss_of_a_lock(shell: Shell, single: Cluster) -> None:
+    command = "sh -c 'echo > running; sleep 600'"
+    holder = shell.start(f"LD_PRELOAD=./late.so raftnode lock job --ttl 2 -- {command} 2> notes")
+    shell.await_lines("running")
+    single.kill()
+    assert holder.wait(60) == 75
+    assert "is lost" in shell.lines("notes")[-1]
+
+
+@pytest.mark.usefixtures("late_notices")
+def test_a_watch_warns_while_it_has_no_connection(shell: Shell, single: Cluster) -> None:
+    shell.run("raftnode put k 0")
     shell.start("LD_PRELOAD=./late.so raftnode watch k --current > changes 2> notes")
     shell.await_lines("changes")
     single.kill()

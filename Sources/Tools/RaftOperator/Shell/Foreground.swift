@@ -53,6 +53,7 @@ final class Foreground: Sendable {
       default: break
       }
     }
+    if case .failure? = result { Notices.close() }
     if let status = try result?.get(), status != 0 { throw ExitCode(status) }
   }
 
