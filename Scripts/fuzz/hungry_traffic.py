@@ -15,6 +15,8 @@ KEYS_MAX = 48
 # Each mix uses one set of keys, so the values of the others grow cold.
 KEY_SETS = 3
 SERVED = "served"
+# The node closes the connection after this error, so a client must send nothing more on it.
+CLOSING_ERROR = "this client uses the most"
 
 
 def kind_of(error: str) -> str:
@@ -141,6 +143,8 @@ class Traffic:
             for request in ({"type": "put", "key": key, "value": value}, read):
                 reply = client.ask(request)
                 yield kind_of(f"JSON {reply['error']}") if "error" in reply else SERVED
+                if CLOSING_ERROR in str(reply.get("error")):
+                    return
 
     def send_redis(self, node: Node, pipelines: list[list[Command]]) -> Iterator[str]:
         with ExitStack() as stack:
