@@ -93,7 +93,7 @@ def test_too_many_values(stage: Stage) -> None:
     log = command(b"SET", b"first", bytes(500_000))
     for key in (b"%d" % number for number in range(1_000)):
         log += command(b"COPY", b"first", key) + command(b"APPEND", key, b"x")
-    assert "need more than the memory" in run(stage, "-", piped=log, memory=1 << 28)
+    assert "needs more than the memory" in run(stage, "-", piped=log, memory=1 << 28)
 
 
 def test_long_value_of_server(stage: Stage) -> None:
