@@ -6,7 +6,14 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMITS = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903", "0.4.0": "11ef28f1", "0.5.0": "bef4f81b", "0.6.0": "ed5f3845"}
+COMMITS = {
+    "0.2.0": "fd2cf79",
+    "0.3.0": "cb5f903",
+    "0.4.0": "11ef28f1",
+    "0.5.0": "bef4f81b",
+    "0.6.0": "ed5f3845",
+    "0.7.0": "327acfb7",
+}
 
 
 def build_release(version: str) -> Path:

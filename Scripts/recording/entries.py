@@ -18,7 +18,8 @@ PART, TIME_OFFSET = 4, 6
 RESERVED_CALL = struct.pack("<BIIII", RUN, 0, 1, 0, 1)
 # From level 8 on, the call before those of a short transaction, up to their number.
 TRANSACTION_MARK = struct.pack("<III", 0, 1, 6) + b"\0\x08"
-EVICT, USED = b"\0\3", b"\0\4"
+# Evicting, noting used keys, and limiting the memory of commands.
+OWN_CALLS = b"\0\3", b"\0\4", b"\0\x0b"
 
 
 class WriteAheadFile:
@@ -141,7 +142,7 @@ def operations(entry: bytes) -> list[int]:
 def operation(command: bytes) -> int:
     if not command:
         return 0
-    is_own = command[1] in (TICK, BACKUP) or command[1:18] == RESERVED_CALL and command[22:24] in (EVICT, USED)
+    is_own = command[1] in (TICK, BACKUP) or command[1:18] == RESERVED_CALL and command[22:24] in OWN_CALLS
     return OWN if is_own else command[1]
 
 

@@ -233,7 +233,7 @@ def held_at_level_7(recorder: Recorder) -> None:
     recorder.note_state()
     recorder.node.environment.clear()
     recorder.restart()
-    eventually("the level rises", lambda: recorder.node.status()["level"] == 8)
+    eventually("the level rises", lambda: recorder.node.status()["level"] >= 8)
     work()
 
 

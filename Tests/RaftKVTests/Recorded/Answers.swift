@@ -57,7 +57,7 @@ enum Answers {
     }
     func flat(_ pairs: [Reply.Pair]) -> [Reply] { pairs.flatMap { [$0.key, $0.value] } }
     func nested(_ pairs: [Reply.Pair]) -> [Reply] { pairs.map { .array([$0.key, $0.value]) } }
-    switch (reply, isThird) {
+    switch (unflattened(reply), isThird) {
     case (.null, true), (.nullArray, true): line("_")
     case (.null, false): line("$-1")
     case (.nullArray, false): line("*-1")
@@ -77,6 +77,23 @@ enum Answers {
     case (.map(let pairs), true), (.streams(let pairs), true): list("%\(pairs.count)", flat(pairs))
     case (.map(let pairs), false), (.pairs(let pairs), false): list("*\(2 * pairs.count)", flat(pairs))
     case (.pairs(let pairs), true), (.streams(let pairs), false): list("*\(pairs.count)", nested(pairs))
+    }
+  }
+
+  /// Returns the ordinary form of a ``FlatReply``, and any other reply as it is.
+  private static func unflattened(_ reply: Reply) -> Reply {
+    guard case .verbatim(let format, let text) = reply, let flat = FlatReply(format: format, text: text)
+    else {
+      return reply
+    }
+    var items: [Reply] = []
+    flat.visit { items.append($1 ? .double(String(decoding: $0, as: UTF8.self)) : .bulk(Bytes($0))) }
+    let pairs = (0..<items.count / 2).map { Reply.Pair(items[2 * $0], items[2 * $0 + 1]) }
+    return switch flat.shape {
+    case .array: .array(items)
+    case .set: .set(items)
+    case .map: .map(pairs)
+    case .pairs: .pairs(pairs)
     }
   }
 

@@ -33,9 +33,14 @@ struct ReplayTests {
     if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
   }
 
+  @Test("entries of level 9 give the same replies, charges and state", arguments: Recording.all(of: "0.7.0"))
+  func level9(_ recording: Recording) throws {
+    if let difference = try recording.firstDifference() { Issue.record("\(difference)") }
+  }
+
   @Test(
     "the recordings use every command of their level",
-    arguments: [("0.2.0", 1), ("0.3.0", 5), ("0.4.0", 6), ("0.5.0", 7), ("0.6.0", 8)])
+    arguments: [("0.2.0", 1), ("0.3.0", 5), ("0.4.0", 6), ("0.5.0", 7), ("0.6.0", 8), ("0.7.0", 9)])
   func coverage(version: String, level: Int) throws {
     var used: Set<String> = []
     for recording in Recording.all(of: version) {
