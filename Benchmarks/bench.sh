@@ -9,8 +9,8 @@ raftnode=.build/release/raftnode
 
 build() { for product in "$@"; do Scripts/build.sh --configuration release --product "$product"; done; }
 
-# Release 0.5.0.
-old_commit=bef4f81b
+# The previous release.
+old_commit=$(sed -n '$s/.* //p' API/releases)
 
 case $name in
   peers)

@@ -3,7 +3,7 @@ import RaftServer
 
 /// Measures the rate of `Replica.propose` for a small `Codable` command, at the leader of three databases in this process.
 ///
-/// This file uses only the public API of version 0.5, so that it can also be built against that release.
+/// This file uses only the public API of the previous release, so that it can also be built against that one.
 enum Proposals {
   private struct Accounts: CodableStateMachine {
     enum Command: Codable {

@@ -1,5 +1,6 @@
 """The targets that results must meet. Those for speed and memory are ratios within one run, never absolute figures."""
 from dataclasses import dataclass
+from pathlib import Path
 
 
 @dataclass
@@ -16,7 +17,8 @@ class Target:
 
 
 LEAST, MOST = "at least", "at most"
-OLD_RELEASE = "0.5.0"
+# A version must not be slower than the release before it.
+OLD_RELEASE = (Path(__file__).resolve().parents[2] / "API/releases").read_text().split()[-2]
 
 ALL_RIGHTS = "all rights", ("raftnode", "all-rights")
 OLD_ALL_RIGHTS = OLD_RELEASE, ("all-rights", "old")
@@ -28,13 +30,13 @@ ETCD = "etcd", ("raftnode", "etcd")
 RIGHTS = {"rights-set": "`SET`", "rights-set-deep": "`SET`, 32 deep", "rights-get-deep": "`GET`, 32 deep"}
 
 TARGETS = [
-    Target("release-set-1", "three nodes that store on disk: `SET`, 1 client", "/s", *OLD, LEAST, 1.8),
-    Target("release-set", "three nodes that store on disk: `SET`, 50 clients", "/s", *OLD, LEAST, 1.6),
-    Target("release-set-deep", "three nodes that store on disk: `SET`, 50 clients, 32 deep", "/s", *OLD, LEAST, 1.5),
-    Target("release-put", "three nodes that store on disk: `put` in JSON, 50 clients", "/s", *OLD, LEAST, 1.5),
-    Target("propose-1", "three nodes that store on disk: `Replica.propose`, 1 task", "/s", *OLD, LEAST, 1.5),
-    Target("propose-50", "three nodes that store on disk: `Replica.propose`, 50 tasks", "/s", *OLD, LEAST, 1.5),
-    Target("idle", "three nodes that store on disk: processor time in an idle second", "ms", *OLD, MOST, 0.5),
+    Target("release-set-1", "three nodes that store on disk: `SET`, 1 client", "/s", *OLD, LEAST, 1),
+    Target("release-set", "three nodes that store on disk: `SET`, 50 clients", "/s", *OLD, LEAST, 1),
+    Target("release-set-deep", "three nodes that store on disk: `SET`, 50 clients, 32 deep", "/s", *OLD, LEAST, 1),
+    Target("release-put", "three nodes that store on disk: `put` in JSON, 50 clients", "/s", *OLD, LEAST, 1),
+    Target("propose-1", "three nodes that store on disk: `Replica.propose`, 1 task", "/s", *OLD, LEAST, 1),
+    Target("propose-50", "three nodes that store on disk: `Replica.propose`, 50 tasks", "/s", *OLD, LEAST, 1),
+    Target("idle", "three nodes that store on disk: processor time in an idle second", "ms", *OLD, MOST, 1),
 ]
 
 COMPARISONS = [

@@ -34,10 +34,10 @@ def outcome(row: str, ours: list[float], theirs: list[float], **errors: int) -> 
 
 class Verdicts(unittest.TestCase):
     def test_a_limit_applies_to_the_ratio_of_the_medians(self) -> None:
-        self.assertEqual(outcome("release-set", [1, 160, 161], [99, 100, 900]), "met")
-        self.assertEqual(outcome("release-set", [159], [100]), "**missed**")
-        self.assertEqual(outcome("idle", [50], [100]), "met")
-        self.assertEqual(outcome("idle", [51], [100]), "**missed**")
+        self.assertEqual(outcome("release-set", [1, 100, 101], [99, 100, 900]), "met")
+        self.assertEqual(outcome("release-set", [99], [100]), "**missed**")
+        self.assertEqual(outcome("idle", [100], [100]), "met")
+        self.assertEqual(outcome("idle", [101], [100]), "**missed**")
 
     def test_a_miss_says_whether_the_rounds_overlap(self) -> None:
         self.assertEqual(outcome("failover-kill", [40, 55, 60], [45, 50, 52]), "**missed**, within the spread")
