@@ -26,6 +26,7 @@ Kinds = Mapping[Callable[[Random], Iterator[Step]], int]
 ON_THREE_NODES: Kinds = {
     clocks.lifetimes: 1,
     clocks.idle_scripts: 1,
+    clocks.readings_in_pipelines: 1,
     mixes.redis_pipelines: 8,
     mixes.json_pipelines: 3,
     mixes.connections: 1,

@@ -59,6 +59,8 @@ SAME_NUMBERS = rewritten(
 )
 
 CORRECTIONS = [
+    Correction((0, 7), "TIME overtook earlier requests", "TIME", fault("the clock stands still in a pipeline")),
+    Correction((0, 7), "an offset missed a write", "ROLE|CLUSTER", fault("the offset stands still in a pipeline")),
     Correction((0, 6), "a read returned an expired key", "", fault("an expired value is returned")),
     Correction((0, 6), "a read saw the time of the last entry", "PTTL|EXEC|EVAL_RO", fault("a lifetime is too long")),
     Correction((0, 6), "a read saw the time of the last entry", "EVAL_RO", fault("the time is old")),

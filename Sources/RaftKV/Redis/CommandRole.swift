@@ -35,15 +35,21 @@ enum CommandRole {
     let family = String(info.name.prefix { $0 != "|" })
     if family == "pubsub" { return .pubsub }
     if family.hasSuffix("subscribe") { return .subscribing }
+    if progressNames.contains(info.name) { return .dependent }
     return independentNames.contains(family) || independentNames.contains(info.name)
       ? .independent : .dependent
   }
 
+  /// The commands whose replies show the time or the position in the log, which earlier commands advance. If they ran early,
+  /// `TIME` after a slow script would show the time before it.
+  private static let progressNames: Set<String> = [
+    "cluster|shards", "role", "sentinel|replicas", "sentinel|slaves", "time",
+  ]
+
   private static let independentNames: Set<String> = [
     "acl|cat", "acl|genpass", "acl|whoami", "asking", "client|getname", "client|getredir", "client|id",
     "client|no-evict", "client|no-touch", "client|setinfo", "client|setname", "client|trackinginfo",
-    "cluster", "command",
-    "config|get", "latency", "readonly", "readwrite", "replconf", "role", "sentinel", "time", "wait",
+    "cluster", "command", "config|get", "latency", "readonly", "readwrite", "replconf", "sentinel", "wait",
     "waitaof",
   ]
 

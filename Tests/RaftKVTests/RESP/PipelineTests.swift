@@ -28,6 +28,23 @@ struct PipelineTests {
     #expect(client.steps.contains(where: \.isLogged) == Self.writes.contains(lines))
   }
 
+  @Test(
+    "a reply with the time or the log's position is made after the requests before it",
+    arguments: ["TIME", "ROLE", "CLUSTER SHARDS", "SENTINEL REPLICAS mymaster", "INFO"],
+    ["EVAL return(1) 0", "GET k"])
+  func progress(reader: String, earlier: String) {
+    let connection = Client().connection
+    connection.received(Bytes("\(earlier)\r\n\(reader)\r\n".utf8), at: 0)
+    var readingCount = 0
+    func facts() -> ServerInfo {
+      readingCount += 1
+      return ServerInfo()
+    }
+    #expect(connection.next(facts) != nil && readingCount == 0)
+    connection.answer(.success(.replies([.ok])))
+    #expect(connection.next(facts) == nil && readingCount > 0)
+  }
+
   @Test("any pipeline has the replies of its requests one by one", arguments: [7, 8] as [UInt8], 1...4)
   func sameAsOneByOne(level: UInt8, seed: Int) {
     let pieces =
