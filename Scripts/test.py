@@ -3,7 +3,7 @@
 
   test.py              what `make test` runs
   test.py --long       the rest: `make test-long`
-  test.py --only TEXT  tests whose names contain TEXT, of either kind
+  test.py --only TEXT  tests whose names contain TEXT, of either kind; it builds only their modules
   test.py --phase NAME a phase of `.ci/run`, which phases.py defines
   test.py --jobs REGEX only the jobs whose names match
   test.py --rounds N   the same again, N times in a row, until one fails
@@ -31,8 +31,9 @@ LOGS = ROOT / ".build/tests"
 # `make test-long` leaves out the jobs that have targets of their own.
 LONG_JOBS = r"^(?!API$|lint$|coverage$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
-FIRST = ("build", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RaftKVTests",
-         "RaftSimulationTests", "Raft", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
+FIRST = ("build", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RecordedFileTests",
+         "RaftKVTests", "RaftStoreTests", "RaftServerTests", "RaftSimulationTests", "Raft",
+         "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
          "RedisLimitTests", "TortureTests", "VerifyTests", "SecurityTests", "MixedClientTests", "BackupTests",
          "JoinTests", "WatchTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
@@ -126,27 +127,40 @@ def network():
     return command if is_possible else []
 
 
-def may_have(folder, text):
+def may_have(folder: str, text: str) -> bool:
     """Whether the name of a test in the folder may contain the text. The build that would tell takes minutes."""
-    sources = module_of(folder) + "".join(path.read_text() for path in (ROOT / "Tests" / folder).rglob("*.swift"))
-    return all(word in sources for word in re.findall(r"\w+", text))
+    sources = "".join(path.read_text() for path in (ROOT / "Tests" / folder).rglob("*.swift"))
+    # A name has the module, the types around the function, and the function with its labels.
+    types = re.findall(r"\b(?:struct|class|enum|actor|extension) ([\w.]+)", sources)
+    functions = re.findall(r"@Test\b.*?\bfunc (\w+\([^)]*)", sources, re.S)
+    names = " ".join([module_of(folder), *types, *functions])
+    return all(word in names for word in re.findall(r"\w+", text))
 
 
-def build(options):
-    """Builds the tests that may run, and the programs that they start."""
-    if any(may_have(folder, text) for folder in LONG_FOLDERS for text in options.only):
-        return subprocess.run(["Scripts/build.sh", "--build-tests"], cwd=ROOT)
-    folders = sorted(path.name for path in ROOT.glob("Tests/*Tests") if path.name not in LONG_FOLDERS)
-    # This also links raftnode, which RaftNodeTests depends on.
-    return subprocess.run(["Scripts/build.sh", "--product", BINARY.stem], cwd=ROOT,
-                          env={**os.environ, "RAFTNODE_TESTS": " ".join(folders)})
+def build(options: argparse.Namespace) -> bool:
+    """Builds only the test modules that may run, and the programs that they start. Returns whether that has worked."""
+    folders = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
+    if options.only:
+        folders = [folder for folder in folders if any(may_have(folder, text) for text in options.only)]
+    else:
+        folders = [folder for folder in folders if folder not in LONG_FOLDERS]
+    if not folders:
+        sys.exit(f"no test has a name with {' or '.join(options.only)} in it")
+    goals = [["--product", BINARY.stem]]
+    if "EndToEndTests" in folders:
+        folders, goals = [*folders, "SmokeTests"], [["--build-tests"]]
+    elif "SmokeTests" in folders and "RaftNodeTests" not in folders:
+        # Otherwise, RaftNodeTests has linked it.
+        goals.append(["--product", "raftnode"])
+    environment = {**os.environ, "RAFTNODE_TESTS": " ".join(folders)}
+    return all(subprocess.run(["Scripts/build.sh", *goal], cwd=ROOT, env=environment).returncode == 0 for goal in goals)
 
 
 def run_bundle(options: argparse.Namespace) -> int:
     """Runs the tests on macOS. There they aren't a program, but a bundle that SwiftPM must load."""
     if options.long or options.phase:
         sys.exit("the long tests need Linux; run 'make test'")
-    if build(options).returncode:
+    if not build(options):
         return 1
     # A process starts with 256 files there.
     files, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -171,7 +185,7 @@ def plan(options, phase):
     if phase:
         # `make test` links the same program with fewer tests.
         if tests and not set(map(module_of, LONG_FOLDERS)) <= {test.module for test in tests}:
-            sys.exit("only the quick tests are built: run '.ci/run build'")
+            sys.exit("only some tests are built: run '.ci/run build'")
         checks = PHASES[phase](tests)
     elif options.only:
         checks = suites(test for test in tests if any(text in test.name for text in options.only))
@@ -273,7 +287,7 @@ def main():
     if options.long and not options.only:
         phases = [name for name in PHASES if name not in ("costs", "sanitizers", "upgrades", "kubernetes")]
         options.jobs = LONG_JOBS
-    elif not options.phase and build(options).returncode:
+    elif not options.phase and not build(options):
         sys.exit(1)
     for number in range(options.rounds):
         if options.rounds > 1:

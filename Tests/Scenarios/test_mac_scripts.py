@@ -31,6 +31,12 @@ class Mac:
             tool.write_text(f"#!/bin/sh\n{body}\n")
             tool.chmod(0o755)
 
+    def add_tests(self, **suites: str) -> None:
+        for folder, suite in suites.items():
+            (self.root / "Tests" / folder).mkdir(parents=True)
+            text = f"// Unlike JoinTests\nstruct {suite} {{ @Test func passes(level: Int) {{}} }}"
+            (self.root / "Tests" / folder / "Tests.swift").write_text(text)
+
     def run(self, *command: str, status: int = 0) -> str:
         variables = {"PATH": str(self.tools), "PYTHONPATH": "Scripts", "BASH_COMPAT": "32"}
         result = subprocess.run(command, cwd=self.root, env=variables, capture_output=True, text=True, check=False)
@@ -60,11 +66,32 @@ def test_equipped_mac(mac: Mac) -> None:
 
 
 def test_bundle(mac: Mac) -> None:
+    mac.add_tests(EndToEndTests="JoinTests")
     program = (sys.executable, "-c", "import platform, test; platform.system = lambda: 'Darwin'; test.main()")
     build, run = mac.run(*program, "--only", "JoinTests").splitlines()
     assert build.startswith("swift build ") and re.fullmatch("swift test --skip-build .* --filter=JoinTests", run)
     mac.add(swift='[ "$1" = build ]')
     mac.run(*program, status=1)
+
+
+@pytest.mark.parametrize(
+    ("text", "builds"),
+    [
+        ("LogTests", ["RaftCoreTests: raftnodePackageTests"]),
+        ("RaftStoreTests.", ["RaftStoreTests: raftnodePackageTests"]),
+        ("VolumeTests/passes(level:)", ["RaftStoreTests: raftnodePackageTests"]),
+        ("StartTests", ["SmokeTests: raftnodePackageTests", "SmokeTests: raftnode"]),
+        ("JoinTests", ["EndToEndTests SmokeTests: --build-tests"]),
+        ("NoSuchTests", []),
+    ],
+)
+def test_only_the_selected_modules_are_built(mac: Mac, text: str, builds: list[str]) -> None:
+    mac.add_tests(RaftCoreTests="LogTests", RaftStoreTests="VolumeTests", SmokeTests="StartTests")
+    mac.add_tests(EndToEndTests="JoinTests")
+    mac.add(swift='[ "$1" = test ] || { for last; do :; done; echo "$RAFTNODE_TESTS: $last"; }')
+    program = (sys.executable, "-c", "import platform, test; platform.system = lambda: 'Darwin'; test.main()")
+    printed = mac.run(*program, "--only", text, status=0 if builds else 1)
+    assert printed.splitlines() == (builds or [f"no test has a name with {text} in it"])
 
 
 @pytest.mark.parametrize("system", ["Darwin", "Linux"])
