@@ -1,6 +1,6 @@
 # `make help` lists the usual targets, and `make help-all` all. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help help-all build release install package test-package test-fresh test-kubernetes test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help help-all build release optimized install package test-package test-fresh test-kubernetes test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -63,6 +63,7 @@ dist: bundle ## Build a release's files in .build/dist (needs root)
 
 docs: ## Build all documentation as one site, in .build/docs
 	@Scripts/prerequisites.sh python3 markdown_py=python3-markdown
+	Scripts/build.sh
 	@Scripts/docs.py
 
 clean: ## Stop the demo, and remove everything that was built
@@ -77,6 +78,10 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 	cd Benchmarks/compare && python3 -m unittest
 	Scripts/python.sh -m unittest Benchmarks.costs.test_costs Benchmarks.sizes.test_sizes
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
+
+optimized: ## Build a quickly rebuilt, partly optimized executable for scenarios, .build/optimized/release/raftnode
+	@Scripts/prerequisites.sh
+	RAFTNODE_INCREMENTAL=1 Scripts/build.sh --scratch-path .build/optimized --configuration release --product raftnode
 
 test-long: ## Run the other tests: real clusters, soaks, simulations, release builds; ROUNDS=N repeats them
 	@Scripts/prerequisites.sh $(CLIENTS) python3-venv

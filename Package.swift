@@ -25,8 +25,19 @@ let outside: [String: Target.Dependency] = [
   "ServiceLifecycle": .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
 ]
 
+/// The modules that come with another one. SwiftPM rebuilds a target only when one of its direct dependencies changes, so
+/// it must depend on these too. Otherwise, it would keep the old layout of their types.
+let reexports: [Substring: [Substring]] = [
+  "RaftReplica": ["RaftStateMachine"],
+  "RaftServer": ["RaftStateMachine", "RaftReplica"],
+  "RaftKVMachine": ["RaftStateMachine"],
+  "RaftKV": ["RaftKVClient", "RaftKVSupport"],
+  "RaftTesting": ["RaftTestCluster"],
+]
+
 func dependencies(_ imports: String) -> [Target.Dependency] {
-  imports.split(separator: " ").map { outside[String($0)] ?? .target(name: String($0)) }
+  let names = Set(imports.split(separator: " ").flatMap { [$0] + reexports[$0, default: []] })
+  return names.sorted().map { outside[String($0)] ?? .target(name: String($0)) }
 }
 
 /// Returns the name of the target in a folder. A program and all packages that it uses share one set of target
@@ -38,16 +49,34 @@ func name(_ path: String) -> String {
   return (folder.first?.isLowercase == true ? "raft" : "Raft") + folder
 }
 
+let wholeModule = ["-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode"]
+let optimizedWithAssertions = ["-O", "-assert-config", "Debug"]
+
+/// Returns the settings with which a module saves time in builds and tests.
+func shortcuts(_ path: String) -> [SwiftSetting] {
+  // Its loops over bytes would otherwise take much of the time of every test.
+  if name(path) == "RaftSystem" {
+    return [.unsafeFlags(optimizedWithAssertions + wholeModule, .when(configuration: .debug))]
+  }
+  // For `make optimized`: an edit in a large module compiles only its own file, and the subcommands compile quickly.
+  guard Context.environment["RAFTNODE_INCREMENTAL"] != nil else { return [] }
+  switch name(path) {
+  case "RaftReplica", "RaftKVMachine", "RaftKV":
+    return [.unsafeFlags(["-no-whole-module-optimization", "-incremental", "-enable-batch-mode"])]
+  case "RaftOperator", "RaftImport", "RaftKVClient", "RaftProcess", "raftnode":
+    return [.unsafeFlags(["-Onone"])]
+  default: return []
+  }
+}
+
 /// Returns the settings with which Scripts/fuzz/instrument.sh counts lines and guides libFuzzer.
 func instruments(_ path: String) -> [SwiftSetting] {
   guard Context.environment["RAFTNODE_INSTRUMENTED"] != nil else { return [] }
   let counted = ["-sanitize=fuzzer", "-profile-generate", "-profile-coverage-mapping"]
-  // Two small modules would take most of the search's time. They are optimized, but keep their assertions.
-  let optimized = ["-O", "-assert-config", "Debug"]
   switch name(path) {
   case "RaftKVMachine": return [.unsafeFlags(counted)]
-  case "RaftScript": return [.unsafeFlags(optimized + counted)]
-  case "RaftSystem": return [.unsafeFlags(optimized)]
+  // Without optimization, it would take most of the search's time.
+  case "RaftScript": return [.unsafeFlags(optimizedWithAssertions + counted)]
   case "raftfuzz": return [.define("LIBFUZZER")]
   default: return []
   }
@@ -57,19 +86,18 @@ func instruments(_ path: String) -> [SwiftSetting] {
 func library(_ path: String, _ imports: String, embedding files: [String] = []) -> Target {
   .target(
     name: name(path), dependencies: dependencies(imports), path: path,
-    resources: files.map { .embedInCode($0) }, swiftSettings: settings + instruments(path))
+    resources: files.map { .embedInCode($0) }, swiftSettings: settings + shortcuts(path) + instruments(path))
 }
 
 func program(_ path: String, _ imports: String) -> Target {
   .executableTarget(
     name: name(path), dependencies: dependencies(imports), path: path,
-    swiftSettings: settings + instruments(path))
+    swiftSettings: settings + shortcuts(path) + instruments(path))
 }
 
 /// Compiles a module as a whole also in a debug build. That takes two fifths less time for tests, whose macros are
 /// otherwise expanded twice, but an edit compiles the module again.
-let asWhole = SwiftSetting.unsafeFlags(
-  ["-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode"], .when(configuration: .debug))
+let asWhole = SwiftSetting.unsafeFlags(wholeModule, .when(configuration: .debug))
 
 /// With `isLarge`, an edit compiles only the files that it affects, because the module would take a minute.
 func tests(_ folder: String, _ imports: String, exclude: [String] = [], isLarge: Bool = false) -> Target {
@@ -85,10 +113,10 @@ func isWanted(_ target: Target) -> Bool {
   return (folders + " TestSupport").split(separator: " ").contains { target.path == "Tests/" + $0 }
 }
 
-/// For `make docs` alone: every other build would compile the plugin first.
-let documentation: [Package.Dependency] =
-  Context.environment["RAFTNODE_DOCS"] == nil
-  ? [] : [.package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.5.0")]
+/// The entry point with which Scripts/build.sh needs no index. Tests/Runner/XCTMain.swift says why.
+let runner: [Target] =
+  Context.environment["RAFTNODE_RUNNER"] == nil
+  ? [] : [.testTarget(name: "RaftTestRunner", path: "Tests/Runner/Module")]
 
 let package = Package(
   name: "raftnode",
@@ -99,10 +127,13 @@ let package = Package(
     .library(name: "RaftStore", targets: ["RaftStore"]),
     .library(name: "RaftStoreConformance", targets: ["RaftStoreConformance"]),
     .library(name: "RaftTransport", targets: ["RaftTransport"]),
+    .library(name: "RaftReplica", targets: ["RaftReplica"]),
     .library(name: "RaftServer", targets: ["RaftServer"]),
     .library(name: "RaftService", targets: ["RaftService"]),
     .library(name: "RaftKV", targets: ["RaftKV"]),
-    .library(name: "RaftSimulation", targets: ["RaftSimulation"]),
+    // Programs that name only this product can import RaftServer too.
+    .library(name: "RaftSimulation", targets: ["RaftSimulation", "RaftServer"]),
+    .library(name: "RaftTestCluster", targets: ["RaftTestCluster"]),
     .library(name: "RaftTesting", targets: ["RaftTesting"]),
     .library(name: "RaftBench", targets: ["RaftBench"]),
     .executable(name: "raftnode", targets: ["raftnode"]),
@@ -119,7 +150,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
     .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
     .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
-  ] + documentation,
+  ],
   targets: [
     // Each target names all modules that it may import, which `ModuleTests` checks. It also names those whose
     // types it gets through others, because SwiftPM only rebuilds a target when a named module changes.
@@ -128,22 +159,30 @@ let package = Package(
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
     library("Sources/RaftStore", "RaftCore RaftSystem RaftCRocksDB"),
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
+    library("Sources/RaftStateMachine", "RaftCore RaftStore RaftSystem"),
+    library(
+      "Sources/RaftReplica",
+      "RaftCore RaftStore RaftTransport RaftStateMachine RaftSystem RaftDigest RaftJSON RaftText DequeModule"),
     library(
       "Sources/RaftServer",
-      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule",
+      "RaftCore RaftStore RaftTransport RaftReplica RaftSystem RaftBackup RaftDigest RaftJSON RaftText",
       embedding: ["page.html", "page.css", "basics.js", "charts.js", "keys.js", "cluster.js"].map {
-        "Operations/Page/" + $0
+        "Page/" + $0
       }),
     library(
       "Sources/RaftKVMachine",
-      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftText RaftRDB RaftDigest DequeModule"),
+      "RaftCore RaftStore RaftStateMachine RaftSystem RaftScript RaftJSON RaftText RaftRDB RaftDigest DequeModule"
+    ),
+    library(
+      "Sources/RaftKVClient",
+      "RaftCore RaftTransport RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText DequeModule"),
     library(
       "Sources/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL DequeModule"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftKVClient RaftKVSupport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule"
     ),
     program(
       "Sources/raftnode",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftProcess RaftOperator RaftImport ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftJSON RaftSystem RaftProcess RaftOperator RaftImport ArgumentParser Logging"
     ),
 
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
@@ -169,31 +208,35 @@ let package = Package(
     library(
       "Sources/Support/RaftBackup",
       "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftCOpenSSL"),
-    library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
+    library(
+      "Sources/Support/RaftKVSupport",
+      "RaftCore RaftStore RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL"
+    ),
+    library("Sources/Support/RaftLogging", "RaftCore RaftReplica Logging"),
 
     // The parts of the executable besides the node.
     library("Sources/Tools/RaftBench", "RaftCore RaftTransport RaftSystem RaftJSON"),
     library(
       "Sources/Tools/RaftProcess",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftLogging Logging"
+      "RaftCore RaftTransport RaftReplica RaftKVClient RaftKVMachine RaftJSON RaftText RaftSystem RaftLogging Logging"
     ),
     library(
       "Sources/Tools/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVClient RaftKVMachine RaftKVSupport RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
     ),
     library(
       "Sources/Tools/RaftImport",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftRDB RaftCZlib RaftProcess RaftOperator ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftReplica RaftKVClient RaftKVMachine RaftKVSupport RaftJSON RaftText RaftSystem RaftBackup RaftRDB RaftCZlib RaftProcess RaftOperator ArgumentParser"
     ),
 
     library(
       "Testing/RaftSimulation",
-      "RaftCore RaftStore RaftTransport RaftServer RaftExplorer RaftStoreConformance"),
+      "RaftCore RaftStore RaftTransport RaftReplica RaftExplorer RaftStoreConformance"),
     library(
-      "Testing/RaftTesting",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSystem RaftSimulation"),
+      "Testing/RaftTestCluster", "RaftCore RaftStore RaftTransport RaftReplica RaftSystem RaftSimulation"),
+    library("Testing/RaftTesting", "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftTestCluster"),
     library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
-    library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
+    library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftReplica"),
     library(
       "Testing/RaftNodeSimulation",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftOperator RaftSimulation RaftTesting"
@@ -214,19 +257,19 @@ let package = Package(
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
 
     program("Examples/BringYourOwnTransport", "RaftCore"),
-    program("Examples/BringYourOwnStore", "RaftCore RaftStore RaftServer RaftStoreConformance"),
-    program("Examples/CustomStateMachine", "RaftCore RaftServer"),
+    program("Examples/BringYourOwnStore", "RaftCore RaftStore RaftReplica RaftStoreConformance"),
+    program("Examples/CustomStateMachine", "RaftCore RaftReplica"),
     program("Examples/KeyValueExample", "RaftCore RaftServer RaftKV"),
-    program("Examples/SimulateYourMachine", "RaftCore RaftServer RaftSimulation"),
-    program("Examples/ClusterWithKey", "RaftCore RaftTransport RaftServer"),
-    program("Examples/SeatBooking", "RaftCore RaftServer"),
-    program("Examples/ReadmeExample", "RaftCore RaftServer"),
+    program("Examples/SimulateYourMachine", "RaftCore RaftReplica RaftSimulation"),
+    program("Examples/ClusterWithKey", "RaftCore RaftTransport RaftReplica"),
+    program("Examples/SeatBooking", "RaftCore RaftReplica"),
+    program("Examples/ReadmeExample", "RaftCore RaftReplica"),
 
     .testTarget(name: "RaftTestSupport", path: "Tests/TestSupport", swiftSettings: settings + [asWhole]),
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
-    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTesting"),
+    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTestCluster"),
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
@@ -262,5 +305,5 @@ let package = Package(
       exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"],
       isLarge: true),
     tests("StyleTests", ""),
-  ].filter(isWanted)
+  ].filter(isWanted) + runner
 )

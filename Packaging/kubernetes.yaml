@@ -98,7 +98,7 @@ spec:
                     app.kubernetes.io/name: raftnode
       containers:
         - name: raftnode
-          image: "raftnode:0.7.0"
+          image: "raftnode:0.8.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -9,6 +9,8 @@ import shutil
 import subprocess
 import sys
 
+from api import reference
+
 SITE = ".build/docs"
 LIBRARIES = [
     "RaftCore",
@@ -105,12 +107,7 @@ def render(path):
 
 def main():
     shutil.rmtree(SITE, ignore_errors=True)
-    targets = [word for name in LIBRARIES for word in ("--target", name)]
-    subprocess.run(
-        ["swift", "package", "--allow-writing-to-directory", SITE, "generate-documentation", *targets,
-         "--enable-experimental-combined-documentation", "--transform-for-static-hosting",
-         "--output-path", SITE],
-        check=True, env=os.environ | {"RAFTNODE_DOCS": "1"})
+    reference.write(LIBRARIES, SITE)
     for path in documents():
         render(path)
     print(f"\nThe documentation is in {SITE}. To read it, run this, and open http://127.0.0.1:8000/\n"

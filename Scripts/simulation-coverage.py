@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds an instrumented raftsim, and measures which lines of RaftServer and RaftTransport its simulations reach."""
+"""Builds an instrumented raftsim, and measures which lines of the replica and its transport the simulations reach."""
 
 import argparse
 import os
@@ -11,12 +11,12 @@ from fuzz.coverage import ROOT, list_unreached, read_lines, report
 
 WORK = ROOT / ".build/simulation-coverage"
 PROGRAM = WORK / "debug/raftsim"
-MODULES = [ROOT / "Sources/RaftServer", ROOT / "Sources/RaftTransport"]
+MODULES = [ROOT / "Sources" / name for name in ("RaftStateMachine", "RaftReplica", "RaftServer", "RaftTransport")]
 PROFILES = ["rough", "disk", "membership", "memory", "mixed"]
 
 
 def build() -> None:
-    options = ["--scratch-path", str(WORK), "--product", "raftsim", "--enable-code-coverage", "--disable-index-store"]
+    options = ["--scratch-path", str(WORK), "--product", "raftsim", "--enable-code-coverage"]
     environment = {**os.environ, "WHOLE_MODULES": "1"}
     subprocess.run([ROOT / "Scripts/build.sh", *options], cwd=ROOT, env=environment, check=True)
 

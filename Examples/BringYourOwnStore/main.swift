@@ -1,7 +1,7 @@
 // A store of your own: a replica that keeps everything in two plain files, with the suites that test such a store.
 
 import Foundation
-import RaftServer
+import RaftReplica
 import RaftStore
 import RaftStoreConformance
 

@@ -1,6 +1,6 @@
 // Three replicas that encrypt their connections, and accept only each other.
 
-import RaftServer
+import RaftReplica
 import RaftTransport
 
 struct Counter: CodableStateMachine {

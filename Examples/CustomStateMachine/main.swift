@@ -1,6 +1,6 @@
 // Your own state machine, replicated: an auction that three nodes agree on, all in one process.
 
-import RaftServer
+import RaftReplica
 
 /// Bids on items; the highest wins, the first of equal ones. Deterministic: it depends on nothing but the commands and
 /// their order, so that every node comes to the same result.

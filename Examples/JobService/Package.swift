@@ -17,6 +17,6 @@ let package = Package(
       ], path: "Sources"),
     .testTarget(
       name: "JobServiceTests",
-      dependencies: ["JobService", .product(name: "RaftTesting", package: "raftnode")], path: "Tests"),
+      dependencies: ["JobService", .product(name: "RaftTestCluster", package: "raftnode")], path: "Tests"),
   ]
 )

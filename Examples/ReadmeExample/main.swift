@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 
 struct Counter: CodableStateMachine {  // deterministic: no clock, no randomness
   var value = 0

@@ -1,6 +1,6 @@
 // Commands with their own replies and refusals, and a retry that runs once.
 
-import RaftServer
+import RaftReplica
 
 struct Hall: TypedStateMachine {
   static let commands: [any TypedCommand<Hall>.Type] = [Reserve.self, Cancel.self]

@@ -1,7 +1,7 @@
 // Your own state machine under the faults of a hostile world: a bank that never has more or less money than it began with.
 
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftSimulation
 
 /// Accounts, and transfers between them.

@@ -30,10 +30,10 @@ def symbol_graphs(module: str, options: list[str], level: str) -> list[Node]:
         return [json.loads(path.read_text()) for path in sorted(pathlib.Path(folder).iterdir())]
 
 
-def of_module(module: str, options: list[str]) -> set[str]:
-    """The lines of a module. `options` tell the compiler where it is."""
+def graphs_of(module: str, options: list[str]) -> list[Node]:
+    """The graphs with all public symbols of a module. `options` tell the compiler where it is."""
     # Declarations that are hidden from the documentation are public, but appear only at a lower level.
-    return of_graphs(symbol_graphs(module, options, "package"))
+    return symbol_graphs(module, options, "package")
 
 
 def of_graphs(graphs: list[Node]) -> set[str]:

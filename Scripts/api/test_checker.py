@@ -93,6 +93,8 @@ class CheckerTests(unittest.TestCase):
         cls.checkout = Checkout(root)
         sources = {"Released": RELEASED, "Harmless": HARMLESS, "Breaking": BREAKING}
         sources |= {"Facade": "@_exported import Harmless", "Hiding": "import Harmless"}
+        method = "extension Host { public func start() {} }"
+        sources |= {"Lower": HARMLESS.replace(method, ""), "Upper": f"@_exported import Lower\n{method}"}
         for name, text in sources.items():
             source = root / f"Sources/{name}/{name}.swift"
             source.parent.mkdir(parents=True)
@@ -130,6 +132,10 @@ class CheckerTests(unittest.TestCase):
                 "new requirement without a default: Store: requires func count()",
             ],
         )
+
+    def test_a_member_may_stay_behind_when_its_generic_type_moves(self):
+        self.assertEqual(self.faults("Upper"), [])
+        self.assertEqual(self.faults("Lower"), ["gone: Host: func start()"])
 
     def test_declarations_may_move_only_to_a_reexported_module(self):
         self.assertEqual(self.faults("Facade"), [])

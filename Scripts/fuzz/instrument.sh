@@ -9,6 +9,6 @@ if [ -z "$fuzzer" ]; then
   echo "There is no libFuzzer in $resources. Use a toolchain for Linux from swift.org." >&2
   exit 1
 fi
-RAFTNODE_INSTRUMENTED=1 exec Scripts/build.sh --scratch-path .build/instrumented --product raftfuzz --disable-index-store \
+RAFTNODE_INSTRUMENTED=1 exec Scripts/build.sh --scratch-path .build/instrumented --product raftfuzz \
   -Xlinker "$fuzzer" -Xlinker -lstdc++ \
   -Xlinker --undefined=__llvm_profile_runtime -Xlinker "$(echo "$fuzzer" | sed s/fuzzer_no_main/profile/)"

@@ -108,7 +108,7 @@ def build_module(module):
         texts["PlantedBug.swift"] = SWITCH
     if module == "RaftServer":
         # SwiftPM would generate this file.
-        files = [path for path in sorted((folder / "Operations/Page").iterdir()) if path.suffix != ".swift"]
+        files = [path for path in sorted((folder / "Page").iterdir()) if path.suffix != ".swift"]
         arrays = [f"static let {path.name.replace('.', '_')}: [UInt8] = {list(path.read_bytes())}" for path in files]
         texts["PackageResources.swift"] = "\n".join(["struct PackageResources {", *arrays, "}"])
     imports = build_imports(module, texts)

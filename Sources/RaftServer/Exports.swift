@@ -1,3 +1,3 @@
-// State machines use types from RaftCore: bytes, their readers and writers, and the IDs of nodes and entries.
-// Because of this export, programs only need `import RaftServer`.
+// Because of these exports, programs only need `import RaftServer`.
 @_exported import RaftCore
+@_exported import RaftReplica

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// The parameters of a run. Together with the seed, they determine everything that happens.
 public struct SimulationPlan: Hashable, Sendable {

@@ -3,6 +3,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("The backup schedule as replicated state")

@@ -3,6 +3,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftReplica
 @testable import RaftServer
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Making room on a full node", .realTime, .serialized)
 struct DataLimiterTests {

@@ -3,6 +3,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftReplica
 @testable import RaftServer
 
 private func refusal(_ type: String, _ code: String, in answer: String) -> Bool {

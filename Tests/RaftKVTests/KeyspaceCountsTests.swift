@@ -4,6 +4,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("A replica's data counters")

@@ -4,7 +4,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftKV
 import RaftKVMachine
+import RaftKVSupport
 import Testing
 
 @Suite("Exports")

@@ -1,10 +1,11 @@
 import RaftCore
+import RaftKVSupport
 import RaftStore
 import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Scripts in replicated state")
 struct ScriptStateTests {

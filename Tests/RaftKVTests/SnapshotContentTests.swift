@@ -4,7 +4,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Untrusted snapshots of the key-value store")
 struct SnapshotContentTests {

@@ -2,7 +2,7 @@ import RaftCore
 
 @testable import RaftKV
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 typealias TestMachine = KeyValueMachine
 

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftDigest
+import RaftKVSupport
 import RaftServer
 import RaftText
 import Testing

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKV
+import RaftKVSupport
 import RaftStore
 import Testing
 

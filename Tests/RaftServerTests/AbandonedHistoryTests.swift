@@ -1,9 +1,10 @@
 import RaftCore
+import RaftServer
 import RaftStore
 import RaftTestSupport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 @testable import RaftTransport
 
 @Suite("Entries and nodes of a history that the cluster has left")

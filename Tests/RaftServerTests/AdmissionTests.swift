@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Admission of joining nodes")
 struct AdmissionTests {

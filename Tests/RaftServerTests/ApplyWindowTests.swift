@@ -2,7 +2,7 @@ import RaftCore
 import RaftTestSupport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Large writes beside lagging followers", .long)
 struct ApplyWindowTests {

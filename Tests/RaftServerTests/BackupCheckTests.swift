@@ -1,6 +1,7 @@
 import RaftCore
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("The checks of a destination")

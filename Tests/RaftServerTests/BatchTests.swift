@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 /// Each test is a counter-example: a run of events that one of the rules for writes prevents.
 @Suite("Writes through any node, despite leader changes and broken connections")

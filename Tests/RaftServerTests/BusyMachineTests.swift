@@ -3,6 +3,7 @@ import RaftStore
 import RaftTransport
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 extension DriverNetwork {

@@ -3,7 +3,7 @@ import RaftTestSupport
 import Synchronization
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Commands that are kept between their check and their turn")
 struct CheckedCommandsTests {

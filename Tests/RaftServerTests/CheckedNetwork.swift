@@ -4,7 +4,7 @@ import RaftTransport
 import Synchronization
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 /// A shelf in memory.
 final class MemoryShelf: CheckShelf {

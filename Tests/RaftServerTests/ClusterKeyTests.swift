@@ -3,7 +3,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("An embedded cluster with a key", .realTime, .timeLimit(.minutes(3)))
 struct ClusterKeyTests {

@@ -3,6 +3,7 @@ import RaftStore
 import RaftTransport
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 /// A node. The test acts as its disk, network and clock.

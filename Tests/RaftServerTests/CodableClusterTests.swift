@@ -5,6 +5,7 @@ import RaftTestSupport
 import Synchronization
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("Clusters and folders of Codable machines", .realTime, .timeLimit(.minutes(1)))

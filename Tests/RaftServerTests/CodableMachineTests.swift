@@ -3,7 +3,7 @@ import RaftCore
 import Synchronization
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 /// A machine that holds the last command.
 private struct Holder<Value: Codable & Sendable>: CodableStateMachine {

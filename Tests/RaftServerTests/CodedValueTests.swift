@@ -2,6 +2,7 @@ import Foundation
 import RaftCore
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("Codable values in logs and snapshots")

@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The messages that a leader saves")
 struct CommitNoticeTests {

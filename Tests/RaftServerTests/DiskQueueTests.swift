@@ -4,7 +4,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The queues of the store's tasks", .realTime, .timeLimit(.minutes(1)))
 struct DiskQueueTests {

@@ -2,6 +2,7 @@ import Foundation
 import RaftCore
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("The room that the disks have for data")

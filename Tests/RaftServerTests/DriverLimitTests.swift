@@ -3,7 +3,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Limits of a driver")
 struct DriverLimitTests {

@@ -3,7 +3,7 @@ import RaftStore
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 /// Drivers without sockets. Frames wait until a test delivers them.
 struct DriverNetwork {

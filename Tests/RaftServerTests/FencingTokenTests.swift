@@ -1,9 +1,10 @@
 import Foundation
+import RaftServer
 import RaftStore
 import RaftTestSupport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The fencing tokens of a cluster's successors", .realTime, .timeLimit(.minutes(2)))
 struct FencingTokenTests {

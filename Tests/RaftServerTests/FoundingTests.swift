@@ -2,6 +2,7 @@ import RaftCore
 import RaftTransport
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("Bootstrapping a cluster")

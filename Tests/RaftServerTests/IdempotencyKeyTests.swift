@@ -1,5 +1,5 @@
+import RaftTestCluster
 import RaftTestSupport
-import RaftTesting
 import Synchronization
 import Testing
 

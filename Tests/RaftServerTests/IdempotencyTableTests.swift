@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The table of idempotency keys")
 struct IdempotencyTableTests {

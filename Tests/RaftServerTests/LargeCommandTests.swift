@@ -5,7 +5,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 extension DriverNetwork {
   /// Options with which a command of 2,000 bytes has 20 parts.

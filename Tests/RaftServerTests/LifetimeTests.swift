@@ -1,11 +1,12 @@
 import Dispatch
+import RaftServer
 import RaftStore
 import RaftTestSupport
 import RaftTransport
 import Synchronization
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The start and the end of a replica", .realTime, .serialized, .timeLimit(.minutes(2)))
 struct LifetimeTests {

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The leaders' timestamps in the log")
 struct LogClockTests {

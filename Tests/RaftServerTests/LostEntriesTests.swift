@@ -3,7 +3,7 @@ import RaftStore
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("A node that has lost the end of its log")
 struct LostEntriesTests {

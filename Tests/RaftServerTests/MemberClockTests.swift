@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Time in the log when clocks differ")
 struct MemberClockTests {

@@ -4,7 +4,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The file of members", .realTime)
 struct MemberFileTests {

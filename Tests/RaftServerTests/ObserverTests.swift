@@ -1,5 +1,5 @@
 import RaftServer
-import RaftTesting
+import RaftTestCluster
 import Testing
 
 @Suite("Observers of a replica, and work on the leader")

@@ -6,6 +6,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 /// A machine that counts its commands, in the node's store if it is given one.

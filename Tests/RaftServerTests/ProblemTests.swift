@@ -3,6 +3,7 @@ import RaftCore
 import RaftTestSupport
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("The list of problems")

@@ -2,7 +2,7 @@ import RaftCore
 import RaftJSON
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("A node's memory of the recent past")
 struct RecentActivityTests {

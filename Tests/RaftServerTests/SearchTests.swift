@@ -1,6 +1,6 @@
 import Foundation
+import RaftTestCluster
 import RaftTestSupport
-import RaftTesting
 import Testing
 
 @Suite("The test cluster's search, and its checks at the end")

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 extension Applier {
   /// Applies an entry with at most one operation. Returns its outcome.

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Counts that nodes tell each other")
 struct SharedCountTests {

@@ -1,4 +1,4 @@
-import RaftTesting
+import RaftTestCluster
 import Synchronization
 
 /// An application with one of the usual bugs, or with none. Each order is mailed once, expires after a second, and is

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import struct RaftServer.SnapshotPacing
+@testable import struct RaftReplica.SnapshotPacing
 
 @Suite("Bandwidth limit for snapshot chunks")
 struct SnapshotPacingTests {

@@ -5,7 +5,7 @@ import RaftTransport
 import Synchronization
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Checks that compare the states of replicas")
 struct StateCheckTests {

@@ -4,7 +4,9 @@ import RaftStore
 import RaftTestSupport
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
+@testable import RaftStateMachine
 
 /// A machine whose state depends on the order, revision and time of all its commands.
 private struct Digest: CodableStateMachine {

@@ -1,5 +1,5 @@
 import Dispatch
-import RaftTesting
+import RaftTestCluster
 import Synchronization
 import Testing
 

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The limit on bytes that are committed but not applied")
 struct UnappliedLimitTests {

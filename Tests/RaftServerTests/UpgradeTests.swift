@@ -3,7 +3,7 @@ import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("Upgrading a cluster node by node")
 struct UpgradeTests {

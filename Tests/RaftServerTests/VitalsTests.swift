@@ -1,6 +1,7 @@
 import RaftCore
 import Testing
 
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("The vital signs that nodes exchange")

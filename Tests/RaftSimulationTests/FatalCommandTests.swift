@@ -1,11 +1,12 @@
 import Foundation
 import RaftCore
+import RaftServer
 import RaftStore
 import RaftTestSupport
 import RaftTransport
 import Testing
 
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("A command that a machine can't apply", .long, .realTime)
 struct FatalCommandTests {

@@ -137,7 +137,8 @@ struct LogStoreTests {
     for after in 0...6 as ClosedRange<UInt64> {
       for through in after...6 {
         let entries = try store.entries(after: LogIndex(after), through: LogIndex(through))
-        #expect(entries?.map(\.id.index.rawValue) == Array((after..<through).map { $0 + 1 }))
+        let expected: [UInt64] = (after..<through).map { $0 + 1 }
+        #expect(entries?.map(\.id.index.rawValue) == expected)
       }
     }
     #expect(try store.entries(after: LogIndex(5), through: LogIndex(7)) == nil)

@@ -227,7 +227,8 @@ struct SegmentLogTests {
   func costs() throws {
     let folder = PowerlessFolder()
     let log = try SegmentLog(copying: MemoryBackend(), to: folder, segmentBytes: 40_000)
-    #expect(folder.files.values.map(\.live.count).reduce(0, +) <= 4_096)
+    let bytes: Int = folder.files.values.map(\.live.count).reduce(0, +)
+    #expect(bytes <= 4_096)
     var changes = 0
     folder.beforeChange = { _ in changes += 1 }
     for index in UInt64(1)...500 {

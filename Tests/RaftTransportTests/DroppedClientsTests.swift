@@ -11,7 +11,8 @@ struct DroppedClientsTests {
     #expect(logged == [0, 10, 20])
     let other = drops.note(.killed, of: "b", at: 25_000)
     #expect(other == "dropped client b: another client sent CLIENT KILL (killed, 1 since the start)")
-    #expect(drops.counts.map(\.1).filter { $0 > 0 } == [25, 1])
+    let counts: [UInt64] = drops.counts.map(\.1).filter { $0 > 0 }
+    #expect(counts == [25, 1])
   }
 
   @Test("idle time counts from the first sample after input or a wait")

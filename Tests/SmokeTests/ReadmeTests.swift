@@ -9,9 +9,10 @@ extension EndToEnd {
       let readme = try String(
         contentsOf: BuiltProduct.packageFolder.appending(path: "README.md"), encoding: .utf8)
       let blocks = readme.components(separatedBy: "```sh\n").dropFirst()
-      return blocks.flatMap { block in
-        (block.components(separatedBy: "```").first ?? "").split(separator: "\n").map(String.init)
-      }.filter { !$0.hasPrefix("make ") }
+      let scripts: [String] = blocks.map { $0.components(separatedBy: "```")[0] }
+      return scripts.flatMap { $0.split(separator: "\n") }.map { String($0) }.filter {
+        !$0.hasPrefix("make ")
+      }
     }
 
     @Test("start a cluster that answers, and that survives the loss of a node")

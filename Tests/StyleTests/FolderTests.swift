@@ -6,12 +6,12 @@ struct FolderTests {
   /// by `|` don't know each other.
   static let orders = [
     (
-      "RaftServer",
-      "Model Status Batches Rescue Machine|Codable Checks Disk Driving Cluster Host Operations "
-        + "Operations/Backups|Operations/Page Operations/HTTP Operations/Requests Replica"
+      "RaftReplica",
+      "Model Status Batches Rescue Machine|Codable Checks Disk Driving Cluster Host Operations Replica"
     ),
+    ("RaftServer", "Backups|Page HTTP Requests Replica"),
     ("RaftKVMachine", "Model Keyspace Types Commands Machine"),
-    ("RaftKV", "Users Clients Backups Redis|JSON|HTTP Node API"),
+    ("RaftKV", "Users Clients Redis|JSON|HTTP Node"),
   ]
 
   /// The names that a file declares.
@@ -50,7 +50,6 @@ struct FolderTests {
 
   private static func folder(of file: SourceTree.File) -> String? {
     let parts = file.path.split(separator: "/")
-    if parts.count > 4, parts[2] == "Operations" { return "Operations/\(parts[3])" }
     return parts.count > 3 ? String(parts[2]) : nil
   }
 
@@ -139,7 +138,7 @@ struct FolderTests {
   func errorTexts() {
     let inspection =
       /(?:hasPrefix|starts|contains|elementsEqual)\((?:with: )?"(?:ERR|WRONGTYPE|NO(?:GROUP|AUTH|PERM|SCRIPT)|WAITING|TRYAGAIN)\b|== \[?\.error\(/
-    for file in Self.ordered where !file.path.hasSuffix("/ReplySignal.swift") && !file.path.has("/API/") {
+    for file in Self.ordered where !file.path.hasSuffix("/ReplySignal.swift") {
       for (index, line) in file.lines.enumerated()
       where line.has("(\"") || line.has(": \"") || line.has(".error(") {
         #expect(!line.contains(inspection), "\(file.path):\(index + 1) depends on the text of an error")

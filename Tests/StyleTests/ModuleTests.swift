@@ -6,14 +6,14 @@ struct ModuleTests {
   private static let toolchain = [
     ("Darwin Glibc Musl", "RaftSystem"),
     ("Foundation FoundationEssentials", "RaftService"),
-    ("_Concurrency", "RaftTesting"),
+    ("_Concurrency", "RaftTestCluster"),
     (
       "Dispatch",
-      "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz RaftNodeSimulation"
+      "RaftSystem RaftTransport RaftReplica RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz RaftNodeSimulation"
     ),
     (
       "Synchronization",
-      "RaftSystem RaftStore RaftTransport RaftServer RaftKVMachine RaftKV RaftProcess RaftOperator RaftImport RaftTesting"
+      "RaftSystem RaftStore RaftTransport RaftReplica RaftServer RaftKVMachine RaftKVClient RaftKV RaftProcess RaftOperator RaftImport RaftTestCluster"
     ),
   ]
 
@@ -62,6 +62,39 @@ struct ModuleTests {
     }
   }
 
+  /// Returns the modules that have to be compiled before a module, directly or not.
+  private static func prerequisites(of module: String) -> Set<String> {
+    let imports = allowed.first { $0.module == module }?.imports ?? []
+    return imports.reduce(into: Set(imports)) { $0.formUnion(prerequisites(of: $1)) }
+  }
+
+  @Test(
+    "a module is compiled without those that it doesn't need",
+    arguments: [
+      ("RaftKVMachine", "RaftReplica RaftTransport"), ("RaftReplica", "RaftServer RaftBackup"),
+      ("RaftTestCluster", "RaftServer RaftBackup RaftKVMachine RaftScript"), ("RaftImport", "RaftKV"),
+    ])
+  func independence(_ module: String, _ others: String) {
+    let prerequisites = Self.prerequisites(of: module)
+    #expect(prerequisites.contains("RaftStateMachine"))
+    #expect(prerequisites.intersection(others.split(separator: " ").map(String.init)) == [])
+  }
+
+  @Test(
+    "the longest chain of modules below the executable, which no second CPU can share, has at most 90,000 lines"
+  )
+  func longestChain() {
+    var chains: [String: Int] = [:]
+    func chain(to module: String) -> Int {
+      if let known = chains[module] { return known }
+      let own = SourceTree.sources.filter { $0.module == module }.reduce(0) { $0 + $1.lines.count - 1 }
+      let below = Self.allowed.first { $0.module == module }?.imports.map(chain).max() ?? 0
+      chains[module] = own + below
+      return own + below
+    }
+    #expect((50_000...90_000).contains(chain(to: "raftnode")))
+  }
+
   @Test("a module is where the package says it is")
   func everyModuleHasSources() {
     for rule in Self.allowed {
@@ -86,7 +119,7 @@ struct ModuleTests {
       "RaftExplorer",
     ]
     .contains(file.module)
-      || ["Machine", "Driving", "Batches", "Cluster"].contains { file.path.contains("/RaftServer/\($0)/") }
+      || ["Machine", "Driving", "Batches", "Cluster"].contains { file.path.contains("/RaftReplica/\($0)/") }
   }
 
   @Test(

@@ -1,4 +1,4 @@
-import RaftTesting
+import RaftTestCluster
 import Testing
 
 @testable import JobService

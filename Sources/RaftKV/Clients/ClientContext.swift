@@ -36,9 +36,9 @@ final class ClientContext: @unchecked Sendable {
   ///   - budgetBytes: The size of the node's memory budget.
   init(bytesMax: Int, budgetBytes: Int, process: @escaping @Sendable () -> NodeUsage.Process?) {
     // A program that has lowered the limit has no memory to spare for the largest requests.
-    let isLowered = bytesMax < ClientMemory.defaultBytesMax
+    let isLowered = bytesMax < JSONProtocolOptions.defaultClientBytesMax
     // On a small node, the budget runs out before the default limit could protect anything.
-    let isLeftToBudget = bytesMax == ClientMemory.defaultBytesMax && budgetBytes < 2 << 30
+    let isLeftToBudget = bytesMax == JSONProtocolOptions.defaultClientBytesMax && budgetBytes < 2 << 30
     memory = ClientMemory(
       bytesMax: isLeftToBudget ? budgetBytes : bytesMax,
       extraBytesMax: isLowered ? 0 : 512 << 20)

@@ -43,9 +43,6 @@ final class ClientMemory: @unchecked Sendable {
   private(set) var bytes = 0
   private var origins: [UInt64: Origin] = [:]
 
-  /// The default limit.
-  static let defaultBytesMax = 256 << 20
-
   /// The memory that one connection may hold beside the limit, for a request or a reply of the largest size.
   private let extraBytesMax: Int
   /// That connection, which is the one that has held the most.

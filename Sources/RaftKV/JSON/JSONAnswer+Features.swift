@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVSupport
 import RaftText
 
 // The answers to the requests that ``FieldReader`` reads in JSONRequest+Features.swift.
@@ -167,14 +168,6 @@ extension JSONWriter {
       $0.field("cursor", plain: page.next?.hexadecimal)
       if let age { $0.field("age", age?.json ?? .null) }
     }
-  }
-
-  /// Writes the field with a key. If the key isn't valid UTF-8, writes its bytes in base64 under another name.
-  package mutating func write(key: Bytes) {
-    guard let text = String(validating: key, as: UTF8.self) else {
-      return field("key_base64", plain: key.base64)
-    }
-    field("key", text)
   }
 
   /// Makes room for a long value and the fields around it. Otherwise, the closing brace would double the buffer.

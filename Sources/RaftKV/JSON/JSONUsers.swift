@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVSupport
 
 /// A JSON client's request about users.
 package enum UserRequest: Hashable, Sendable {

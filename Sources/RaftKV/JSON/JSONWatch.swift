@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVSupport
 
 /// A client's request for a watch.
 package struct WatchRequest: Hashable, Sendable {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVSupport
 import RaftText
 
 /// ACL, which describes and changes users.

@@ -1,18 +1,17 @@
 import RaftCore
+import RaftKVSupport
 
 /// CLUSTER. The nodes are one shard with all slots. Its master is the leader, and no node ever redirects.
-package struct ClusterCommand {
+struct ClusterCommand {
   let topology: Topology
   /// Whether the client uses TLS.
   var isEncrypted = false
-
-  private static let slotCount = 16_384
 
   func reply(to request: Words) -> Reply {
     switch (request[1].lowered, request.count) {
     case ("myid", 2): return .bulk(topology.ownID)
     case ("myshardid", 2): return .bulk(topology.shardID)
-    case ("keyslot", 3): return .integer(Int64(Self.slot(of: request.slice(2))))
+    case ("keyslot", 3): return .integer(Int64(HashSlot.of(request.slice(2))))
     case ("info", 2): return Self.text(information.map { "\($0.0):\($0.1)\r\n" }.joined())
     case ("slots", 2): return topology.master.map(slots) ?? Self.down
     case ("shards", 2): return topology.master.map(shards) ?? Self.down
@@ -30,16 +29,16 @@ package struct ClusterCommand {
   }
 
   private static let down = Reply.error("CLUSTERDOWN This node knows no leader")
-  private static let range: [Reply] = [.integer(0), .integer(Int64(slotCount - 1))]
+  private static let range: [Reply] = [.integer(0), .integer(Int64(HashSlot.count - 1))]
 
   private static func text(_ text: String) -> Reply { .verbatim(format: "txt", text: Bytes(text.utf8)) }
 
   private var information: [(String, String)] {
-    let served = topology.master == nil ? 0 : Self.slotCount
+    let served = topology.master == nil ? 0 : HashSlot.count
     return [
-      ("cluster_state", served > 0 ? "ok" : "fail"), ("cluster_slots_assigned", "\(Self.slotCount)"),
+      ("cluster_state", served > 0 ? "ok" : "fail"), ("cluster_slots_assigned", "\(HashSlot.count)"),
       ("cluster_slots_ok", "\(served)"), ("cluster_slots_pfail", "0"),
-      ("cluster_slots_fail", "\(Self.slotCount - served)"),
+      ("cluster_slots_fail", "\(HashSlot.count - served)"),
       ("cluster_known_nodes", "\(topology.nodes.count)"),
       ("cluster_size", "1"), ("cluster_current_epoch", "\(topology.epoch)"),
       ("cluster_my_epoch", "\(topology.epoch)"),
@@ -79,27 +78,9 @@ package struct ClusterCommand {
     let start =
       "\(node.id) \(node.host):\(node.port)@\(node.port) \(node.id == topology.ownID ? "myself," : "")"
     guard node != master else {
-      return start + "master - 0 0 \(topology.epoch) connected 0-\(Self.slotCount - 1)"
+      return start + "master - 0 0 \(topology.epoch) connected 0-\(HashSlot.count - 1)"
     }
     let (flags, link) = node.isReachable ? ("slave", "connected") : ("slave,fail", "disconnected")
     return start + "\(flags) \(master.id) 0 0 \(topology.epoch) \(link)"
-  }
-
-  /// Returns the slot of a key, which is the CRC-16 of the key, or of its first part in braces.
-  package static func slot(of key: ArraySlice<UInt8>) -> Int {
-    var hashed = key
-    if let open = key.firstIndex(of: UInt8(ascii: "{")),
-      let close = key[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
-    {
-      hashed = key[open + 1..<close]
-    }
-    var sum: UInt16 = 0
-    for byte in hashed {
-      var mixed = sum >> 8 ^ UInt16(byte)
-      mixed ^= mixed >> 4
-      sum = sum << 8 ^ mixed << 12
-      sum ^= mixed << 5 ^ mixed
-    }
-    return Int(sum) % slotCount
   }
 }

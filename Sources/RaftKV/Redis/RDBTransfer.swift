@@ -1,5 +1,6 @@
 import Dispatch
 import RaftCore
+import RaftKVSupport
 import RaftServer
 import RaftStore
 import RaftTransport

@@ -110,8 +110,3 @@ extension KeyValueCall {
     return Channel(arguments[1], publishedBy: info.name)
   }
 }
-
-extension Bytes {
-  /// The word in lowercase, for comparison with the names of commands and options.
-  var lowered: String { keyword.lowercased() }
-}

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVSupport
 import RaftServer
 
 // The node that receives a change to a user applies the rules to the latest version of that user, hashes

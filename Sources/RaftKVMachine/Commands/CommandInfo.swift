@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 import Synchronization
 
 /// The definition of a command, with its properties and implementation.

@@ -1,4 +1,4 @@
-import RaftServer
+import RaftStateMachine
 
 extension FeatureLevel {
   /// The level from which the log may change ``ClusterSetting/redisMode``.

@@ -1,4 +1,4 @@
-import RaftServer
+import RaftStateMachine
 
 /// The notable things that the running command has done, in words. No result depends on them.
 struct Deeds: Sendable {

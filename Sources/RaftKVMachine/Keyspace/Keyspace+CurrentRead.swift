@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// The state of a read outside the log. While a log entry is applied, it is empty, so no replicated result depends on it.
 ///

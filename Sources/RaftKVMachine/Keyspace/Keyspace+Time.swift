@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 // Time is part of the data. Otherwise, expired keys could reappear after a restart.
 extension Keyspace {

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStore
 
-import class RaftServer.LongQuery
+import class RaftStateMachine.LongQuery
 import struct RaftSystem.ByteFiller
 
 /// A node's pairs, with the means to undo changes to them. They are in memory until the node provides its own store.

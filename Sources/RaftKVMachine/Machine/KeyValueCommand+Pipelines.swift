@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 extension KeyValueCommand {
   private static let stoppingMark = ReservedCall.marks(.resumable).call

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 // The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``ReservedCall``.
 

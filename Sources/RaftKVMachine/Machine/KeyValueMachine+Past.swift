@@ -1,6 +1,6 @@
 import RaftCore
 import RaftRDB
-import RaftServer
+import RaftStateMachine
 import RaftStore
 
 // What operators read from a machine that was rebuilt from a backup, outside of any cluster.

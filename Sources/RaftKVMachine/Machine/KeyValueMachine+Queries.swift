@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 // A query runs on the keyspace itself, because a copy would take longer than most reads. It changes only the meter and
 // caches, on which no later result depends.

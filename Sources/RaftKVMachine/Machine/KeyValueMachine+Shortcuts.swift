@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 import RaftStore
 
 /// The shortcuts of a replica's key-value machine, with its latest summary.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 extension KeyValueMachine {
   /// Writes all pairs in key order. Each pair is true, the key, and the value. False marks the end.

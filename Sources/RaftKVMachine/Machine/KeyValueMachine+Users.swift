@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 import RaftText
 
 // Rights are checked when data is accessed, that is, when a command is applied or a query is answered. So a

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 import RaftStore
 
 /// The replicated key-value store. It has isolated namespaces of keys. Namespaces and keys are bytes, and

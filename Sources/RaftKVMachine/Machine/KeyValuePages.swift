@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 import RaftStore
 
 /// A key's value, with the time at which it was read.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// An operation of feature level 6 or later that travels as a call of ``KeyValueCommand/run(_:watched:)``, because that public
 /// enum can't grow. Clients can't send one, since no command has such a name.

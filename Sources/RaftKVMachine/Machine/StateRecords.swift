@@ -1,7 +1,7 @@
 import RaftCore
 import RaftDigest
 import RaftJSON
-import RaftServer
+import RaftStateMachine
 import RaftStore
 import RaftText
 

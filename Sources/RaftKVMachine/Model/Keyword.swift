@@ -11,4 +11,7 @@ extension Collection where Element == UInt8 {
     guard count <= 64, allSatisfy({ $0 < 0x80 }) else { return "\u{FFFD}" }
     return String(decoding: self, as: UTF8.self)
   }
+
+  /// The word in lowercase, for comparison with the names of commands and options.
+  package var lowered: String { keyword.lowercased() }
 }

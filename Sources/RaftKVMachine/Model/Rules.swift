@@ -1,4 +1,4 @@
-import RaftServer
+import RaftStateMachine
 
 /// The rules by which a log entry runs, which are those of the time when it was written.
 ///

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// The budget for the work of one log entry or one batch of reads.
 ///

@@ -21,7 +21,8 @@ struct GeoPoint: Hashable {
   var hash: String {
     let number = GeoCell(containing: self, latitudeMax: 90).number
     let letters = Array("0123456789bcdefghjkmnpqrstuvwxyz")
-    return String((1...10).map { letters[Int(number >> UInt64(52 - 5 * $0) & 31)] }) + "0"
+    let shifts: StrideThrough<Int> = stride(from: 47, through: 2, by: -5)
+    return String(shifts.map { (shift: Int) -> Character in letters[Int((number >> shift) & 31)] }) + "0"
   }
 
   /// Returns the length of the shortest way to another place, in meters.

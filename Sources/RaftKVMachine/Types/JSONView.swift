@@ -1,6 +1,6 @@
 import RaftCore
 import RaftJSON
-import RaftServer
+import RaftStateMachine
 
 /// The JSON form of values. A hash is an object, and so is a sorted set, with the scores as values. A list is an array,
 /// and so is a set.

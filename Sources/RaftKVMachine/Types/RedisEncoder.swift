@@ -1,6 +1,6 @@
 import RaftCore
 import RaftRDB
-import RaftServer
+import RaftStateMachine
 
 /// Writes a value in the format of Redis, for DUMP and for exports.
 package enum RedisEncoder {

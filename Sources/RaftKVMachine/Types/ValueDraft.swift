@@ -1,5 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteFiller
+
 /// Bytes that can be read and changed one by one.
 package protocol EditableBytes {
   var count: Int { get }
@@ -16,7 +18,7 @@ extension Array: EditableBytes where Element == UInt8 {
     guard length > count else { return }
     // Growing by doubling would reserve 128 MiB to append one byte.
     if length >= WorkMeter.drawBytes { reserveCapacity(length) }
-    self += repeatElement(0, count: length - count)
+    append(zeros: length - count)
   }
 }
 

@@ -19,7 +19,7 @@ extension Replica {
   /// - Throws: ``ReplicaOptionsError`` if the schedule is invalid, or ``ReplicaError``. Below ``FeatureLevel`` 7, its
   ///   reason is ``ReplicaError/Reason/notSupportedYet``.
   public func scheduleBackups(_ schedule: BackupState.Schedule?) async throws {
-    guard host.options.servesOperators else {
+    guard hasOperatorService else {
       throw ReplicaOptionsError(faults: ["scheduling backups needs the option servesOperators"])
     }
     let change = BackupChange.schedule(try schedule?.validated())
@@ -33,7 +33,7 @@ extension Replica {
   public func saveSnapshot(to path: String) async throws {
     let copy: HeldSnapshot = try await ask { [self] in holdCurrentSnapshot(then: $0) }
     defer { loop.async { [self] in releaseSnapshot(copy.id) } }
-    let head = copy.head(takenAt: onLoop { timeOffset.date(of: proposalTime) })
+    let head = copy.head(takenAt: loop.run { timeOffset.date(of: proposalTime) })
     let file = try await onFileThread { SharedWriter(writer: try SnapshotFileWriter(path, head)) }
     while case let offset = file.writer.bytes, offset < copy.bytes {
       let piece: Bytes? = try await ask { [self] in readSnapshot(copy.id, from: offset, then: $0) }

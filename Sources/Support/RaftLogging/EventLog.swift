@@ -1,5 +1,5 @@
 import Logging
-import RaftServer
+import RaftReplica
 
 /// Converts the events of a replica to log lines.
 ///

@@ -97,4 +97,7 @@ extension Array where Element == UInt8 {
     let end = overwrite(from: start, fill)
     if end < count { removeLast(count - end) }
   }
+
+  /// Appends zeros. This module is optimized in debug builds too, where its callers would take seconds for a long value.
+  package mutating func append(zeros count: Int) { append(contentsOf: repeatElement(0, count: count)) }
 }

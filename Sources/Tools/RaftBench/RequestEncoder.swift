@@ -59,8 +59,9 @@ struct RequestEncoder {
       write = Template(command: plan.writeCommand, valueBytes: valueBytes)
       probe = Template(command: BenchPlan().readCommand, valueBytes: 0).bytes
     }
-    fours = (0..<10_000).flatMap { number in
-      [1_000, 100, 10, 1].map { UInt8(48 + number / $0 % 10) }
+    let powers: [Int] = [1_000, 100, 10, 1]
+    fours = (0..<10_000).flatMap { (number: Int) -> [UInt8] in
+      powers.map { (power: Int) -> UInt8 in UInt8(ascii: "0") + UInt8(number / power % 10) }
     }
   }
 

@@ -1,6 +1,6 @@
 import ArgumentParser
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftProcess
 import RaftStore

@@ -1,4 +1,4 @@
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftProcess
 import RaftRDB

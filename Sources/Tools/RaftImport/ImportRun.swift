@@ -1,9 +1,9 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftProcess
 import RaftRDB
-import RaftServer
+import RaftReplica
 import RaftTransport
 
 /// One import of Redis's data, or one comparison with it. Each way returns whether the cluster has all of that data.

@@ -1,8 +1,8 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftRDB
-import RaftServer
+import RaftReplica
 import RaftSystem
 
 /// The node that receives an import, over several pipelined connections. A node runs one group of a connection's

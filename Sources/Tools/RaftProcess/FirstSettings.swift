@@ -1,8 +1,8 @@
 import Logging
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftKVMachine
-import RaftServer
+import RaftReplica
 
 /// The first values of the cluster's settings, from the options of a node.
 package struct FirstSettings: Hashable, Sendable {

@@ -1,8 +1,8 @@
 import Dispatch
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftKVMachine
-import RaftServer
+import RaftReplica
 import RaftSystem
 import Synchronization
 

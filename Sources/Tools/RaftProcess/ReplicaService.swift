@@ -1,6 +1,6 @@
 import Logging
 import RaftLogging
-import RaftServer
+import RaftReplica
 import RaftSystem
 import RaftTransport
 

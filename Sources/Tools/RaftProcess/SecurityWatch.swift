@@ -1,7 +1,7 @@
 import Dispatch
 import Logging
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftSystem
 import RaftTransport
 

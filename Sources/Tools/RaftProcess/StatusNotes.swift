@@ -1,9 +1,9 @@
 import Dispatch
 import Logging
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftKVMachine
-import RaftServer
+import RaftReplica
 
 /// Decides what a node logs about lasting conditions, for which the replica has no events.
 package struct StatusNotes {

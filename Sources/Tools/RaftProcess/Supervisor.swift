@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 import RaftSystem
 
 /// Notifies the service manager of the node's state. systemd names a socket in `NOTIFY_SOCKET`, and accepts

@@ -2,6 +2,7 @@ import Logging
 import RaftCore
 import RaftKV
 import RaftKVMachine
+import RaftKVSupport
 import RaftOperator
 import RaftProcess
 import RaftServer

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// A state machine that lists its commands. Outcomes and answers are the length of the list.
 struct Journal: StateMachine {

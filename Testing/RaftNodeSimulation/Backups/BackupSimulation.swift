@@ -37,13 +37,13 @@ package final class BackupSimulation {
         (options.retainedEntries, options.snapshotEntries, options.stateBytes) = (8, 50, 16 << 10)
         (options.retainedBytesMax, options.logBytesMax) = (16 << 10, 32 << 10)
       }
-      machine.equip = { [stage] replica, system in
-        let workers = SimulatedWorkers(host: system.host, on: stage)
-        system.backups = workers
-        replica.observeChanges { [record = stage.record] in record.add($0) }
-        let runner = BackupRunner(of: replica) { line, _ in workers.note(line) }
-        return { withExtendedLifetime(runner) { workers.end() } }
-      }
+    }
+    cluster.hosts.equip = { [stage] replica, system in
+      let workers = SimulatedWorkers(host: system.host, on: stage)
+      system.backups = workers
+      replica.observeChanges { [record = stage.record] in record.add($0) }
+      let runner = BackupRunner(of: replica) { line, _ in workers.note(line) }
+      return { withExtendedLifetime(runner) { workers.end() } }
     }
   }
 

@@ -8,6 +8,8 @@ final class SimulatedHosts {
   private(set) var processes: [SimulatedProcess] = []
   /// The interval at which each node is asked for its status.
   var statusMilliseconds = 100
+  /// Adds parts to a node at each start.
+  var equip: SimulatedProcess.Equip?
   private let timeline: Timeline
   private let plan: NodePlan
   private let audit: NodeAudit?
@@ -31,7 +33,7 @@ final class SimulatedHosts {
   private func start(_ host: Int) -> SimulatedProcess {
     let system = SimulatedSystem(host: host, in: network, random: random.split())
     system.whenWritingInline = { [weak self] in self?.noteInlineWrite(on: host, until: $0) }
-    return SimulatedProcess(system, plan: plan, audit: audit)
+    return SimulatedProcess(system, plan: plan, audit: audit) { [weak self] in self?.equip?($0, $1) }
   }
 
   private func watch() {

@@ -10,6 +10,9 @@ import RaftTransport
 ///
 /// `@unchecked Sendable` because a simulation runs on one thread.
 final class SimulatedProcess: @unchecked Sendable {
+  /// Adds parts to a node at its start. Returns the action for its crash or end, which keeps those parts alive.
+  typealias Equip = (KeyValueReplica, SimulatedSystem) -> (() -> Void)?
+
   let system: SimulatedSystem
   /// Whether the process was killed or told to stop.
   private(set) var isEnding = false
@@ -19,6 +22,7 @@ final class SimulatedProcess: @unchecked Sendable {
   private let timeline: Timeline
   private var disk: SimulatedDisk?
   private let audit: NodeAudit?
+  private let equip: Equip
   private var loop: EventLoop?
   private var whenSafe: (() -> Void)?
   private var node: (replica: KeyValueReplica, clock: ExpiryClock, endParts: (() -> Void)?)?
@@ -26,8 +30,8 @@ final class SimulatedProcess: @unchecked Sendable {
   /// The size from which a command travels in parts.
   static let commandBytesMax = 8 << 10
 
-  init(_ system: SimulatedSystem, plan: NodePlan, audit: NodeAudit?) {
-    (self.system, timeline, self.audit) = (system, system.network.timeline, audit)
+  init(_ system: SimulatedSystem, plan: NodePlan, audit: NodeAudit?, equip: @escaping Equip) {
+    (self.system, timeline, self.audit, self.equip) = (system, system.network.timeline, audit, equip)
     let loop = SimulatedThread.makeLoop(in: system)
     self.loop = loop
     loop.async { [self] in
@@ -61,7 +65,7 @@ final class SimulatedProcess: @unchecked Sendable {
       peers: system.machine.peers.map(SocketNetwork.address), store: store,
       kind: disk == nil ? .memory : .durable,
       options: options, seed: system.random.next(), on: loop, clients: port.accept)
-    node = (replica, ExpiryClock(of: replica), system.machine.equip?(replica, system))
+    node = (replica, ExpiryClock(of: replica), equip(replica, system))
     replica.observeEvents { [weak self] in self?.note($0) }
     if let audit { replica.observeChanges { audit.check($0) } }
     if !plan.isCalm { replica.observeChecks { [weak self] in self?.note(check: $0) } }

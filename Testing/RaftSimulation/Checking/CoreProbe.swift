@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// A copy of a running node, on which inputs are tried that a run rarely produces at the right moment. Each of them
 /// could arrive in a real cluster. The run itself isn't affected.

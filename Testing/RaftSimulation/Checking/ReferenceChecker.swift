@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// Compares clients' answers with those of a reference machine that applies only the committed entries, one
 /// after another. Everything must appear to happen exactly once, in log order.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftTransport
 
 // Checks on batches that arrive very late. A connection rarely delays a batch until its leader is elected

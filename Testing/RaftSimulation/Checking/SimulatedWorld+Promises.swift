@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftTransport
 
 // Checks on what nodes promise each other, and on what they still know after a restart. A broken promise rarely

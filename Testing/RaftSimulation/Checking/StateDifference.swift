@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 extension CodedDifference {
   /// Compares the answer of a `Codable` machine, which is its whole state, with the closest one that it may have

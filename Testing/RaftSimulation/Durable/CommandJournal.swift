@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// The transactions of a reference machine in its own files, which note each command.
 ///

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 
 /// Checks that a `DurableStateMachine` keeps its promises, and names the first one that it breaks.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 
 /// Runs the commands of a simulation again in new folders, for the checks that need copies of a machine.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 
 /// A machine that is open in a temporary folder.

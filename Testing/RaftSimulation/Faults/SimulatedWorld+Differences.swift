@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 
 // Checks of the replicas' states. The world changes a state behind the back of the log, and plays the operator

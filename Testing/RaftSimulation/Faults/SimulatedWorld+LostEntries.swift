@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 // Hosts whose log has lost its end. Most know it when they start. Some don't, like a node whose folder was
 // restored from a copy, and learn it from the leader.

@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 
 /// A rule that every command must keep.
 struct Invariant<Machine: StateMachine>: Sendable {

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// The reference machine of a run. It behaves like `Machine`, and checks the invariants at every command.
 struct ObservedMachine<Machine: StateMachine>: StateMachine {

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// The machine that a ``Simulation`` of a `CodableStateMachine` runs. It stores the same bytes as a real replica.
 public struct SimulatedMachine<State: CodableStateMachine>: StateMachine, CustomStringConvertible {

@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 
 /// One committed command and its effect, as an invariant sees them.
 public struct SimulatedStep<State, Command, Outcome> {

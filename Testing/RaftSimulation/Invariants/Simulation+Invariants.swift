@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 
 extension Simulation {
   /// Returns this simulation with a rule that every committed command must keep.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 // Upgrades of hosts, to a higher feature level or to the next version of the machine.
 

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// The rules that two versions of a machine must keep to run in one cluster.
 ///

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 
 /// The machine of a host that runs either the old or the new code. A simulated world has one type of machine,

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 
 /// The default state machine for simulations. It holds numbered registers that clients can write, compare and

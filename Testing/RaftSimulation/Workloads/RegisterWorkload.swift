@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// The simulation that tests this project. Clients write unique values to a few registers, compare and set
 /// them, add to counters, and read.

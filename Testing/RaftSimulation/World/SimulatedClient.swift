@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// A client that runs one operation at a time. Within its session, it retries operations whose outcome is
 /// unknown.

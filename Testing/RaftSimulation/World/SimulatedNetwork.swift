@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftTransport
 
 /// An event scheduled for a tick.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 
 /// A host of the simulated world, with its disk, its clocks, and the process running on it, if any.

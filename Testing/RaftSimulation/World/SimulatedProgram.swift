@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 /// The code that the hosts and clients of a simulated world run.
 struct SimulatedProgram<Machine: StateMachine> {

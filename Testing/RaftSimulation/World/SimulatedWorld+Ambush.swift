@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftTransport
 
 // Faults that strike at the worst moment.

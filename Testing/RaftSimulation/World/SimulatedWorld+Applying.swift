@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 extension SimulatedWorld {
   /// Sometimes lends out a process's state machine for a while, and takes it back when its time is over. Everything

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 // The availability rules. A node that is in contact with a working leader must answer its writes, whatever
 // happened before and whatever happens to a minority. In a quiet period, there must also be such a leader.

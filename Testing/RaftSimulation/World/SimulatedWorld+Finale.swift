@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 // The end of a run. The simulator heals part of the cluster, which must recover, and then the rest. Finally
 // it checks everything.

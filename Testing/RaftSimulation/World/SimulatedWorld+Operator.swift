@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 // The operator of a simulated cluster. The operator decides which hosts should be members, and makes the
 // changes through the leader.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 // The shell's part of reads. The driver decides, and the simulation draws how long each query takes.
 

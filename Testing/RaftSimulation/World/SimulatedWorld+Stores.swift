@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftReplica
 
 // The operator of a cluster that mixes members with and without disks.
 

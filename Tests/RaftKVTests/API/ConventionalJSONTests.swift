@@ -4,6 +4,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVClient
 
 @Suite("Conventional JSON", .realTime, .timeLimit(.minutes(2)))
 struct ConventionalJSONTests {

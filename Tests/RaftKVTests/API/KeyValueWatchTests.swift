@@ -4,6 +4,7 @@ import RaftTesting
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVClient
 
 @Suite("The watches of a KeyValueStore")
 struct KeyValueWatchTests {

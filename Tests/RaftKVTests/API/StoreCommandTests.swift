@@ -3,6 +3,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVClient
 
 extension KeyValueStore {
   @discardableResult

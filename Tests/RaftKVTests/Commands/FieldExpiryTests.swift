@@ -3,7 +3,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The expiry of the fields of hashes")
 struct FieldExpiryTests {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVSupport
 import RaftServer
 import Testing
 

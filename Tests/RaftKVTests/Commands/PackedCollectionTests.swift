@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKVMachine
+@testable import RaftReplica
 @testable import RaftServer
 
 @Suite("Small collections are packed into the record of their key")

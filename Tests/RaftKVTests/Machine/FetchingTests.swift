@@ -8,6 +8,7 @@ import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftReplica
 @testable import RaftServer
 
 /// A device that remembers which keys were read.

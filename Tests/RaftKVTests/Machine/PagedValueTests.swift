@@ -1,10 +1,11 @@
 import RaftCore
+import RaftKVSupport
 import RaftStore
 import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 /// The model is a replica at level 7, which keeps each value in one record.
 @Suite("Long values in pages")

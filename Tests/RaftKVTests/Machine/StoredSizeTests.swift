@@ -3,7 +3,7 @@ import RaftStore
 import Testing
 
 @testable import RaftKVMachine
-@testable import RaftServer
+@testable import RaftReplica
 
 @Suite("The counted size of the data is its stored size")
 struct StoredSizeTests {

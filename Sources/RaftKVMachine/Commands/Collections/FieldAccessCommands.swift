@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// The commands of Redis 8 that read or write the fields of a hash, and change their lifetime in the same step.
 enum FieldAccessCommands {

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// The commands of Redis 7.4 for the expiry of the fields of hashes. Each one answers with a number for each field.
 enum FieldExpiryCommands {

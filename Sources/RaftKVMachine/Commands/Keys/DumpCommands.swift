@@ -1,6 +1,6 @@
 import RaftCore
 import RaftRDB
-import RaftServer
+import RaftStateMachine
 
 /// DUMP and RESTORE, which copy a value to another key, also between clusters and to and from Redis. Version 0.3 had
 /// only a format of its own, which remains for Bloom filters. It consists of a mark, the kind of the value, the value or

@@ -1,6 +1,6 @@
 import RaftCore
 import RaftRDB
-import RaftServer
+import RaftStateMachine
 
 /// The dump of a hash whose fields expire, for which the format of Redis 7.0 has no room. It consists of a mark,
 /// each field with its value and its expiry (0 for none), and a checksum.

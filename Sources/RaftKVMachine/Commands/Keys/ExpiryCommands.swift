@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// The commands for the expiry of keys.
 enum ExpiryCommands {

@@ -1,6 +1,6 @@
 import RaftCore
 import RaftRDB
-import RaftServer
+import RaftStateMachine
 
 /// The dumps that Redis writes and reads.
 enum RedisDump {

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 extension WorkMeter {
   /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request

@@ -1,4 +1,4 @@
-import RaftServer
+import RaftStateMachine
 
 /// The thing that a rule for commands names after its `+` or `-`.
 package enum RuleTarget {

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// A user's stored passwords and rules.
 ///

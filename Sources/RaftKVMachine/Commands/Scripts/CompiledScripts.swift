@@ -1,7 +1,7 @@
 import RaftCore
 import RaftDigest
 import RaftScript
-import RaftServer
+import RaftStateMachine
 import RaftText
 import Synchronization
 

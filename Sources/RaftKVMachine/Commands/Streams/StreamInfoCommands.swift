@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// XINFO, which describes streams and groups.
 enum StreamInfoCommands {

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// The commands for entries that consumers have received but not acknowledged.
 enum StreamPendingCommands {

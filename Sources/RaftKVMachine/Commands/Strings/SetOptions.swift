@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftStateMachine
 
 /// The unit of a duration.
 enum TimeUnit {

@@ -1,9 +1,9 @@
 import ArgumentParser
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftProcess
-import RaftServer
+import RaftReplica
 import RaftSystem
 import RaftText
 

@@ -1,8 +1,8 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftProcess
-import RaftServer
+import RaftReplica
 import RaftText
 
 /// Writes saved keys to a running cluster where they differ. Each key changes atomically, and one that the cluster

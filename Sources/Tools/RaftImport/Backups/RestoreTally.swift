@@ -1,7 +1,7 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftOperator
-import RaftServer
+import RaftReplica
 import RaftText
 
 /// The results of an import from a backup, or of an undo.

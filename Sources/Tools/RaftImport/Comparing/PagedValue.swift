@@ -1,5 +1,5 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftRDB
 
 /// Reads the items of one value with ordinary commands, about a mebibyte at a time. If the server refuses a command,

@@ -2,7 +2,7 @@ import RaftCore
 import RaftOperator
 import RaftProcess
 import RaftRDB
-import RaftServer
+import RaftReplica
 
 /// Compares the cluster once with a file or a server, and names the differences. It changes nothing.
 final class SingleComparison {

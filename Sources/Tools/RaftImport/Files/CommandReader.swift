@@ -1,5 +1,5 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftRDB
 
 /// Reads the words of the commands in an append-only file, and passes over those that no node would take.

@@ -1,5 +1,6 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
+import RaftKVSupport
 import RaftOperator
 import RaftStore
 import RaftSystem

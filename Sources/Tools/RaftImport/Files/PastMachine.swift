@@ -2,7 +2,7 @@ import RaftCore
 import RaftKVMachine
 import RaftProcess
 import RaftRDB
-import RaftServer
+import RaftReplica
 
 /// A key-value machine in memory, whose clock stands in 1989, so that nothing expires in it. Counter-example to the
 /// real time: a session got one minute yesterday, was then renewed for a week, and is lost.

@@ -1,7 +1,7 @@
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftProcess
-import RaftServer
+import RaftReplica
 import RaftSystem
 import Synchronization
 

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftOperator
 import RaftProcess
 import RaftRDB

@@ -1,5 +1,6 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
+import RaftKVSupport
 import RaftOperator
 import RaftRDB
 import RaftTransport
@@ -16,7 +17,6 @@ final class SourceShards {
   }
 
   static let slotsMove = "slots of the Redis Cluster are moving"
-  private static let slotCount = 16_384
   private static let listing = [Bytes](command: "CLUSTER NODES")
 
   let patience: SourcePatience
@@ -68,7 +68,7 @@ final class SourceShards {
   var isCluster: Bool { probes[0].mode == "cluster" }
   var databaseCount: UInt64? { probes[0].databaseCount }
 
-  func shard(of key: RDBKey) -> Int { owners.isEmpty ? 0 : owners[ClusterCommand.slot(of: key.name[...])] }
+  func shard(of key: RDBKey) -> Int { owners.isEmpty ? 0 : owners[HashSlot.of(key.name[...])] }
 
   /// Returns the libraries of all shards.
   func libraries() throws -> [Library] {
@@ -106,7 +106,7 @@ final class SourceShards {
   /// - Returns: Whether a slot has another owner than before.
   func refresh() throws -> Bool {
     guard !ids.isEmpty else { return false }
-    var (next, isMoving) = (owners.isEmpty ? [Int](repeating: 0, count: Self.slotCount) : owners, false)
+    var (next, isMoving) = (owners.isEmpty ? [Int](repeating: 0, count: HashSlot.count) : owners, false)
     for (shard, probe) in probes.enumerated() {
       for primary in try Self.primaries(knownTo: probe) {
         guard ids.contains(primary.id) || primary.slots.isEmpty else {
@@ -148,7 +148,7 @@ final class SourceShards {
       else { return nil }
       let slots = words.dropFirst(8).compactMap { word -> ClosedRange<Int>? in
         let ends = word.hasPrefix("[") ? [] : word.split(separator: "-").compactMap { Int($0) }
-        guard let low = ends.min(), let high = ends.max(), high < slotCount else { return nil }
+        guard let low = ends.min(), let high = ends.max(), high < HashSlot.count else { return nil }
         return low...high
       }
       return Primary(

@@ -1,4 +1,4 @@
-import RaftKV
+import RaftKVClient
 
 /// Takes a blocking request from node to node, with the `NodeChoice` and the `RetryPolicy` of a `KeyValueStore`. Each node gets
 /// one attempt, because a person or a script waits for the result.

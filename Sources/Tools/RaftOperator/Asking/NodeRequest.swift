@@ -1,5 +1,5 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftServer
 
 /// A request to a node, as JSON text. It contains values as they were written, because parsing numbers would

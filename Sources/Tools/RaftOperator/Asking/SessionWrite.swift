@@ -1,4 +1,4 @@
-import RaftKV
+import RaftKVClient
 import RaftServer
 
 /// Sends a write in a session of its own, so that the next node can repeat it, and it still runs once.

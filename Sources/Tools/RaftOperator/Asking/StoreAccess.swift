@@ -1,6 +1,6 @@
 import Dispatch
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftProcess
 import RaftSystem
 import Synchronization

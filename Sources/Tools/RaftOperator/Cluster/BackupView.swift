@@ -1,6 +1,6 @@
 import RaftBackup
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftServer
 
 /// The schedule of backups and its results, as a node reports them.

@@ -1,4 +1,4 @@
-import RaftKV
+import RaftKVClient
 import RaftServer
 
 /// Finds the first keys in which two nodes differ. It compares digests of ever smaller ranges, so no value

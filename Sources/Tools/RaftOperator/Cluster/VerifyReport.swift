@@ -102,10 +102,12 @@ struct VerifyReport {
 extension StateCheckStatus.Check {
   /// The addresses of the members with equal digests. The majority comes first, or else the largest group.
   var groups: [[String]] {
-    Dictionary(grouping: members.filter { $0.digest != nil }, by: \.digest).values
-      .map { (rank: ($0[0].isOutvoted ? 1 : 0, -$0.count), addresses: $0.map(\.address).sorted()) }
-      .sorted { ($0.rank.0, $0.rank.1, $0.addresses[0]) < ($1.rank.0, $1.rank.1, $1.addresses[0]) }
-      .map(\.addresses)
+    let groups = Dictionary(grouping: members.filter { $0.digest != nil }, by: \.digest).values
+    let ranked = groups.map { group -> (rank: (Int, Int, String), addresses: [String]) in
+      let addresses: [String] = group.map(\.address).sorted()
+      return ((group[0].isOutvoted ? 1 : 0, -group.count, addresses[0]), addresses)
+    }
+    return ranked.sorted { $0.rank < $1.rank }.map(\.addresses)
   }
 
   /// Returns the commands that give all members the data of the first group.

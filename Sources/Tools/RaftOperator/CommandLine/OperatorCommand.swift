@@ -1,5 +1,5 @@
 import ArgumentParser
-import RaftKV
+import RaftKVClient
 import RaftProcess
 import RaftServer
 import RaftStore

@@ -1,7 +1,7 @@
 import ArgumentParser
 import RaftBackup
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftProcess
 import RaftServer
 import RaftSystem

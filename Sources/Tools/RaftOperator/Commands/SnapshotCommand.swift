@@ -1,6 +1,6 @@
 import ArgumentParser
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftProcess
 import RaftServer
 import RaftStore

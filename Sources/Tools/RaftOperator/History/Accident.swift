@@ -1,5 +1,5 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftServer
 
 /// The keys that some commands have changed, and what has happened to them since.

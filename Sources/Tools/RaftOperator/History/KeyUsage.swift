@@ -1,5 +1,5 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 
 /// The keys that a write may change, and those that decide what it does. In doubt, a key counts as both.
 struct KeyUsage {

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftServer
 
 /// What a replayed command has done. It comes from the machine, so it includes the calls of scripts.

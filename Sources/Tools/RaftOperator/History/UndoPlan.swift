@@ -1,6 +1,7 @@
 import RaftBackup
 import RaftCore
-import RaftKV
+import RaftKVClient
+import RaftKVSupport
 import RaftProcess
 import RaftServer
 import RaftStore

@@ -1,6 +1,6 @@
 import RaftCore
 import RaftDigest
-import RaftKV
+import RaftKVClient
 
 /// The state that an import gives to a key of the cluster.
 package struct WantedKey {

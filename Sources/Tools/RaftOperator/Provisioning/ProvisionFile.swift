@@ -1,8 +1,9 @@
 import ArgumentParser
 import RaftBackup
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftKVMachine
+import RaftKVSupport
 import RaftProcess
 import RaftServer
 import RaftSystem

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Dispatch
-import RaftKV
+import RaftKVClient
 import RaftSystem
 import Synchronization
 

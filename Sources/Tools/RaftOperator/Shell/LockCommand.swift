@@ -1,6 +1,6 @@
 import ArgumentParser
 import Dispatch
-import RaftKV
+import RaftKVClient
 import RaftProcess
 import RaftServer
 import RaftSystem

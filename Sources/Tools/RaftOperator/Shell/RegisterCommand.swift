@@ -1,7 +1,7 @@
 import ArgumentParser
 import Dispatch
 import RaftCore
-import RaftKV
+import RaftKVClient
 import RaftProcess
 import RaftSystem
 

@@ -1,6 +1,7 @@
 import ArgumentParser
 import RaftCore
-import RaftKV
+import RaftKVClient
+import RaftKVSupport
 import RaftProcess
 import RaftSystem
 

@@ -1,4 +1,0 @@
-import RaftServer
-
-/// A replica of the key-value store.
-public typealias KeyValueReplica = Replica<KeyValueMachine>

@@ -1,0 +1,4 @@
+import RaftReplica
+
+/// A replica of the key-value store.
+public typealias KeyValueReplica = Replica<KeyValueMachine>

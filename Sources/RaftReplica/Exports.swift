@@ -1,0 +1,3 @@
+// Because of these exports, programs only need `import RaftReplica`.
+@_exported import RaftCore
+@_exported import RaftStateMachine

@@ -1,0 +1,487 @@
+import DequeModule
+import RaftCore
+import RaftStore
+import RaftSystem
+import RaftTransport
+
+/// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers. Every other concern is
+/// a part with private state, which reaches the host only through the ``HostContext``. Only ``machine`` and the waiting
+/// callers know the type of the state machine.
+///
+/// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
+/// point checks.
+final class ReplicaHost: HostInputs, @unchecked Sendable {
+  typealias WriteHandler = (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
+
+  let loop: EventLoop
+  let options: ReplicaOptions
+  var applyClock = ApplyClock()
+  let address: String
+  let transport: DispatchTransport
+  let report: @Sendable (ReplicaEvent) -> Void
+  let observers = Observers()
+  /// The cluster's membership and its changes.
+  var cluster: Cluster
+  let disk: DiskQueue
+  var appliedNote: AppliedNote?
+  let measurements = Measurements()
+  let activity = RecentActivity()
+  let ownDeliveries = OwnDeliveries()
+  /// The number of tasks that the store is performing or has queued.
+  var tasksUnderWay = 0
+  /// The file that records the other members; nil if none was configured.
+  let memberFile: MemberFile?
+  let clusterAlarm = Alarm()
+  /// The progress of reapplying the log after a restart; nil once that is done.
+  var replay: Replay? { didSet { noticeAvailability() } }
+  private(set) var accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
+
+  /// The driver; nil while the node isn't in a cluster, and after it has stopped.
+  var running: Running? {
+    didSet {
+      context.driverDidChange(to: running)
+      noticeAvailability()
+    }
+  }
+  /// The number of earlier drivers. Each driver's tickets start over.
+  private(set) var driversEnded = 0
+  let shutdown = Shutdown()
+  let space: DiskSpace
+  let memory: ReplicaMemory
+  /// The committed ``FeatureLevel`` as of the last flush.
+  var committedLevel = FeatureLevel.lowest
+  var dataPolicy = DataPolicy()
+  var isTestingBackups = false
+
+  let progress = ProgressWatch()
+  /// The revision of the write whose handler is running.
+  private(set) var endingRevision: UInt64?
+
+  /// The callers waiting for a write, by ticket.
+  var writers = TicketTable<WriteWaiter>()
+  /// The callers waiting for a read, by ticket.
+  var readers = TicketTable<PendingRead>()
+  let readAhead: ReadAhead
+  let machine: any HostedMachine
+  /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
+  var isMachineBusy = false
+  /// Whether the last flush has left the committed entries for the next one.
+  var isApplyingPutOff = false
+  var awaitingMachine: [() -> Void] = []
+  /// The tickets whose callers were cancelled since the last flush.
+  private var cancelled: Set<UInt64> = []
+  private(set) var isFlushScheduled = false
+  /// Whether the driver has got the time since that flush was scheduled.
+  private var hasTurnBegun = false
+  /// The latest reading of the loop's clock, in nanoseconds.
+  private(set) var latestTime: UInt64 = 0
+  /// The action that ``scheduleFlush()`` posts. It is made once, because it's needed in every turn.
+  private lazy var scheduledFlush: @Sendable () -> Void = { [weak self] in self?.flushAsScheduled() }
+  /// The actions that submit the requests which servers have gathered in this turn.
+  var gatherers: [() -> Void] = []
+  let flushAlarm = Alarm()
+
+  // The parts.
+  let context: HostContext
+  var heartbeats: Heartbeats
+  let archivableLog: ArchivableLog
+  let certificates: CertificateMonitor
+  let clock: ClusterClock
+  let counts: CountExchange
+  let driverFactory: DriverFactory
+  let duplicates: DuplicateDetector
+  let longReads: LongReads
+  private let shedder: MemoryShedder
+  let members: MemberAdministration
+  let prefetcher: Prefetcher
+  let readiness: ReadinessWatch
+  let recorder: ActivityRecorder
+  let reporter: StatusReporter
+  let safeStop: SafeStopCoordinator
+  let snapshots: SnapshotExporter
+  let timeouts: TimeoutTuner
+  let vitals: VitalsExchange
+
+  var status: NodeStatus { reporter.status(in: cluster, dataPolicy: dataPolicy) }
+  var isStopped: Bool { shutdown.isStopped }
+  var dataSize: DataSize { space.dataSize }
+
+  init<Machine>(
+    opened: OpenedStore<Machine>, machine: MachineAccess<Machine>, address: String, peers: [String],
+    memberFile: MemberFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop,
+    report: @escaping @Sendable (ReplicaEvent) -> Void
+  ) {
+    self.loop = loop
+    self.options = options
+    self.address = address
+    self.report = { [observers, journal = activity.journal] in
+      journal.add($0, at: loop.wallMilliseconds)
+      report($0)
+      observers.report($0)
+      if $0 == .stopped { machine.endChanges() }
+    }
+    self.machine = machine
+    appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedNote(in: $0) } : nil
+    disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
+    var random = random
+    // Two lives of a real node must differ, even with a fixed seed.
+    let boot = loop.world == nil ? UInt64.random(in: 0 ... .max) : random.next()
+    cluster = Cluster(
+      opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil,
+      peers: peers, file: memberFile.map { Cluster.Record(note: $0.note, isDamaged: $0.isDamaged) },
+      options: options, seed: random.next())
+    transport = DispatchTransport(loop: loop, options: options.transport, seed: random.next())
+    self.memberFile = memberFile
+    readAhead = ReadAhead(beside: loop)
+    memory = ReplicaMemory(on: loop)
+    space = DiskSpace(options, loop: loop, report: self.report)
+    context = HostContext(
+      loop: loop, options: options, address: address, identity: cluster.identity, transport: transport,
+      shutdown: shutdown, report: self.report)
+    heartbeats = Heartbeats(context, space: space)
+    archivableLog = ArchivableLog(context, disk: disk, machine: machine, shutdown: shutdown)
+    certificates = CertificateMonitor(context)
+    clock = ClusterClock(context, machine: machine)
+    counts = CountExchange(context, ownDeliveries: ownDeliveries)
+    driverFactory = DriverFactory(
+      context, blank: machine.blank, applier: opened.applier, directory: opened.folder, random: random)
+    duplicates = DuplicateDetector(context)
+    longReads = LongReads(loop: loop, budget: memory.budget)
+    shedder = MemoryShedder(context, budget: memory.budget)
+    members = MemberAdministration(context, measurements: measurements)
+    prefetcher = Prefetcher(context, readAhead: readAhead, machine: machine)
+    readiness = ReadinessWatch(context)
+    recorder = ActivityRecorder(
+      context, activity: activity, measurements: measurements, space: space, memory: memory,
+      notable: observers.notable)
+    safeStop = SafeStopCoordinator(context, notable: observers.notable)
+    snapshots = SnapshotExporter(
+      context, shutdown: shutdown, held: HeldSnapshots(disk, loop: loop, notices: observers.checks))
+    timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
+    vitals = VitalsExchange(context, measurements: measurements, space: space, readiness: readiness)
+    reporter = StatusReporter(
+      context, measurements: measurements, disk: disk, space: space, clock: clock, vitals: vitals,
+      duplicates: duplicates, safeStop: safeStop, certificates: certificates, timeouts: timeouts)
+    attachParts()
+  }
+
+  private func attachParts() {
+    context.attach(to: self)
+    flushAlarm.action = { [weak self] due in
+      self?.noteDelay(ofTimerAt: due)
+      self?.flush()
+    }
+    clusterAlarm.action = { [weak self] _ in self?.withCluster { _ in } }
+  }
+
+  /// Opens the port and starts looking for the peers.
+  func start(
+    on endpoint: Endpoint, security: TransportSecurity?,
+    accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
+  ) throws(TransportError) {
+    loop.preconditionOnLoop()
+    self.accept = accept
+    if options.operatorService != nil, !machine.hasShortcuts { measurements.measureCalls() }
+    counts.start()
+    transport.delegate = self
+    transport.whileArriving = { [weak self] in
+      if let self, cluster.isFellow($0.peer) { timeouts.note($0) }
+    }
+    // The interrupted flush has not sent its frames or set its timer yet.
+    loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
+    if let security { certificates.protect(by: security) }
+    transport.setIdentity(cluster.identity)
+    try transport.listen(on: endpoint)
+    if let memberFile, memberFile.isDamaged {
+      report(
+        .hintFailed(
+          reason:
+            "\(memberFile.path) is empty or damaged, so this node can only join a "
+            + "running cluster, not bootstrap one. Give it the address of a member in "
+            + "--peers. If no node has data left, remove the file and restart the node"))
+    }
+    withCluster { $0.start() }
+    beat()
+  }
+
+  // MARK: - Requests
+
+  /// Accepts a write. Returns its ticket, or nil if it has ended already.
+  @discardableResult
+  func write(
+    _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
+    within milliseconds: UInt64?, clients: Int = 1, encoded: Bytes? = nil, isSurelyReadable: Bool = false,
+    command: (inout ByteWriter) -> Void = { _ in },
+    then handler: @escaping WriteHandler
+  ) -> UInt64? {
+    loop.preconditionOnLoop()
+    guard refusal == nil, let running else {
+      measurements.metrics.refusedWrites &+= UInt64(clients)
+      handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
+      return nil
+    }
+    beginInput(running)
+    let ticket = running.driver.submit(
+      kind, session: session, level: level, version: version, within: milliseconds, encoded: encoded,
+      isSurelyReadable: isSurelyReadable, command: command)
+    writers.add(WriteWaiter(begunAt: latestTime, clients: clients, handler), under: ticket)
+    measurements.metrics.pendingWrites += clients
+    return ticket
+  }
+
+  /// The number of chunks from which freeing a command would hold up the loop.
+  private static var manyPieces: Int { 100_000 }
+
+  /// Accepts a command that is larger than an entry.
+  func write(
+    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
+    then handler: @escaping WriteHandler
+  ) {
+    loop.preconditionOnLoop()
+    guard refusal == nil, let running else {
+      measurements.metrics.refusedWrites &+= 1
+      return handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
+    }
+    beginInput(running)
+    let ticket = running.driver.submit(
+      pieces, session: session, level: level, version: version, within: milliseconds)
+    let many = pieces.count >= Self.manyPieces ? pieces : nil
+    let waiter = WriteWaiter(begunAt: latestTime) { result in
+      if let many { SystemMemory.releaseLater(many) }
+      handler(result)
+    }
+    writers.add(waiter, under: ticket)
+    measurements.metrics.pendingWrites += 1
+  }
+
+  /// Ends a request in the next flush, as if its deadline had passed.
+  func cancel(_ ticket: UInt64?) {
+    guard let ticket, running != nil else { return }
+    cancelled.insert(ticket)
+    scheduleFlush()
+  }
+
+  /// Calls the handler when a membership change or a tick has ended.
+  func whenEnded(_ ticket: UInt64, then handler: @escaping (Result<Void, ReplicaError>) -> Void) {
+    writers.add(WriteWaiter { handler($0.map { _ in }) }, under: ticket)
+  }
+
+  /// The reason to reject all requests right now. A joining node could answer a read only after catching up,
+  /// however long that takes, while every other node answers at once.
+  var refusal: ReplicaError.Reason? {
+    if shutdown.isDraining || cluster.around.isGone && !isMember(identity.node) { return .stopping }
+    return cluster.around.isJoining ? .notReady : nil
+  }
+
+  var reasonNotRunning: ReplicaError.Reason { shutdown.hasBegun ? .stopping : .notReady }
+
+  // MARK: - Readiness
+
+  var lifecycle: ReadinessWatch.Lifecycle {
+    ReadinessWatch.Lifecycle(
+      isJoining: cluster.around.isJoining, isReplaying: replay != nil, isRemoved: cluster.around.isGone,
+      isStopping: shutdown.hasBegun)
+  }
+
+  /// Calls the handler as soon as the replica can serve requests, once it is certain that it never will, or
+  /// after the timeout.
+  ///
+  /// - Returns: A function that ends the wait at once.
+  func whenReady(
+    within milliseconds: UInt64?, _ handler: @escaping (Result<Void, ReplicaError>) -> Void
+  ) -> () -> Void {
+    loop.preconditionOnLoop()
+    let giveUp = readiness.wait(within: milliseconds, handler)
+    noticeReadiness()
+    return giveUp
+  }
+
+  /// Calls the waiting handlers if the replica's readiness is known.
+  func noticeReadiness() {
+    if readiness.hasWaiters { readiness.endWaitsIfKnown(in: lifecycle) }
+  }
+
+  // MARK: - The loop
+
+  /// Returns the time in milliseconds, and updates ``latestTime``.
+  @discardableResult
+  func readClock() -> UInt64 {
+    latestTime = loop.nanoseconds
+    return latestTime / 1_000_000
+  }
+
+  var moment: Moment {
+    Moment(
+      ticks: Ticks(readClock() / UInt64(options.tickMilliseconds)),
+      wallMilliseconds: loop.wallMilliseconds)
+  }
+
+  /// Passes the current time to the driver, then runs one input. The flush comes after the loop's other
+  /// pending events, so that they share one batch.
+  func withDriver<Result>(_ input: (inout Driver) -> Result) -> Result? {
+    guard let running else { return nil }
+    running.driver.advance(to: moment)
+    scheduleFlush()
+    return input(&running.driver)
+  }
+
+  /// Passes the current time to the driver before a request. Requests in the same turn of the loop share one
+  /// timestamp.
+  func beginInput(_ running: Running) {
+    guard !hasTurnBegun else { return }
+    hasTurnBegun = true
+    running.driver.advance(to: moment)
+    scheduleFlush()
+  }
+
+  func scheduleFlush() {
+    guard !isFlushScheduled else { return }
+    isFlushScheduled = true
+    loop.async(scheduledFlush)
+  }
+
+  private func flushAsScheduled() {
+    running?.driver.advance(to: moment)
+    hasTurnBegun = true
+    for submit in gatherers { submit() }
+    isFlushScheduled = false
+    hasTurnBegun = false
+    flushAtKnownTime(mayUseMachine: true)
+    checkInvariants()
+  }
+
+  /// Does the work that the latest inputs have made possible.
+  ///
+  /// - Parameter mayUseMachine: Whether the caller tolerates reentrancy.
+  func flush(mayUseMachine: Bool = true) {
+    running?.driver.advance(to: moment)
+    flushAtKnownTime(mayUseMachine: mayUseMachine)
+  }
+
+  func flushAtKnownTime(mayUseMachine: Bool) {
+    let usesMachine = mayUseMachine && !isMachineBusy
+    guard let running else { return }
+    if heartbeats.isDueSoon(at: latestTime / 1_000_000) { beat() }
+    // All at once, because each call goes through every pending request.
+    if !cancelled.isEmpty {
+      let tickets = exchange(&cancelled, with: [])
+      running.driver.cancel(tickets)
+    }
+    guard flushDriver(running, usesMachine: usesMachine) else { return }
+    schedule(at: running.driver.nextDeadline)
+    noticeStanding(running)
+    reportReplay()
+    if running.driver.effects.hasReports { passOnReports(running) }
+    if running.driver.hasReadActions, self.running === running {
+      carryOutReads(running, usesMachine: usesMachine)
+    }
+    if running.driver.hasEnded { finishWrites(running) }
+    if !isMachineBusy { noticeApplied() }
+    noticeMachine()
+    noticeReadiness()
+    noticeLeadership()
+  }
+
+  private func passOnReports(_ running: Running) {
+    for event in running.driver.effects.takeEvents() {
+      measurements.note(event)
+      report(event)
+    }
+    for notice in running.driver.effects.takeNotices() {
+      activity.journal.add(notice, at: loop.wallMilliseconds)
+      observers.checks.send(notice)
+    }
+  }
+
+  /// Runs the driver's pending work. Returns false if the replica had to stop because its state can't be trusted. In that
+  /// case, nothing that may depend on the state leaves the node.
+  private func flushDriver(_ running: Running, usesMachine: Bool) -> Bool {
+    var hasApplied: Bool
+    repeat {
+      repeat { running.driver.flushRequests() } while serveStore(running)
+      guard self.running === running else { return false }
+      summarize(running)
+      if readAhead.isOn { prefetcher.fetchForEntries(running) }
+      hasApplied = usesMachine && applyCommitted(running)
+      guard self.running === running else { return false }
+      if hasApplied, running.driver.needsFurtherTurn() { scheduleFlush() }
+      running.driver.endFlush()
+      if let failure = running.driver.failure {
+        running.driver.disown()
+        fail(failure)
+        return false
+      }
+    } while (hasApplied || running.driver.hasDiskWork) && serveStore(running)
+    return self.running === running
+  }
+
+  /// Sends the frames, and then gives the store its work, so that followers write while their leader does. Returns
+  /// whether the store has finished a task at once. If it has failed, the replica has stopped.
+  private func serveStore(_ running: Running) -> Bool {
+    sendAll(running)
+    guard running.driver.hasDiskTask() else { return false }
+    guard !disk.isDetached else {
+      beginDiskTask()
+      return false
+    }
+    do {
+      return try performDiskTask(running) && self.running === running
+    } catch {
+      fail(error)
+      return false
+    }
+  }
+
+  func sendAll(_ running: Running) {
+    guard running.driver.effects.hasFrames else { return }
+    let outboxes = running.driver.effects.takeOutboxes()
+    for position in outboxes.indices where outboxes[position].writer.count > 0 {
+      // A frame that can't be sent is lost, as on any network. Anything important is sent again.
+      let isSent = transport.send(
+        outboxes[position].writer.bytes, to: outboxes[position].peer, class: outboxes[position].trafficClass)
+      if !isSent, outboxes[position].trafficClass == .bulk { running.driver.didLoseFrames() }
+    }
+    running.driver.effects.reuse(consume outboxes)
+  }
+
+  /// Calls the handlers of the writes that have ended. Those that a handler submits end in a later turn.
+  private func finishWrites(_ running: Running) {
+    running.driver.takeEndings()
+    while let ended = running.driver.completions.popFirst() {
+      guard let writer = writers.remove(ended.ticket) else { continue }
+      if let begin = writer.begin {
+        let error: ReplicaError? = if case .failure(let error) = ended.result { error } else { nil }
+        measurements.writesEnded(writer.clients, error, after: latestTime &- begin)
+      }
+      endingRevision = ended.revision
+      writer.handler(ended.result)
+      endingRevision = nil
+    }
+  }
+
+  private func schedule(at deadline: Ticks) {
+    let instant = deadline.rawValue.multipliedReportingOverflow(by: UInt64(options.tickMilliseconds))
+    // The beat flushes too. So a follower isn't woken for an election that the next heartbeat will have postponed.
+    if !instant.overflow, instant.partialValue < heartbeats.next {
+      flushAlarm.fire(by: instant.partialValue, on: loop)
+    }
+  }
+
+  /// Completes all of the driver's pending requests, then discards the driver.
+  func endDriver() {
+    let ended = running
+    recorder.publishWaitingChanges(at: .max)
+    ended?.driver.endAll()
+    if let ended { sendAll(ended) }
+    running = nil
+    cancelled = []
+    driversEnded += 1
+    progress.didObserve(through: nil)
+    if let ended { finishWrites(ended) }
+    counts.peerDeliveries.endAll()
+    while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
+      fail(read: ticket, error)
+    }
+    noticeMachine()
+  }
+}

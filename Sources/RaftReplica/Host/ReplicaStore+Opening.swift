@@ -1,0 +1,104 @@
+import Dispatch
+import RaftCore
+import RaftStore
+import RaftSystem
+
+extension ReplicaStore {
+  private var kind: StoreKind {
+    switch self {
+    case .memory: .memory
+    case .durable: .durable
+    case .custom(let kind, _): kind
+    }
+  }
+
+  private var folderPath: String? {
+    if case .durable(let options) = self { options.path } else { nil }
+  }
+
+  private var isSyncedFolder: Bool {
+    if case .durable(let options) = self { options.isSynced } else { false }
+  }
+
+  package static func openVolume<Machine: StateMachine>(
+    _ options: VolumeOptions, for blank: Applier<Machine>
+  ) throws(StoreError) -> DurableStore<RocksBackend> {
+    var options = options
+    options.hasMachineFiles = Machine.hasOwnFiles
+    var store = try Volume.open(options, keepsState: Machine.self is any StoredStateMachine.Type)
+    try store.unpack { snapshot, store throws(StoreError) in
+      guard Machine.knownBackups == nil else {
+        throw .failed(
+          "\(options.path) was restored for a custom state machine: start that program with it")
+      }
+      let version = snapshot.configuration.configuration.machineVersion
+      guard version <= Machine.version else {
+        throw .tooNew(
+          "\(options.path) was written by version \(version) of the state "
+            + "machine, but this program runs version \(Machine.version)")
+      }
+      _ = try blank.loading(snapshot, from: &store)
+    }
+    try store.expectState(in: options.path) { state throws(StoreError) in
+      try StateProgress.lastEntry(of: state)
+    }
+    return store
+  }
+
+  /// Opens the store on a separate thread, so that nothing else has to wait.
+  func open<Machine>(
+    blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
+  ) async throws -> OpenedStore<Machine> {
+    // The machine's commits may reach the disk at any time, and must never be ahead of the log there.
+    guard !Machine.hasOwnFiles || isSyncedFolder else {
+      throw ReplicaOptionsError(faults: [
+        "a DurableMachine needs the store .folder, or .durable with isSynced"
+      ])
+    }
+    @Sendable func recover() throws -> OpenedStore<Machine> {
+      let machineFile = try MachineFile(
+        in: self, for: replica.machineOutline, keepsState: Machine.self is any StoredStateMachine.Type)
+      let store: any LogStore & SnapshotStore =
+        switch self {
+        case .memory: MemoryLogStore()
+        case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: blank)
+        case .custom(_, let open): try open()
+        }
+      var opened = try OpenedStore(
+        store, kind, blank: blank, address: address, newNode: newNode, folder: folderPath)
+      if let folderPath {
+        try ClusterNameFile(in: folderPath).claim(for: replica.clusterName, isMember: opened.recovered != nil)
+      }
+      try machineFile?.claim(holding: opened.recovered)
+      if case .durable(let volume) = self, let log = opened.recovered {
+        opened.applier.witness = ApplyWitness(
+          in: volume.path, applied: opened.applier.last.index,
+          end: log.base.index.advanced(by: log.entries.count)
+        ) { StandardError.write("raftnode: \($0)") }
+      }
+      return opened
+    }
+    let parcel: Parcel<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation { done in
+      DispatchQueue(label: "raftnode.start").async {
+        // Counter-example to keeping the store until this block ends: the thread waits for a processor while the
+        // replica runs and stops, and the folder is still locked when `stop()` returns.
+        let parcel = Parcel(Result { try recover() })
+        done.resume(returning: parcel)
+      }
+    }
+    guard let result = parcel.open() else { preconditionFailure("only this call opens the parcel") }
+    return try result.get()
+  }
+}
+
+extension VolumeOptions {
+  /// Returns options that let the volume change its format, unless the operator wants to keep a way back.
+  fileprivate func adapted(to replica: ReplicaOptions) -> VolumeOptions {
+    var options = self
+    let mayMove = replica.heldLevel == nil && replica.featureLevel >= FeatureLevel.ofSegments
+    options.segmentsLevel = mayMove ? FeatureLevel.ofSegments : nil
+    options.movesSnapshots = replica.announcedLevel >= Volume.filesLevel
+    options.beginsWithDatabases = !options.movesSnapshots
+    return options
+  }
+}

@@ -1,0 +1,481 @@
+import RaftCore
+import RaftStore
+
+/// Applies committed entries, in order, to the state machine and the session table.
+package struct Applier<Machine: StateMachine>: Sendable {
+  package private(set) var machine: Machine
+  private var sessions: SessionTable
+  private(set) var chains = ChainTable()
+  package var backups = BackupTable()
+  private(set) var idempotency = IdempotencyTable()
+  /// The last entry that has been applied completely.
+  package private(set) var last = EntryID.zero
+  /// The remaining operations of the entry being applied; nil between entries.
+  private var batch: BatchReader?
+  private var underway = EntryID.zero
+  /// Whether a command of that entry has run.
+  private var hasRunCommand = false
+  /// The time of the last applied command. It is part of the replicated state, so that time never runs
+  /// backward for commands.
+  package private(set) var time: UInt64 = 0
+  package private(set) var timeOffset = TimeOffset.zero
+  /// The last ``Revision`` that was assigned.
+  package private(set) var revision = Revision.zero
+  /// The cluster's ``FeatureLevel`` as of the last applied entry.
+  package private(set) var level = FeatureLevel.lowest
+  /// The highest level that this node supports.
+  private let levelRead: UInt8
+  /// The version of the cluster's state machine as of the last applied entry, and the one that this node runs.
+  package var version: UInt32 = 1
+  private var versionRun: UInt32 = 1
+  /// The commands applied since the shell last took them; nil while nobody observes them.
+  package var record: [AppliedCommand<Machine.Command, Machine.Outcome>]?
+  /// The store of the state; nil if the state is only in memory.
+  package private(set) var state: MachineState?
+  /// The way to change a machine that lives in its own files; nil for any other.
+  package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
+  /// The witness of the entries that the node had when it started; nil once they are applied.
+  var witness: ApplyWitness?
+  /// The commands that are decoded already, which all copies share; nil if decoding is cheap.
+  let checked = Machine.self is any SlowlyDecodingMachine.Type ? CheckedCommands() : nil
+
+  /// It is kept so that commands needn't ask the runtime for it.
+  private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
+  private let hasShortcuts = Machine.makeKnownShortcuts() != nil
+
+  package typealias Effect = AppliedEffect<Machine.Outcome>
+
+  /// Creates an applier with a machine in its initial state.
+  package init(_ machine: Machine, options: ReplicaOptions) {
+    self.init(
+      machine, sessionsMax: options.sessionsMax, outcomesMax: options.sessionOutcomesMax,
+      levelRead: options.featureLevel)
+    versionRun = options.machineVersion
+  }
+
+  init(
+    _ machine: Machine, sessionsMax: Int, outcomesMax: Int, levelRead: UInt8 = FeatureLevel.highest
+  ) {
+    self.machine = machine
+    self.levelRead = levelRead
+    sessions = SessionTable(sessionsMax: sessionsMax, outcomesMax: outcomesMax)
+  }
+
+  /// Whether no entry is partly applied. Only then can the state be stored or copied.
+  package var isBetweenEntries: Bool { if case .none = batch { true } else { false } }
+
+  /// The node whose batch is being applied.
+  var origin: NodeID? { batch?.origin }
+
+  /// Begins the next entry. Call ``next()`` to apply its operations one by one.
+  ///
+  /// - Throws: `MalformedBytes` if this version can't read the entry. Nothing after it may then be applied.
+  package mutating func begin(_ entry: Entry<Bytes>) throws(MalformedBytes) {
+    precondition(entry.id.index == last.index.next, "entries are applied in order, without a gap, each once")
+    underway = entry.id
+    hasRunCommand = false
+    switch entry.content {
+    case .empty: last = underway
+    case .configuration(let configuration):
+      if let reason = configuration.obstacle(reading: levelRead, running: versionRun) {
+        throw MalformedBytes(reason, offset: 0)
+      }
+      // A new level may have background work, which must start even if no client writes.
+      if configuration.level != level {
+        Machine.makeKnownShortcuts()?.resume(&machine, at: configuration.level)
+      }
+      (level, version) = (configuration.level, configuration.machineVersion)
+      last = underway
+    case .payload(let bytes):
+      let batch = try BatchReader(bytes)
+      time = max(time, batch.time)
+      if !chains.isEmpty { chains.expire(at: time, in: state) }
+      self.batch = batch
+    }
+  }
+
+  /// Applies the next operation of the current entry.
+  ///
+  /// - Returns: The operation's effect, or nil if the entry has been applied completely.
+  /// - Throws: `MalformedBytes` if this version can't read the operation. Nothing after it may then be
+  ///   applied.
+  package mutating func next() throws(MalformedBytes) -> (stamp: SessionStamp, effect: Effect)? {
+    try next(knowing: nil).map { ($0.stamp, $0.effect.map { $0.value(as: Machine.Outcome.self) }) }
+  }
+
+  /// Does the same on a node that may already have the command of a chain.
+  mutating func next(knowing known: KnownChain?) throws(MalformedBytes) -> (
+    stamp: SessionStamp, effect: AppliedEffect<AnyOutcome>
+  )? {
+    guard let operation = try batch?.next() else {
+      last = underway
+      batch = nil
+      witness?.pause()
+      return nil
+    }
+    let isOld = batch?.source == nil
+    let next = isOld ? Revision(underway.index.rawValue) : nextRevision(at: time)
+    witness?.willRun(in: underway, as: next)
+    let effect = try run(operation, as: next, at: underway.index, known)
+    witness?.didRun()
+    if case .part = effect { return (.none, effect) }
+    return (operation.stamp, effect)
+  }
+
+  /// Returns the revision of the next command. Counter-example to ignoring the offset: a cluster that began in 1970
+  /// counts from 1 for ever, so its restored backup repeats revisions.
+  @inline(__always)
+  package func nextRevision(at time: UInt64) -> Revision {
+    revision.next(at: time &+ UInt64(max(timeOffset.milliseconds, 0)))
+  }
+
+  /// Ends the current entry without its remaining operations. Only a restore to a moment may do so.
+  package mutating func skipRestOfEntry() { (last, batch) = (underway, nil) }
+
+  /// Queries the current state.
+  package func read(_ query: Machine.Query) -> Machine.Answer {
+    machine.read(query, at: LogIndex(revision.number))
+  }
+
+  /// Performs an operation. Does nothing if it can't be read.
+  ///
+  /// - Parameter next: The operation's revision, if it needs one. For an entry of version 0.2, this is the
+  ///   index. Counter-example to any other: one node applied the entry before the upgrade and others apply it
+  ///   afterwards, so the same value has two versions.
+  private mutating func run(
+    _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: KnownChain?
+  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
+    switch operation.kind {
+    case .openSession:
+      revision = next
+      sessions.open(revision.number, for: operation.stamp.owner, at: index)
+      return .opened(revision.number)
+    case .backup:
+      backups.apply(
+        try BackupTable.change(in: operation.command, at: level), as: next, at: time, level: level, in: state)
+      revision = next
+      return .configured
+    case .timeOffset:
+      try correctTime(operation.command)
+      revision = next
+      return .configured
+    case .closeSession:
+      sessions.close(operation.stamp)
+      return .closed
+    case .command:
+      if let kept = checked?.take(matching: operation.command) {
+        return try run(kept.command(as: Machine.Command.self), of: operation, as: next, at: index)
+      }
+      var reader = operation.command
+      let command = try Machine.Command(from: &reader)
+      try reader.expectEnd()
+      return try run(command, of: operation, as: next, at: index)
+    case .part: return try run(part: operation, as: next, at: index, known)
+    case .keyedCommand, .keyedPart: return try run(keyed: operation, as: next, at: index)
+    }
+  }
+
+  // Rare steps aren't inlined. Otherwise, every command would ask the runtime for the types that they use.
+
+  @inline(never)
+  private mutating func correctTime(_ body: ByteReader) throws(MalformedBytes) {
+    store(try TimeOffset(body: body, at: level))
+    Machine.makeKnownShortcuts()?.correctTime(of: &machine, to: timeOffset)
+  }
+
+  @inline(never)
+  private mutating func run(
+    part operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: KnownChain?
+  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
+    var isWhole = false
+    guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
+      return isWhole ? .unreadable : .part
+    }
+    return try run(command, of: operation, as: next, at: index)
+  }
+
+  @inline(never)
+  private mutating func run(keyed operation: BatchReader.Operation, as next: Revision, at index: LogIndex)
+    throws(MalformedBytes) -> AppliedEffect<AnyOutcome>
+  {
+    guard level >= FeatureLevel.ofIdempotencyKeys, let node = batch?.origin else {
+      throw MalformedBytes(
+        "an idempotency key is not allowed at feature level \(level)", offset: operation.command.offset)
+    }
+    var reader = operation.command
+    if operation.kind == .keyedPart {
+      guard var parts = try chains.add(ChainPart(reader), from: node, at: time, in: state) else {
+        return .part
+      }
+      reader = ByteReader(ChainTable.join(&parts))
+    }
+    let stamp: IdempotencyStamp
+    let command: Machine.Command
+    do throws(MalformedBytes) {
+      stamp = try IdempotencyStamp(from: &reader)
+      if let kept = checked?.take(matching: reader) {
+        command = kept.command(as: Machine.Command.self)
+      } else {
+        command = try Machine.Command(from: &reader)
+        try reader.expectEnd()
+      }
+    } catch {
+      // The leader can't check a large command, so it must not stop the replicas.
+      if operation.kind == .keyedPart { return .unreadable }
+      throw error
+    }
+    switch idempotency.judge(stamp, at: time, in: state) {
+    case .answer(let outcome): return .repeated(outcome)
+    case .reused: return .reusedKey
+    case .full: return .tooManyKeys
+    case .execute: break
+    }
+    let effect = try run(command, of: operation, as: next, at: index, isKeyed: true)
+    if case .outcome(let outcome) = effect {
+      idempotency.remember(outcome.value(as: Machine.Outcome.self).encoded(), for: stamp, at: time, in: state)
+    }
+    return effect
+  }
+
+  @inline(never)
+  private mutating func note(_ command: Machine.Command, _ outcome: Machine.Outcome, _ context: ApplyContext)
+  {
+    record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
+  }
+
+  /// Adds a part to its chain. Returns the command if it is now whole and can be decoded. Its bytes are released
+  /// before it runs.
+  private mutating func add(part body: ByteReader, _ known: KnownChain?, isWhole: inout Bool)
+    throws(MalformedBytes) -> Machine
+    .Command?
+  {
+    guard level >= FeatureLevel.ofChains, let node = batch?.origin else {
+      throw MalformedBytes(
+        "a part of a large command is not allowed at feature level \(level)", offset: body.offset)
+    }
+    let part = try ChainPart(body)
+    guard var parts = try chains.add(part, from: node, at: time, in: state) else { return nil }
+    isWhole = true
+    if let known, known.node == node, known.chain == part.chain, let own = known.command as? Machine.Command {
+      return own
+    }
+    return try? Machine.Command(decoding: ChainTable.join(&parts))
+  }
+
+  @inline(__always)
+  private mutating func run(
+    _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex,
+    isKeyed: Bool = false
+  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
+    switch sessions.judge(operation.stamp, at: index) {
+    case .expired: return .sessionExpired
+    case .answer(let outcome): return .repeated(outcome)
+    case .execute: break
+    }
+    revision = next
+    witness?.didDecode(command)
+    var context = ApplyContext(revision: revision.number, time: time, level: level)
+    context.isOfFirstFormat = batch?.source == nil
+    context.machineVersion = Int(version)
+    context.timeOffset = timeOffset
+    if hasShortcuts, !isKeyed, case .none = record { context.isOutcomePrivate = operation.stamp.session == 0 }
+    context.continuesEntry = hasShortcuts && hasRunCommand
+    hasRunCommand = true
+    let outcome =
+      if let transactions { try transactions.apply(command, at: context) } else {
+        machine.apply(command, at: context)
+      }
+    if case .some = record { note(command, outcome, context) }
+    if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
+    if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }
+    return .outcome(outcomeBox.init(outcome))
+  }
+}
+
+// MARK: - Snapshots
+
+extension Applier {
+  /// The highest term, index, and time that a snapshot may have. This is half of what peers accept, so that a
+  /// cluster can continue from there.
+  private static var highestNumber: UInt64 { 1 << 61 }
+
+  /// Writes everything that later entries depend on.
+  func snapshot(into writer: inout SnapshotWriter) {
+    var head = SnapshotHead(level: level, last: last, time: time, revision: revision.number)
+    (head.hasChains, head.hasBackups) = (!chains.isEmpty, backups.current != nil)
+    head.hasIdempotencyKeys = !idempotency.isEmpty
+    if timeOffset != .zero { head.timeOffset = timeOffset.milliseconds }
+    writer.write(raw: head.mark)
+    for number in head.numbers { writer.write(number) }
+    sessions.encode(into: &writer)
+    if !chains.isEmpty { chains.encode(into: &writer) }
+    if let backups = backups.current { writer.write(backups) }
+    if !idempotency.isEmpty { idempotency.encode(into: &writer) }
+    machine.snapshot(into: &writer)
+  }
+
+  /// Returns the snapshot in memory.
+  package func snapshot() -> Bytes {
+    var writer = SnapshotWriter()
+    snapshot(into: &writer)
+    return writer.writer.bytes
+  }
+
+  /// Returns an applier restored from a snapshot in memory. Call this on an applier in its initial state.
+  func restored(from bytes: Bytes, last: EntryID) throws(MalformedBytes) -> Applier {
+    var restored = self
+    var reader = SnapshotReader(bytes)
+    try restored.restore(from: &reader, last: last)
+    return restored
+  }
+
+  /// Restores a snapshot. Call this on an applier in its initial state.
+  ///
+  /// - Throws: `MalformedBytes` if the snapshot can't be read, or ends at an entry other than `last`.
+  package mutating func restore(from reader: inout SnapshotReader, last: EntryID) throws(MalformedBytes) {
+    let mark = try reader.readByte()
+    level = SnapshotHead.level(in: mark)
+    guard (FeatureLevel.lowest...levelRead).contains(level) else {
+      throw MalformedBytes(StateProgress.isTooOld(for: level, levelRead), offset: 0)
+    }
+    state?.mayChunkValues = level >= FeatureLevel.ofChunkedValues
+    let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.read(UInt64.self) }
+    (self.last, time, revision) = (head.last, head.time, Revision(head.revision))
+    guard self.last == last else {
+      throw MalformedBytes(
+        "the snapshot ends at entry \(self.last), but entry \(last) was expected", offset: 1)
+    }
+    if let offset = head.timeOffset { store(TimeOffset(milliseconds: offset)) }
+    guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber,
+      head.timeOffset == nil || level >= FeatureLevel.ofTimeOffsets,
+      !head.hasBackups || level >= FeatureLevel.ofReplicaBackups,
+      !head.hasIdempotencyKeys || level >= FeatureLevel.ofIdempotencyKeys
+    else {
+      throw MalformedBytes(
+        "the snapshot of entry \(last) has an impossible time, \(time)", offset: 1)
+    }
+    try sessions.restore(from: &reader, last: last.index)
+    if head.hasChains { try chains.restore(from: &reader, in: state) }
+    if head.hasBackups { backups.set(try reader.read(), in: state) }
+    if head.hasIdempotencyKeys { try idempotency.restore(from: &reader, in: state) }
+    try machine.restore(from: &reader)
+    machine.resume(after: revision.number)
+    Machine.makeKnownShortcuts()?.resume(&machine, at: level)
+    try reader.expectEnd()
+  }
+}
+
+// MARK: - State stored on the node
+
+extension Applier {
+  private static var sessionMark: UInt8 { 2 }
+  private static var offsetKey: Bytes { [5] }
+
+  private mutating func store(_ offset: TimeOffset) {
+    timeOffset = offset
+    state?.setOwn(offset.encoded(), for: Self.offsetKey)
+  }
+
+  /// Makes `state` the storage for everything, including any data already in it.
+  ///
+  /// - Throws: `StoreError` if that data can't be read.
+  package mutating func keep(in state: MachineState) throws(StoreError) {
+    guard var stored = machine as? any StoredStateMachine else { return }
+    // A machine with its own files has the records in them.
+    if Machine.hasOwnFiles { stored.keep(in: state) }
+    if let record = state.own(StateProgress.key) {
+      if let level = record.first, level > levelRead {
+        throw .tooNew(StateProgress.isTooOld(for: level, levelRead))
+      }
+      do throws(MalformedBytes) {
+        var reader = ByteReader(record)
+        level = try reader.readUInt8()
+        last = try EntryID(from: &reader)
+        time = try reader.readUInt64()
+        revision = Revision(reader.remaining == 0 ? last.index.rawValue : try reader.readUInt64())
+        try reader.expectEnd()
+        try readSessions(from: state)
+        try chains.load(from: state)
+        try backups.load(from: state)
+        try idempotency.load(from: state)
+        if let record = state.own(Self.offsetKey) { timeOffset = try TimeOffset(decoding: record) }
+      } catch {
+        throw .corrupt("the record of the last applied entry is damaged: \(error)")
+      }
+    } else if state.failure == nil, !state.isEmpty {
+      throw .corrupt("the record of the last applied entry is missing")
+    }
+    if !Machine.hasOwnFiles { stored.keep(in: state) }
+    if let failure = state.failure { throw failure }
+    if let machine = stored as? Machine { self.machine = machine }
+    machine.resume(after: revision.number)
+    Machine.makeKnownShortcuts()?.resume(&machine, at: level)
+    sessions.isTracked = true
+    self.state = state
+    transactions = machine.transactions
+  }
+
+  private mutating func readSessions(from state: MachineState) throws(MalformedBytes) {
+    var fault: MalformedBytes?
+    var sessions = sessions
+    state.scanOwn(from: [Self.sessionMark], to: [Self.sessionMark + 1]) { _, record in
+      do throws(MalformedBytes) { try sessions.add(record) } catch { fault = error }
+      return fault == nil
+    }
+    if let fault { throw fault }
+    self.sessions = sessions
+  }
+
+  /// Commits everything applied since the last call to the state, atomically.
+  package mutating func commit() {
+    guard let state else { return }
+    state.mayChunkValues = level >= FeatureLevel.ofChunkedValues
+    var writer = ByteWriter(capacity: 33)
+    writer.write(level)
+    last.encode(into: &writer)
+    writer.write(time)
+    writer.write(revision.number)
+    state.setOwn(writer.bytes, for: StateProgress.key)
+    for (id, record) in sessions.takeChanges() {
+      var key: Bytes = [Self.sessionMark]
+      for shift in stride(from: 56 as UInt64, through: 0, by: -8) {
+        key.append(UInt8(truncatingIfNeeded: id >> shift))
+      }
+      state.setOwn(record, for: key)
+    }
+    transactions?.commit()
+  }
+
+  /// Returns a copy for use on another thread, unaffected by later changes. Returns nil if the state can't be
+  /// read.
+  func frozen() -> (applier: Applier, view: MachineStateView?)? {
+    precondition(isBetweenEntries, "a copy holds whole entries")
+    var copy = self
+    if let own = (machine as? any SharingMachine)?.unshared() as? Machine { copy.machine = own }
+    guard let state, let stored = machine as? any StoredStateMachine else { return (copy, nil) }
+    guard let view = state.view(), let machine = stored.frozen(in: view) as? Machine else { return nil }
+    copy.machine = machine
+    copy.state = nil
+    copy.transactions = nil
+    return (copy, view)
+  }
+
+  /// The applier as a check hashes it, without differences that have no effect.
+  ///
+  /// Counter-example to hashing the revision as it is: a state that version 0.2 stored has the index of its last
+  /// entry, and a node that applied that entry after the upgrade has the index of the last command. Until the next
+  /// write, one of them would be outvoted.
+  var comparable: Applier {
+    var copy = self
+    copy.revision = Revision(max(revision.number, last.index.rawValue))
+    copy.idempotency.omitsOutcomes = true
+    return copy
+  }
+
+  /// Lends the machine to `body`. Reading ``machine`` would copy it.
+  @inline(__always)
+  mutating func withMachine<Result>(_ body: (inout Machine) -> Result) -> Result { body(&machine) }
+
+  /// The reason why the state can no longer be trusted; nil if it can.
+  package var failure: StoreError? { state?.failure }
+}

@@ -1,0 +1,254 @@
+import RaftCore
+import RaftTransport
+
+/// The options of a replica. ``validated()`` reports all errors at once.
+///
+/// With little memory or a small disk, a replica lowers those sizes of its log and buffers that have their default; see
+/// <doc:RunningForMonths>.
+public struct ReplicaOptions: Hashable, Sendable {
+  /// The options of the Raft protocol, in ticks.
+  public var raft = RaftOptions()
+  /// The options for sockets, links, and connection limits.
+  public var transport = TransportOptions()
+  /// The length of a tick in milliseconds, 1 to 1,000. Default 10. With the default options, a node notices a
+  /// missing leader after 300 to 600 milliseconds.
+  public var tickMilliseconds = 10
+  /// The timeout for requests, in milliseconds, 1 or more. Default 10,000.
+  public var requestMilliseconds: UInt64 = 10_000
+  /// The maximum size in bytes of a command that travels in one entry, 1 or more. Default 2 MiB.
+  public var commandBytesMax = Self.usualCommandBytesMax
+  /// The maximum size in bytes of a larger command, which travels in parts; less than 4 GiB. Such commands need
+  /// ``FeatureLevel`` 6. Twice this size may wait at a node, apart from ``requestBytesMax``.
+  ///
+  /// The default is 129 MiB. If ``commandBytesMax`` is below its own default, it stays the limit for all commands
+  /// until this option is set.
+  public var largeCommandBytesMax: Int {
+    get { chosenLargeBytesMax ?? (commandBytesMax < Self.usualCommandBytesMax ? commandBytesMax : 129 << 20) }
+    set { chosenLargeBytesMax = newValue }
+  }
+  private var chosenLargeBytesMax: Int?
+  private static var usualCommandBytesMax: Int { 2 << 20 }
+  /// The maximum number of requests that this node handles at once. It rejects further ones as busy. Default
+  /// 65,536.
+  public var requestsMax = 65_536
+  /// The maximum size in bytes of the writes waiting for a leader or its response. The node rejects further
+  /// ones. Default 64 MiB.
+  public var requestBytesMax = 64 << 20
+  /// The maximum number of payload bytes to apply before other work gets its turn. Default 4 MiB.
+  public var applyBytesMax = 4 << 20
+  /// The number of applied entries to keep even if every member holds them. Default 4,096.
+  public var retainedEntries = 4_096
+  /// The maximum payload bytes of applied entries to keep even if every member holds them. Default 64 MiB.
+  public var retainedBytesMax: UInt64 = 64 << 20
+  /// The maximum payload bytes of applied entries to keep for members that lag, 1 or more. A member that lags
+  /// further receives a snapshot. Default 1 GiB.
+  public var logBytesMax: UInt64 = 1 << 30
+  /// The maximum number of applied entries to keep for members that lag, 1 or more. A member that lags
+  /// further receives a snapshot. Default 1,000,000.
+  public var logEntriesMax = 1_000_000
+  /// The number of applied entries after which a node with a durable store takes a snapshot, 1 or more.
+  /// Default 100,000.
+  public var snapshotEntries = 100_000
+  /// The payload bytes of applied entries after which such a node takes a snapshot, 1 or more. Default 64
+  /// MiB.
+  public var snapshotBytes = 64 << 20
+  /// The approximate memory in bytes that unwritten state changes may take before a node that keeps its state
+  /// on disk writes them, 1 or more. The hard limit is six times as much, without the parts of large
+  /// commands. Default 16 MiB.
+  public var stateBytes = 16 << 20
+  /// The size of all nodes' incomplete large commands beyond which they take turns, in bytes.
+  package var chainBytesMax = Int.max
+  /// Whether the sizes are final. An operator may have chosen one that equals its default.
+  var areBuffersFitted = false
+  /// The rules for writing changes before they reach ``stateBytes``.
+  package var flushes = FlushPacing()
+  /// The data size in bytes beyond which clients of this node can't make the data grow, 1 or more. The
+  /// default, nil, means as much as the disks of a majority have room for, and no limit in memory. See ``Replica/isDataFull``.
+  public var dataBytesMax: Int?
+  /// The maximum number of snapshot bytes that this node sends per second, to all other nodes together; at
+  /// least 65,536. The default, nil, means no limit.
+  public var snapshotBytesPerSecond: UInt64?
+  /// The time in milliseconds after which a silent member is reported as unreachable, 1 or more. While its
+  /// connection is open, the minimum is 600. Default 1,000.
+  public var unreachableMilliseconds: UInt64 = 1_000
+  /// The time that a stopping leader waits for another node to take over, in milliseconds, 1 or more. Default
+  /// 2,000.
+  public var handoverMilliseconds: UInt64 = 2_000
+  /// The time that a leaving node waits for its removal, in milliseconds, 1 or more. Default 10,000.
+  public var leaveMilliseconds: UInt64 = 10_000
+  /// The name of the cluster: 1 to 64 ASCII letters, digits, dots, hyphens or underscores. A new replica bootstraps or joins
+  /// a cluster only with replicas of the same name. The default, nil, matches only replicas without a name. See
+  /// <doc:RunningForMonths#Name-the-cluster>.
+  public var clusterName: String?
+  /// The address that the node announces for clients; nil if they use the same one as its peers.
+  package var clientAddress: String?
+  /// Whether the node waits where it would bootstrap an empty cluster, so that the program can restore one instead.
+  package var defersFounding = false
+  /// The program's reasons why the node isn't ready after its start. It ends each with `Replica.releaseReadiness`.
+  package var readinessHolds: [String] = []
+  /// Whether this node, as leader, lets new nodes join only after ``Replica/permitJoining(at:)``. Must be the
+  /// same on all nodes. Default false.
+  public var joiningNeedsPermission = false
+  /// The time for which a joining node must have kept up with the log before it gets a vote, in milliseconds;
+  /// 0 means no wait. A node that replaces a member doesn't wait, and neither do the first three voters.
+  /// Default 10,000.
+  public var settleMilliseconds: UInt64 = 10_000
+  /// The time in milliseconds after which a leader removes a silent member, 1,000 or more. The default, nil,
+  /// leaves that to operators. See `AbsencePolicy`.
+  public var removeAbsentMilliseconds: UInt64?
+  /// The minimum number of voters that must remain when a leader removes a silent one, 1 or more. Default 3.
+  public var votersMin = 3
+  package var automation = MemberAutomation()
+  /// The maximum number of client sessions. Opening one more closes the least recently used. Must be the same
+  /// on all nodes. Default 10,000.
+  public var sessionsMax = 10_000
+  /// The maximum number of unacknowledged commands per session. Must be the same on all nodes. Default 1,024.
+  public var sessionOutcomesMax = 1_024
+  /// The time for which the cluster remembers an idempotency key after its command has run: always the lower bound, which
+  /// must be positive, and up to the upper bound while there is room. Default 10 minutes to 24 hours.
+  ///
+  /// This option and ``idempotencyKeyBytesMax`` travel with each command, and apply to all keys. Replicas with different
+  /// values stay equal, but the lowest values take effect.
+  public var idempotencyKeyRetention: ClosedRange<Duration> = .seconds(600) ... .seconds(86_400)
+  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 200 bytes. Their encoded outcomes may take as much
+  /// again. Default 64 MiB.
+  public var idempotencyKeyBytesMax = 64 << 20
+  /// The highest ``FeatureLevel`` that this replica reads and proposes. Any value other than the default
+  /// makes it behave like another version, which is meant for upgrade tests.
+  public var featureLevel = FeatureLevel.highest
+  /// The ``FeatureLevel`` above which this node keeps its cluster from rising, 1 or more. While the level stays, the
+  /// nodes can go back to the release that had it as its highest. The default, nil, holds nothing.
+  ///
+  /// The node only announces less; it still reads its own highest level. Counter-example to a hold in the log: the
+  /// level rises moments after the last node was upgraded, before anyone could ask for the hold.
+  public var heldLevel: UInt8?
+  /// The ``StateMachine/version`` above which this node keeps its cluster from rising, 1 or more, like
+  /// ``heldLevel``. The default, nil, holds nothing.
+  public var heldMachineVersion: Int?
+  /// The ``StateMachine/version`` of the node's code. The shell sets it.
+  package var machineVersion: UInt32 = 1
+  /// The names in the node's state machine; nil unless it is `Codable`. The shell sets them.
+  var machineOutline: MachineOutline?
+  /// The options of the checks by which replicas prove that their states are equal. Set them on all replicas or
+  /// on none. With the default, nil, only ``checksCodableMachine`` and ``checksDurableMachine`` cause checks.
+  public var checks: StateCheckOptions?
+  /// Whether a ``CodableStateMachine`` is checked every hour although ``checks`` is nil. Such a check reports a
+  /// difference, and stops no replica. Default true.
+  public var checksCodableMachine = true
+  /// The same for a ``DurableStateMachine``. Turn it off if equal data can have different chunks. Default true.
+  public var checksDurableMachine = true
+  /// The `Member.priority` that this node asks its leader for, 0 to 255; nil leaves it to the program.
+  package var priority: Int?
+  /// The program version to show in the status.
+  public var version = ""
+  /// Whether a cluster that this node bootstraps starts with lease reads. The leader then answers reads
+  /// without asking the other members, as long as none of them can have been elected. This relies on clocks
+  /// that run at about the same rate; see `RaftOptions.leaseClockDriftPercentMax`. If several nodes bootstrap
+  /// a cluster together, the setting of the one with the lowest address applies. To change it later, use
+  /// `ConfigurationChange.useLeaseReads`. Default false.
+  public var foundsWithLeaseReads = false
+  /// The server for operators, which RaftServer's `servesOperators` sets.
+  package var operatorService: OperatorService?
+  /// The seed that, with the replica's address, decides its random timeouts; nil takes one from the system. A replica's ID is
+  /// always random. To repeat a whole run, use `TestCluster` of RaftTesting.
+  public var seed: UInt64?
+
+  public init() {}
+
+  /// The level that the node tells its peers.
+  package var announcedLevel: UInt8 { min(featureLevel, heldLevel ?? .max) }
+  /// The version of the state machine that the node tells its peers.
+  package var announcedVersion: UInt32 { min(machineVersion, UInt32(clamping: heldMachineVersion ?? .max)) }
+
+  /// The minimum time without a leader after which the node campaigns, in milliseconds. The maximum is twice
+  /// as long. Setting this also adjusts the options that depend on it: heartbeats and connection timeouts.
+  public var electionMilliseconds: Int {
+    get { raft.electionTimeoutTicksMin * tickMilliseconds }
+    set {
+      let ticks = newValue / tickMilliseconds
+      (raft.electionTimeoutTicksMin, raft.electionTimeoutTicksMax) = (ticks, 2 * ticks)
+      raft.heartbeatTicks = max(1, ticks / 6)
+      // Both must be many times the longest round trip, like the election timeout.
+      transport.connectMillisecondsMax = max(transport.connectMillisecondsMax, UInt64(clamping: newValue))
+      transport.consensusUnacknowledgedMillisecondsMax = max(
+        transport.consensusUnacknowledgedMillisecondsMax, 2 * UInt64(clamping: newValue))
+    }
+  }
+
+  /// Raises any limits that are too low for commands of this size.
+  public mutating func makeRoom(forCommandsOf bytes: Int) {
+    commandBytesMax = max(commandBytesMax, bytes)
+    // A frame holds either one such command or a message of smaller ones.
+    transport.frameBytesMax = max(transport.frameBytesMax, 2 * (commandBytesMax + raft.messageBytesMax))
+    transport.linkQueueBytesMax = max(transport.linkQueueBytesMax, 2 * transport.frameBytesMax)
+  }
+
+  /// Returns the options if they are valid.
+  ///
+  /// - Throws: ``ReplicaOptionsError`` with every error found.
+  public func validated() throws(ReplicaOptionsError) -> ReplicaOptions {
+    var faults: [String] = []
+    if !(1...1000).contains(tickMilliseconds) {
+      faults.append("tickMilliseconds is \(tickMilliseconds) and must be 1 to 1000")
+    }
+    for (name, value) in [
+      ("requestMilliseconds", Int(clamping: requestMilliseconds)), ("commandBytesMax", commandBytesMax),
+      ("requestsMax", requestsMax), ("requestBytesMax", requestBytesMax), ("applyBytesMax", applyBytesMax),
+      ("unreachableMilliseconds", Int(clamping: unreachableMilliseconds)),
+      ("logBytesMax", Int(clamping: logBytesMax)), ("logEntriesMax", logEntriesMax),
+      ("snapshotEntries", snapshotEntries), ("snapshotBytes", snapshotBytes), ("stateBytes", stateBytes),
+      ("handoverMilliseconds", Int(clamping: handoverMilliseconds)), ("sessionsMax", sessionsMax),
+      ("leaveMilliseconds", Int(clamping: leaveMilliseconds)), ("votersMin", votersMin),
+      ("sessionOutcomesMax", sessionOutcomesMax), ("heldLevel", Int(heldLevel ?? 1)),
+      ("heldMachineVersion", heldMachineVersion ?? 1), ("idempotencyKeyBytesMax", idempotencyKeyBytesMax),
+    ] where value < 1 {
+      faults.append("\(name) is \(value) and must be at least 1")
+    }
+    if let removeAbsentMilliseconds, removeAbsentMilliseconds < 1_000 {
+      faults.append("removeAbsentMilliseconds is \(removeAbsentMilliseconds) and must be at least 1000")
+    }
+    if let snapshotBytesPerSecond, snapshotBytesPerSecond < 65_536 {
+      faults.append("snapshotBytesPerSecond is \(snapshotBytesPerSecond) and must be at least 65536")
+    }
+    if let dataBytesMax, dataBytesMax < 1 {
+      faults.append("dataBytesMax is \(dataBytesMax) and must be at least 1")
+    }
+    if let bytes = chosenLargeBytesMax, UInt32(exactly: bytes) == nil {
+      faults.append("largeCommandBytesMax is \(bytes) and must be 0 to \(UInt32.max)")
+    }
+    if idempotencyKeyRetention.lowerBound <= .zero {
+      faults.append("idempotencyKeyRetention is \(idempotencyKeyRetention) and must begin above zero")
+    }
+    if retainedEntries < 0 { faults.append("retainedEntries is \(retainedEntries) and must not be negative") }
+    // A message with one large command, or with many small ones, must fit into a frame. Otherwise no follower
+    // can ever receive it.
+    let payload = max(
+      commandBytesMax.addingReportingOverflow(BatchLayout.headerBytes + BatchLayout.operationBytes)
+        .partialValue, raft.messageBytesMax)
+    let (needed, isHuge) = payload.addingReportingOverflow(5 * max(0, raft.messageEntriesMax) + 1_024)
+    if isHuge || needed > transport.frameBytesMax {
+      faults.append(
+        "transport.frameBytesMax is \(transport.frameBytesMax) and must hold the largest message: commandBytesMax or "
+          + "raft.messageBytesMax, and 5 bytes for each of raft.messageEntriesMax")
+    }
+    if let clusterName, !ClusterName.isValid(clusterName) {
+      faults.append("clusterName is '\(clusterName)' and must be \(ClusterName.rule)")
+    }
+    faults += checks?.faults ?? []
+    do { _ = try raft.validated() } catch { faults += error.faults }
+    do { _ = try transport.validated() } catch { faults += error.faults }
+    guard faults.isEmpty else { throw ReplicaOptionsError(faults: faults) }
+    return self
+  }
+}
+
+/// An error that lists invalid options.
+public struct ReplicaOptionsError: Error, Hashable, Sendable, CustomStringConvertible {
+  /// One sentence for each invalid option.
+  public let faults: [String]
+
+  package init(faults: [String]) { self.faults = faults }
+
+  /// All errors, separated by semicolons.
+  public var description: String { faults.joined(separator: "; ") }
+}

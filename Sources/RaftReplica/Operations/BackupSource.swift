@@ -1,0 +1,39 @@
+import RaftCore
+
+/// A replica as its backups see it: the source of snapshots and entries, and the keeper of the schedule. Use it on its loop.
+package protocol BackupSource: FollowedReplica {
+  var currentStatus: NodeStatus { get }
+  var proposalTime: UInt64 { get }
+  var timeOffset: TimeOffset { get }
+  var isLeader: Bool { get }
+  var isStopped: Bool { get }
+  /// Whether the free space of the node's directory has yet to be measured.
+  var awaitsSpace: Bool { get }
+
+  /// Calls the handler once the replica has applied everything that was committed before the call.
+  func whenCurrent(within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void)
+
+  /// Takes and holds a snapshot for a file. It includes everything committed before the call.
+  func holdCurrentSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void)
+  func readSnapshot(
+    _ id: UInt64, from offset: UInt64, then handler: @escaping (Result<Bytes?, ReplicaError>) -> Void)
+  func releaseSnapshot(_ id: UInt64)
+
+  /// The backup schedule and results, as far as this node has applied them.
+  var appliedBackups: Result<BackupState, ReplicaError> { get }
+  var appliedLog: any AppliedLog { get }
+  func changeBackups(
+    _ change: BackupChange, within milliseconds: UInt64?,
+    then handler: @escaping (Result<Void, ReplicaError>) -> Void)
+}
+
+extension BackupSource {
+  /// The backup schedule and results as known to this node; nil if it knows nothing yet.
+  package var latestBackups: BackupState? { try? appliedBackups.get() }
+
+  /// Calls the handler at once, unless an applied change may have ended the storing of the log in a place.
+  package func whenRestIsStored(after change: BackupChange, _ handler: @escaping () -> Void) {
+    guard case .schedule = change, let keeper = appliedLog.keeper else { return handler() }
+    keeper.storeRestOfFormerSchedule(then: handler)
+  }
+}

@@ -1,0 +1,10 @@
+import RaftTransport
+
+extension Replica {
+  /// Returns the values that `/metrics` has for any machine.
+  package func metricSamples() async -> [MetricsText.Sample] {
+    await withCheckedContinuation { done in
+      loop.async { [self] in done.resume(returning: metricsText().samples) }
+    }
+  }
+}

@@ -1,0 +1,29 @@
+import RaftTransport
+
+extension ReplicaOptions {
+  /// Whether the replica's address answers the `raftnode` commands, and serves the status page, `/metrics` and the health
+  /// routes. The replica then also makes scheduled backups. Must be the same on all nodes. Default false.
+  ///
+  /// Without `security`, anyone who reaches the address can copy the state and change the members. See
+  /// <doc:OperatingYourCluster>.
+  public var servesOperators: Bool {
+    get { operatorService != nil }
+    set { operatorService = newValue ? OperatorService(start: Self.serveOperators) : nil }
+  }
+
+  @Sendable
+  private static func serveOperators(
+    of replica: AnyObject, notify: @escaping @Sendable (CheckNotice) -> Void
+  ) -> OperatorService.Accept {
+    guard let replica = replica as? any OperatedReplica else {
+      preconditionFailure("only a replica starts the service")
+    }
+    let scheduler = BackupScheduler(of: replica) { line, isFailure in
+      notify(CheckNotice(kind: isFailure ? .backupFailed : .backup, description: line))
+    }
+    return { [weak replica] connection, bytes in
+      withExtendedLifetime(scheduler) {}
+      return replica.flatMap { OperatorConnection(connection, firstBytes: bytes, of: $0) }
+    }
+  }
+}

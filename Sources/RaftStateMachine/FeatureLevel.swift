@@ -1,0 +1,57 @@
+/// A number for the features that a cluster's log may use. A version raises it when it adds something that
+/// older versions can't read.
+///
+/// A cluster's level is part of its configuration, so it is in the log and in snapshots, and all members know
+/// it. The leader raises it once every member, including learners, supports a higher one. Only then are new
+/// features proposed. This allows upgrading a cluster one node at a time. A node that is too old for its log
+/// stops before it reaches an entry that it can't read.
+///
+/// Counter-example to ignoring such entries: an old node skips an operation, and from then on answers from a
+/// different state than the others.
+public enum FeatureLevel {
+  /// The level supported by every version that can take part in a cluster with this one.
+  public static let lowest: UInt8 = 1
+  /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
+  /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 merged request groups and
+  /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, long values in chunks, and
+  /// idempotency keys. Level 10 is that of version 0.8.
+  public static let highest: UInt8 = 10
+}
+
+// The levels that code outside the key-value machine has to know. `Rules` has those of single commands.
+extension FeatureLevel {
+  /// The level from which a command may travel in parts.
+  @inlinable package static var ofChains: UInt8 { 6 }
+  /// The level from which the outcomes of all sessions together have a limit.
+  @inlinable package static var ofBoundedOutcomes: UInt8 { 6 }
+  /// The level from which a configuration may state a version of the state machine. Earlier releases can't read one.
+  @inlinable package static var ofMachineVersions: UInt8 { 6 }
+  /// The level from which a volume keeps its log in segment files.
+  @inlinable package static var ofSegments: UInt8 { 6 }
+  /// The level from which a log may contain reserved calls, such as settings and the marks of transactions.
+  @inlinable package static var ofReservedCalls: UInt8 { 6 }
+  /// The level from which a transaction notices that an absent key has come and gone.
+  @inlinable package static var ofAbsentKeys: UInt8 { 6 }
+  /// The level from which a replica keeps a schedule of backups beside any state machine.
+  @inlinable package static var ofReplicaBackups: UInt8 { 7 }
+  /// The level of the nodes that keep copies of the counts of their peers.
+  @inlinable package static var ofSharedCounts: UInt8 { 8 }
+  /// The level from which a new schedule of backups stores the log.
+  @inlinable package static var ofStoredLog: UInt8 { 7 }
+  /// The level from which a member reads the backups back.
+  @inlinable package static var ofBackupChecks: UInt8 { 8 }
+  /// The level from which options can give settings their first values.
+  @inlinable package static var ofFirstSettings: UInt8 { 7 }
+  /// The level from which transactions, scripts and blocking commands may be in one request group with other calls.
+  @inlinable package static var ofSharedGroups: UInt8 { 8 }
+  /// The level from which an operator can correct the cluster's time.
+  @inlinable package static var ofTimeOffsets: UInt8 { 8 }
+  /// The level at which a new member accepts a term that counts milliseconds.
+  @inlinable package static var ofDatedTerms: UInt8 { 8 }
+  /// The level from which all members report their deliveries of published messages.
+  @inlinable package static var ofDeliveryReports: UInt8 { 9 }
+  /// The level from which a database stores long values in chunks.
+  @inlinable package static var ofChunkedValues: UInt8 { 9 }
+  /// The level from which a command may have an idempotency key.
+  @inlinable package static var ofIdempotencyKeys: UInt8 { 9 }
+}

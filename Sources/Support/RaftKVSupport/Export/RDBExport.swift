@@ -1,0 +1,103 @@
+import RaftCore
+import RaftKVMachine
+import RaftRDB
+import RaftReplica
+import RaftStore
+
+/// Turns a snapshot into a file that Redis loads.
+package struct RDBExport {
+  package private(set) var keys = 0
+  package private(set) var libraries = 0
+  /// The namespaces that have no number, and so no place in the file, with their numbers of keys.
+  package private(set) var otherNamespaces: [(name: Bytes, keys: Int)] = []
+  /// The first stream that only earlier or only later servers can read.
+  package private(set) var disputedStream: RDBKey?
+  /// The number of Bloom filters, for which Redis has no type.
+  private var filters = 0
+  /// The number of hashes that are in the file without the expiry times of their fields.
+  private var expiringHashes = 0
+
+  /// The number of keys that the file lacks, whole or in part.
+  package var omissions: Int { otherNamespaces.reduce(filters + expiringHashes) { $0 + $1.keys } }
+
+  /// Writes the file.
+  ///
+  /// - Parameters:
+  ///   - only: A namespace that becomes database 0, and the only one. If it's nil, the file has all numbered ones.
+  ///   - isForLaterServers: Whether streams get the form of Redis 8.8 instead of that of Redis 7.0.
+  ///   - omit: Receives each such filter or hash, with the reason.
+  ///   - output: Receives the file in pieces.
+  package init(
+    _ records: SnapshotRecords, only: Bytes? = nil, isForLaterServers: Bool = false,
+    omit: (RDBKey, String) -> Void = { _, _ in },
+    output: @escaping (Bytes) throws -> Void
+  ) throws {
+    var failure: (any Error)?
+    let writer = RDBWriter { piece in
+      do { if failure == nil { try output(piece) } } catch { failure = error }
+    }
+    writer.isForLaterServers = isForLaterServers
+    var (time, selected) = (UInt64(0), Int?.none)
+    var offset = TimeOffset.zero
+    try records.scan(StoredTable.time.prefix) {
+      if $0.isEmpty { time = try UInt64(decoding: $1) } else { offset = try TimeOffset(decoding: $1) }
+    }
+    try records.scan(StoredTable.libraries.prefix) { _, text in
+      writer.write(library: text)
+      libraries += 1
+    }
+    try records.scan(StoredTable.values.prefix) { rest, record in
+      if let failure { throw failure }
+      guard let (namespace, key) = KeyLayout.split(StoredTable.values.prefix + rest),
+        let value = try StoredValue(encoded: record)
+          ?? PagedValue(record: record)?.value(in: namespace, scan: { try records.scan($0, $1) })
+      else { throw VolumeRefusal.unfit("the copy of the data has a damaged key") }
+      guard value.expiry ?? .max > time, only ?? namespace == namespace else { return }
+      guard let database = only == nil ? Databases.number(of: namespace) : 0 else {
+        return count(in: namespace)
+      }
+      guard let kind = RedisEncoder.kind(of: value) else {
+        filters += 1
+        return omit(RDBKey(key, in: UInt64(database)), "it is a Bloom filter")
+      }
+      if RedisEncoder.losesExpiries(value) {
+        expiringHashes += 1
+        omit(RDBKey(key, in: UInt64(database)), "only the expiry times of its fields are missing")
+      }
+      if database != selected { writer.select(database: database) }
+      selected = database
+      writer.begin(kind, key: key, expiry: value.expiry.map(offset.date))
+      try Self.write(value, in: namespace, at: time, offset, from: records, to: writer)
+      keys += 1
+      if writer.hasDisputedLength, disputedStream == nil {
+        disputedStream = RDBKey(key, in: UInt64(database))
+      }
+    }
+    // Redis logs a note whose name starts with a percent sign.
+    if omissions > 0 {
+      writer.write(note: "%left-out", "\(omissions) keys, whole or in part; raftnode export names them")
+    }
+    writer.finishFile()
+    if let failure { throw failure }
+  }
+
+  private mutating func count(in namespace: Bytes) {
+    if otherNamespaces.last?.name != namespace { otherNamespaces.append((namespace, 0)) }
+    otherNamespaces[otherNamespaces.count - 1].keys += 1
+  }
+
+  private static func write(
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset,
+    from records: SnapshotRecords,
+    to writer: RDBWriter
+  ) throws(VolumeRefusal) {
+    do throws(CommandError) {
+      try RedisEncoder.export(value, in: namespace, at: time, offset, to: writer) {
+        prefix, visit throws(CommandError) in
+        do { try records.scan(prefix, visit) } catch { throw CommandError("\(error)") }
+      }
+    } catch {
+      throw .failed(error.message)
+    }
+  }
+}

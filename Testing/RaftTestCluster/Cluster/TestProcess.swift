@@ -1,0 +1,78 @@
+import RaftCore
+import RaftReplica
+import RaftSimulation
+import RaftTransport
+
+/// One life of a node of a ``TestCluster``, whatever its machine is.
+package struct TestProcess<Node: Sendable>: Sendable {
+  let node: Node
+  let ready: @Sendable () async throws -> Void
+  let isReady: @Sendable () -> Bool
+  let isStopping: @Sendable () -> Bool
+  /// Returns the number of writes that it has accepted, and that are pending or have succeeded.
+  let writeCount: @Sendable () -> Int
+  let status: @Sendable () -> NodeStatus
+  /// Returns the term in which the replica leads and has applied all earlier terms.
+  let leadingTerm: @Sendable () -> Term?
+  /// Makes the replica refuse all calls from now on.
+  let halt: @Sendable () -> Void
+  /// Waits until the process has left its disk.
+  let close: @Sendable () async -> Void
+  /// The way to compare its state; nil if that isn't done.
+  var probe: StateProbe?
+
+  package init<Machine>(
+    _ node: Node, around replica: Replica<Machine>, close: @escaping @Sendable () async -> Void
+  ) {
+    (self.node, self.close) = (node, close)
+    ready = { try await replica.ready() }
+    isReady = { replica.unreadyReason == nil }
+    isStopping = { replica.isStopping }
+    writeCount = {
+      let metrics = replica.currentMetrics
+      return metrics.pendingWrites + Int(metrics.writeDurations.count)
+    }
+    status = { replica.currentStatus }
+    leadingTerm = { replica.leadingTerm }
+    halt = { replica.loop.async { replica.stop(within: 0) {} } }
+  }
+}
+
+/// The place at which a ``TestProcess`` starts.
+///
+/// `@unchecked Sendable` because it is confined to the scheduler's thread.
+package struct TestSite: @unchecked Sendable {
+  package let system: SimulatedSystem
+  let run: TestRun
+
+  /// Starts a replica on the host's disk. A failure of its store or machine ends the run.
+  package func start<Machine>(
+    _ machine: Machine, options: ReplicaOptions, folder: String? = nil,
+    clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)? = { _, _, _ in nil
+    }
+  ) throws -> Replica<Machine> {
+    guard folder != nil || !Machine.hasOwnFiles else {
+      throw run.error("a DurableMachine needs `in: folder`")
+    }
+    let disk =
+      system.machine.disk
+      ?? SimulatedDisk(
+        seed: system.random.next(), keepsState: Machine.self is any StoredStateMachine.Type,
+        folder: Machine.hasOwnFiles ? folder : nil)
+    system.machine.disk = disk
+    var options = options
+    options.checks?.folder = nil
+    let loop = SimulatedThread.makeLoop(in: system)
+    return try loop.run {
+      let replica = try Replica<Machine>.start(
+        machine, at: Endpoint(SocketNetwork.address(of: system.host)),
+        peers: system.machine.peers.map(SocketNetwork.address), store: disk.open(segmentsLevel: 6),
+        kind: .durable, options: options, seed: system.random.next(), on: loop, clients: clients)
+      replica.observeEvents { event in
+        guard system.hasPower, case .storeFailed(let reason) = event else { return }
+        run.scheduler.post { run.end(run.error("node \(system.host) has failed: \(reason)")) }
+      }
+      return replica
+    }
+  }
+}

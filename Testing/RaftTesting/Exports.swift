@@ -1,0 +1,3 @@
+// Because of these exports, tests only need `import RaftTesting`.
+@_exported import RaftServer
+@_exported import RaftTestCluster
