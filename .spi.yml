@@ -1,5 +1,5 @@
 version: 1
 builder:
   configs:
-    - documentation_targets: [RaftServer, RaftService, RaftKV, RaftCore, RaftStore, RaftTransport, RaftSimulation, RaftTesting]
+    - documentation_targets: [RaftServer, RaftReplica, RaftStateMachine, RaftService, RaftKV, RaftKVClient, RaftCore, RaftStore, RaftTransport, RaftSimulation, RaftTesting, RaftTestCluster]
       platform: linux

@@ -16,7 +16,12 @@ esac
 # Without an index, SwiftPM can't find the tests of other packages. Ours have their own entry point.
 case " $* " in
   *" --package-path "*) ;;
-  *) if [ -e Tests/Runner/XCTMain.swift ]; then export RAFTNODE_RUNNER=1 && set -- --disable-index-store "$@"; fi ;;
+  *)
+    if [ -e Tests/Runner/XCTMain.swift ] && [ "$(uname)" = Linux ]; then
+      export RAFTNODE_RUNNER=1
+      set -- --disable-index-store "$@"
+    fi
+    ;;
 esac
 exec swift build -debug-info-format none -Xswiftc -index-ignore-system-modules -Xswiftc -no-emit-module-separately-wmo \
   -Xswiftc -driver-batch-size-limit -Xswiftc 200 "$@"

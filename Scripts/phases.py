@@ -185,7 +185,7 @@ def sanitizers(_: list[Test]) -> list[Check]:
 
 
 def upgrades(_: list[Test]) -> list[Check]:
-    """The comparison runs alone. Otherwise, its twelve nodes would starve those of the trials into elections."""
+    """The comparison runs alone. Otherwise, its fifteen nodes would starve those of the trials into elections."""
     comparison = scenario("releases", f"compare-releases.py {RELEASE}")
     comparison.after = "upgrades"
     return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000), comparison]

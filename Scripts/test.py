@@ -28,6 +28,7 @@ import time
 from phases import BINARY, LONG_FOLDERS, PHASES, ROOT, Test, module_of, suites
 
 LOGS = ROOT / ".build/tests"
+FOLDERS = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
 # `make test-long` leaves out the jobs that have targets of their own.
 LONG_JOBS = r"^(?!API$|lint$|coverage$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
@@ -139,11 +140,10 @@ def may_have(folder: str, text: str) -> bool:
 
 def build(options: argparse.Namespace) -> bool:
     """Builds only the test modules that may run, and the programs that they start. Returns whether that has worked."""
-    folders = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
     if options.only:
-        folders = [folder for folder in folders if any(may_have(folder, text) for text in options.only)]
+        folders = [folder for folder in FOLDERS if any(may_have(folder, text) for text in options.only)]
     else:
-        folders = [folder for folder in folders if folder not in LONG_FOLDERS]
+        folders = [folder for folder in FOLDERS if folder not in LONG_FOLDERS]
     if not folders:
         sys.exit(f"no test has a name with {' or '.join(options.only)} in it")
     goals = [["--product", BINARY.stem]]
@@ -184,7 +184,7 @@ def plan(options, phase):
     tests = [] if phase == "build" else all_tests()
     if phase:
         # `make test` links the same program with fewer tests.
-        if tests and not set(map(module_of, LONG_FOLDERS)) <= {test.module for test in tests}:
+        if tests and not set(map(module_of, FOLDERS)) <= {test.module for test in tests}:
             sys.exit("only some tests are built: run '.ci/run build'")
         checks = PHASES[phase](tests)
     elif options.only:

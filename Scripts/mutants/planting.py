@@ -106,11 +106,6 @@ def build_module(module):
     }
     if module == "RaftCore":
         texts["PlantedBug.swift"] = SWITCH
-    if module == "RaftServer":
-        # SwiftPM would generate this file.
-        files = [path for path in sorted((folder / "Page").iterdir()) if path.suffix != ".swift"]
-        arrays = [f"static let {path.name.replace('.', '_')}: [UInt8] = {list(path.read_bytes())}" for path in files]
-        texts["PackageResources.swift"] = "\n".join(["struct PackageResources {", *arrays, "}"])
     imports = build_imports(module, texts)
     flags = flags_of(folder) + [
         "-parse-as-library", "-c", "-o", f"{WORK / module}.o", "-emit-module-path", f"{WORK / module}.swiftmodule",

@@ -79,7 +79,8 @@ def build_service(folder: Path, raftnode: str) -> Path:
     manifest = folder / "Package.swift"
     local = '.package(name: "raftnode", path: "../..")'
     expect(local in manifest.read_text(), f"the example's manifest lacks {local}")
-    manifest.write_text(manifest.read_text().replace(local, raftnode))
+    # The example's tests of earlier releases are compiled against this build, and import the larger product.
+    manifest.write_text(manifest.read_text().replace(local, raftnode).replace('"RaftTestCluster"', '"RaftTesting"'))
     build(folder)
     return Path(shutil.copy(folder / ".build/debug/JobService", folder.parent))
 
