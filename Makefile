@@ -79,9 +79,9 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 	Scripts/python.sh -m unittest Benchmarks.costs.test_costs Benchmarks.sizes.test_sizes
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
-optimized: ## Build a quickly rebuilt, partly optimized executable for scenarios, .build/optimized/release/raftnode
+optimized: ## Build .build/optimized/release/raftnode, for scenarios; it is quickly rebuilt after edits in MODULE (RaftReplica)
 	@Scripts/prerequisites.sh
-	RAFTNODE_INCREMENTAL=1 Scripts/build.sh --scratch-path .build/optimized --configuration release --product raftnode
+	RAFTNODE_EDITED=$(or $(MODULE),RaftReplica) Scripts/build.sh --scratch-path .build/optimized --configuration release --product raftnode
 
 test-long: ## Run the other tests: real clusters, soaks, simulations, release builds; ROUNDS=N repeats them
 	@Scripts/prerequisites.sh $(CLIENTS) python3-venv

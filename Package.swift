@@ -58,15 +58,13 @@ func shortcuts(_ path: String) -> [SwiftSetting] {
   if name(path) == "RaftSystem" {
     return [.unsafeFlags(optimizedWithAssertions + wholeModule, .when(configuration: .debug))]
   }
-  // For `make optimized`: an edit in a large module compiles only its own file, and the subcommands compile quickly.
-  guard Context.environment["RAFTNODE_INCREMENTAL"] != nil else { return [] }
-  switch name(path) {
-  case "RaftReplica", "RaftKVMachine", "RaftKV":
+  // For `make optimized`: an edit in the named module compiles only its own file, and the subcommands compile quickly.
+  guard let edited = Context.environment["RAFTNODE_EDITED"] else { return [] }
+  if name(path) == edited {
     return [.unsafeFlags(["-no-whole-module-optimization", "-incremental", "-enable-batch-mode"])]
-  case "RaftOperator", "RaftImport", "RaftKVClient", "RaftProcess", "raftnode":
-    return [.unsafeFlags(["-Onone"])]
-  default: return []
   }
+  let tools = ["RaftOperator", "RaftImport", "RaftKVClient", "RaftProcess", "raftnode"]
+  return tools.contains(name(path)) ? [.unsafeFlags(["-Onone"])] : []
 }
 
 /// Returns the settings with which Scripts/fuzz/instrument.sh counts lines and guides libFuzzer.
