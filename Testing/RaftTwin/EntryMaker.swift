@@ -25,10 +25,13 @@ struct EntryMaker {
     level = Self.level(&random)
   }
 
-  /// Returns any level, but mostly one of the latest two.
+  /// The level from which collections are trees, and ticks convert the older ones.
+  static let treeLevel: UInt8 = 9
+
+  /// Returns any level, but mostly the latest, or the last one without trees. The two run different code for each collection.
   static func level(_ random: inout FuzzRandom) -> UInt8 {
-    let highest = Int(FeatureLevel.highest)
-    return UInt8(random.isOne(in: 3) ? random.below(highest + 1) : highest - random.below(2))
+    if random.isOne(in: 3) { return UInt8(random.below(Int(FeatureLevel.highest) + 1)) }
+    return random.below(2) == 0 ? FeatureLevel.highest : treeLevel - 1
   }
 
   private var hasSettings: Bool { level >= FeatureLevel.ofReservedCalls }

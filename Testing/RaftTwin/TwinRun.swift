@@ -57,7 +57,7 @@ package struct TwinRun {
       maker.level += 1
       if let limits = maker.limits() { try apply(limits) }
       // This leaves a large collection half converted.
-      if maker.level == FeatureLevel.highest { for _ in 0..<2 { try apply(.tick) } }
+      if maker.level == EntryMaker.treeLevel { for _ in 0..<2 { try apply(.tick) } }
     }
     if maker.random.isOne(in: 25) { try twins.flush() }
     if maker.random.isOne(in: 40) { try twins.transferSnapshot() }
