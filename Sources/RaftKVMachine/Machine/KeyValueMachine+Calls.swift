@@ -75,7 +75,7 @@ extension KeyValueMachine {
       keyspace.reclaimMembers(limit: membersWithCommand)
       keyspace.isFull = false
       if isResumable, keyspace.meter.heldBytes >= MemoryGuard.countedBytesMin {
-        memory.note(keyspace.meter.heldBytes, of: calls, in: &keyspace.backend)
+        memory.note(keyspace.createdBytes, of: calls, in: &keyspace.backend)
       }
     }
     if marks.contains(.transaction) {
