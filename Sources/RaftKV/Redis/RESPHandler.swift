@@ -416,7 +416,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     let now = end ?? connection.loop.nanoseconds
     let nanoseconds = now &- arrival
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
-    noteSlow(microseconds: nanoseconds / 1_000)
+    // No command can have run for longer than its request took.
+    if nanoseconds / 1_000 >= UInt64(truncatingIfNeeded: settings.slowMicroseconds) {
+      logSlowCalls(since: now &- nanoseconds)
+    }
     // A CONFIG SET must apply to the client's next command.
     if !client.group.work.mayShare { limiter.currentSettings() }
     client.answerTime = now / 1_000_000
@@ -442,16 +445,14 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     trackers.send()
   }
 
-  /// Adds a slow request to the log, unless the client was waiting on purpose.
-  private func noteSlow(microseconds: UInt64) {
-    guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
-      !client.isWaiting,
-      let latest = client.calls?.first(where: { !$0.isReserved && !$0.isBundle })?.arguments
-    else { return }
-    settings.slow.note(
-      latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
-      by: connection.remoteAddress,
-      state.session.shortName, max: settings.slowCountMax)
+  @inline(never)
+  private func logSlowCalls(since arrival: UInt64) {
+    guard let timer = settings.timer, let calls = client.calls else { return }
+    for (call, microseconds) in timer.takeSlow(among: calls, age: connection.loop.nanoseconds &- arrival) {
+      settings.slow.note(
+        call.arguments, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
+        by: connection.remoteAddress, state.session.shortName, max: settings.slowCountMax)
+    }
   }
 
   private func settle() {

@@ -62,6 +62,9 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func attach(to replica: KeyValueReplica) {
     guard deliveries == nil else { return }
     settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
+    settings.timer = (replica.shortcuts as? KeyValueShortcuts)?.timeCalls {
+      SystemClock.nanoseconds(CLOCK_MONOTONIC)
+    }
     channels.attach(to: replica, settings: settings)
     deliveries = replica.ownDeliveries
     deliveries?.deliveredThrough = { [weak feed, weak replica] in

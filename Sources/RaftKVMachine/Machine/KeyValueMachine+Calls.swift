@@ -65,7 +65,7 @@ extension KeyValueMachine {
       }
     }
     logContext = logContext.limited(to: rights)
-    var cursor = CallCursor(calls, from: first, in: logContext)
+    var cursor = CallCursor(calls, from: first, in: logContext, timedBy: startStopwatch())
     // All rights are charged before any command.
     if let rights { cursor.checkAll(against: rights, &keyspace.meter) }
     guard areUnchanged(watched) else { return .changed }
