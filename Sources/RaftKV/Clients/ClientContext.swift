@@ -20,6 +20,9 @@ final class ClientContext: @unchecked Sendable {
   let limiter = DataLimiter()
   let outage = Outage()
   let census = ClientCensus()
+  /// The most output that the kernel holds for a client that doesn't read. A cgroup charges it to the node, so 200 such clients
+  /// would otherwise take 350 MiB that the node can't see. With this limit, they take a tenth of the budget.
+  let unsentBytesMax: Int
   private var turn: TurnRequests?
   /// The link to the memory budget; nil if the replica has none.
   private(set) var backpressure: ClientBackpressure?
@@ -42,6 +45,7 @@ final class ClientContext: @unchecked Sendable {
     memory = ClientMemory(
       bytesMax: isLeftToBudget ? budgetBytes : bytesMax,
       extraBytesMax: isLowered ? 0 : 512 << 20)
+    unsentBytesMax = min(max(budgetBytes / 2_048, 64 << 10), 1 << 20)
     self.process = process
   }
 

@@ -31,6 +31,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   private var timer: LoopTimer?
   private var timerDeadline: UInt64?
   private(set) var isReadingPaused = false
+  private var hasOutputLimit = true
   /// Whether its large request waits for a turn in ``ClientBackpressure``.
   final var awaitsMemory = false
   /// The time at which reading was last resumed, in milliseconds.
@@ -63,6 +64,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     limiter.attach(to: replica)
     outage.attach(to: replica, dismissing: context.feed)
     account.holder = self
+    connection.limitUnsentBytes(to: context.unsentBytesMax)
   }
 
   // MARK: - Overridden by each protocol
@@ -111,6 +113,12 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// A listener must keep reading, because backpressure doesn't stop the writers that cause its output.
   final var mayLeaveRepliesUnread: Bool { mayPause && !isListening }
   final var awaitsOutput: Bool { !isIdle || isListening }
+
+  /// Lets the kernel hold more output for a client that has become a listener. The node closes a listener that reads nothing,
+  /// so a small buffer would let it pause for fewer messages.
+  final func liftOutputLimit() {
+    if exchange(&hasOutputLimit, with: false) { connection.limitUnsentBytes(to: nil) }
+  }
 
   func drained(_ connection: StreamConnection) { pump() }
 

@@ -111,6 +111,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   private func noteWatches() {
     let turns = client.takeWatchTurns()
     guard !turns.isEmpty else { return }
+    liftOutputLimit()
     clients.note(turns, of: self, isFollowing: !client.watches.isEmpty, on: replica)
   }
 

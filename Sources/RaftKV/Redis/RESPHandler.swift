@@ -181,6 +181,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     guard connection.pendingBytes < Monitors.unreadBytesMax else {
       return end(telling: [], .unreadReplies)
     }
+    liftOutputLimit()
     send(lines)
     countMemory()
   }
@@ -459,7 +460,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     countMemory()
     guard !isOver else { return }
     if waiter != nil || client.isWaiting { noteWaiting() }
-    if state.subscriptions.count > 0 { clients.follow(replica) }
+    if state.subscriptions.count > 0 {
+      clients.follow(replica)
+      liftOutputLimit()
+    }
     statistics.note(max(client.arrival, client.answerTime))
     let isBlocked = connection.pendingBytes >= outputBytesMax
     guard client.isFinished else {
