@@ -5,7 +5,7 @@ import Testing
 @testable import RaftReplica
 
 @Suite("Admission of joining nodes")
-struct AdmissionTests {
+struct JoinDecisionTests {
   private func member(_ id: UInt64, _ address: String, _ store: StoreKind = .memory) -> Member {
     Member(id: NodeID(id), address: address, store: store)
   }
@@ -22,9 +22,10 @@ struct AdmissionTests {
   func steps() throws {
     let new = member(4, "d:1")
     let three = [member(1, "a:1"), member(2, "b:1"), member(3, "c:1")]
-    #expect(Admission(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
-    #expect(Admission(of: new, in: try configuration(three, learners: [new])) == .change([.promote(new.id)]))
-    #expect(Admission(of: new, in: try configuration(three + [new])) == .votes)
+    #expect(JoinDecision(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
+    #expect(
+      JoinDecision(of: new, in: try configuration(three, learners: [new])) == .change([.promote(new.id)]))
+    #expect(JoinDecision(of: new, in: try configuration(three + [new])) == .votes)
   }
 
   @Test(
@@ -34,9 +35,9 @@ struct AdmissionTests {
     let old = member(2, "b:1")
     let new = member(5, "b:1")
     let three = [member(1, "a:1"), old, member(3, "c:1")]
-    #expect(Admission(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
+    #expect(JoinDecision(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
     #expect(
-      Admission(of: new, in: try configuration(three, learners: [new]))
+      JoinDecision(of: new, in: try configuration(three, learners: [new]))
         == .change([.promote(new.id), .remove(old.id)]))
   }
 
@@ -46,7 +47,7 @@ struct AdmissionTests {
     let new = member(5, "d:1")
     let one = [member(1, "a:1")]
     #expect(
-      Admission(of: new, in: try configuration(one, learners: [stale]))
+      JoinDecision(of: new, in: try configuration(one, learners: [stale]))
         == .change([.remove(stale.id), .addLearner(new)]))
   }
 
@@ -55,7 +56,7 @@ struct AdmissionTests {
     arguments: [StoreKind.memory, .durable])
   func durableOwner(store: StoreKind) throws {
     let three = [member(1, "a:1"), member(2, "b:1", .durable), member(3, "c:1")]
-    guard case .refused(let reason) = Admission(of: member(5, "b:1", store), in: try configuration(three))
+    guard case .refused(let reason) = JoinDecision(of: member(5, "b:1", store), in: try configuration(three))
     else {
       Issue.record("it is let in")
       return
@@ -69,9 +70,9 @@ struct AdmissionTests {
     let lost = member(2, "b:1", .durable)
     let three = [member(1, "a:1", .durable), lost, member(3, "c:1", .durable)]
     for new in [member(5, "b:1", .durable), member(6, "d:1", .durable)] {
-      let asLearner = Admission(of: new, in: try configuration(three), replacing: [lost.id])
+      let asLearner = JoinDecision(of: new, in: try configuration(three), replacing: [lost.id])
       #expect(asLearner == .change([.addLearner(new)]))
-      let asVoter = Admission(
+      let asVoter = JoinDecision(
         of: new, in: try configuration(three, learners: [new]), replacing: [lost.id, NodeID(77)])
       #expect(asVoter == .change([.promote(new.id), .remove(lost.id)]))
     }
@@ -103,18 +104,19 @@ struct AdmissionTests {
     let new = member(5, "d:1")
     let three = [member(1, "a:1"), member(2, "b:1"), member(3, "c:1", .durable)]
     guard
-      case .refused(let reason) = Admission(of: new, in: try configuration(three), isPermitted: false)
+      case .refused(let reason) = JoinDecision(of: new, in: try configuration(three), isPermitted: false)
     else {
       Issue.record("it is let in")
       return
     }
     #expect(reason.contains("raftnode member add d:1"))
-    let promotion = Admission(of: new, in: try configuration(three, learners: [new]), isPermitted: false)
+    let promotion = JoinDecision(of: new, in: try configuration(three, learners: [new]), isPermitted: false)
     #expect(promotion == .change([.promote(new.id)]))
     let back = member(6, "b:1")
     #expect(
-      Admission(of: back, in: try configuration(three), isPermitted: false) == .change([.addLearner(back)]))
-    let replacing = Admission(
+      JoinDecision(of: back, in: try configuration(three), isPermitted: false) == .change([.addLearner(back)])
+    )
+    let replacing = JoinDecision(
       of: new, in: try configuration(three), replacing: [NodeID(3)], isPermitted: false)
     #expect(replacing == .change([.addLearner(new)]))
   }
@@ -126,7 +128,7 @@ struct AdmissionTests {
     let durable = [member(1, "a:1", .durable), member(2, "b:1", .durable)]
     let new = member(5, "d:1")
     for learners in [[], [new]] {
-      let admission = Admission(
+      let admission = JoinDecision(
         of: new, in: try configuration(durable, learners: learners), replacing: [NodeID(2)])
       guard case .refused(let reason) = admission else {
         Issue.record("it is let in")
@@ -136,9 +138,9 @@ struct AdmissionTests {
     }
     let mixed = try configuration(durable + [member(3, "c:1")])
     let back = member(6, "c:1")
-    #expect(Admission(of: back, in: mixed) == .change([.addLearner(back)]), "a memory node comes back")
+    #expect(JoinDecision(of: back, in: mixed) == .change([.addLearner(back)]), "a memory node comes back")
     let other = member(7, "e:1", .durable)
-    #expect(Admission(of: other, in: try configuration([new])) == .change([.addLearner(other)]))
+    #expect(JoinDecision(of: other, in: try configuration([new])) == .change([.addLearner(other)]))
   }
 
   @Test("a fourth voter must be healthy for a while; a third one, or a replacement, need not wait")
@@ -146,7 +148,7 @@ struct AdmissionTests {
     let three = [member(1, "a:1"), member(2, "b:1"), member(3, "c:1")]
     func waits(_ new: Member, _ voters: [Member], learns: Bool = true) throws -> Bool {
       let configuration = try configuration(voters, learners: learns ? [new] : [])
-      return Admission(of: new, in: configuration).isProbation(of: new, in: configuration)
+      return JoinDecision(of: new, in: configuration).isProbation(of: new, in: configuration)
     }
     #expect(try waits(member(4, "d:1"), three))
     #expect(try !waits(member(4, "d:1"), three, learns: false), "it may learn at once")
@@ -211,7 +213,7 @@ struct AdmissionTests {
   @Test("the number of members is limited")
   func limit() throws {
     let full = (1...Configuration.memberLimit).map { member(UInt64($0), "h\($0):1") }
-    guard case .refused(let reason) = Admission(of: member(99, "x:1"), in: try configuration(full)) else {
+    guard case .refused(let reason) = JoinDecision(of: member(99, "x:1"), in: try configuration(full)) else {
       Issue.record("it is let in")
       return
     }
