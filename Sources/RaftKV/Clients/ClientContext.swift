@@ -14,7 +14,6 @@ package enum ClientProtocol: String, CaseIterable, Sendable {
 final class ClientContext: @unchecked Sendable {
   let statistics = ClientStatistics()
   let memory: ClientMemory
-  let writes = WriteQuota()
   let access = AccessControl()
   let feed = ChangeFeed()
   let limiter = DataLimiter()
@@ -59,7 +58,12 @@ final class ClientContext: @unchecked Sendable {
     if let turn, replica === self.replica { return turn }
     let turn = TurnRequests(of: replica)
     (self.turn, self.replica) = (turn, replica)
-    backpressure = ClientBackpressure(memory, of: replica.memory, on: replica.loop)
+    backpressure = ClientBackpressure(memory, of: replica)
+    replica.admission.sampleServer = { [weak self] in
+      var conditions = self?.limiter.conditions ?? ServerConditions()
+      conditions.hasPlentyOfMemory = self?.backpressure?.hadPlenty ?? true
+      return conditions
+    }
     replica.memory.clients = { [memory] in
       let replies = memory.holders.reduce(0) { $0 + (($1 as? ClientHandler)?.replyBytes ?? 0) }
       return (max(memory.bytes - replies, 0), replies)

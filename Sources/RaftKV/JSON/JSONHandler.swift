@@ -45,6 +45,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   override var isListening: Bool { !client.watches.isEmpty }
   override var mayPause: Bool { access.isLoggedIn(login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
+  override var incomingBytes: Int? { client.isInRequest ? client.heldBytes : nil }
   override var names: (user: Bytes, client: Bytes) { (login.user, []) }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
@@ -274,7 +275,10 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   }
 
   override func written(_ result: Result<KeyValueOutcome, ReplicaError>, for number: UInt64) {
-    answer(number, .written(result))
+    guard case .failure(.notExecuted(.deadline)) = result, let wait = admission.expiredWait else {
+      return answer(number, .written(result))
+    }
+    answer(number, .expired(wait))
   }
 
   func answer(_ number: UInt64, _ answer: ClientAnswer) {

@@ -62,6 +62,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override var isListening: Bool { state.subscriptions.isListening || state.wantsFile }
   override var mayPause: Bool { access.isLoggedIn(state.session.login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
+  override var incomingBytes: Int? { client.incomingBytes }
+  override var namespace: Bytes { state.session.namespace }
   override var names: (user: Bytes, client: Bytes) {
     (state.session.login.user, state.session.name)
   }
@@ -101,7 +103,6 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   override func forget() {
     clients.confirmations.take(of: state)
-    clients.postponed.end(of: self)
     client.removeAll()
     (awaitingBytes, messages) = (0, [])
     endAsking()
@@ -425,8 +426,9 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if !client.group.work.mayShare { limiter.currentSettings() }
     client.answerTime = now / 1_000_000
     isServed = false
-    if case .failure(.notExecuted(.dataFull)) = result {
-      state.areDisksFull = limiter.isLimitedByDisks
+    if case .failure(let error) = result {
+      if error == .notExecuted(.dataFull) { state.areDisksFull = limiter.isLimitedByDisks }
+      state.expiredWait = admission.expiredWait
     }
     if waiter != nil, case .success(.replies(let replies)) = result {
       switch replies.first {

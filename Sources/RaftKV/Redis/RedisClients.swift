@@ -21,7 +21,6 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// The queue that encodes and frees long lists. Counter-example to doing that between other work on the loop: for a
   /// fifth of a second after `KEYS *`, every other request takes three times as long.
   let encoding = DispatchQueue(label: "raftnode.replies")
-  let postponed = PostponedWrites()
   /// An empty buffer that has already grown, for the next client with many answers.
   var spareOutput = ByteBuffer()
   var masterName = Topology.defaultMasterName

@@ -268,7 +268,9 @@ package struct Driver: Sendable {
   mutating func takeEndings() {
     guard !core.endings.isEmpty else { return }
     for (ticket, error) in core.endings {
-      completions.append(EndedWrite(ticket: ticket, result: .failure(error)))
+      completions.append(
+        EndedWrite(
+          ticket: ticket, result: .failure(error), wait: core.expiredWaits.removeValue(forKey: ticket)))
     }
     core.endings.removeAll(keepingCapacity: true)
   }

@@ -134,6 +134,9 @@ extension DriverCore {
     status.members = known.configuration.members.map { self.status(of: $0, known, situation) }
     addLevel(to: &status)
     status.problems += problemsOfHistory
+    if let reason = admission.reasonOfLongWaits(at: now.ticks) {
+      status.problems.append(reason.problem(at: address))
+    }
     status.checks = checks.status(with: repair.status, in: situation)
     return status
   }

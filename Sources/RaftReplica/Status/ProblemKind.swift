@@ -58,6 +58,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case lowMemory = "low_memory"
   case clientsRejected = "clients_rejected"
   case writesFailing = "writes_failing"
+  case requestsWaiting = "requests_waiting"
   case mixedStores = "mixed_stores"
   case mixedVersions = "mixed_versions"
 

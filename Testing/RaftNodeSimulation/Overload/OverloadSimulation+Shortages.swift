@@ -35,6 +35,7 @@ extension OverloadSimulation {
     work(forSeconds: 15, quitters: senders)
     if senders.reduce(0, { $0 + $1.successCount }) < 5 { fail("large requests make no progress") }
     requireReasons(of: senders)
+    requireReport(of: .memory)
   }
 
   /// Small writes must keep their quorum, which ``work(forSeconds:quitters:)`` checks.
@@ -45,6 +46,7 @@ extension OverloadSimulation {
     let writers = add(plan.scaled(4...12), "writer") { [.init("SET", "large\($0)", value: value)] }
     work(forSeconds: 20, quitters: writers)
     requireReasons(of: writers)
+    requireReport(of: .majorityLag)
   }
 
   /// A tenant's share must not depend on its number of clients.
@@ -60,6 +62,7 @@ extension OverloadSimulation {
       fail("tenants don't take turns: \(crowd.count) clients have \(all) writes, their neighbor \(own)")
     }
     requireReasons(of: crowd)
+    requireReport(of: .writes)
   }
 
   /// Writes that are postponed, and that wait for evictions, must all get their turn.

@@ -10,6 +10,7 @@ package final class OverloadSimulation {
   private(set) var host = 0
   private var random: RandomSource
   private var clients: [LoadClient] = []
+  private var hasNamedWaits = false
 
   /// The longest time without a successful small write, in milliseconds.
   private static let progressMilliseconds = 8_000
@@ -60,6 +61,19 @@ package final class OverloadSimulation {
     }
   }
 
+  private var namesWaits: Bool {
+    cluster.status(of: host)?.problems.contains { $0.kind == .requestsWaiting } == true
+  }
+
+  /// Checks that the operator could see that requests have waited long, and why.
+  func requireReport(of reason: WaitReason) {
+    let figures = cluster.hosts.processes[host].waitFigures
+    cluster.timeline.note("\(figures)")
+    if figures.first(where: { $0.reason == reason })?.milliseconds ?? 0 < 1_000 || !hasNamedWaits {
+      fail("the metrics or status don't show that requests wait for \(reason.awaited)")
+    }
+  }
+
   var hasFailed: Bool { !cluster.violations.isEmpty }
 
   func fail(_ rule: String) { if !hasFailed { cluster.timeline.fail(rule) } }
@@ -96,6 +110,7 @@ package final class OverloadSimulation {
     var progress = probes.map { _ in (count: 0, time: cluster.now) }
     for _ in 0..<2 * seconds where !hasFailed {
       cluster.pass(500)
+      hasNamedWaits = hasNamedWaits || namesWaits
       if !quitters.isEmpty, random.oneIn(6) { random.pick(quitters).reconnect() }
       for (place, probe) in probes.enumerated() {
         if probe.successCount > progress[place].count { progress[place] = (probe.successCount, cluster.now) }
@@ -135,5 +150,10 @@ package final class OverloadSimulation {
     cluster.require(within: 30_000) {
       cluster.call("SET", "last", "1", at: host) == .ok ? nil : "the cluster doesn't recover"
     }
+    cluster.require(within: 30_000) {
+      cluster.hosts.processes[host].isAdmissionIdle
+        ? nil : "a grant isn't returned, or a request waits for good"
+    }
+    cluster.require(within: 5_000) { namesWaits ? "status names a wait that is over" : nil }
   }
 }

@@ -100,6 +100,10 @@ final class SimulatedProcess: @unchecked Sendable {
 
   var hasPostponedEntries: Bool { node?.replica.hasPostponedEntries == true }
 
+  /// Whether no request waits for its turn, and every grant has been returned.
+  var isAdmissionIdle: Bool { node?.replica.admission.isIdle ?? true }
+  var waitFigures: [WaitFigures] { node?.replica.admission.figures ?? [] }
+
   func askForStatus() { loop?.async { [self] in status = node?.replica.currentStatus } }
 
   /// Cuts the process off from the network and its disk. It then stops unnoticed, which frees its memory.
