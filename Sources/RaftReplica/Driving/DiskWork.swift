@@ -10,12 +10,13 @@ struct DiskWork: Sendable {
   private var isReceiving = false
   /// Whether the result of that write no longer matters.
   private var isReceptionOver = false
-  /// The earliest time for the next warning about a discarded snapshot. The leader sends it again at once.
+  /// The earliest time for the next warning about a discarded snapshot.
   var nextDiscardWarning = Ticks.zero
   /// Whether a snapshot is being taken.
   var isSaving = false
-  /// The earliest time for the next snapshot.
-  var nextSave = Ticks.zero
+  /// The snapshots that haven't fitted into memory.
+  var saving = SnapshotBackoff()
+  var receiving = SnapshotBackoff()
   /// The last entry that the snapshot is certain to reflect. The log must keep all entries after it.
   var savingFrom: LogIndex?
   /// The fingerprint of the last snapshot that consists of database files.
@@ -100,6 +101,7 @@ struct DiskWork: Sendable {
   /// Records that a snapshot has replaced the state.
   mutating func didInstall(through index: LogIndex, dataBytes: Int) {
     if flushed != nil { flushed = index }
+    receiving = SnapshotBackoff()
     (peakBytes, applyMilliseconds, partBytes, flushedPartBytes) = (dataBytes, 0, 0, .max)
   }
 

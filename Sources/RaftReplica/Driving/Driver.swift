@@ -368,6 +368,9 @@ package struct Driver: Sendable {
         core.didReplaceState(at: installed.snapshot.last, aside: installed.aside)
       }
     case .saved(let snapshot): core.didSave(snapshot)
+    case .gaveUpSnapshot(let bytes):
+      core.disk.didNotSave()
+      core.didGiveUpSnapshot(after: bytes)
     case .copied(let files, let last): core.didCopy(files, last)
     case .flushed(let state, let index):
       if core.machine.isBusy { core.machine.flushed.append(state) } else { state.didFlush() }

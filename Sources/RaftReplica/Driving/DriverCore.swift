@@ -173,7 +173,7 @@ struct DriverCore: Sendable {
           throw MalformedBytes(
             "the message's term, \(received.message.term), is implausibly far ahead", offset: 0)
         }
-        guard received.message.to == id, canInstall(received) else { return }
+        guard received.message.to == id, canInstall(received), !isTooSoon(received.message) else { return }
         if !received.entries.isEmpty, isFarBehind { return }
         node.step(
           received.message, entries: received.entries[...], configuration: received.configuration,

@@ -19,6 +19,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case tooOld = "too_old"
   case behind
   case catchingUp = "catching_up"
+  case snapshotFailing = "snapshot_failing"
   case stopWaits = "stop_waits"
 
   // Disks and links
