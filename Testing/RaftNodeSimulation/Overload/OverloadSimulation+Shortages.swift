@@ -10,6 +10,7 @@ extension OverloadSimulation {
   /// Consumers must keep up with producers.
   func queueJobs() {
     for machine in cluster.machines { machine.flushMilliseconds = 2_200 }
+    cluster.link(roundTrip: 2, bitsPerSecond: 48_000_000)
     let (push, count) = (
       LoadClient.Request("RPUSH", "jobs", value: Self.value(plan.scaled(600_000...1_000_000))), 8
     )
