@@ -17,6 +17,8 @@ struct DiskWork: Sendable {
   /// The snapshots that haven't fitted into memory.
   var saving = SnapshotBackoff()
   var receiving = SnapshotBackoff()
+  /// The last applied entry when a received one was last discarded.
+  var appliedAtDiscard = LogIndex.zero
   /// The last entry that the snapshot is certain to reflect. The log must keep all entries after it.
   var savingFrom: LogIndex?
   /// The fingerprint of the last snapshot that consists of database files.
@@ -101,7 +103,6 @@ struct DiskWork: Sendable {
   /// Records that a snapshot has replaced the state.
   mutating func didInstall(through index: LogIndex, dataBytes: Int) {
     if flushed != nil { flushed = index }
-    receiving = SnapshotBackoff()
     (peakBytes, applyMilliseconds, partBytes, flushedPartBytes) = (dataBytes, 0, 0, .max)
   }
 

@@ -20,7 +20,7 @@ extension Driver {
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
-      kind, session: session, level: level, version: version, deadline: deadline, from: terms?.source,
+      kind, session: session, level: level, version: version, deadline: deadline, on: terms,
       encoded: encoded,
       isSurelyReadable: isSurelyReadable, command: command)
   }
@@ -32,7 +32,7 @@ extension Driver {
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
-      pieces, session: session, level: level, version: version, deadline: deadline, from: terms?.source)
+      pieces, session: session, level: level, version: version, deadline: deadline, on: terms)
   }
 
   @inline(__always)

@@ -79,16 +79,13 @@ extension DriverCore {
 
   /// A program's default deadline moves while any large write makes progress. That of a client ends its wait in any case,
   /// because the client can be told to try again.
-  mutating func requestTurn(for write: LargeWrites.Write, from source: RequestSource?) {
+  mutating func requestTurn(for write: LargeWrites.Write, on terms: RequestTerms?) {
     var deadline = write.deadline
-    if source != nil {
-      let allowance = admission.limits.ticks((write.pieces.bytes >> 20) * 1_000)
-      deadline = Deadline(ticks: deadline.ticks + (allowance - commitTicks))
-    }
+    if let terms { deadline = Deadline(ticks: endOfWaiting(for: write.pieces.bytes, since: terms.start)) }
     sampleLoad()
     let request = AdmissionRequest(.largeWrite, bytes: write.pieces.bytes)
     let verdict = admission.submit(
-      request, from: source ?? .program, ticket: write.ticket, deadline: deadline)
+      request, from: terms?.source ?? .program, ticket: write.ticket, deadline: deadline)
     if case .reject(let error, let reason) = verdict { return reject(write.ticket, as: error, after: reason) }
     largeWrites.add(write)
     if verdict == .admit { begin(write.ticket, waitingUntil: deadline) }

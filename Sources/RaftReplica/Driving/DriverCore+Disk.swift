@@ -90,6 +90,7 @@ extension DriverCore {
       warnOfDiscardedSnapshot(at: piece)
       // A shorter part always fits, so it was damaged.
       guard disk.flushed == nil, piece.offset >= 1 << 20 else { return }
+      disk.appliedAtDiscard = lastApplied.index
       disk.receiving.didFail(
         at: now.ticks, tickMilliseconds: options.tickMilliseconds, dataBytes: machine.dataBytes,
         fittingBytes: 0)

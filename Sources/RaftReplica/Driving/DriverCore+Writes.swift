@@ -7,19 +7,19 @@ import RaftTransport
 extension DriverCore {
   /// Accepts a write.
   ///
-  /// - Parameter source: The client that has sent it; nil for the program.
+  /// - Parameter terms: The sender and the beginning of a client's write; nil for one of the program.
   /// - Parameter encoded: The command if it is already encoded. A large one then isn't copied.
   /// - Parameter isSurelyReadable: Whether the command needs no trial decoding.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    from source: RequestSource? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
+    on terms: RequestTerms? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
       return submit(
         CommandPieces(encoded[...], isKeyed: kind.isKeyed), session: session, level: level, version: version,
-        deadline: deadline, from: source)
+        deadline: deadline, on: terms)
     }
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
@@ -32,7 +32,7 @@ extension DriverCore {
     case .unreadable: endings.append((ticket, .notExecuted(.unreadable)))
     case .large(let bytes):
       let pieces = CommandPieces(bytes, isKeyed: kind.isKeyed)
-      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), from: source)
+      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), on: terms)
     }
     return ticket
   }
@@ -40,11 +40,11 @@ extension DriverCore {
   /// Accepts a write that is known to be larger than an entry, and returns its ticket.
   mutating func submit(
     _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    from source: RequestSource? = nil
+    on terms: RequestTerms? = nil
   ) -> UInt64 {
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
-    submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), from: source)
+    submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), on: terms)
     return ticket
   }
 
@@ -68,13 +68,13 @@ extension DriverCore {
 
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
-  private mutating func submit(_ write: LargeWrites.Write, from source: RequestSource?) {
+  private mutating func submit(_ write: LargeWrites.Write, on terms: RequestTerms?) {
     if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
       endings.append((write.ticket, .notExecuted(.tooLarge)))
     } else {
-      requestTurn(for: write, from: source)
+      requestTurn(for: write, on: terms)
     }
   }
 

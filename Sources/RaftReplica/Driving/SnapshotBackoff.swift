@@ -48,7 +48,7 @@ extension DriverCore {
 
   /// Returns the problems of the members that get no snapshot. One failure may be due to a passing command.
   func problemsOfSnapshots(in status: NodeStatus) -> [Problem] {
-    if disk.receiving.failures(at: now.ticks) > 1, status.role != .leader {
+    if disk.receiving.failures(at: now.ticks) > 1, lastApplied.index == disk.appliedAtDiscard {
       return [
         Problem(
           .snapshotFailing, at: address,
@@ -60,7 +60,7 @@ extension DriverCore {
     }
     guard disk.saving.failures(at: now.ticks) > 1 else { return [] }
     let excess = Prose.bytes(UInt64(max(disk.saving.excessBytes, 1_000_000) + 999_999))
-    return status.members.filter { $0.isReachable && $0.snapshot != nil && $0.snapshot?.sentBytes == 0 }.map {
+    return status.members.filter { $0.isReachable && $0.snapshot != nil && $0.snapshot?.bytes == nil }.map {
       Problem(
         .snapshotFailing, at: $0.address,
         "\($0.address) cannot catch up, because the leader \(address) has too little free memory for a snapshot.",
