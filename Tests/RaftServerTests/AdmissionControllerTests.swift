@@ -13,7 +13,7 @@ private struct Node {
   /// The windows have 300 bytes.
   init() {
     var options = ReplicaOptions()
-    options.requestBytesMax = 800
+    (options.requestBytesMax, options.chainBytesMax) = (800, 1_000)
     controller = AdmissionController(AdmissionLimits(options))
     controller.update(load, at: now)
   }
@@ -74,6 +74,18 @@ struct AdmissionControllerTests {
     #expect(node.admitAll().isEmpty)
     node.load.writeBytes = 0
     #expect(node.admitAll() == [1, 5, 4, 6, 3, 2])
+  }
+
+  @Test("a pipeline keeps its position when its oldest write gives up")
+  func expiringPipeline() {
+    var node = Node()
+    node.load.writeBytes = 300
+    for (client, ticks): (UInt64, Int) in [(1, 10), (1, 100), (2, 100)] {
+      node.submit(.smallWrite, client: client, within: ticks)
+    }
+    #expect(node.pass(10).map(\.ticket) == [1])
+    node.load.writeBytes = 0
+    #expect(node.admitAll() == [2, 3])
   }
 
   @Test("small writes pass the medium ones of other clients, but not their own")

@@ -83,7 +83,7 @@ final class ClientBackpressure: @unchecked Sendable {
       }
       hadPlenty = false
       lookSoon()
-      if client.inputTicket == nil { requestTurn(for: client, expires: true) }
+      if client.inputTicket == nil { requestTurn(for: client) }
       guard turn?.client === client else { return false }
     }
     turn?.lacksRoom = !hasRoom
@@ -127,20 +127,22 @@ final class ClientBackpressure: @unchecked Sendable {
 
   // MARK: - Turns
 
-  private func requestTurn(for client: ClientHandler, expires: Bool) {
-    var request = AdmissionRequest(.largeInput, bytes: client.incomingBytes ?? 0)
-    request.expires = expires
-    let start = client.inputStart ?? admission.clock
-    client.inputStart = start
-    client.inputTicket = admission.request(
-      request, on: RequestTerms(client.source(in: client.namespace), since: start)
-    ) {
-      [self] verdict in
+  /// A client that can't be rejected waits without a deadline. That ends soon, because those ahead of it give up.
+  private func requestTurn(for client: ClientHandler) {
+    let bytes = client.heldBytes - client.replyBytes + (client.announcedBytes ?? 0)
+    var request = AdmissionRequest(.largeInput, bytes: bytes)
+    request.expires = client.isRejectable
+    let (terms, since) = (
+      RequestTerms(client.source(in: client.namespace), since: client.requestStart), admission.clock
+    )
+    client.inputTicket = admission.request(request, on: terms) { [self] verdict in
       let hasWaited = client.inputTicket.take() != nil
+      client.inputWaitTicks += max(admission.clock, since).rawValue - since.rawValue
       switch verdict {
       case .success(let grant): beginTurn(of: client, holding: grant)
       case .failure(let error):
-        if error.reason == .deadline || error.reason == .noLeader { giveUp(on: client) }
+        let isOverdue = error.reason == .deadline || error.reason == .noLeader
+        if isOverdue, client.isReadingPaused, client.isRejectable { client.letGo(because: .memoryTimeout) }
       }
       // The controller is still going through the other requests.
       if hasWaited { loop.async { client.pump() } }
@@ -157,15 +159,6 @@ final class ClientBackpressure: @unchecked Sendable {
       return
     }
     turn = Turn(client: client, grant: grant, bytes: size, time: loop.milliseconds)
-  }
-
-  /// Rejects the incomplete request of a client. If that would cost the client other replies, it goes on waiting instead,
-  /// which ends soon because those ahead of it give up.
-  private func giveUp(on client: ClientHandler) {
-    guard client.isReadingPaused, !client.isOver else { return }
-    if client.incomingBytes != nil, client.canReceiveReason { return client.letGo(because: .memoryTimeout) }
-    client.inputStart = nil
-    requestTurn(for: client, expires: false)
   }
 
   private func endTurn() { if let grant = turn.take()?.grant { admission.release(grant) } }
@@ -221,6 +214,9 @@ final class ClientBackpressure: @unchecked Sendable {
 }
 
 extension ClientHandler {
+  /// Whether it has an incomplete request whose error would cost it no other reply.
+  fileprivate var isRejectable: Bool { !isOver && announcedBytes != nil && canReceiveReason }
+
   /// The memory that closing the connection would free. A request that is running would keep its own.
   fileprivate var closableBytes: Int { isIdle ? heldBytes : replyBytes }
 }

@@ -11,7 +11,7 @@ extension ClientHandler {
     guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(), limiter.admitsAll,
       let start = admission.admitSmallWrite(of: admissionNumber)
     else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
-    (isSharingWrite, writeStart) = (true, start)
+    (isSharingWrite, writeStart, inputWaitTicks) = (true, start, 0)
     turn.write(calls, bytes: bytes, as: login, at: level, for: self)
   }
 
@@ -52,7 +52,7 @@ extension ClientHandler {
     guard size <= AdmissionRequest.smallBytesMax, start == nil, limiter.admitsAll,
       let now = admission.admitSmallWrite(of: admissionNumber)
     else { return proposeInTurn(command, of: size, once: stamp, since: start, for: recipient) }
-    writeStart = now
+    (writeStart, inputWaitTicks) = (now, 0)
     submit(command, once: stamp, on: nil, holding: nil, for: recipient)
   }
 
@@ -66,7 +66,7 @@ extension ClientHandler {
       // An earlier copy of a session's write may have run.
       return pass(.failure(stamp == .none ? .notExecuted(.tooLarge) : .unknown(.tooLarge)), to: recipient)
     }
-    writeStart = start ?? inputStart ?? admission.clock
+    writeStart = start ?? requestStart
     endInputWait()
     // A write that travels in parts asks for its own turn later. Here it only stays behind the client's earlier writes.
     let isMedium = size > AdmissionRequest.smallBytesMax && size <= replica.commandBytesMax

@@ -31,10 +31,10 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   private var timerDeadline: UInt64?
   private(set) var isReadingPaused = false
   private var hasOutputLimit = true
-  /// The ticket with which its large request waits for memory, and the time at which that request first had to.
+  /// The ticket with which its large request waits for memory, and the time for which that request has waited so far.
   final var inputTicket: UInt64?
-  final var inputStart: Ticks?
-  /// The time at which its latest write began. Both times are by the clock of ``admission``.
+  final var inputWaitTicks: UInt64 = 0
+  /// The time at which its latest write began, by the clock of ``admission``.
   final var writeStart = Ticks.zero
   /// Whether its calls are in a shared group of writes.
   final var isSharingWrite = false
@@ -85,8 +85,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   var mayPause: Bool { false }
   /// Whether an incomplete request has been arriving for longer than ``timeout``.
   var isRequestOverdue: Bool { false }
-  /// The size of its incomplete request, as far as that is known; nil if there is none.
-  var incomingBytes: Int? { nil }
+  /// The number of bytes that its incomplete request is known to lack; nil if there is no such request.
+  var announcedBytes: Int? { nil }
   /// The namespace that it uses, unless each request names one.
   var namespace: Bytes { [] }
   /// The client's user, and the name that the client has given itself.
@@ -209,7 +209,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Pauses or resumes reading, and sets the timer.
   func settle(wantsReading: Bool, deadline: UInt64?) {
     let isLarge = account.bytes >= ClientBackpressure.largeBytes
-    if !isLarge, inputStart != nil { endInputWait() }
+    if !isLarge, inputTicket != nil || inputWaitTicks > 0 { endInputWait() }
     let wantsReading = wantsReading && (!isLarge || context.backpressure?.admitsInput(of: self) ?? true)
     if wantsReading == isReadingPaused {
       isReadingPaused.toggle()
@@ -231,7 +231,14 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Notes that its large request has ended, or needs no turn any more.
   final func endInputWait() {
     if let ticket = inputTicket.take() { admission.withdraw(ticket) }
-    inputStart = nil
+    inputWaitTicks = 0
+  }
+
+  /// The beginning of its current request, as far as its deadline goes. The time in which the request was being read doesn't
+  /// count, or a slow upload would be rejected at its first wait.
+  final var requestStart: Ticks {
+    let now = admission.clock.rawValue
+    return Ticks(now - min(inputWaitTicks, now))
   }
 
   /// Returns the client as the admission controller knows it. Its tenant is a namespace.

@@ -45,7 +45,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   override var isListening: Bool { !client.watches.isEmpty }
   override var mayPause: Bool { access.isLoggedIn(login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
-  override var incomingBytes: Int? { client.isInRequest ? client.heldBytes : nil }
+  override var announcedBytes: Int? { client.isInRequest ? 0 : nil }
   override var names: (user: Bytes, client: Bytes) { (login.user, []) }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {

@@ -29,7 +29,7 @@ final class PostponedWrite {
   func requestTurn(hasLostRetry: Bool = false) {
     guard !client.isOver else { return }
     let isRetry = hadTrial || !hasLostRetry && client.admission.admits(.retry, of: client.admissionNumber)
-    var request = AdmissionRequest(isRetry ? .retry : .trial)
+    var request = AdmissionRequest(isRetry ? .retry : .trial, bytes: calls.bytes)
     request.keepsPosition = hasLostRetry && isRetry
     client.admission.request(request, on: terms) { [self] verdict in
       switch verdict {

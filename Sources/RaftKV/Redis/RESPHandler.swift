@@ -62,7 +62,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override var isListening: Bool { state.subscriptions.isListening || state.wantsFile }
   override var mayPause: Bool { access.isLoggedIn(state.session.login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
-  override var incomingBytes: Int? { client.incomingBytes }
+  override var announcedBytes: Int? { client.announcedBytes }
   override var namespace: Bytes { state.session.namespace }
   override var names: (user: Bytes, client: Bytes) {
     (state.session.login.user, state.session.name)

@@ -29,8 +29,8 @@ final class RequestReader {
   /// The memory use of the bytes that aren't parsed yet.
   var unparsedBytes: Int { parser.heldBytes }
 
-  /// The size of the incomplete request with the rest of its current word; nil if there is none.
-  var incomingBytes: Int? { parser.isInRequest ? parser.heldBytes + parser.announcedBytes : nil }
+  /// The size of the rest of an incomplete request's current word; nil if there is no such request.
+  var announcedBytes: Int? { parser.isInRequest ? parser.announcedBytes : nil }
 
   /// The whole memory use in bytes.
   var heldBytes: Int { parser.heldBytes + heldRequestBytes }

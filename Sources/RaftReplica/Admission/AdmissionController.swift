@@ -186,9 +186,7 @@ struct AdmissionController: Sendable {
 
   /// Moves the deadlines of the large writes that wait.
   mutating func moveLargeDeadlines(_ move: (inout Deadline) -> Void) {
-    for waiter in waiting.waiters(for: .share(.largeWrite)) {
-      waiting.update(waiter.ticket) { move(&$0.deadline) }
-    }
+    waiting.moveDeadlines(for: .share(.largeWrite), move)
   }
 
   // MARK: - Giving up
@@ -199,20 +197,27 @@ struct AdmissionController: Sendable {
       statistics.noteLongWait(for: pause.reason, at: now)
     }
     let roomTicks = conditions.server.isReclaiming ? limits.reclaimingTicks : limits.evictionTicks
-    var expired: [(ticket: UInt64, reason: WaitReason)] = []
-    for (resource, waiters) in Resource.all.map({ ($0, waiting.waiters(for: $0)) }) {
+    var (expired, skipping) = ([(ticket: UInt64, reason: WaitReason)](), [UInt64]())
+    for resource in Resource.all {
       let reason = reason(for: resource)
-      for waiter in waiters {
-        if now >= waiter.since + limits.longWaitTicks { statistics.noteLongWait(for: reason, at: now) }
+      var earliest = now
+      waiting.forEach(for: resource) { waiter in
+        earliest = min(earliest, waiter.since)
         if isOverdue(waiter) {
-          waiting.remove(waiter.ticket)
-          statistics.countRejection(for: reason)
           expired.append((waiter.ticket, reason))
         } else if waiter.request.addsData, now >= waiter.since + roomTicks {
-          waiting.update(waiter.ticket) { $0.request.addsData = false }
+          skipping.append(waiter.ticket)
         }
       }
+      if earliest < now, now >= earliest + limits.longWaitTicks {
+        statistics.noteLongWait(for: reason, at: now)
+      }
     }
+    for (ticket, reason) in expired {
+      waiting.remove(ticket)
+      statistics.countRejection(for: reason)
+    }
+    for ticket in skipping { waiting.skipRoom(ticket) }
     return expired
   }
 
@@ -221,7 +226,10 @@ struct AdmissionController: Sendable {
 
   /// Returns the tickets of a connection's waiting requests, or of all.
   func tickets(of client: UInt64?) -> [UInt64] {
-    client.map(waiting.tickets) ?? Resource.all.flatMap(waiting.waiters).map(\.ticket)
+    if let client { return waiting.tickets(of: client) }
+    var tickets: [UInt64] = []
+    for resource in Resource.all { waiting.forEach(for: resource) { tickets.append($0.ticket) } }
+    return tickets
   }
 
   private func isOverdue(_ waiter: Waiter) -> Bool { waiter.request.expires && now >= waiter.deadline.ticks }

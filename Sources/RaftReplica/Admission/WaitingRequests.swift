@@ -53,9 +53,9 @@ struct WaitingRequests: Sendable {
     lines[Line(client, kind)] != nil
   }
 
-  /// Returns the requests in the lines of a queue.
-  func waiters(for resource: Resource) -> [Waiter] {
-    queues[resource.position].all.flatMap { lines[$0] ?? [] }
+  /// Visits the requests in the lines of a queue.
+  func forEach(for resource: Resource, _ visit: (Waiter) -> Void) {
+    for line in queues[resource.position].all { lines[line]?.forEach(visit) }
   }
 
   /// Returns the tickets of a connection.
@@ -90,11 +90,19 @@ struct WaitingRequests: Sendable {
     forget(ticket)
   }
 
-  /// Changes a request that goes on waiting.
-  mutating func update(_ ticket: UInt64, _ body: (inout Waiter) -> Void) {
+  /// Lets a request go on to its share without room for its data.
+  mutating func skipRoom(_ ticket: UInt64) {
     guard let line = lineOfTicket[ticket] else { return }
     change(line) { waiters in
-      if let position = waiters.firstIndex(where: { $0.ticket == ticket }) { body(&waiters[position]) }
+      if let position = waiters.firstIndex(where: { $0.ticket == ticket }) {
+        waiters[position].request.addsData = false
+      }
+    }
+  }
+
+  mutating func moveDeadlines(for resource: Resource, _ move: (inout Deadline) -> Void) {
+    for line in queues[resource.position].all {
+      change(line) { waiters in for position in waiters.indices { move(&waiters[position].deadline) } }
     }
   }
 
@@ -103,14 +111,17 @@ struct WaitingRequests: Sendable {
     count -= 1
   }
 
-  /// Changes a line, and moves it to the end of the right queue if it begins with something else afterwards.
+  /// Changes a line, and moves it to the end of another queue if its first request then waits for something else.
+  ///
+  /// It keeps its position if only that request has left. Otherwise, a pipeline whose oldest writes keep expiring would never
+  /// reach the front.
   private mutating func change(_ line: Line, isQueued: Bool = true, _ body: (inout Deque<Waiter>) -> Void) {
     var waiters = lines.removeValue(forKey: line) ?? []
     let former = waiters.first
     if let former { counts[former.resource.position] -= waiters.count }
     body(&waiters)
     let first = waiters.first
-    let stays = isQueued && first?.ticket == former?.ticket && first?.resource == former?.resource
+    let stays = isQueued && first?.source == former?.source && first?.resource == former?.resource
     if let former, isQueued, !stays { queues[former.resource.position].remove(line, from: former.source) }
     guard let first else { return }
     counts[first.resource.position] += waiters.count

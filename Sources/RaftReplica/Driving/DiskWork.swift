@@ -27,8 +27,8 @@ struct DiskWork: Sendable {
   var isFlushing = false
   /// The start time of the last flush.
   var flushingSince = Ticks.zero
-  /// Whether the last finished flush took seconds, as it does when compactions are behind.
-  var wasFlushSlow = false
+  /// The time of the last finished flush if it took seconds, as it does when compactions are behind; otherwise 0.
+  var slowFlushTicks = 0
   /// See ``FlushPacing/lead(ofMemberAt:)``.
   var flushLead = 0
   /// The largest size of the data that was flushed since the store was last told that it has shrunk.

@@ -12,7 +12,8 @@ extension DriverCore {
     var load = AdmissionConditions()
     (load.writeCount, load.writeBytes) = (writes.count, writes.bytes)
     (load.isSendingLargeWrite, load.largeWriteBytes) = (largeWrites.isSending, largeWrites.bytes)
-    load.isFlushBehind = disk.isFlushing && disk.wasFlushSlow && writeBufferBytes / 2 >= options.stateBytes
+    load.isFlushBehind =
+      disk.isFlushing && disk.slowFlushTicks > 0 && writeBufferBytes / 2 >= options.stateBytes
     load.server = server ?? admission.conditions.server
     admission.update(load, at: now.ticks)
   }
@@ -22,17 +23,23 @@ extension DriverCore {
   /// The time for ``RequestTerms/start``.
   var requestClock: Ticks { mutating get { Ticks(now.ticks.rawValue &- UInt64(machine.allPausedTicks)) } }
 
-  /// The last fifth of the request timeout, which is kept for committing. Otherwise, each write in a long queue would be
-  /// admitted just before its deadline, and end as unknown instead of being rejected.
+  private var timeoutTicks: Int { mutating get { Int(deadline(in: nil).rawValue - now.ticks.rawValue) } }
+
+  /// The end of the request timeout, which is kept for committing: a fifth, or up to three for two slow flushes. Otherwise, each
+  /// write in a long queue would be admitted just before its deadline, and end as unknown instead of being rejected.
   private var commitTicks: Int {
-    mutating get { Int(deadline(in: nil).rawValue - now.ticks.rawValue) / 5 }
+    mutating get {
+      let fifth = timeoutTicks / 5
+      return min(max(fifth, 2 * disk.slowFlushTicks), 3 * fifth)
+    }
   }
 
   /// Returns the time at which a client's request stops waiting. A large one has a second more for each MiB.
   ///
   /// That time doesn't pause. A busy state machine is the usual cause of a queue, so its requests would never give up.
   private mutating func endOfWaiting(for bytes: Int, since start: Ticks) -> Ticks {
-    start + (machine.allPausedTicks + 4 * commitTicks + admission.limits.ticks((bytes >> 20) * 1_000))
+    start
+      + (machine.allPausedTicks + timeoutTicks - commitTicks + admission.limits.ticks((bytes >> 20) * 1_000))
   }
 
   /// Returns the deadline of a client's write that has been admitted.

@@ -75,7 +75,8 @@ extension DriverCore {
   /// Records that the state is durable up to `index`.
   mutating func didFlush(through index: LogIndex) {
     disk.isFlushing = false
-    disk.wasFlushSlow = now.ticks >= disk.flushingSince + 2_000 / options.tickMilliseconds
+    let ticks = Int(clamping: max(now.ticks, disk.flushingSince).rawValue - disk.flushingSince.rawValue)
+    disk.slowFlushTicks = ticks >= 2_000 / options.tickMilliseconds ? ticks : 0
     disk.sealedBytes = 0
     disk.flushed = max(disk.flushed ?? .zero, index)
   }
