@@ -32,7 +32,7 @@ $raftsim nodes --from 1 --seeds 20 --until-failure
 # A follower takes its first time from a delayed reading, and is then elected.
 $raftsim nodes --from 700489 --seeds 1 --until-failure
 $raftsim backups --from 1 --seeds 30 --until-failure
-$raftsim overload --from 6 --seeds 18 --until-failure
+$raftsim overload --from 0 --seeds 18 --until-failure
 
 [ "$duration" != 0 ] || exit 0
 deadline=$((SECONDS + ${duration/forever/1000000000}))
