@@ -65,7 +65,8 @@ package final class CallTimer: Sendable {
 
 /// The place where a machine and its copies find the ``CallTimer``, once a server has set one.
 final class CallTimerSlot: Sendable {
-  let timer = AtomicLazyReference<CallTimer>()
+  /// `AtomicLazyReference` would look up generic types for each request, which takes 600 instructions.
+  let timer = Mutex<CallTimer?>(nil)
 }
 
 /// Times the calls of one command or query.
@@ -87,7 +88,7 @@ struct CallStopwatch {
   /// Starts to run, unless the slow log is off.
   @inline(__always)
   init(_ slot: CallTimerSlot, units: Int) {
-    guard let timer = slot.timer.load() else { return }
+    guard let timer = slot.timer.withLock({ $0 }) else { return }
     let threshold = timer.slowMicroseconds
     guard threshold >= 0 else { return }
     (self.timer, slowMicroseconds, start) = (timer, UInt64(threshold), timer.clock())

@@ -50,14 +50,14 @@ package final class KeyValueShortcuts: MachineShortcuts {
     (memory, historyBytes) = (machine.memory, machine.keyspace.history.bytes)
     guard use !== machine.use else { return }
     (use, timerSlot) = (machine.use, machine.timerSlot)
-    if let timer { _ = machine.timerSlot.timer.storeIfNil(timer) }
+    if let timer { machine.timerSlot.timer.withLock { $0 = timer } }
   }
 
   /// Returns the timer of this machine and of those that replace it. The first call starts it.
   package func timeCalls(by clock: @escaping @Sendable () -> UInt64) -> CallTimer {
     let timer = self.timer ?? CallTimer(clock: clock)
     self.timer = timer
-    _ = timerSlot?.timer.storeIfNil(timer)
+    timerSlot?.timer.withLock { $0 = timer }
     return timer
   }
 
