@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The latest slow commands.
+/// The latest slow requests.
 struct SlowLog {
   struct Entry {
     var id: Int64

@@ -45,7 +45,6 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   override var isListening: Bool { !client.watches.isEmpty }
   override var mayPause: Bool { access.isLoggedIn(login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
-  override var announcedBytes: Int? { client.isInRequest ? 0 : nil }
   override var names: (user: Bytes, client: Bytes) { (login.user, []) }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
@@ -112,7 +111,6 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   private func noteWatches() {
     let turns = client.takeWatchTurns()
     guard !turns.isEmpty else { return }
-    liftOutputLimit()
     clients.note(turns, of: self, isFollowing: !client.watches.isEmpty, on: replica)
   }
 
@@ -275,10 +273,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   }
 
   override func written(_ result: Result<KeyValueOutcome, ReplicaError>, for number: UInt64) {
-    guard case .failure(.notExecuted(.deadline)) = result, let wait = admission.expiredWait else {
-      return answer(number, .written(result))
-    }
-    answer(number, .expired(wait))
+    answer(number, .written(result))
   }
 
   func answer(_ number: UInt64, _ answer: ClientAnswer) {

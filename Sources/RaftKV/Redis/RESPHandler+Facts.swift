@@ -69,7 +69,6 @@ extension RESPHandler {
       return (replica.memoryUsage, limit == .max ? 0 : limit)
     }
     details.droppedClients = replica.droppedClients.counts
-    details.waits = admission.figures
     details.awaitedKeys = clients.waiting.keyCount
     details.leaderSilenceSeconds = status.silenceMilliseconds.map { $0 / 1_000 }
     let metrics = replica.currentMetrics

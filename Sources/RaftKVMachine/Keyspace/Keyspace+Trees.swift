@@ -61,9 +61,7 @@ extension Keyspace {
       return collection.tree.splice(range, size: size, fill)
     }
     let isFirst = changedPages.insert(page.number, of: collection.id, at: revision, changes: tally.members)
-    let held = max(size, isFirst ? page.bytes.count : range.count)
-    try meter.hold(48 + collection.namespace.count + held)
-    tally.undoBytes &+= held &- size
+    try meter.hold(48 + collection.namespace.count + max(size, isFirst ? page.bytes.count : range.count))
     beginUndo()
     // While the spare array is the page's own, changing the page would copy it.
     let isSpare = page.number == spareLeaf.number

@@ -2,7 +2,8 @@ import RaftCore
 
 /// The entries that this node has applied most recently, about `unappliedBytesMax` of them.
 ///
-/// It measures lag in bytes for the ``AdmissionController``: a member that hasn't reached the window is about to drop entries.
+/// Large writes wait while a majority hasn't reached this window. Otherwise, they would fill the backlogs of lagging followers,
+/// which then drop all entries, and small writes would have no quorum until those followers catch up.
 struct ApplyWindow: Sendable {
   private static var stepCount: Int { 8 }
 

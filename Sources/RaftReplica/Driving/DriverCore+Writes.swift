@@ -7,19 +7,17 @@ import RaftTransport
 extension DriverCore {
   /// Accepts a write.
   ///
-  /// - Parameter terms: The sender and the beginning of a client's write; nil for one of the program.
   /// - Parameter encoded: The command if it is already encoded. A large one then isn't copied.
   /// - Parameter isSurelyReadable: Whether the command needs no trial decoding.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestTerms? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
-    command: (inout ByteWriter) -> Void
+    encoded: Bytes?, isSurelyReadable: Bool = false, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
       return submit(
         CommandPieces(encoded[...], isKeyed: kind.isKeyed), session: session, level: level, version: version,
-        deadline: deadline, on: terms)
+        deadline: deadline)
     }
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
@@ -32,19 +30,18 @@ extension DriverCore {
     case .unreadable: endings.append((ticket, .notExecuted(.unreadable)))
     case .large(let bytes):
       let pieces = CommandPieces(bytes, isKeyed: kind.isKeyed)
-      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), on: terms)
+      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces))
     }
     return ticket
   }
 
   /// Accepts a write that is known to be larger than an entry, and returns its ticket.
   mutating func submit(
-    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestTerms? = nil
+    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline
   ) -> UInt64 {
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
-    submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), on: terms)
+    submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces))
     return ticket
   }
 
@@ -57,7 +54,7 @@ extension DriverCore {
       || version > 1 && version > committedVersion
     {
       reason = .notSupportedYet
-    } else if !admission.accepts(besides: requestCount, writeBytes: writes.bytes) {
+    } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
       reason = .busy
     } else {
       return true
@@ -68,13 +65,13 @@ extension DriverCore {
 
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
-  private mutating func submit(_ write: LargeWrites.Write, on terms: RequestTerms?) {
+  private mutating func submit(_ write: LargeWrites.Write) {
     if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
       endings.append((write.ticket, .notExecuted(.tooLarge)))
-    } else {
-      requestTurn(for: write, on: terms)
+    } else if !largeWrites.add(write) {
+      endings.append((write.ticket, .notExecuted(.busy)))
     }
   }
 
@@ -101,7 +98,10 @@ extension DriverCore {
   mutating func sendWrites() {
     appendHeld()
     if writes.hasSent, lastApplied.term > writes.term { writes.takeBack() }
-    if !largeWrites.isEmpty { feedLargeWrite() }
+    if !largeWrites.isEmpty {
+      let isPaused = isMajorityLagging()
+      largeWrites.feed(&writes, at: now.ticks, isPaused: isPaused)
+    }
     suspectLoss()
     guard writes.hasWaiting || resend.due != nil, let leader = node.leader, lastApplied.term == node.term,
       leader == id || links.isUp(leader, .bulk), let configuration = ownConfiguration
@@ -285,10 +285,18 @@ extension DriverCore {
     return writes.end(positionInOwn)
   }
 
+  /// Notes the progress of all nodes' large commands. Waiting for another node's doesn't count toward a deadline.
+  mutating func follow(_ race: ChainRace) {
+    if race.bytesAhead > largeWrites.race.bytesAhead { largeWrites.didProgress(until: deadline(in: nil)) }
+    largeWrites.follow(race, until: now.ticks + 2_000 / options.tickMilliseconds)
+  }
+
   /// Records that the current batch has been applied completely.
   mutating func didEndBatch() {
     if isApplyingOwn {
-      if !largeWrites.isEmpty, writes.sent.first?.isPart == true { renewLargeDeadlines() }
+      if !largeWrites.isEmpty, writes.sent.first?.isPart == true {
+        largeWrites.didProgress(until: deadline(in: nil))
+      }
       writes.removeFirst()
       resend.didProgress(at: now.ticks)
     }
@@ -311,11 +319,7 @@ extension DriverCore {
 
   /// Completes large writes that are certain not to run, because their last part doesn't exist yet.
   mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWrites.Write) -> Bool) {
-    for ticket in largeWrites.end(where: isDue) {
-      admission.withdraw(ticket)
-      endings.append((ticket, .notExecuted(reason)))
-    }
-    if !largeWrites.needsParts { admission.endPause() }
+    for ticket in largeWrites.end(where: isDue) { endings.append((ticket, .notExecuted(reason))) }
   }
 
   /// Handles a committed configuration that doesn't include this node. The leader has accepted nothing from
@@ -342,16 +346,12 @@ extension DriverCore {
     }
   }
 
-  var reasonOfExpiry: ReplicaError.Reason { mutating get { node.leader == nil ? .noLeader : .deadline } }
-
   /// Completes requests whose deadline has passed.
   mutating func expireRequests() {
     guard requestCount > 0 else { return }
-    let reason = reasonOfExpiry
+    let reason: ReplicaError.Reason = node.leader == nil ? .noLeader : .deadline
     end(writes.expire(at: now.ticks), with: reason)
-    if let ticket = largeWrites.expireCurrent(at: now.ticks) {
-      reject(ticket, as: reason, after: admission.expirePausedWrite())
-    }
+    endLarge(with: reason) { [now] in $0.deadline.ticks <= now.ticks }
     for ticket in reads.expire(at: now.ticks) { readQueue.fail(ticket, reason) }
     for change in memberChanges.expire(at: now.ticks) { endings.append((change.ticket, .unknown(reason))) }
   }
@@ -373,7 +373,6 @@ extension DriverCore {
   mutating func endAsNoMember() {
     endLarge(with: .stopping) { _ in true }
     end(writes.endWaiting(), with: .stopping)
-    withdrawWaitingRequests(of: nil, as: .stopping)
     for ticket in reads.takeAll() { readQueue.fail(ticket, .stopping) }
   }
 
@@ -381,7 +380,6 @@ extension DriverCore {
   mutating func endClientRequests(with reason: ReplicaError.Reason) {
     end(writes.endAll(), with: reason)
     endLarge(with: reason) { _ in true }
-    withdrawWaitingRequests(of: nil, as: reason)
     for ticket in reads.takeAll() { readQueue.fail(ticket, reason) }
   }
 

@@ -3,7 +3,7 @@ import RaftCore
 /// A leader's verdict on a joining node that has proved its address. The leader has dialed that address, and
 /// the node answered under its ID. Silence from the previous node would prove nothing, because any node can
 /// claim an address while its owner is away.
-enum JoinDecision: Hashable {
+enum Admission: Hashable {
   /// The node already votes, so there is nothing to do.
   case votes
   /// These changes bring the node one step further.
@@ -63,7 +63,7 @@ enum JoinDecision: Hashable {
   }
 }
 
-extension JoinDecision {
+extension Admission {
   /// Whether a learner must prove itself before this step, because it would add a voter to a cluster that has
   /// enough. A learner that replaces a member doesn't wait, because the cluster lacks that vote.
   func isProbation(of newcomer: Member, in configuration: Configuration) -> Bool {

@@ -5,7 +5,7 @@ import Testing
 @testable import RaftReplica
 
 @Suite("Admission of joining nodes")
-struct JoinDecisionTests {
+struct AdmissionTests {
   private func member(_ id: UInt64, _ address: String, _ store: StoreKind = .memory) -> Member {
     Member(id: NodeID(id), address: address, store: store)
   }
@@ -22,10 +22,9 @@ struct JoinDecisionTests {
   func steps() throws {
     let new = member(4, "d:1")
     let three = [member(1, "a:1"), member(2, "b:1"), member(3, "c:1")]
-    #expect(JoinDecision(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
-    #expect(
-      JoinDecision(of: new, in: try configuration(three, learners: [new])) == .change([.promote(new.id)]))
-    #expect(JoinDecision(of: new, in: try configuration(three + [new])) == .votes)
+    #expect(Admission(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
+    #expect(Admission(of: new, in: try configuration(three, learners: [new])) == .change([.promote(new.id)]))
+    #expect(Admission(of: new, in: try configuration(three + [new])) == .votes)
   }
 
   @Test(
@@ -35,9 +34,9 @@ struct JoinDecisionTests {
     let old = member(2, "b:1")
     let new = member(5, "b:1")
     let three = [member(1, "a:1"), old, member(3, "c:1")]
-    #expect(JoinDecision(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
+    #expect(Admission(of: new, in: try configuration(three)) == .change([.addLearner(new)]))
     #expect(
-      JoinDecision(of: new, in: try configuration(three, learners: [new]))
+      Admission(of: new, in: try configuration(three, learners: [new]))
         == .change([.promote(new.id), .remove(old.id)]))
   }
 
@@ -47,7 +46,7 @@ struct JoinDecisionTests {
     let new = member(5, "d:1")
     let one = [member(1, "a:1")]
     #expect(
-      JoinDecision(of: new, in: try configuration(one, learners: [stale]))
+      Admission(of: new, in: try configuration(one, learners: [stale]))
         == .change([.remove(stale.id), .addLearner(new)]))
   }
 
@@ -56,7 +55,7 @@ struct JoinDecisionTests {
     arguments: [StoreKind.memory, .durable])
   func durableOwner(store: StoreKind) throws {
     let three = [member(1, "a:1"), member(2, "b:1", .durable), member(3, "c:1")]
-    guard case .refused(let reason) = JoinDecision(of: member(5, "b:1", store), in: try configuration(three))
+    guard case .refused(let reason) = Admission(of: member(5, "b:1", store), in: try configuration(three))
     else {
       Issue.record("it is let in")
       return
@@ -70,9 +69,9 @@ struct JoinDecisionTests {
     let lost = member(2, "b:1", .durable)
     let three = [member(1, "a:1", .durable), lost, member(3, "c:1", .durable)]
     for new in [member(5, "b:1", .durable), member(6, "d:1", .durable)] {
-      let asLearner = JoinDecision(of: new, in: try configuration(three), replacing: [lost.id])
+      let asLearner = Admission(of: new, in: try configuration(three), replacing: [lost.id])
       #expect(asLearner == .change([.addLearner(new)]))
-      let asVoter = JoinDecision(
+      let asVoter = Admission(
         of: new, in: try configuration(three, learners: [new]), replacing: [lost.id, NodeID(77)])
       #expect(asVoter == .change([.promote(new.id), .remove(lost.id)]))
     }
@@ -104,19 +103,18 @@ struct JoinDecisionTests {
     let new = member(5, "d:1")
     let three = [member(1, "a:1"), member(2, "b:1"), member(3, "c:1", .durable)]
     guard
-      case .refused(let reason) = JoinDecision(of: new, in: try configuration(three), isPermitted: false)
+      case .refused(let reason) = Admission(of: new, in: try configuration(three), isPermitted: false)
     else {
       Issue.record("it is let in")
       return
     }
     #expect(reason.contains("raftnode member add d:1"))
-    let promotion = JoinDecision(of: new, in: try configuration(three, learners: [new]), isPermitted: false)
+    let promotion = Admission(of: new, in: try configuration(three, learners: [new]), isPermitted: false)
     #expect(promotion == .change([.promote(new.id)]))
     let back = member(6, "b:1")
     #expect(
-      JoinDecision(of: back, in: try configuration(three), isPermitted: false) == .change([.addLearner(back)])
-    )
-    let replacing = JoinDecision(
+      Admission(of: back, in: try configuration(three), isPermitted: false) == .change([.addLearner(back)]))
+    let replacing = Admission(
       of: new, in: try configuration(three), replacing: [NodeID(3)], isPermitted: false)
     #expect(replacing == .change([.addLearner(new)]))
   }
@@ -128,7 +126,7 @@ struct JoinDecisionTests {
     let durable = [member(1, "a:1", .durable), member(2, "b:1", .durable)]
     let new = member(5, "d:1")
     for learners in [[], [new]] {
-      let admission = JoinDecision(
+      let admission = Admission(
         of: new, in: try configuration(durable, learners: learners), replacing: [NodeID(2)])
       guard case .refused(let reason) = admission else {
         Issue.record("it is let in")
@@ -138,9 +136,9 @@ struct JoinDecisionTests {
     }
     let mixed = try configuration(durable + [member(3, "c:1")])
     let back = member(6, "c:1")
-    #expect(JoinDecision(of: back, in: mixed) == .change([.addLearner(back)]), "a memory node comes back")
+    #expect(Admission(of: back, in: mixed) == .change([.addLearner(back)]), "a memory node comes back")
     let other = member(7, "e:1", .durable)
-    #expect(JoinDecision(of: other, in: try configuration([new])) == .change([.addLearner(other)]))
+    #expect(Admission(of: other, in: try configuration([new])) == .change([.addLearner(other)]))
   }
 
   @Test("a fourth voter must be healthy for a while; a third one, or a replacement, need not wait")
@@ -148,7 +146,7 @@ struct JoinDecisionTests {
     let three = [member(1, "a:1"), member(2, "b:1"), member(3, "c:1")]
     func waits(_ new: Member, _ voters: [Member], learns: Bool = true) throws -> Bool {
       let configuration = try configuration(voters, learners: learns ? [new] : [])
-      return JoinDecision(of: new, in: configuration).isProbation(of: new, in: configuration)
+      return Admission(of: new, in: configuration).isProbation(of: new, in: configuration)
     }
     #expect(try waits(member(4, "d:1"), three))
     #expect(try !waits(member(4, "d:1"), three, learns: false), "it may learn at once")
@@ -213,7 +211,7 @@ struct JoinDecisionTests {
   @Test("the number of members is limited")
   func limit() throws {
     let full = (1...Configuration.memberLimit).map { member(UInt64($0), "h\($0):1") }
-    guard case .refused(let reason) = JoinDecision(of: member(99, "x:1"), in: try configuration(full)) else {
+    guard case .refused(let reason) = Admission(of: member(99, "x:1"), in: try configuration(full)) else {
       Issue.record("it is let in")
       return
     }
