@@ -1,0 +1,127 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+// A client's writes, from their request for a turn to their outcome.
+
+extension ClientHandler {
+  /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and they needn't wait, they may be in
+  /// one group with those of other clients.
+  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
+    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(), limiter.admitsAll,
+      let start = admission.admitSmallWrite(of: admissionNumber)
+    else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
+    (isSharingWrite, writeStart, inputWaitTicks) = (true, start, 0)
+    turn.write(calls, bytes: bytes, as: login, at: level, for: self)
+  }
+
+  /// The place where the result of a write goes. The frequent cases need no closure, and so no allocation.
+  enum Recipient {
+    /// ``ClientHandler/answered(_:sharedFrom:at:)``.
+    case group
+    /// ``ClientHandler/written(_:for:)``, with this number.
+    case request(UInt64)
+    case handler((Result<KeyValueOutcome, ReplicaError>) -> Void)
+  }
+
+  private func pass(_ result: Result<KeyValueOutcome, ReplicaError>, to recipient: Recipient) {
+    switch recipient {
+    case .group: answered(result)
+    case .request(let number): written(result, for: number)
+    case .handler(let handler): handler(result)
+    }
+  }
+
+  final func propose(
+    _ command: KeyValueCommand, since start: Ticks? = nil,
+    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+  ) {
+    propose(command, since: start, for: .handler(handler))
+  }
+
+  /// Proposes a command when it's this client's turn. The handler stays alive until the answer arrives, which
+  /// always happens.
+  ///
+  /// - Parameter start: The ``writeStart`` of a write that is proposed again, so that it keeps its deadline.
+  final func propose(
+    _ command: KeyValueCommand, once stamp: SessionStamp = .none, since start: Ticks? = nil,
+    for recipient: Recipient
+  ) {
+    guard !dismissesRequest() else { return pass(.failure(.notExecuted(.noLeader)), to: recipient) }
+    let size = command.payloadBytes
+    guard size <= AdmissionRequest.smallBytesMax, start == nil, limiter.admitsAll,
+      let now = admission.admitSmallWrite(of: admissionNumber)
+    else { return proposeInTurn(command, of: size, once: stamp, since: start, for: recipient) }
+    (writeStart, inputWaitTicks) = (now, 0)
+    submit(command, once: stamp, on: nil, holding: nil, for: recipient)
+  }
+
+  @inline(never)
+  private func proposeInTurn(
+    _ command: KeyValueCommand, of size: Int, once stamp: SessionStamp, since start: Ticks?,
+    for recipient: Recipient
+  ) {
+    // Every replica holds the request and its values before the command can be rejected.
+    if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueShortcuts)?.commandBytesMax ?? .max {
+      // An earlier copy of a session's write may have run.
+      return pass(.failure(stamp == .none ? .notExecuted(.tooLarge) : .unknown(.tooLarge)), to: recipient)
+    }
+    writeStart = start ?? requestStart
+    endInputWait()
+    // A write that travels in parts asks for its own turn later. Here it only stays behind the client's earlier writes.
+    let isMedium = size > AdmissionRequest.smallBytesMax && size <= replica.commandBytesMax
+    var request = AdmissionRequest(isMedium ? .mediumWrite : .smallWrite, bytes: size)
+    let addsData = limiter.makesRoom(for: command)
+    request.addsData = addsData
+    let terms = RequestTerms(source(in: command.firstNamespace), since: writeStart)
+    admission.request(request, on: terms) { [self] verdict in
+      switch verdict {
+      case .failure(let error):
+        noteFailure()
+        pass(.failure(error), to: recipient)
+      // An earlier copy of a session's write may have run.
+      case .success(let grant) where addsData && stamp != .none && limiter.isFull:
+        admission.release(grant)
+        pass(.failure(.unknown(.dataFull)), to: recipient)
+      case .success(let grant): submit(command, once: stamp, on: terms, holding: grant, for: recipient)
+      }
+    }
+  }
+
+  /// Proposes a command that has been admitted.
+  private func submit(
+    _ command: KeyValueCommand, once stamp: SessionStamp, on terms: RequestTerms?,
+    holding grant: AdmissionGate.Grant?,
+    for recipient: Recipient
+  ) {
+    // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
+    // copy may have run.
+    let isFull = limiter.isFull && stamp == .none && command.mayGrowData
+    guard !isOver, let command = isFull ? command.whileFull : command else {
+      if let grant { admission.release(grant) }
+      return pass(.failure(.notExecuted(isOver ? .stopping : .dataFull)), to: recipient)
+    }
+    replica.submit(command, once: stamp, for: 1, within: nil, on: terms) { [self] in
+      let result = KeyValueReplica.outcome(in: $0)
+      claimOutcome()
+      if let grant { admission.release(grant) }
+      if case .failure = result { noteFailure() }
+      // Below feature level 6, a full node runs no scripts.
+      let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
+      pass(isTooEarly ? .failure(.notExecuted(.dataFull)) : result, to: recipient)
+    }
+  }
+}
+
+extension KeyValueCommand {
+  /// The namespace whose turn the command takes.
+  fileprivate var firstNamespace: Bytes {
+    switch self {
+    case .put(let namespace, _, _), .delete(let namespace, _): namespace
+    case .run(let calls, _): calls.first { !$0.isReserved }?.namespace ?? []
+    case .change(let changes): changes.first?.namespace ?? []
+    case .by(_, let command): command.firstNamespace
+    case .tick, .users, .backup: []
+    }
+  }
+}

@@ -1,0 +1,56 @@
+import RaftCore
+
+/// The sender of a request. Tenants take turns, then the addresses within a tenant, and then their clients.
+package struct RequestSource: Hashable, Sendable {
+  package let tenant: UInt64
+  package let address: UInt64
+  /// The connection. Its writes keep their order.
+  package let client: UInt64
+
+  package init(tenant: UInt64, address: UInt64, client: UInt64) {
+    (self.tenant, self.address, self.client) = (tenant, address, client)
+  }
+
+  /// The program that embeds the replica.
+  static var program: RequestSource { RequestSource(tenant: 0, address: 0, client: 0) }
+}
+
+/// What a client's request takes from one wait to the next, so that it has one deadline.
+@usableFromInline
+package struct RequestTerms: Sendable {
+  package let source: RequestSource
+  /// The time at which it began, by a clock that stops while default deadlines pause.
+  package let start: Ticks
+
+  package init(_ source: RequestSource, since start: Ticks) { (self.source, self.start) = (source, start) }
+}
+
+/// A request for a turn at the ``AdmissionController``.
+package struct AdmissionRequest: Sendable {
+  /// Each kind has its own share of the node, so that none can starve another.
+  package enum Kind: Int, CaseIterable, Sendable {
+    /// A write of at most ``AdmissionRequest/smallBytesMax``.
+    case smallWrite
+    /// Another write that fits into one entry. Its bytes are granted.
+    case mediumWrite
+    /// A write that travels in parts. One at a time does.
+    case largeWrite
+    /// A postponed write that runs with a small budget, and one that runs alone. Their turns are granted.
+    case trial, retry
+    /// The rest of a large request, which is still on its connection. Its turn is granted.
+    case largeInput
+  }
+
+  package static var smallBytesMax: Int { 64 << 10 }
+
+  package let kind: Kind
+  package let bytes: Int
+  /// Whether it waits while room is being made for data.
+  package var addsData = false
+  /// Whether it goes before the other clients of its address, because it has lost its turn to another node.
+  package var keepsPosition = false
+  /// Whether it gives up at its deadline.
+  package var expires = true
+
+  package init(_ kind: Kind, bytes: Int = 0) { (self.kind, self.bytes) = (kind, bytes) }
+}

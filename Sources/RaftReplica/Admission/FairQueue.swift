@@ -1,0 +1,60 @@
+import DequeModule
+
+/// A queue in which tenants take turns, and within a tenant its addresses. The elements of one address keep their order.
+///
+/// Otherwise, a hundred clients of one application would get a hundred times the share of another application's only client.
+struct FairQueue<Element: Equatable & Sendable>: Sendable {
+  private struct Group: Hashable {
+    let tenant: UInt64
+    let address: UInt64
+
+    init(_ tenant: UInt64, _ address: UInt64) { (self.tenant, self.address) = (tenant, address) }
+  }
+
+  /// The tenants, and the addresses of each, in the order of their next turns. None of them is without an element.
+  private var tenants: Deque<UInt64> = []
+  private var addresses: [UInt64: Deque<UInt64>] = [:]
+  private var groups: [Group: Deque<Element>] = [:]
+
+  var isEmpty: Bool { tenants.isEmpty }
+
+  /// All elements, in an order that is the same in every run.
+  var all: [Element] {
+    tenants.flatMap { tenant in (addresses[tenant] ?? []).flatMap { groups[Group(tenant, $0)] ?? [] } }
+  }
+
+  /// - Parameter isFirst: Whether it goes before the other elements of its address.
+  mutating func add(_ element: Element, from source: RequestSource, isFirst: Bool = false) {
+    let group = Group(source.tenant, source.address)
+    if addresses[source.tenant] == nil { tenants.append(source.tenant) }
+    if groups[group] == nil { addresses[source.tenant, default: []].append(source.address) }
+    if isFirst {
+      groups[group, default: []].prepend(element)
+    } else {
+      groups[group, default: []].append(element)
+    }
+  }
+
+  /// Removes the element whose turn it is.
+  mutating func takeNext() -> Element? {
+    guard let tenant = tenants.popFirst(), let address = addresses[tenant]?.popFirst() else { return nil }
+    let group = Group(tenant, address)
+    let element = groups[group]?.popFirst()
+    if groups[group]?.isEmpty == true { groups[group] = nil } else { addresses[tenant]?.append(address) }
+    if addresses[tenant]?.isEmpty == true { addresses[tenant] = nil } else { tenants.append(tenant) }
+    return element
+  }
+
+  /// Removes an element. Nobody loses a turn by that.
+  mutating func remove(_ element: Element, from source: RequestSource) {
+    let group = Group(source.tenant, source.address)
+    guard let position = groups[group]?.firstIndex(of: element) else { return }
+    groups[group]?.remove(at: position)
+    guard groups[group]?.isEmpty == true else { return }
+    groups[group] = nil
+    addresses[source.tenant]?.removeAll { $0 == source.address }
+    guard addresses[source.tenant]?.isEmpty == true else { return }
+    addresses[source.tenant] = nil
+    tenants.removeAll { $0 == source.tenant }
+  }
+}

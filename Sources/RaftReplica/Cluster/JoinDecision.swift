@@ -1,0 +1,137 @@
+import RaftCore
+
+/// A leader's verdict on a joining node that has proved its address. The leader has dialed that address, and
+/// the node answered under its ID. Silence from the previous node would prove nothing, because any node can
+/// claim an address while its owner is away.
+enum JoinDecision: Hashable {
+  /// The node already votes, so there is nothing to do.
+  case votes
+  /// These changes bring the node one step further.
+  case change([ConfigurationChange])
+  /// The node can't join, for the given reason.
+  case refused(String)
+
+  /// Judges a joining node.
+  ///
+  /// The node first joins as a learner, so that it doesn't delay commits while it catches up, and then gets a
+  /// vote (thesis §4.2.1). A memory node that restarts is a new incarnation. It takes over the vote of the
+  /// previous one at its address in a single joint change, so that there is never a time when both count, or
+  /// neither.
+  ///
+  /// - Parameters:
+  ///   - replaced: Members that an operator has replaced with the node at this address. The change that gives
+  ///     the node its vote also removes them.
+  ///   - isPermitted: Whether a node may join at an address that has no member. A node that replaces a member
+  ///     needs no permission, because a memory node must be able to return after a restart.
+  init(
+    of newcomer: Member, in configuration: Configuration, replacing replaced: [NodeID] = [],
+    isPermitted: Bool = true
+  ) {
+    let others = configuration.members.filter { $0.address == newcomer.address && $0.id != newcomer.id }
+    let voters = configuration.members.filter { configuration.isVoter($0.id) }
+    if configuration.isVoter(newcomer.id) {
+      self = .votes
+    } else if let owner = others.first(where: { $0.store == .durable && !replaced.contains($0.id) }) {
+      // A durable member's acknowledged entries are on its disk, and the cluster relies on that.
+      self = .refused(
+        """
+        \(owner.address) is the address of the disk-backed member \(owner.id). If that member has lost its data, remove it first, \
+        or replace it: raftnode member replace \(owner.address) \(owner.address)
+        """
+      )
+    } else if newcomer.store == .memory, voters.allSatisfy({ $0.store == .durable }) {
+      // Counter-example: three members have databases, and two keep their data in memory. A majority loses
+      // power, and acknowledged writes are lost with it.
+      self = .refused(
+        "an in-memory node can't join a disk-backed cluster: start it with --store database"
+      )
+    } else if configuration.learners.contains(newcomer.id) {
+      let gone =
+        others.map(\.id)
+        + replaced.filter { id in
+          id != newcomer.id && configuration.member(id) != nil && !others.contains { $0.id == id }
+        }
+      self = .change([.promote(newcomer.id)] + gone.map { .remove($0) })
+    } else if configuration.members.count >= Configuration.memberLimit {
+      self = .refused("the cluster has \(Configuration.memberLimit) members, which is the maximum")
+    } else if !isPermitted, others.isEmpty, replaced.isEmpty {
+      self = .refused("it needs permission to join: raftnode member add \(newcomer.address)")
+    } else {
+      let stale = others.filter { configuration.learners.contains($0.id) }
+      self = .change(stale.map { .remove($0.id) } + [.addLearner(newcomer)])
+    }
+  }
+}
+
+extension JoinDecision {
+  /// Whether a learner must prove itself before this step, because it would add a voter to a cluster that has
+  /// enough. A learner that replaces a member doesn't wait, because the cluster lacks that vote.
+  func isProbation(of newcomer: Member, in configuration: Configuration) -> Bool {
+    self == .change([.promote(newcomer.id)]) && configuration.voters.count >= 3
+  }
+}
+
+/// The healthy learners, and the time since when each has been healthy.
+struct HealthyLearners: Sendable {
+  /// The maximum time for which a learner may be silent or behind, in milliseconds. Learners ask for their
+  /// vote five times a second.
+  static let gapMilliseconds: UInt64 = 1_000
+
+  private var all: [(node: NodeID, since: UInt64, seen: UInt64)] = []
+
+  /// Records the health of a learner that asks for its vote.
+  ///
+  /// - Returns: The time for which it has been healthy without a longer gap, in milliseconds; 0 if it isn't
+  ///   healthy now.
+  mutating func note(_ node: NodeID, isHealthy: Bool, now: UInt64) -> UInt64 {
+    all.removeAll { $0.seen + Self.gapMilliseconds < now }
+    guard isHealthy else { return 0 }
+    let since = all.first { $0.node == node }?.since ?? now
+    all.removeAll { $0.node == node }
+    all.append((node, since, now))
+    return now - since
+  }
+}
+
+/// Joining nodes that have sent a request to a member, which dials them to respond.
+struct Newcomers: Sendable {
+  struct Newcomer: Hashable, Sendable {
+    let member: Member
+    /// Whether the node is waiting for a response.
+    var hasAsked: Bool
+    /// The time at which the node is forgotten unless it asks again, in milliseconds.
+    var expiresAt: UInt64
+  }
+
+  /// The time after which a joining node is forgotten if it doesn't ask again.
+  static let lifetimeMilliseconds: UInt64 = 5_000
+  /// The maximum number of joining nodes to remember. Without a limit, strangers could make a member dial
+  /// endlessly.
+  static let countMax = 64
+
+  private(set) var all: [Newcomer] = []
+
+  /// Records a request. Beyond the limit, the node that asked longest ago is forgotten. A real joining node
+  /// asks again before that happens, while names that a stranger makes up come and go.
+  mutating func asked(_ member: Member, now: UInt64) {
+    all.removeAll { $0.member.id == member.id || $0.expiresAt <= now }
+    if all.count >= Self.countMax { all.removeFirst() }
+    all.append(Newcomer(member: member, hasAsked: true, expiresAt: now + Self.lifetimeMilliseconds))
+  }
+
+  /// Returns the joining nodes among `linked` that are waiting for a response, and marks them as answered.
+  mutating func takeAsking(linked: (Member) -> Bool) -> [Member] {
+    var asking: [Member] = []
+    for position in all.indices where all[position].hasAsked && linked(all[position].member) {
+      all[position].hasAsked = false
+      asking.append(all[position].member)
+    }
+    return asking
+  }
+
+  /// Returns the addresses of the remembered nodes.
+  mutating func addresses(now: UInt64) -> [String] {
+    all.removeAll { $0.expiresAt <= now }
+    return all.map(\.member.address)
+  }
+}

@@ -1,0 +1,23 @@
+import RaftNodeSimulation
+import RaftTestSupport
+import Testing
+
+@Suite("The checks of simulated overload", .long)
+struct OverloadCheckTests {
+  @Test("they find that consumers starve at level 9, which counts a popped job as created data")
+  func starvedConsumers() {
+    var plan = OverloadPlan(seed: 0)
+    plan.heldLevel = 9
+    #expect(OverloadSimulation.run(plan).first?.hasPrefix("consumers don't keep up") == true)
+  }
+
+  @Test("a seed replays exactly", arguments: [4, 5] as [UInt64])
+  func replay(seed: UInt64) {
+    let traces = (0..<2).map { _ in
+      var lines: [String] = []
+      #expect(OverloadSimulation.run(OverloadPlan(seed: seed)) { lines.append($0) } == [])
+      return lines
+    }
+    #expect(traces[0].count > 100 && traces[0].elementsEqual(traces[1]))
+  }
+}
