@@ -277,7 +277,7 @@ let package = Package(
       isLarge: true),
     tests(
       "RaftNodeTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport RaftNodeSimulation ArgumentParser Logging"
     ),
     tests("RaftTextTests", "RaftCore RaftJSON RaftText"),
     tests("RaftScriptTests", "RaftCore RaftScript"),

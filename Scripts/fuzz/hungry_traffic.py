@@ -16,7 +16,7 @@ KEYS_MAX = 48
 KEY_SETS = 3
 SERVED = "served"
 # The node closes the connection after this error, so a client must send nothing more on it.
-CLOSING_ERROR = "this client uses the most"
+CLOSING_ERROR = "limit of memory for clients"
 
 
 def kind_of(error: str) -> str:

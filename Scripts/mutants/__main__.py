@@ -13,6 +13,7 @@ KINDS: dict[str, tuple[str | None, type[checks.Check]]] = {
     "simulated": (None, checks.Simulations),
     "explored": (None, checks.RequestExplorer),
     "nodes": ("nodes.txt", checks.WholeNodes),
+    "overload": ("overload.txt", checks.Overload),
     "machine": ("machine.txt", checks.NamedSuites),
     "sanitized": ("sanitized.txt", checks.Sanitizers),
 }

@@ -197,12 +197,14 @@ class RequestExplorer(Check):
 class WholeNodes(Check):
     """Simulated whole nodes, in a debug build."""
 
+    subcommand = "nodes"
+
     def __init__(self, bugs: list[Bug]) -> None:
         self.program = build_copy("node-mutants", bugs, "--product", "raftsim") / ".build/debug/raftsim"
         self.broken_rule = functools.cache(self.simulate)
 
     def simulate(self, number: int, seed: int) -> str | None:
-        command = [self.program, "nodes", "--from", seed, "--seeds", 1]
+        command = [self.program, self.subcommand, "--from", seed, "--seeds", 1]
         status, text = run(*command, seconds=SEED_SECONDS, PLANTED_BUG=str(number), SWIFT_BACKTRACE="enable=no")
         if status == 0:
             return None
@@ -217,6 +219,12 @@ class WholeNodes(Check):
                 insist_on_pass(self.broken_rule(0, seed))
                 return CAUGHT, rule
         return SURVIVED, "-"
+
+
+class Overload(WholeNodes):
+    """The same nodes with more work than they can do."""
+
+    subcommand = "overload"
 
 
 class NamedSuites(Check):

@@ -14,7 +14,7 @@ struct RaftSim: AsyncParsableCommand {
       """,
     subcommands: [
       Run.self, Replay.self, Nodes.self, Conditions.self, Members.self, Backups.self, Pipelines.self,
-      Explore.self, Trace.self, Coordination.self,
+      Explore.self, Trace.self, Coordination.self, Overload.self,
     ],
     defaultSubcommand: Run.self)
 }

@@ -70,6 +70,24 @@ struct MemberClockTests {
     #expect(abs(time - Int64(network.wallMilliseconds)) < 300)
   }
 
+  @Test("the time that a reading has travelled doesn't set a node back", arguments: [1, 6, 240] as [UInt64])
+  func travelled(_ milliseconds: UInt64) throws {
+    var network = try DriverNetwork(3)
+    let leader = try network.elect()
+    let follower = network.drivers[(leader + 1) % 3]
+    var time = Timekeeper(startingAt: network.moment, tickMilliseconds: 10)
+    let sent = network.wallMilliseconds - milliseconds
+    let reading = ClockReading(wallMilliseconds: sent, logTime: sent)
+    _ = time.receive(reading, from: network.drivers[leader].id, on: follower.node)
+    #expect(time.clock.isSet)
+    // Between two ticks, only the time of day moves.
+    for passed: UInt64 in 0..<10 {
+      time.advance(
+        to: Moment(ticks: network.moment.ticks, wallMilliseconds: network.wallMilliseconds + passed))
+      #expect(time.proposalTime == network.wallMilliseconds + passed)
+    }
+  }
+
   @Test("a differing clock is logged once, and appears in the status")
   func told() throws {
     var network = try DriverNetwork(3)

@@ -119,7 +119,9 @@ struct ModuleTests {
       "RaftExplorer",
     ]
     .contains(file.module)
-      || ["Machine", "Driving", "Batches", "Cluster"].contains { file.path.contains("/RaftReplica/\($0)/") }
+      || ["Machine", "Driving", "Batches", "Admission", "Cluster"].contains {
+        file.path.contains("/RaftReplica/\($0)/")
+      }
   }
 
   @Test(

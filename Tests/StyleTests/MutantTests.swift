@@ -7,7 +7,7 @@ struct MutantTests {
     "the text that a bug replaces occurs exactly once in its file",
     arguments: [
       ("mutants.txt", "Sources/RaftCore"), ("replica.txt", "Sources"),
-      ("machine.txt", "Sources/RaftKVMachine"), ("nodes.txt", "Sources"),
+      ("machine.txt", "Sources/RaftKVMachine"), ("nodes.txt", "Sources"), ("overload.txt", "Sources"),
     ])
   func texts(_ list: String, _ folder: String) throws {
     let bugs = try SourceTree.text("Scripts/mutants/\(list)").components(separatedBy: "\n== ").dropFirst()

@@ -1,10 +1,10 @@
-import DequeModule
+import RaftCore
 import RaftServer
 import RaftSystem
 import RaftTransport
 
-/// Keeps a node's clients within its `MemoryBudget`. When memory is short, it reads large requests one at a time. It closes a
-/// connection only if waiting doesn't help.
+/// Keeps a node's clients within its `MemoryBudget`. When memory is short, large requests are read one at a time, in the order
+/// that the admission controller gives them. This type samples the memory, and closes a connection only if waiting doesn't help.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class ClientBackpressure: @unchecked Sendable {
@@ -22,6 +22,7 @@ final class ClientBackpressure: @unchecked Sendable {
   /// The request that may grow while others wait.
   private struct Turn {
     let client: ClientHandler
+    let grant: AdmissionGate.Grant
     /// Its size when it last made progress, and the time of that.
     var bytes: Int
     var time: UInt64
@@ -31,11 +32,13 @@ final class ClientBackpressure: @unchecked Sendable {
   private let memory: ClientMemory
   private let budget: MemoryBudget
   private let node: ReplicaMemory
+  private let admission: AdmissionGate
   private let loop: EventLoop
   /// The memory of all clients beyond which large requests take turns.
   private let shareBytes: Int
   private var large: [ObjectIdentifier: ClientHandler] = [:]
-  private var waiting: Deque<ClientHandler> = []
+  /// Whether the last sample has found memory for all large requests.
+  private(set) var hadPlenty = true
   private var turn: Turn?
   private var reported = (clients: 0, replies: 0)
   /// The memory of all clients when the free memory was last measured.
@@ -44,9 +47,10 @@ final class ClientBackpressure: @unchecked Sendable {
   private var isLooking = false
 
   /// Returns nil if the node has no budget.
-  init?(_ memory: ClientMemory, of node: ReplicaMemory, on loop: EventLoop) {
-    guard let budget = node.budget else { return nil }
-    (self.memory, self.budget, self.node, self.loop) = (memory, budget, node, loop)
+  init?(_ memory: ClientMemory, of replica: KeyValueReplica) {
+    guard let budget = replica.memory.budget else { return nil }
+    (self.memory, self.budget, node) = (memory, budget, replica.memory)
+    (admission, loop) = (replica.admission, replica.loop)
     shareBytes = min(budget.bytes / 8, 128 << 20)
   }
 
@@ -74,21 +78,21 @@ final class ClientBackpressure: @unchecked Sendable {
     let isMedium = size <= Self.mediumBytes
     let hasRoom = budget.hasRoom(toGrow: size, by: isMedium ? 0 : min(5 * size, shareBytes))
     if turn?.client !== client {
-      if isMedium ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && waiting.isEmpty && isRoomy {
+      if isMedium ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && isRoomy {
         return true
       }
+      hadPlenty = false
       lookSoon()
-      guard turn == nil, waiting.isEmpty else {
-        if !exchange(&client.awaitsMemory, with: true) { waiting.append(client) }
-        return false
-      }
-      turn = Turn(client: client, bytes: size, time: loop.milliseconds)
+      if client.inputTicket == nil { requestTurn(for: client) }
+      guard turn?.client === client else { return false }
     }
     turn?.lacksRoom = !hasRoom
     return hasRoom
   }
 
   private var isRoomy: Bool { memory.bytes <= shareBytes && budget.hasPlenty }
+
+  private var hasWaiters: Bool { large.values.contains { $0.inputTicket != nil } }
 
   private func lookSoon() {
     guard !exchange(&isLooking, with: true) else { return }
@@ -102,8 +106,11 @@ final class ClientBackpressure: @unchecked Sendable {
     measure()
     makeRoom()
     followTurn()
-    admitWaiting()
-    if !large.isEmpty || !waiting.isEmpty || turn != nil || memory.bytes > shareBytes { lookSoon() }
+    if hasWaiters, isRoomy {
+      hadPlenty = true
+      admission.conditionsChanged()
+    }
+    if !large.isEmpty || turn != nil || memory.bytes > shareBytes { lookSoon() }
   }
 
   private func measure() {
@@ -120,42 +127,62 @@ final class ClientBackpressure: @unchecked Sendable {
 
   // MARK: - Turns
 
+  /// A client that can't be rejected waits without a deadline. That ends soon, because those ahead of it give up.
+  private func requestTurn(for client: ClientHandler) {
+    let bytes = client.heldBytes - client.replyBytes + (client.announcedBytes ?? 0)
+    var request = AdmissionRequest(.largeInput, bytes: bytes)
+    request.expires = client.isRejectable
+    let (terms, since) = (
+      RequestTerms(client.source(in: client.namespace), since: client.requestStart), admission.clock
+    )
+    client.inputTicket = admission.request(request, on: terms) { [self] verdict in
+      let hasWaited = client.inputTicket.take() != nil
+      client.inputWaitTicks += max(admission.clock, since).rawValue - since.rawValue
+      switch verdict {
+      case .success(let grant): beginTurn(of: client, holding: grant)
+      case .failure(let error):
+        let isOverdue = error.reason == .deadline || error.reason == .noLeader
+        if isOverdue, client.isReadingPaused, client.isRejectable { client.letGo(because: .memoryTimeout) }
+      }
+      // The controller is still going through the other requests.
+      if hasWaited { loop.async { client.pump() } }
+    }
+  }
+
+  private func beginTurn(of client: ClientHandler, holding grant: AdmissionGate.Grant) {
+    let size = client.heldBytes - client.replyBytes
+    let needsTurn = !hadPlenty && !client.isOver && size >= Self.largeBytes
+    guard needsTurn, turn == nil else {
+      admission.release(grant)
+      // Only a node that is in no cluster admits a second request, and it couldn't serve that one anyway.
+      if needsTurn { client.letGo() }
+      return
+    }
+    turn = Turn(client: client, grant: grant, bytes: size, time: loop.milliseconds)
+  }
+
+  private func endTurn() { if let grant = turn.take()?.grant { admission.release(grant) } }
+
   private func followTurn() {
     guard let current = turn else { return }
     let (client, now) = (current.client, loop.milliseconds)
     let size = client.heldBytes - client.replyBytes
     if client.isOver || size < current.bytes / 2 {
-      turn = nil
+      endTurn()
     } else if size >= current.bytes + Self.mediumBytes {
-      turn = Turn(client: client, bytes: size, time: now, lacksRoom: current.lacksRoom)
+      turn?.bytes = size
+      turn?.time = now
     } else if current.lacksRoom {
       // Otherwise, incomplete requests that fill the memory would wait for each other forever.
       if now - current.time >= client.timeout { client.letGo() }
     } else if now - current.time
       >= (client.isIdle ? Self.turnMilliseconds.silent : Self.turnMilliseconds.running)
     {
-      turn = nil
+      endTurn()
     }
     guard current.lacksRoom else { return }
     client.pump()
     if turn?.lacksRoom == false { turn?.time = now }
-  }
-
-  private func admitWaiting() {
-    guard !waiting.isEmpty else { return }
-    if isRoomy { return exchange(&waiting, with: []).forEach(resume) }
-    while turn == nil, let next = waiting.popFirst() {
-      let size = next.heldBytes - next.replyBytes
-      if !next.isOver, size >= Self.largeBytes {
-        turn = Turn(client: next, bytes: size, time: loop.milliseconds)
-      }
-      resume(next)
-    }
-  }
-
-  private func resume(_ client: ClientHandler) {
-    client.awaitsMemory = false
-    client.pump()
   }
 
   // MARK: - Closing connections
@@ -163,7 +190,7 @@ final class ClientBackpressure: @unchecked Sendable {
   /// Closes paused clients if other work waits for their memory, and active ones if a committed command has waited long.
   private func makeRoom() {
     let wait = budget.commandWait
-    guard wait != nil || budget.hasWaitingReads || !waiting.isEmpty || turn?.lacksRoom == true else { return }
+    guard wait != nil || budget.hasWaitingReads || hasWaiters || turn?.lacksRoom == true else { return }
     if large.values.contains(where: \.isStalled), !budget.hasPlenty {
       for client in large.values where client.isStalled { client.letGo() }
     }
@@ -187,6 +214,9 @@ final class ClientBackpressure: @unchecked Sendable {
 }
 
 extension ClientHandler {
+  /// Whether it has an incomplete request whose error would cost it no other reply.
+  fileprivate var isRejectable: Bool { !isOver && announcedBytes != nil && canReceiveReason }
+
   /// The memory that closing the connection would free. A request that is running would keep its own.
   fileprivate var closableBytes: Int { isIdle ? heldBytes : replyBytes }
 }

@@ -14,12 +14,14 @@ package enum ClientProtocol: String, CaseIterable, Sendable {
 final class ClientContext: @unchecked Sendable {
   let statistics = ClientStatistics()
   let memory: ClientMemory
-  let writes = WriteQuota()
   let access = AccessControl()
   let feed = ChangeFeed()
   let limiter = DataLimiter()
   let outage = Outage()
   let census = ClientCensus()
+  /// The most output that the kernel holds for a client that doesn't read. A cgroup charges it to the node, so 200 such clients
+  /// would otherwise take 350 MiB that the node can't see. With this limit, they take a tenth of the budget.
+  let unsentBytesMax: Int
   private var turn: TurnRequests?
   /// The link to the memory budget; nil if the replica has none.
   private(set) var backpressure: ClientBackpressure?
@@ -42,6 +44,7 @@ final class ClientContext: @unchecked Sendable {
     memory = ClientMemory(
       bytesMax: isLeftToBudget ? budgetBytes : bytesMax,
       extraBytesMax: isLowered ? 0 : 512 << 20)
+    unsentBytesMax = min(max(budgetBytes / 2_048, 64 << 10), 1 << 20)
     self.process = process
   }
 
@@ -55,7 +58,12 @@ final class ClientContext: @unchecked Sendable {
     if let turn, replica === self.replica { return turn }
     let turn = TurnRequests(of: replica)
     (self.turn, self.replica) = (turn, replica)
-    backpressure = ClientBackpressure(memory, of: replica.memory, on: replica.loop)
+    backpressure = ClientBackpressure(memory, of: replica)
+    replica.admission.sampleServer = { [weak self] in
+      var conditions = self?.limiter.conditions ?? ServerConditions()
+      conditions.hasPlentyOfMemory = self?.backpressure?.hadPlenty ?? true
+      return conditions
+    }
     replica.memory.clients = { [memory] in
       let replies = memory.holders.reduce(0) { $0 + (($1 as? ClientHandler)?.replyBytes ?? 0) }
       return (max(memory.bytes - replies, 0), replies)

@@ -3,7 +3,7 @@ import RaftServer
 import RaftTransport
 
 /// The part of serving a client that all protocols share. It counts the client's memory, pauses reading,
-/// limits the time for a request to arrive, queues writes, and ends the connection.
+/// limits the time for a request to arrive, proposes writes, and ends the connection.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
 class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
@@ -15,24 +15,29 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   let limiter: DataLimiter
   let outage: Outage
   let access: AccessControl
-  private let writes: WriteQuota
-  /// The maximum time for a request to arrive, and for a write to wait for its turn, in milliseconds.
+  let admission: AdmissionGate
+  /// The client's number at that gate.
+  let admissionNumber: UInt64
+  /// The maximum time for a request to arrive, in milliseconds.
   let timeout: UInt64
   private let language: ClientProtocol
-  private let turn: TurnRequests
+  let turn: TurnRequests
   private let readAhead: ReadAhead
   /// The reads that wait for the disk; nil if there are none.
   private var heldReads: HeldReads?
-  private let quota: WriteQuota.Origin
-  /// The part of that quota which the client's calls in a shared group take, in bytes.
-  private var sharedBytes: Int?
   private let memory: ClientMemory
   private let account: ClientMemory.Account
   private var timer: LoopTimer?
   private var timerDeadline: UInt64?
   private(set) var isReadingPaused = false
-  /// Whether its large request waits for a turn in ``ClientBackpressure``.
-  final var awaitsMemory = false
+  private var hasOutputLimit = true
+  /// The ticket with which its large request waits for memory, and the time for which that request has waited so far.
+  final var inputTicket: UInt64?
+  final var inputWaitTicks: UInt64 = 0
+  /// The time at which its latest write began, by the clock of ``admission``.
+  final var writeStart = Ticks.zero
+  /// Whether its calls are in a shared group of writes.
+  final var isSharingWrite = false
   /// The time at which reading was last resumed, in milliseconds.
   private(set) var readingSince: UInt64 = 0
   /// Whether the client has disconnected, or is no longer served.
@@ -54,8 +59,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
     (self.timeout, turn) = (timeout, context.turn(of: replica))
     (statistics, limiter, outage) = (context.statistics, context.limiter, context.outage)
-    (access, writes, memory) = (context.access, context.writes, context.memory)
-    (quota, account) = (writes.join(connection.origin), memory.open(from: connection.origin))
+    (access, admission, memory) = (context.access, replica.admission, context.memory)
+    (admissionNumber, account) = (admission.newClient(), memory.open(from: connection.origin))
     readAhead = replica.readAhead
     (connectedAt, activity) = (connection.loop.milliseconds, replica.recentActivity)
     statistics.connect(language, to: replica)
@@ -63,6 +68,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     limiter.attach(to: replica)
     outage.attach(to: replica, dismissing: context.feed)
     account.holder = self
+    connection.limitUnsentBytes(to: context.unsentBytesMax)
   }
 
   // MARK: - Overridden by each protocol
@@ -79,6 +85,10 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   var mayPause: Bool { false }
   /// Whether an incomplete request has been arriving for longer than ``timeout``.
   var isRequestOverdue: Bool { false }
+  /// The number of bytes that its incomplete request is known to lack; nil if there is no such request.
+  var announcedBytes: Int? { nil }
+  /// The namespace that it uses, unless each request names one.
+  var namespace: Bytes { [] }
   /// The client's user, and the name that the client has given itself.
   var names: (user: Bytes, client: Bytes) { ([], []) }
   /// Handles bytes from the client.
@@ -112,6 +122,12 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   final var mayLeaveRepliesUnread: Bool { mayPause && !isListening }
   final var awaitsOutput: Bool { !isIdle || isListening }
 
+  /// Lets the kernel hold more output for a client that has become a listener. The node closes a listener that reads nothing,
+  /// so a small buffer would let it pause for fewer messages.
+  final func liftOutputLimit() {
+    if exchange(&hasOutputLimit, with: false) { connection.limitUnsentBytes(to: nil) }
+  }
+
   func drained(_ connection: StreamConnection) { pump() }
 
   func giveWay(on connection: StreamConnection) {
@@ -121,18 +137,19 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   func refusePlainText(on connection: StreamConnection) { end(telling: text(of: .plainText), .tls) }
 
-  func letGo() {
+  func letGo() { letGo(because: .memory) }
+
+  final func letGo(because refusal: ClientRefusal) {
     statistics.evictedClients &+= 1
     replica.raise(
       rejectionOf: "memory for clients",
       advice: "Reduce the size of requests, replies and pipelines, or spread the clients over more nodes.")
-    end(telling: text(of: .memory), .memory)
+    end(telling: text(of: refusal), .memory)
   }
 
   func closed(_ connection: StreamConnection, reason: String) {
     stop()
     statistics.disconnect(language)
-    writes.leave(quota)
     context.census.retire(self)
     forget()
     memory.close(account)
@@ -178,6 +195,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     isOver = true
     timer?.cancel()
     forsakeRead()
+    admission.withdrawRequests(of: admissionNumber)
   }
 
   private func forsakeRead() { if let ticket = latestRead.take() { replica.forsake(read: ticket) } }
@@ -191,6 +209,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Pauses or resumes reading, and sets the timer.
   func settle(wantsReading: Bool, deadline: UInt64?) {
     let isLarge = account.bytes >= ClientBackpressure.largeBytes
+    if !isLarge, inputTicket != nil || inputWaitTicks > 0 { endInputWait() }
     let wantsReading = wantsReading && (!isLarge || context.backpressure?.admitsInput(of: self) ?? true)
     if wantsReading == isReadingPaused {
       isReadingPaused.toggle()
@@ -209,13 +228,32 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     }
   }
 
+  /// Notes that its large request has ended, or needs no turn any more.
+  final func endInputWait() {
+    if let ticket = inputTicket.take() { admission.withdraw(ticket) }
+    inputWaitTicks = 0
+  }
+
+  /// The beginning of its current request, as far as its deadline goes. The time in which the request was being read doesn't
+  /// count, or a slow upload would be rejected at its first wait.
+  final var requestStart: Ticks {
+    let now = admission.clock.rawValue
+    return Ticks(now - min(inputWaitTicks, now))
+  }
+
+  /// Returns the client as the admission controller knows it. Its tenant is a namespace.
+  final func source(in namespace: Bytes) -> RequestSource {
+    let tenant = namespace.reduce(UInt64(namespace.count)) { RandomSource.mix($0 ^ UInt64($1)) }
+    return RequestSource(tenant: tenant, address: connection.origin, client: admissionNumber)
+  }
+
   /// Gives the client's address to the logs, if the write whose outcome is arriving has made a notable change.
   final func claimOutcome() {
     if activity.awaitsAuthor { replica.attributeOutcome(to: connection.remoteAddress) }
   }
 
   /// Notes that a request for data has failed.
-  private func noteFailure() { if outage.isOn { isDismissed = true } }
+  final func noteFailure() { if outage.isOn { isDismissed = true } }
 
   /// Returns whether a request for data must fail at once.
   func dismissesRequest() -> Bool {
@@ -274,138 +312,12 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     turn.read(calls, bytes: bytes, as: login, for: self)
   }
 
-  /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and no limit holds them back, they
-  /// may be in one group with those of other clients.
-  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
-    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(),
-      limiter.admitsAll,
-      writes.admit(bytes, from: quota)
-    else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
-    sharedBytes = bytes
-    turn.write(calls, bytes: bytes, as: login, at: level, for: self)
-  }
-
   /// Handles the result of a group of ``TurnRequests``.
   final func groupEnded(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, at end: UInt64? = nil
   ) {
-    if let bytes = sharedBytes.take() {
-      if start == nil { claimOutcome() }
-      returnQuota(bytes)
-    }
+    if exchange(&isSharingWrite, with: false), start == nil { claimOutcome() }
     if case .failure = result { noteFailure() }
     answered(result, sharedFrom: start, at: end)
-  }
-
-  /// The place where the result of a write goes. The frequent cases need no closure, and so no allocation.
-  enum Recipient {
-    /// ``ClientHandler/answered(_:sharedFrom:at:)``.
-    case group
-    /// ``ClientHandler/written(_:for:)``, with this number.
-    case request(UInt64)
-    case handler((Result<KeyValueOutcome, ReplicaError>) -> Void)
-  }
-
-  private func pass(_ result: Result<KeyValueOutcome, ReplicaError>, to recipient: Recipient) {
-    switch recipient {
-    case .group: answered(result)
-    case .request(let number): written(result, for: number)
-    case .handler(let handler): handler(result)
-    }
-  }
-
-  final func propose(
-    _ command: KeyValueCommand, then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
-  ) {
-    propose(command, for: .handler(handler))
-  }
-
-  /// Proposes a command when it's this client's turn. The handler stays alive until the answer arrives, which
-  /// always happens.
-  final func propose(
-    _ command: KeyValueCommand, once stamp: SessionStamp = .none,
-    for recipient: Recipient
-  ) {
-    guard !dismissesRequest() else { return pass(.failure(.notExecuted(.noLeader)), to: recipient) }
-    guard limiter.holdsBack(command) else {
-      return proposeInTurn(command, once: stamp, for: recipient)
-    }
-    limiter.whenRoom { [self] in
-      // An earlier copy of a session's write may have run.
-      if stamp != .none, limiter.isFull, command.mayGrowData {
-        return pass(.failure(.unknown(.dataFull)), to: recipient)
-      }
-      proposeInTurn(command, once: stamp, for: recipient)
-    }
-  }
-
-  private func proposeInTurn(
-    _ command: KeyValueCommand, once stamp: SessionStamp,
-    for recipient: Recipient
-  ) {
-    let size = command.payloadBytes
-    // Every replica holds the request and its values before the command can be rejected.
-    if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueShortcuts)?.commandBytesMax ?? .max {
-      // An earlier copy of a session's write may have run.
-      return pass(.failure(stamp == .none ? .notExecuted(.tooLarge) : .unknown(.tooLarge)), to: recipient)
-    }
-    // The replica has a budget of its own for larger writes.
-    let bytes = min(size, writes.bytesMax / 4)
-    if size > 1 << 20, size > replica.commandBytesMax {
-      return proposeLarge(command, once: stamp, bytes: bytes, for: recipient)
-    }
-    if writes.admit(bytes, from: quota) {
-      return submit(command, once: stamp, bytes: bytes, for: recipient)
-    }
-    writes.begin(bytes, from: quota, until: connection.loop.milliseconds &+ timeout) {
-      [self] refusal in
-      if let refusal { return pass(.failure(.notExecuted(refusal)), to: recipient) }
-      submit(command, once: stamp, bytes: bytes, for: recipient)
-    }
-  }
-
-  /// Proposes a command that travels in parts. It passes through the queue of small writes first, because it must not
-  /// overtake an earlier write of its own pipeline.
-  private func proposeLarge(
-    _ command: KeyValueCommand, once stamp: SessionStamp, bytes: Int, for recipient: Recipient
-  ) {
-    let deadline = connection.loop.milliseconds &+ timeout
-    writes.begin(0, from: quota, until: deadline) { [self] refusal in
-      if let refusal { return pass(.failure(.notExecuted(refusal)), to: recipient) }
-      writes.begin(bytes, from: quota.large, until: deadline) { [self] refusal in
-        if let refusal { return pass(.failure(.notExecuted(refusal)), to: recipient) }
-        submit(command, once: stamp, bytes: bytes, isLarge: true, for: recipient)
-      }
-      returnQuota(0)
-    }
-  }
-
-  /// Proposes a command that has its part of the quota.
-  private func submit(
-    _ command: KeyValueCommand, once stamp: SessionStamp, bytes: Int, isLarge: Bool = false,
-    for recipient: Recipient
-  ) {
-    guard !isOver else { return returnQuota(bytes, isLarge: isLarge) }
-    // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
-    // copy may have run.
-    let isFull = limiter.isFull && stamp == .none && command.mayGrowData
-    guard let command = isFull ? command.whileFull : command else {
-      returnQuota(bytes, isLarge: isLarge)
-      return pass(.failure(.notExecuted(.dataFull)), to: recipient)
-    }
-    replica.submit(command, once: stamp, for: 1, within: nil) { [self] in
-      let result = KeyValueReplica.outcome(in: $0)
-      claimOutcome()
-      returnQuota(bytes, isLarge: isLarge)
-      if case .failure = result { noteFailure() }
-      // Below feature level 6, a full node runs no scripts.
-      let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
-      pass(isTooEarly ? .failure(.notExecuted(.dataFull)) : result, to: recipient)
-    }
-  }
-
-  private func returnQuota(_ bytes: Int, isLarge: Bool = false) {
-    guard isLarge else { return writes.end(bytes, from: quota, at: connection.loop.milliseconds) }
-    writes.end(bytes, from: quota.large, at: connection.loop.milliseconds)
   }
 }

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The latest slow requests.
+/// The latest slow commands.
 struct SlowLog {
   struct Entry {
     var id: Int64

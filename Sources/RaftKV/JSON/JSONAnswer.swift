@@ -5,6 +5,8 @@ import RaftServer
 package enum ClientAnswer: Sendable {
   /// The result of a ``ClientOperation/write(_:)``.
   case written(Result<KeyValueOutcome, ReplicaError>)
+  /// A write has waited for its turn until its deadline.
+  case expired(WaitReason)
   /// The result of a ``ClientOperation/read(_:)``.
   case read(Result<KeyValueAnswer, ReplicaError>)
   /// The node's status, for a ``ClientOperation/status``.
@@ -110,6 +112,10 @@ extension JSONWriter {
 
   private mutating func write(withoutData answer: ClientAnswer, for template: ReplyTemplate) {
     switch (template.kind, answer) {
+    case (_, .expired(let wait)):
+      writeError(
+        type: template.typeText, code: ReplicaError.Reason.deadline.rawValue, message: wait.explanation,
+        mayBeExecuted: false)
     case (.watch, .watching(let request, .success(let index))): write(request, from: index)
     case (.login, .loggedIn), (.user, .users(.success(nil))): writeDone(template.kind)
     case (.user, .users(.success(let users?))): write(users)
@@ -193,6 +199,7 @@ extension ClientAnswer {
   var counted: (kind: RequestKind, outcome: RequestOutcome) {
     switch self {
     case .written(let result): (.write, RequestOutcome(result))
+    case .expired: (.write, .notExecuted)
     case .session(let result): (.write, RequestOutcome(result))
     case .read(let result), .readStale(let result, _): (.read, RequestOutcome(result))
     case .watching(_, let result): (.other, RequestOutcome(result))

@@ -53,7 +53,7 @@ package struct JSONConnection: Sendable {
   private var unparsedStart = 0
   private var parser: JSONParser
   /// Whether the parser is inside a request.
-  private var isInRequest = false
+  private(set) var isInRequest = false
   private var deadline: UInt64?
   /// Whether that request has missed an earlier deadline.
   private(set) var isRequestOverdue = false

@@ -45,6 +45,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   override var isListening: Bool { !client.watches.isEmpty }
   override var mayPause: Bool { access.isLoggedIn(login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
+  override var announcedBytes: Int? { client.isInRequest ? 0 : nil }
   override var names: (user: Bytes, client: Bytes) { (login.user, []) }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
@@ -111,6 +112,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   private func noteWatches() {
     let turns = client.takeWatchTurns()
     guard !turns.isEmpty else { return }
+    liftOutputLimit()
     clients.note(turns, of: self, isFollowing: !client.watches.isEmpty, on: replica)
   }
 
@@ -273,7 +275,10 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   }
 
   override func written(_ result: Result<KeyValueOutcome, ReplicaError>, for number: UInt64) {
-    answer(number, .written(result))
+    guard case .failure(.notExecuted(.deadline)) = result, let wait = admission.expiredWait else {
+      return answer(number, .written(result))
+    }
+    answer(number, .expired(wait))
   }
 
   func answer(_ number: UInt64, _ answer: ClientAnswer) {

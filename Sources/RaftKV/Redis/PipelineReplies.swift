@@ -197,8 +197,7 @@ final class PipelineReplies {
     var count = 0
     for place in places where !answerIfReady(at: place) {
       let work = pipeline.slots[place].work
-      let isOfDisks = work.isWrite && error == .notExecuted(.dataFull) && state.areDisksFull
-      state.writer.write(isOfDisks ? .error(Reply.disksFullText) : .failure(work.isWrite ? error : refusal))
+      state.writer.write(work.isWrite ? reply(toWriteThatFailedWith: error) : .failure(refusal))
       if work.callCount > 0 { tally.note(isWrite: work.isWrite) }
       count += work.callCount
     }
@@ -237,5 +236,12 @@ final class PipelineReplies {
     guard let waiting, !isInputOver, WaitingCall.survives(error) else { return false }
     if waiting.isOver { endWaiting() } else { self.waiting?.isWoken = true }
     return true
+  }
+
+  /// Returns the error for a write, with the cause that only the shell knows.
+  private func reply(toWriteThatFailedWith error: ReplicaError) -> Reply {
+    if error == .notExecuted(.dataFull), state.areDisksFull { return .error(Reply.disksFullText) }
+    guard error == .notExecuted(.deadline), let wait = state.expiredWait else { return .failure(error) }
+    return .error("TRYAGAIN not executed: \(wait.explanation)")
   }
 }

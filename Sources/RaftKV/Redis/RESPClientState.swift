@@ -35,6 +35,8 @@ final class RESPClientState {
   var isDataFull = false
   /// Whether the disks are the reason for that.
   var areDisksFull = false
+  /// The reason for which the latest write that has failed had waited until its deadline.
+  var expiredWait: WaitReason?
   /// Whether the node is in an ``Outage``.
   var isCutOff = false
   /// Whether further requests are ignored.

@@ -45,6 +45,7 @@ package final class RESPConnection {
   /// The time when bytes last arrived, in milliseconds.
   var arrival: UInt64 { reader.arrival }
   var isRequestOverdue: Bool { reader.isOverdue }
+  var announcedBytes: Int? { reader.announcedBytes }
 
   /// Whether an operation is in progress. This matches the pattern, because Swift would copy the value to compare
   /// it with nil.

@@ -69,6 +69,7 @@ extension RESPHandler {
       return (replica.memoryUsage, limit == .max ? 0 : limit)
     }
     details.droppedClients = replica.droppedClients.counts
+    details.waits = admission.figures
     details.awaitedKeys = clients.waiting.keyCount
     details.leaderSilenceSeconds = status.silenceMilliseconds.map { $0 / 1_000 }
     let metrics = replica.currentMetrics

@@ -33,19 +33,13 @@ extension RESPHandler {
     let marks: RunMarks = client.group.stopsAtWait ? [.resumable, .stopsAtWait] : .resumable
     // These calls were only postponed together with those of other clients.
     guard calls.mayAmplify else {
-      return propose(client.state.session.login.marking(.run(calls, marks: marks)), for: .group)
+      return propose(
+        client.state.session.login.marking(.run(calls, marks: marks)), since: writeStart, for: .group)
     }
     retry(calls, watched: [], marks)
   }
 
   private func retry(_ calls: [KeyValueCall], watched: [WatchedKey], _ marks: RunMarks) {
-    let login = client.state.session.login
-    clients.postponed.add(for: self) { [self] further, handler in
-      var command = KeyValueCommand.run(calls, watched: watched, marks: marks.union(further))
-      if further == .retry, command.mayGrowData, let ceiling = limiter.growthCeiling {
-        command = .retry(calls, watched: watched, marks: marks, ceiling: ceiling)
-      }
-      propose(login.marking(command), then: handler)
-    }
+    PostponedWrite(calls, watched: watched, marks: marks, of: self).requestTurn()
   }
 }

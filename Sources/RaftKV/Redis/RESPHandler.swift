@@ -62,6 +62,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override var isListening: Bool { state.subscriptions.isListening || state.wantsFile }
   override var mayPause: Bool { access.isLoggedIn(state.session.login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
+  override var announcedBytes: Int? { client.announcedBytes }
+  override var namespace: Bytes { state.session.namespace }
   override var names: (user: Bytes, client: Bytes) {
     (state.session.login.user, state.session.name)
   }
@@ -101,7 +103,6 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   override func forget() {
     clients.confirmations.take(of: state)
-    clients.postponed.end(of: self)
     client.removeAll()
     (awaitingBytes, messages) = (0, [])
     endAsking()
@@ -181,6 +182,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     guard connection.pendingBytes < Monitors.unreadBytesMax else {
       return end(telling: [], .unreadReplies)
     }
+    liftOutputLimit()
     send(lines)
     countMemory()
   }
@@ -416,13 +418,17 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     let now = end ?? connection.loop.nanoseconds
     let nanoseconds = now &- arrival
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
-    noteSlow(microseconds: nanoseconds / 1_000)
+    // No command can have run for longer than its request took.
+    if nanoseconds / 1_000 >= UInt64(truncatingIfNeeded: settings.slowMicroseconds) {
+      logSlowCalls(since: now &- nanoseconds)
+    }
     // A CONFIG SET must apply to the client's next command.
     if !client.group.work.mayShare { limiter.currentSettings() }
     client.answerTime = now / 1_000_000
     isServed = false
-    if case .failure(.notExecuted(.dataFull)) = result {
-      state.areDisksFull = limiter.isLimitedByDisks
+    if case .failure(let error) = result {
+      if error == .notExecuted(.dataFull) { state.areDisksFull = limiter.isLimitedByDisks }
+      state.expiredWait = admission.expiredWait
     }
     if waiter != nil, case .success(.replies(let replies)) = result {
       switch replies.first {
@@ -442,23 +448,24 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     trackers.send()
   }
 
-  /// Adds a slow request to the log, unless the client was waiting on purpose.
-  private func noteSlow(microseconds: UInt64) {
-    guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
-      !client.isWaiting,
-      let latest = client.calls?.first(where: { !$0.isReserved && !$0.isBundle })?.arguments
-    else { return }
-    settings.slow.note(
-      latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
-      by: connection.remoteAddress,
-      state.session.shortName, max: settings.slowCountMax)
+  @inline(never)
+  private func logSlowCalls(since arrival: UInt64) {
+    guard let timer = settings.timer, let calls = client.calls else { return }
+    for (call, microseconds) in timer.takeSlow(among: calls, age: connection.loop.nanoseconds &- arrival) {
+      settings.slow.note(
+        call.arguments, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
+        by: connection.remoteAddress, state.session.shortName, max: settings.slowCountMax)
+    }
   }
 
   private func settle() {
     countMemory()
     guard !isOver else { return }
     if waiter != nil || client.isWaiting { noteWaiting() }
-    if state.subscriptions.count > 0 { clients.follow(replica) }
+    if state.subscriptions.count > 0 {
+      clients.follow(replica)
+      liftOutputLimit()
+    }
     statistics.note(max(client.arrival, client.answerTime))
     let isBlocked = connection.pendingBytes >= outputBytesMax
     guard client.isFinished else {

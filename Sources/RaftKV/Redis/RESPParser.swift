@@ -74,6 +74,9 @@ struct RESPParser: Sendable {
   /// The memory use in bytes.
   var heldBytes: Int { wholeEnd - wholeStart + buffer.count + laterBytes + words.count }
 
+  /// The number of bytes that the client has announced, and that the parser will keep when they arrive.
+  var announcedBytes: Int { min(length ?? 0, wordBytesMax) }
+
   /// Whether a part of a request has arrived.
   var isInRequest: Bool {
     missing != nil || wholeStart < wholeEnd || start < buffer.count || laterBytes > 0

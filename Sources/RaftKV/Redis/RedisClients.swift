@@ -21,7 +21,6 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// The queue that encodes and frees long lists. Counter-example to doing that between other work on the loop: for a
   /// fifth of a second after `KEYS *`, every other request takes three times as long.
   let encoding = DispatchQueue(label: "raftnode.replies")
-  let postponed = PostponedWrites()
   /// An empty buffer that has already grown, for the next client with many answers.
   var spareOutput = ByteBuffer()
   var masterName = Topology.defaultMasterName
@@ -62,6 +61,9 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func attach(to replica: KeyValueReplica) {
     guard deliveries == nil else { return }
     settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
+    settings.timer = (replica.shortcuts as? KeyValueShortcuts)?.timeCalls {
+      SystemClock.nanoseconds(CLOCK_MONOTONIC)
+    }
     channels.attach(to: replica, settings: settings)
     deliveries = replica.ownDeliveries
     deliveries?.deliveredThrough = { [weak feed, weak replica] in

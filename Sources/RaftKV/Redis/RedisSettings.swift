@@ -25,14 +25,15 @@ package final class RedisSettings: @unchecked Sendable {
   /// The changes to publish until the cluster has that setting, which needs feature level 6.
   private var ownNotices = KeyspaceNotices()
   private var clusterNotices = (bits: 0, notices: KeyspaceNotices())
-  /// The duration above which requests are added to the slow log, in microseconds. A negative value turns the
+  /// The running time from which commands are added to the slow log, in microseconds. A negative value turns the
   /// log off.
-  private(set) var slowMicroseconds: Int64 = 10_000
+  private(set) var slowMicroseconds: Int64 = 10_000 { didSet { timer?.slowMicroseconds = slowMicroseconds } }
+  var timer: CallTimer? { didSet { timer?.slowMicroseconds = slowMicroseconds } }
   private(set) var slowCountMax = 128
   /// The time after which the node drops an idle client, in seconds; 0 for never.
   private var idleSeconds = 0 { didSet { applyIdleSeconds?(idleSeconds) } }
   var applyIdleSeconds: ((Int) -> Void)?
-  /// The latest slow requests.
+  /// The latest slow commands.
   var slow = SlowLog()
 
   package init() {}

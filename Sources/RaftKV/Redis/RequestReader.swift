@@ -29,6 +29,9 @@ final class RequestReader {
   /// The memory use of the bytes that aren't parsed yet.
   var unparsedBytes: Int { parser.heldBytes }
 
+  /// The size of the rest of an incomplete request's current word; nil if there is no such request.
+  var announcedBytes: Int? { parser.isInRequest ? parser.announcedBytes : nil }
+
   /// The whole memory use in bytes.
   var heldBytes: Int { parser.heldBytes + heldRequestBytes }
 

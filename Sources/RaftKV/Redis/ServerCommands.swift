@@ -119,7 +119,7 @@ struct ServerCommands: Sendable {
 
   // MARK: - SLOWLOG and LATENCY
 
-  /// Answers SLOWLOG. The duration of a request is the time from its arrival to its answer.
+  /// Answers SLOWLOG. The duration of a command is its own running time, without waits.
   private func slowLog(_ request: Words) -> Reply {
     switch (request[1].lowered, request.count) {
     case ("get", 2): return settings.slow.reply(10)

@@ -73,6 +73,7 @@ package struct ServerInfo: Sendable {
     var memory: @Sendable () -> (usage: MemoryUsage, commandBytesMax: Int)? = { nil }
     /// The number of dropped clients for each reason.
     var droppedClients: [(String, UInt64)] = []
+    var waits: [WaitFigures] = []
     /// The number of keys that clients wait for.
     var awaitedKeys = 0
     var leaderSilenceSeconds: UInt64?
@@ -132,10 +133,16 @@ extension ServerInfo {
 
   private func raft(_ details: Details) -> Lines {
     let drops: Lines = details.droppedClients.map { ("raft_dropped_clients_\($0.0)", "\($0.1)") }
+    let waits: Lines = details.waits.map {
+      (
+        "raft_waiting_\($0.reason.rawValue)",
+        "requests=\($0.waiting),msec=\($0.milliseconds),rejected=\($0.rejected)"
+      )
+    }
     return [
       ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
       ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
-    ] + drops
+    ] + drops + waits
   }
 
   private func server(_ usage: NodeUsage, _ mode: RedisMode) -> Lines {

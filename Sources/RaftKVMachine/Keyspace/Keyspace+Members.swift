@@ -136,6 +136,7 @@ extension Keyspace {
     counts.change(bytes: value.count - (former ?? -stored.count))
     try meter.charge(former ?? 0)
     try noteChange(of: stored, holding: value.count + (former ?? 0))
+    tally.undoBytes &+= former ?? 0
     return former
   }
 
@@ -163,6 +164,8 @@ extension Keyspace {
     counts.change(bytes: -stored.count - former.count)
     try meter.charge(former.count)
     try noteChange(of: stored, holding: former.count)
+    tally.undoBytes &+= WorkMeter.recordBytes &+ stored.count &+ former.count
+    tally.removedBytes &+= former.count
     return former
   }
 

@@ -61,7 +61,9 @@ extension Keyspace {
       return collection.tree.splice(range, size: size, fill)
     }
     let isFirst = changedPages.insert(page.number, of: collection.id, at: revision, changes: tally.members)
-    try meter.hold(48 + collection.namespace.count + max(size, isFirst ? page.bytes.count : range.count))
+    let held = max(size, isFirst ? page.bytes.count : range.count)
+    try meter.hold(48 + collection.namespace.count + held)
+    tally.undoBytes &+= held &- size
     beginUndo()
     // While the spare array is the page's own, changing the page would copy it.
     let isSpare = page.number == spareLeaf.number

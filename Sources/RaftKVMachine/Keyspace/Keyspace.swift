@@ -71,6 +71,9 @@ package struct Keyspace: Sendable {
     /// The numbers of keys and of members that it has set or removed.
     var keys = 0
     var members = 0
+    /// The memory that it holds only to undo changes, and the size of the members that it has removed.
+    var undoBytes = 0
+    var removedBytes = 0
     fileprivate var draws: UInt64 = 0
   }
 
@@ -423,6 +426,14 @@ extension Keyspace {
     deeds.takeBack(to: mark.surroundings.deeds)
   }
 
+  /// The data that the current command has written, less the members that it has removed.
+  ///
+  /// A value that it has replaced isn't subtracted. Otherwise, a hundred clients that copy a long value over the same key would
+  /// fill the log ahead of all other writes.
+  var createdBytes: Int {
+    mutating get { meter.heldBytes &- (rules.countsNetGrowth ? tally.undoBytes &+ tally.removedBytes : 0) }
+  }
+
   /// Charges for the old value of a key, which is kept in case the change is undone.
   mutating func chargeForUndo(_ namespace: Bytes, _ key: some ByteString) throws(CommandError) {
     guard backend.undoLog.isOpen else { return }
@@ -432,6 +443,7 @@ extension Keyspace {
     guard let count else { return }
     try meter.charge(count)
     try meter.hold(count)
+    tally.undoBytes &+= count
   }
 
   /// Removes keys one by one, because each removal may have to be undone.

@@ -11,10 +11,13 @@ extension KeyValueMachine {
     var replies: [Reply] = []
     /// The results of ``checkAll(against:_:)`` by position; nil if all calls may run.
     private var denials: [Int: Denial]?
+    private var stopwatch: CallStopwatch
 
     @inline(__always)
-    init(_ calls: [KeyValueCall], from first: Int, in context: CommandContext) {
-      self.calls = calls
+    init(
+      _ calls: [KeyValueCall], from first: Int, in context: CommandContext, timedBy stopwatch: CallStopwatch
+    ) {
+      (self.calls, self.stopwatch) = (calls, stopwatch)
       latest = CommandCall(
         arguments: Words([], count: 0), namespace: Databases.first, info: CommandTable.all[0],
         context: context)
@@ -49,6 +52,9 @@ extension KeyValueMachine {
       latest.rules = keyspace.rules
       latest.takesFlatReply = isQuery && calls[position].takesFlatReply
       add(CommandInterpreter.execute(latest, on: &keyspace))
+      if keyspace.meter.units >= stopwatch.dueUnits || isOver {
+        stopwatch.lap(after: position &- 1, of: calls, units: keyspace.meter.units)
+      }
       return true
     }
 

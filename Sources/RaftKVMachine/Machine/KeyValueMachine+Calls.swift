@@ -65,7 +65,7 @@ extension KeyValueMachine {
       }
     }
     logContext = logContext.limited(to: rights)
-    var cursor = CallCursor(calls, from: first, in: logContext)
+    var cursor = CallCursor(calls, from: first, in: logContext, timedBy: startStopwatch())
     // All rights are charged before any command.
     if let rights { cursor.checkAll(against: rights, &keyspace.meter) }
     guard areUnchanged(watched) else { return .changed }
@@ -75,7 +75,7 @@ extension KeyValueMachine {
       keyspace.reclaimMembers(limit: membersWithCommand)
       keyspace.isFull = false
       if isResumable, keyspace.meter.heldBytes >= MemoryGuard.countedBytesMin {
-        memory.note(keyspace.meter.heldBytes, of: calls, in: &keyspace.backend)
+        memory.note(keyspace.createdBytes, of: calls, in: &keyspace.backend)
       }
     }
     if marks.contains(.transaction) {

@@ -121,7 +121,7 @@ extension KeyValueMachine {
   ///
   /// - Parameter reserve: The units that must be left after a call for its reply to count.
   private mutating func replies(to calls: [KeyValueCall], leaving reserve: Int) -> [Reply] {
-    var cursor = CallCursor(calls, from: 0, in: readContext)
+    var cursor = CallCursor(calls, from: 0, in: readContext, timedBy: startStopwatch())
     var wasDenied = false
     // A brief read starts with most of its budget counted as used.
     let lastUnit = keyspace.meter.units + WorkMeter.pipelineUnits
@@ -164,7 +164,7 @@ extension KeyValueMachine {
       return .replies(reserve > 0 ? [] : [.error(keyspace.meter.refusal?.text ?? denial.text)])
     }
     guard areUnchanged(watched) else { return .versions([]) }
-    var cursor = CallCursor(calls, from: 1, in: readContext)
+    var cursor = CallCursor(calls, from: 1, in: readContext, timedBy: startStopwatch())
     if let refusal = read(&cursor, upTo: calls.count) { cursor.replies = [.error(refusal.text)] }
     return .replies(keyspace.meter.unitsLeft < reserve ? [] : cursor.replies)
   }

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStateMachine
 import RaftStore
+import Synchronization
 
 /// The shortcuts of a replica's key-value machine, with its latest summary.
 package final class KeyValueShortcuts: MachineShortcuts {
@@ -20,6 +21,8 @@ package final class KeyValueShortcuts: MachineShortcuts {
   package private(set) var hasGarbage = false
   package private(set) var historyBytes = 0
   private var memory = MemoryGuard(in: NodeBackend())
+  private var timer: CallTimer?
+  private var timerSlot: CallTimerSlot?
 
   /// The most memory that one command may take, and whether writes that may create much data are postponed.
   package var commandBytesMax: Int { memory.commandBytesMax }
@@ -45,7 +48,17 @@ package final class KeyValueShortcuts: MachineShortcuts {
     (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
     hasGarbage = machine.keyspace.garbage.isPending
     (memory, historyBytes) = (machine.memory, machine.keyspace.history.bytes)
-    if use !== machine.use { use = machine.use }
+    guard use !== machine.use else { return }
+    (use, timerSlot) = (machine.use, machine.timerSlot)
+    if let timer { machine.timerSlot.timer.withLock { $0 = timer } }
+  }
+
+  /// Returns the timer of this machine and of those that replace it. The first call starts it.
+  package func timeCalls(by clock: @escaping @Sendable () -> UInt64) -> CallTimer {
+    let timer = self.timer ?? CallTimer(clock: clock)
+    self.timer = timer
+    timerSlot?.timer.withLock { $0 = timer }
+    return timer
   }
 
   package func takeNotableChanges() -> [NotableChange] { exchange(&notable, with: []) }

@@ -33,6 +33,7 @@ public struct KeyValueMachine: StateMachine {
   var renewable = RenewableKeys()
   var victims = VictimChooser()
   let use = KeyUse()
+  let timerSlot = CallTimerSlot()
   /// The latest notable changes, which the replica logs.
   var notable: [NotableChange] = []
   /// The context for commands in the log, and the one for reads that only this node runs. Each has the rights
@@ -122,6 +123,9 @@ public struct KeyValueMachine: StateMachine {
     }
     return .done
   }
+
+  @inline(__always)
+  mutating func startStopwatch() -> CallStopwatch { CallStopwatch(timerSlot, units: keyspace.meter.units) }
 
   /// Answers a query from the state after the last command.
   public func read(_ query: KeyValueQuery) -> KeyValueAnswer {

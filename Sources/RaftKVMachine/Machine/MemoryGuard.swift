@@ -16,7 +16,7 @@ struct MemoryGuard: Hashable, Sendable {
 
   /// The most that one command may hold, read and answer together, which is what the smallest member can afford.
   private(set) var commandBytesMax = Int.max
-  /// The memory that commands have taken beyond twice their requests, since the last retry.
+  /// The data that commands have created beyond twice their requests, since the last retry.
   private var createdBytes = 0
   /// The same since the cluster began, for the commands that may add data.
   private(set) var grownBytes: UInt64 = 0
@@ -44,9 +44,9 @@ struct MemoryGuard: Hashable, Sendable {
     return true
   }
 
-  /// Counts the memory that resumable calls have taken.
-  mutating func note(_ heldBytes: Int, of calls: [KeyValueCall], in backend: inout NodeBackend) {
-    let excess = heldBytes - 2 * calls.bytes
+  /// Counts the data that resumable calls have created.
+  mutating func note(_ bytes: Int, of calls: [KeyValueCall], in backend: inout NodeBackend) {
+    let excess = bytes - 2 * calls.bytes
     guard excess > 0, calls.mayAmplify else { return }
     store(created: min(createdBytes + excess, Self.createdBytesMax), in: &backend)
     guard KeyValueCommand.run(calls).mayGrowData else { return }

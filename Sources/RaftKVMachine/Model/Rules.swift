@@ -170,4 +170,10 @@ struct Rules: Hashable, Sendable {
   /// Whether collections that aren't packed get a tree, ticks convert the older ones, and commands avoid scans. Before,
   /// each member had a record. Reads follow the log in this, so that a leader proposes such ticks only when they work.
   var storesTrees: Bool { logLevel >= 9 }
+
+  // MARK: - Since version 0.8
+
+  /// Whether ``MemoryGuard`` counts the data that a command adds. Before, it also counted the copies for undoing, so a command
+  /// that pops a long element seemed to create one.
+  var countsNetGrowth: Bool { level >= 10 }
 }

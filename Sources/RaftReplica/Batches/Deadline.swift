@@ -8,4 +8,7 @@ struct Deadline: Sendable {
 
   /// Moves the deadline if it pauses.
   mutating func pause(for count: Int) { if pauses { ticks = ticks + count } }
+
+  /// Moves the deadline to a later time if it pauses.
+  mutating func renew(until later: Ticks) { if pauses { ticks = max(ticks, later) } }
 }

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The commands of this node's clients that are larger than an entry, in the order of their arrival.
+/// The commands of this node's clients that are larger than an entry. The admission controller says which one is next.
 ///
 /// One at a time is cut into parts, which join the ``ClientWrites`` a few at a time, so that other writes pass
 /// between them. Only the last part carries the write's ticket. Until it exists, the command is certain not to
@@ -20,15 +20,14 @@ struct LargeWrites: Sendable {
   private static let replacedBytesMin = 4 << 20
 
   private var waiting: [Write] = []
-  /// The number of the first write's chain, and how many of its bytes are in parts.
+  /// The write that is being cut into parts.
+  private var current: Write?
+  /// The size of all these writes.
+  private(set) var bytes = 0
+  /// The number of the current write's chain, and how many of its bytes are in parts.
   private var chain: UInt64
   private var cursor = CommandPieces.Cursor()
   private let partBytes: Int
-  private let bytesMax: Int
-  private let sharedBytesMax: Int
-  private(set) var race = ChainRace()
-  /// The time until which the next part waits for the chain of another node; nil if it doesn't.
-  private var yieldsUntil: Ticks?
   /// Whether the replicas hold many parts of a write that has ended.
   private var hasAbandonedChain = false
 
@@ -36,42 +35,44 @@ struct LargeWrites: Sendable {
   init(boot: UInt64, options: ReplicaOptions) {
     chain = boot &* 0x9E37_79B9_7F4A_7C15
     partBytes = min(Self.partBytesMax, options.commandBytesMax)
-    bytesMax = max(2 * min(options.largeCommandBytesMax, Int(UInt32.max)), options.requestBytesMax)
-    sharedBytesMax = options.chainBytesMax
   }
 
-  var isEmpty: Bool { waiting.isEmpty && !hasAbandonedChain }
+  var isEmpty: Bool { bytes == 0 && !hasAbandonedChain }
+  var isSending: Bool { if case .none = current { false } else { true } }
+  /// Whether a write is being sent, and its last part doesn't exist yet.
+  var needsParts: Bool { isSending && !isCutUp }
   /// The number of pending writes whose last part doesn't exist yet.
-  var count: Int { waiting.count - (isCutUp ? 1 : 0) }
-  private var isCutUp: Bool { cursor.offset > 0 && cursor.offset == waiting[0].pieces.bytes }
+  var count: Int { bytes == 0 ? 0 : waiting.count + (needsParts ? 1 : 0) }
+  private var isCutUp: Bool { cursor.offset > 0 && cursor.offset == current?.pieces.bytes }
 
   /// Returns the command whose last part is on its way, if it's known.
   func known(at node: NodeID) -> KnownChain? {
-    guard isCutUp, let command = waiting[0].pieces.command else { return nil }
+    guard isCutUp, let command = current?.pieces.command else { return nil }
     return KnownChain(node: node, chain: chain, command: command)
   }
 
-  /// Adds a write. Returns false if too many bytes are waiting.
-  mutating func add(_ write: Write) -> Bool {
-    guard waiting.reduce(write.pieces.bytes, { $0 + $1.pieces.bytes }) <= bytesMax else { return false }
+  /// Holds a write until ``begin(_:until:)``.
+  mutating func add(_ write: Write) {
     waiting.append(write)
-    return true
+    bytes += write.pieces.bytes
   }
 
-  /// Lets the longest chain finish first if all of them together are large. Otherwise, every replica would hold a command of
-  /// the largest size for each node.
-  mutating func follow(_ race: ChainRace, until end: Ticks) {
-    self.race = race
-    yieldsUntil = race.bytesAhead > 0 && race.bytes > sharedBytesMax ? end : nil
+  /// Makes a write the one that is being sent. A default deadline moves to `ticks`.
+  mutating func begin(_ ticket: UInt64, until ticks: Ticks) {
+    precondition(!isSending, "one large write is sent at a time")
+    current = remove(waiting: ticket)
+    didProgress(until: ticks)
   }
 
-  /// Adds the next parts to the node's writes, unless the ``ApplyWindow`` has paused them.
-  mutating func feed(_ writes: inout ClientWrites, at now: Ticks, isPaused: Bool = false) {
-    if isCutUp, !writes.hasOpenPart { removeFirst() }
+  /// Lets go of a write whose last part has ended, and of an abandoned chain. Call this before ``feed(_:)``.
+  mutating func tidy(_ writes: inout ClientWrites) {
+    if isCutUp, !writes.hasOpenPart { endCurrent() }
     if exchange(&hasAbandonedChain, with: false) { replaceChain(in: &writes) }
-    if isPaused { return }
-    if let yieldsUntil, now < yieldsUntil { return }
-    while let write = waiting.first, !isCutUp, writes.partCount < Self.partsAheadMax {
+  }
+
+  /// Adds the next parts to the node's writes.
+  mutating func feed(_ writes: inout ClientWrites) {
+    while let write = current, !isCutUp, writes.partCount < Self.partsAheadMax {
       let (total, offset) = (write.pieces.bytes, cursor.offset)
       let count = min(partBytes, total - offset)
       writes.addPart(of: offset + count == total ? write : nil, bytes: count) {
@@ -90,38 +91,45 @@ struct LargeWrites: Sendable {
     startOver()
   }
 
-  /// Starts the first write over, because its last part has found that others were missing.
+  /// Starts the current write over, because its last part has found that others were missing.
   mutating func startOver() {
     chain &+= 1
     cursor = CommandPieces.Cursor()
   }
 
-  private mutating func removeFirst() {
-    waiting.removeFirst()
+  private mutating func endCurrent() {
+    bytes -= current.take()?.pieces.bytes ?? 0
     startOver()
   }
 
-  /// Moves the deadlines that pause.
-  mutating func pause(for ticks: Int) {
-    for place in waiting.indices { waiting[place].deadline.pause(for: ticks) }
+  private mutating func remove(waiting ticket: UInt64) -> Write? {
+    waiting.firstIndex { $0.ticket == ticket }.map { waiting.remove(at: $0) }
   }
 
-  /// Lets the deadlines that pause begin anew, because a part has arrived. Counter-example: a slow network needs
+  /// Moves the current write's deadline if it pauses.
+  mutating func pause(for ticks: Int) { current?.deadline.pause(for: ticks) }
+
+  /// Lets the current write's default deadline begin anew, because a part has arrived. Counter-example: a slow network needs
   /// eleven seconds for a command, so it can never run.
-  mutating func didProgress(until ticks: Ticks) {
-    for place in waiting.indices where waiting[place].deadline.pauses {
-      waiting[place].deadline.ticks = max(waiting[place].deadline.ticks, ticks)
-    }
-  }
+  mutating func didProgress(until ticks: Ticks) { current?.deadline.renew(until: ticks) }
+
+  /// Ends the current write if its deadline has passed before its last part, and returns its ticket.
+  mutating func expireCurrent(at now: Ticks) -> UInt64? { abandonCurrent { $0.deadline.ticks <= now } }
+
+  /// Drops a write that has waited in vain, if it is one of these.
+  mutating func drop(_ ticket: UInt64) { bytes -= remove(waiting: ticket)?.pieces.bytes ?? 0 }
 
   /// Ends writes whose last part doesn't exist yet, and returns their tickets.
   mutating func end(where isDue: (Write) -> Bool) -> [UInt64] {
-    var tickets: [UInt64] = []
-    for place in waiting.indices.reversed() where isDue(waiting[place]) && (place > 0 || !isCutUp) {
-      tickets.insert(waiting[place].ticket, at: 0)
-      if place == 0, cursor.offset >= Self.replacedBytesMin { hasAbandonedChain = true }
-      if place == 0 { removeFirst() } else { waiting.remove(at: place) }
-    }
-    return tickets
+    let tickets = waiting.filter(isDue).map(\.ticket)
+    for ticket in tickets { drop(ticket) }
+    return (abandonCurrent(if: isDue).map { [$0] } ?? []) + tickets
+  }
+
+  private mutating func abandonCurrent(if isDue: (Write) -> Bool) -> UInt64? {
+    guard let write = current, !isCutUp, isDue(write) else { return nil }
+    if cursor.offset >= Self.replacedBytesMin { hasAbandonedChain = true }
+    endCurrent()
+    return write.ticket
   }
 }

@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 import RaftTransport
 
-// The steps by which nodes join a running cluster. This code carries out the decisions of ``Admission``.
+// The steps by which nodes join a running cluster. This code carries out the decisions of ``JoinDecision``.
 
 extension Cluster {
   // MARK: - The joining node
@@ -131,7 +131,7 @@ extension Cluster {
         "\(newcomer.address) \(reason): install the version there that the other nodes run, without --hold-level"
       )
     }
-    let admission = Admission(
+    let admission = JoinDecision(
       of: newcomer, in: configuration, replacing: replaced(by: newcomer, in: configuration),
       isPermitted: !options.joiningNeedsPermission || around.permissions.contains(newcomer.address, now: now))
     switch admission {

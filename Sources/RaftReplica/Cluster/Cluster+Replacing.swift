@@ -22,7 +22,7 @@ extension Cluster {
 
   /// Replaces a member with the node at `place`. If that node is a member that may vote, the change happens
   /// immediately. Otherwise, it happens when the node gets its vote, provided that the request is recent. See
-  /// ``Admission``.
+  /// ``JoinDecision``.
   ///
   /// - Returns: The changes that the leader must make; empty if the replacement is complete.
   package mutating func replace(

@@ -151,9 +151,11 @@ final class DiskQueue: @unchecked Sendable {
         store.beginSnapshot()
       } then: { [self] draft in
         guard case .success(let draft) = draft else { return }
+        draft.stopsIfGivenUp = true
         inBulk(draft, reading: view, as: nil) { draft throws(StoreError) in
           try applier.write(to: draft, configuration, reading: view)
         } then: { [self] written in
+          guard !draft.isGivenUp else { return handler(.success(.gaveUpSnapshot(after: Int(draft.bytes)))) }
           use { store throws(StoreError) in
             let snapshot = try written.get()
             try store.save(snapshot, draft)

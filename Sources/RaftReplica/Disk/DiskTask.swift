@@ -198,6 +198,8 @@ package enum DiskResult: ~Copyable, Sendable {
   case persisted(DurableWrite, Installed?)
   /// A snapshot was saved.
   case saved(Snapshot)
+  /// A snapshot didn't fit into memory, after so many bytes.
+  case gaveUpSnapshot(after: Int)
   /// The state's files were copied, as of an entry.
   case copied(SnapshotFolder, EntryID)
   /// The state is durable up to an index.

@@ -2,8 +2,7 @@ import RaftCore
 
 /// The entries that this node has applied most recently, about `unappliedBytesMax` of them.
 ///
-/// Large writes wait while a majority hasn't reached this window. Otherwise, they would fill the backlogs of lagging followers,
-/// which then drop all entries, and small writes would have no quorum until those followers catch up.
+/// It measures lag in bytes for the ``AdmissionController``: a member that hasn't reached the window is about to drop entries.
 struct ApplyWindow: Sendable {
   private static var stepCount: Int { 8 }
 

@@ -4,6 +4,8 @@ struct EndedWrite: Sendable {
   var result: Result<WriteResult<AnyOutcome>, ReplicaError>
   /// The revision after the write; nil if the state machine wasn't involved.
   var revision: UInt64?
+  /// The reason for which it has waited until its deadline.
+  var wait: WaitReason?
 }
 
 /// The end of a write, for a shell that knows the state machine.

@@ -10,12 +10,15 @@ struct DiskWork: Sendable {
   private var isReceiving = false
   /// Whether the result of that write no longer matters.
   private var isReceptionOver = false
-  /// The earliest time for the next warning about a discarded snapshot. The leader sends it again at once.
+  /// The earliest time for the next warning about a discarded snapshot.
   var nextDiscardWarning = Ticks.zero
   /// Whether a snapshot is being taken.
   var isSaving = false
-  /// The earliest time for the next snapshot.
-  var nextSave = Ticks.zero
+  /// The snapshots that haven't fitted into memory.
+  var saving = SnapshotBackoff()
+  var receiving = SnapshotBackoff()
+  /// The last applied entry when a received one was last discarded.
+  var appliedAtDiscard = LogIndex.zero
   /// The last entry that the snapshot is certain to reflect. The log must keep all entries after it.
   var savingFrom: LogIndex?
   /// The fingerprint of the last snapshot that consists of database files.
@@ -24,8 +27,8 @@ struct DiskWork: Sendable {
   var isFlushing = false
   /// The start time of the last flush.
   var flushingSince = Ticks.zero
-  /// Whether the last finished flush took seconds, as it does when compactions are behind.
-  var wasFlushSlow = false
+  /// The time of the last finished flush if it took seconds, as it does when compactions are behind; otherwise 0.
+  var slowFlushTicks = 0
   /// See ``FlushPacing/lead(ofMemberAt:)``.
   var flushLead = 0
   /// The largest size of the data that was flushed since the store was last told that it has shrunk.

@@ -29,6 +29,10 @@ struct MachineUse: Sendable {
   var hasReplacement = false
   /// The time that requests have waited for the machine since their deadlines were last checked, in ticks.
   var pausedTicks = 0
+  /// The time by which default deadlines have moved so far, in ticks.
+  var allPausedTicks = 0
+  /// The sizes of the incomplete large commands in its state.
+  var chains = ChainSizes()
   /// An entry that another member had applied, and the time at which this node learned that.
   var goal = (index: LogIndex.zero, since: Ticks.zero)
   var window = ApplyWindow()
@@ -63,8 +67,12 @@ extension DriverCore {
     guard machine.pausedTicks > 0 else { return }
     defer { machine.pausedTicks = 0 }
     guard !lags(by: MachineUse.lagMilliseconds) else { return }
+    machine.allPausedTicks += machine.pausedTicks
     writes.pause(for: machine.pausedTicks)
     largeWrites.pause(for: machine.pausedTicks)
+    if !largeWrites.isEmpty {
+      admission.moveLargeDeadlines { [ticks = machine.pausedTicks] in $0.pause(for: ticks) }
+    }
     reads.pause(for: machine.pausedTicks)
   }
 
@@ -139,7 +147,7 @@ extension Driver {
     settle(&job.work)
     if let fault = job.work.fault { core.stop(at: job.work.last.index.next, because: "\(fault)") }
     core.machine.dataBytes = job.work.dataBytes
-    if job.work.race != core.largeWrites.race { core.follow(job.work.race) }
+    if job.work.chains != core.machine.chains { core.note(job.work.chains) }
     // A state machine in the middle of a long entry isn't stuck.
     if !job.work.isBetweenEntries { core.node.excuseApplier() }
     guard job.work.endedCount > 0 else { return true }

@@ -10,24 +10,35 @@ import RaftTransport
 extension Driver {
   /// Accepts a write, and returns its ticket. It is inlined, so that no request pays for a second call.
   ///
-  /// - Parameter milliseconds: The timeout; nil for the default one.
+  /// - Parameters:
+  ///   - milliseconds: The timeout; nil for the default one.
+  ///   - terms: The sender and the beginning of a client's write that has asked for its turn.
   @inline(__always)
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    encoded: Bytes?, isSurelyReadable: Bool, command: (inout ByteWriter) -> Void
+    on terms: RequestTerms?, encoded: Bytes?, isSurelyReadable: Bool, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
-    let deadline = core.requestDeadline(in: milliseconds)
+    let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
-      kind, session: session, level: level, version: version, deadline: deadline, encoded: encoded,
+      kind, session: session, level: level, version: version, deadline: deadline, on: terms,
+      encoded: encoded,
       isSurelyReadable: isSurelyReadable, command: command)
   }
 
   /// Accepts a write that is larger than an entry, and returns its ticket.
   mutating func submit(
-    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?
+    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
+    on terms: RequestTerms?
   ) -> UInt64 {
-    let deadline = core.requestDeadline(in: milliseconds)
-    return core.submit(pieces, session: session, level: level, version: version, deadline: deadline)
+    let deadline = deadline(in: milliseconds, on: terms)
+    return core.submit(
+      pieces, session: session, level: level, version: version, deadline: deadline, on: terms)
+  }
+
+  @inline(__always)
+  private mutating func deadline(in milliseconds: UInt64?, on terms: RequestTerms?) -> Deadline {
+    guard let terms else { return core.requestDeadline(in: milliseconds) }
+    return core.requestDeadline(since: terms.start)
   }
 
   /// Accepts a read, and returns its ticket. It is inlined for the same reason as a write.
@@ -84,16 +95,9 @@ extension Driver {
   var isWriting: Bool { mutating get { core.disk.writingSince != nil } }
   var estimatedDataBytes: Int { mutating get { core.estimatedDataBytes } }
   /// The size of the state's changes that aren't flushed yet.
-  var writeBufferBytes: Int { mutating get { core.disk.recentBytes + core.disk.sealedBytes } }
-  /// Whether another large change would make all later entries wait seconds for a flush.
-  var isFlushBehind: Bool {
-    mutating get {
-      guard core.disk.isFlushing, core.disk.wasFlushSlow else { return false }
-      return writeBufferBytes / 2 >= core.options.stateBytes
-    }
-  }
+  var writeBufferBytes: Int { mutating get { core.writeBufferBytes } }
   /// The size of the commands that this node holds for its pending writes.
-  var pendingWriteBytes: Int { mutating get { core.writes.bytes + core.largeWrites.race.bytes } }
+  var pendingWriteBytes: Int { mutating get { core.writes.bytes + core.machine.chains.bytes } }
 
   /// Returns whether the state machine is free, and has changed since this last returned true.
   mutating func takeMachineChange() -> Bool {

@@ -12,7 +12,7 @@ extension DriverCore {
     let read = WaitingRead(ticket: takeTicket(), arrival: now.ticks, deadline: deadline, isShared: isShared)
     if !isLinearizable {
       readQueue.add(read)
-    } else if isWithdrawn || requestCount >= options.requestsMax {
+    } else if isWithdrawn || !admission.accepts(besides: requestCount) {
       readQueue.fail(read.ticket, isWithdrawn ? .notReady : .busy)
     } else if isCurrentAlone {
       reads.currentAsOf = now.ticks

@@ -268,7 +268,9 @@ package struct Driver: Sendable {
   mutating func takeEndings() {
     guard !core.endings.isEmpty else { return }
     for (ticket, error) in core.endings {
-      completions.append(EndedWrite(ticket: ticket, result: .failure(error)))
+      completions.append(
+        EndedWrite(
+          ticket: ticket, result: .failure(error), wait: core.expiredWaits.removeValue(forKey: ticket)))
     }
     core.endings.removeAll(keepingCapacity: true)
   }
@@ -366,6 +368,9 @@ package struct Driver: Sendable {
         core.didReplaceState(at: installed.snapshot.last, aside: installed.aside)
       }
     case .saved(let snapshot): core.didSave(snapshot)
+    case .gaveUpSnapshot(let bytes):
+      core.disk.didNotSave()
+      core.didGiveUpSnapshot(after: bytes)
     case .copied(let files, let last): core.didCopy(files, last)
     case .flushed(let state, let index):
       if core.machine.isBusy { core.machine.flushed.append(state) } else { state.didFlush() }

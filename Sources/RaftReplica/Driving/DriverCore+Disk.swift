@@ -75,7 +75,8 @@ extension DriverCore {
   /// Records that the state is durable up to `index`.
   mutating func didFlush(through index: LogIndex) {
     disk.isFlushing = false
-    disk.wasFlushSlow = now.ticks >= disk.flushingSince + 2_000 / options.tickMilliseconds
+    let ticks = Int(clamping: max(now.ticks, disk.flushingSince).rawValue - disk.flushingSince.rawValue)
+    disk.slowFlushTicks = ticks >= 2_000 / options.tickMilliseconds ? ticks : 0
     disk.sealedBytes = 0
     disk.flushed = max(disk.flushed ?? .zero, index)
   }
@@ -88,6 +89,12 @@ extension DriverCore {
     } else {
       node.didFailToStore(fingerprint: piece.fingerprint, into: &outputs)
       warnOfDiscardedSnapshot(at: piece)
+      // A shorter part always fits, so it was damaged.
+      guard disk.flushed == nil, piece.offset >= 1 << 20 else { return }
+      disk.appliedAtDiscard = lastApplied.index
+      disk.receiving.didFail(
+        at: now.ticks, tickMilliseconds: options.tickMilliseconds, dataBytes: machine.dataBytes,
+        fittingBytes: 0)
     }
   }
 
@@ -138,8 +145,7 @@ extension DriverCore {
     if bytes == nil, !disk.keepsLogBehindSnapshot, case .installSnapshot(let piece) = message.body,
       piece.fingerprint == disk.newest?.fingerprint
     {
-      // Without a pause, a node that lacks the memory would scan its whole state again and again.
-      disk.nextSave = deadline(in: 1_000)
+      didGiveUpSnapshot(after: machine.dataBytes / 2)
       return withdrawSnapshot(piece.fingerprint)
     }
     guard !isWithdrawn, let bytes, let configuration = node.configuration(for: message) else { return }
@@ -180,7 +186,9 @@ extension DriverCore {
 
   /// Takes a snapshot if the log has grown enough since the last one, or if a peer is waiting for one.
   private mutating func planSnapshot() {
-    guard !disk.isSaving, isSnapshotDue, now.ticks >= disk.nextSave else { return }
+    guard !disk.isSaving, isSnapshotDue,
+      disk.saving.allowsAttempt(at: now.ticks, dataBytes: machine.dataBytes)
+    else { return }
     // The files contain only flushed state. Flush first if the last snapshot already includes all of that, or if the
     // log doesn't continue it.
     if let flushed = disk.flushed, sendsFiles,

@@ -133,7 +133,10 @@ extension DriverCore {
     status.isRegaining = node.isRegaining
     status.members = known.configuration.members.map { self.status(of: $0, known, situation) }
     addLevel(to: &status)
-    status.problems += problemsOfHistory
+    status.problems += problemsOfHistory + problemsOfSnapshots(in: status)
+    if let reason = admission.reasonOfLongWaits(at: now.ticks) {
+      status.problems.append(reason.problem(at: address))
+    }
     status.checks = checks.status(with: repair.status, in: situation)
     return status
   }

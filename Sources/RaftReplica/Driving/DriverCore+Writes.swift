@@ -7,17 +7,19 @@ import RaftTransport
 extension DriverCore {
   /// Accepts a write.
   ///
+  /// - Parameter terms: The sender and the beginning of a client's write; nil for one of the program.
   /// - Parameter encoded: The command if it is already encoded. A large one then isn't copied.
   /// - Parameter isSurelyReadable: Whether the command needs no trial decoding.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    encoded: Bytes?, isSurelyReadable: Bool = false, command: (inout ByteWriter) -> Void
+    on terms: RequestTerms? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
+    command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
       return submit(
         CommandPieces(encoded[...], isKeyed: kind.isKeyed), session: session, level: level, version: version,
-        deadline: deadline)
+        deadline: deadline, on: terms)
     }
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
@@ -30,18 +32,19 @@ extension DriverCore {
     case .unreadable: endings.append((ticket, .notExecuted(.unreadable)))
     case .large(let bytes):
       let pieces = CommandPieces(bytes, isKeyed: kind.isKeyed)
-      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces))
+      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), on: terms)
     }
     return ticket
   }
 
   /// Accepts a write that is known to be larger than an entry, and returns its ticket.
   mutating func submit(
-    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline
+    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
+    on terms: RequestTerms? = nil
   ) -> UInt64 {
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
-    submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces))
+    submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), on: terms)
     return ticket
   }
 
@@ -54,7 +57,7 @@ extension DriverCore {
       || version > 1 && version > committedVersion
     {
       reason = .notSupportedYet
-    } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
+    } else if !admission.accepts(besides: requestCount, writeBytes: writes.bytes) {
       reason = .busy
     } else {
       return true
@@ -65,13 +68,13 @@ extension DriverCore {
 
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
-  private mutating func submit(_ write: LargeWrites.Write) {
+  private mutating func submit(_ write: LargeWrites.Write, on terms: RequestTerms?) {
     if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
       endings.append((write.ticket, .notExecuted(.tooLarge)))
-    } else if !largeWrites.add(write) {
-      endings.append((write.ticket, .notExecuted(.busy)))
+    } else {
+      requestTurn(for: write, on: terms)
     }
   }
 
@@ -98,10 +101,7 @@ extension DriverCore {
   mutating func sendWrites() {
     appendHeld()
     if writes.hasSent, lastApplied.term > writes.term { writes.takeBack() }
-    if !largeWrites.isEmpty {
-      let isPaused = isMajorityLagging()
-      largeWrites.feed(&writes, at: now.ticks, isPaused: isPaused)
-    }
+    if !largeWrites.isEmpty { feedLargeWrite() }
     suspectLoss()
     guard writes.hasWaiting || resend.due != nil, let leader = node.leader, lastApplied.term == node.term,
       leader == id || links.isUp(leader, .bulk), let configuration = ownConfiguration
@@ -285,18 +285,10 @@ extension DriverCore {
     return writes.end(positionInOwn)
   }
 
-  /// Notes the progress of all nodes' large commands. Waiting for another node's doesn't count toward a deadline.
-  mutating func follow(_ race: ChainRace) {
-    if race.bytesAhead > largeWrites.race.bytesAhead { largeWrites.didProgress(until: deadline(in: nil)) }
-    largeWrites.follow(race, until: now.ticks + 2_000 / options.tickMilliseconds)
-  }
-
   /// Records that the current batch has been applied completely.
   mutating func didEndBatch() {
     if isApplyingOwn {
-      if !largeWrites.isEmpty, writes.sent.first?.isPart == true {
-        largeWrites.didProgress(until: deadline(in: nil))
-      }
+      if !largeWrites.isEmpty, writes.sent.first?.isPart == true { renewLargeDeadlines() }
       writes.removeFirst()
       resend.didProgress(at: now.ticks)
     }
@@ -319,7 +311,11 @@ extension DriverCore {
 
   /// Completes large writes that are certain not to run, because their last part doesn't exist yet.
   mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWrites.Write) -> Bool) {
-    for ticket in largeWrites.end(where: isDue) { endings.append((ticket, .notExecuted(reason))) }
+    for ticket in largeWrites.end(where: isDue) {
+      admission.withdraw(ticket)
+      endings.append((ticket, .notExecuted(reason)))
+    }
+    if !largeWrites.needsParts { admission.endPause() }
   }
 
   /// Handles a committed configuration that doesn't include this node. The leader has accepted nothing from
@@ -346,12 +342,16 @@ extension DriverCore {
     }
   }
 
+  var reasonOfExpiry: ReplicaError.Reason { mutating get { node.leader == nil ? .noLeader : .deadline } }
+
   /// Completes requests whose deadline has passed.
   mutating func expireRequests() {
     guard requestCount > 0 else { return }
-    let reason: ReplicaError.Reason = node.leader == nil ? .noLeader : .deadline
+    let reason = reasonOfExpiry
     end(writes.expire(at: now.ticks), with: reason)
-    endLarge(with: reason) { [now] in $0.deadline.ticks <= now.ticks }
+    if let ticket = largeWrites.expireCurrent(at: now.ticks) {
+      reject(ticket, as: reason, after: admission.expirePausedWrite())
+    }
     for ticket in reads.expire(at: now.ticks) { readQueue.fail(ticket, reason) }
     for change in memberChanges.expire(at: now.ticks) { endings.append((change.ticket, .unknown(reason))) }
   }
@@ -373,6 +373,7 @@ extension DriverCore {
   mutating func endAsNoMember() {
     endLarge(with: .stopping) { _ in true }
     end(writes.endWaiting(), with: .stopping)
+    withdrawWaitingRequests(of: nil, as: .stopping)
     for ticket in reads.takeAll() { readQueue.fail(ticket, .stopping) }
   }
 
@@ -380,6 +381,7 @@ extension DriverCore {
   mutating func endClientRequests(with reason: ReplicaError.Reason) {
     end(writes.endAll(), with: reason)
     endLarge(with: reason) { _ in true }
+    withdrawWaitingRequests(of: nil, as: reason)
     for ticket in reads.takeAll() { readQueue.fail(ticket, reason) }
   }
 

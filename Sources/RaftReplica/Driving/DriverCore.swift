@@ -25,6 +25,11 @@ struct DriverCore: Sendable {
   var piecesSeen = 0
   var discardsSeen = 0
 
+  // Requests that wait for their turn.
+  var admission: AdmissionController
+  /// The reasons for which the requests in ``endings`` have waited in vain.
+  var expiredWaits: [UInt64: WaitReason] = [:]
+
   // Writes.
   var lastTicket: UInt64 = 0
   var writes: ClientWrites
@@ -98,6 +103,7 @@ struct DriverCore: Sendable {
     disk = DiskWork(newest: recovered.snapshot, keepsLogBehindSnapshot: keepsLogBehindSnapshot)
     writes = ClientWrites(node: id, run: boot, queueBytes: options.transport.linkQueueBytesMax)
     largeWrites = LargeWrites(boot: boot, options: options)
+    admission = AdmissionController(AdmissionLimits(options))
     reads = ReadBatches(boot: boot)
     links = LinkTable(options)
     compactor = LogCompactor(options)
@@ -121,6 +127,7 @@ struct DriverCore: Sendable {
     if moment.ticks >= nextDeadlineCheck {
       nextDeadlineCheck = moment.ticks + Self.deadlineCheckTicks
       pauseDeadlines()
+      expireWaitingRequests()
       expireRequests()
       expireQueuedReads()
       reportDelays()
@@ -166,7 +173,7 @@ struct DriverCore: Sendable {
           throw MalformedBytes(
             "the message's term, \(received.message.term), is implausibly far ahead", offset: 0)
         }
-        guard received.message.to == id, canInstall(received) else { return }
+        guard received.message.to == id, canInstall(received), !isTooSoon(received.message) else { return }
         if !received.entries.isEmpty, isFarBehind { return }
         node.step(
           received.message, entries: received.entries[...], configuration: received.configuration,
@@ -292,7 +299,7 @@ struct DriverCore: Sendable {
   var nextDeadline: Ticks {
     var deadline = now.ticks + Int(clamping: node.ticksUntilNextDeadline)
     if requestCount > 0 || machine.isBusy || readQueue.views > 0 || links.hasUnreportedSilence
-      || repair.isRunning
+      || repair.isRunning || admission.hasWaiters
     {
       deadline = min(deadline, nextDeadlineCheck)
     }

@@ -229,18 +229,26 @@ struct Timekeeper: Sendable {
     let ahead = clocks.note(
       difference, sent: reading.wallMilliseconds, of: peer, among: node.configuration, isUrgent: isUrgent)
     guard reading.logTime > 0, !node.isLeader else { return ahead }
-    if isUrgent {
-      // The time that the reading has waited counts too. Otherwise, a partition would set this node's time back, and keys would
-      // expire late here, or early under the next leader. A gap that no connection survives means that a clock was set.
-      let gap = (clocks.difference(of: peer) ?? difference) &- difference
-      let delay = (0...15_000).contains(gap) ? gap.magnitude : 0
-      clock.set(to: min(reading.logTime, UInt64.max - delay) + delay, at: agreedMoment)
-      return ahead
+    // The time that the reading has waited counts too. Otherwise, a partition would set this node's time back, and keys would
+    // expire late here, or early under the next leader. A gap that no connection survives means that a clock was set.
+    let gap = (clocks.difference(of: peer) ?? difference) &- difference
+    let delay = (0...15_000).contains(gap) ? gap.magnitude : 0
+    let told = min(reading.logTime, UInt64.max - delay) + delay
+    if !isUrgent {
+      guard peer == leader, clocks.isPrompt(difference, of: peer) else { return ahead }
+      let known = clock.time(at: agreedMoment)
+      guard max(known, told) - min(known, told) > LogClock.slackMilliseconds else { return ahead }
     }
-    guard peer == leader, clocks.isPrompt(difference, of: peer) else { return ahead }
-    let known = clock.time(at: agreedMoment)
-    let distance = known > reading.logTime ? known - reading.logTime : reading.logTime - known
-    if distance > LogClock.slackMilliseconds { clock.set(to: reading.logTime, at: agreedMoment) }
+    follow(told)
     return ahead
+  }
+
+  /// Continues from the time that a member has told, or from this node's own clock if that is only a little later.
+  ///
+  /// Even the fastest reading has travelled for some time. If that set this node back, its reads would return keys that have
+  /// just expired, although all clocks are right.
+  private mutating func follow(_ told: UInt64) {
+    let own = agreedMoment.wallMilliseconds
+    clock.set(to: own > told && own - told <= LogClock.slackMilliseconds ? own : told, at: agreedMoment)
   }
 }

@@ -40,6 +40,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   var running: Running? {
     didSet {
       context.driverDidChange(to: running)
+      admission.driverDidChange(to: running)
       noticeAvailability()
     }
   }
@@ -83,6 +84,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   // The parts.
   let context: HostContext
+  let admission: AdmissionGate
   var heartbeats: Heartbeats
   let archivableLog: ArchivableLog
   let certificates: CertificateMonitor
@@ -138,6 +140,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     context = HostContext(
       loop: loop, options: options, address: address, identity: cluster.identity, transport: transport,
       shutdown: shutdown, report: self.report)
+    admission = AdmissionGate(context)
     heartbeats = Heartbeats(context, space: space)
     archivableLog = ArchivableLog(context, disk: disk, machine: machine, shutdown: shutdown)
     certificates = CertificateMonitor(context)
@@ -210,7 +213,8 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, clients: Int = 1, encoded: Bytes? = nil, isSurelyReadable: Bool = false,
+    within milliseconds: UInt64?, on terms: RequestTerms? = nil, clients: Int = 1, encoded: Bytes? = nil,
+    isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
   ) -> UInt64? {
@@ -222,7 +226,8 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     }
     beginInput(running)
     let ticket = running.driver.submit(
-      kind, session: session, level: level, version: version, within: milliseconds, encoded: encoded,
+      kind, session: session, level: level, version: version, within: milliseconds, on: terms,
+      encoded: encoded,
       isSurelyReadable: isSurelyReadable, command: command)
     writers.add(WriteWaiter(begunAt: latestTime, clients: clients, handler), under: ticket)
     measurements.metrics.pendingWrites += clients
@@ -235,7 +240,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   /// Accepts a command that is larger than an entry.
   func write(
     _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    then handler: @escaping WriteHandler
+    on terms: RequestTerms? = nil, then handler: @escaping WriteHandler
   ) {
     loop.preconditionOnLoop()
     guard refusal == nil, let running else {
@@ -244,7 +249,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     }
     beginInput(running)
     let ticket = running.driver.submit(
-      pieces, session: session, level: level, version: version, within: milliseconds)
+      pieces, session: session, level: level, version: version, within: milliseconds, on: terms)
     let many = pieces.count >= Self.manyPieces ? pieces : nil
     let waiter = WriteWaiter(begunAt: latestTime) { result in
       if let many { SystemMemory.releaseLater(many) }
@@ -274,32 +279,6 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   }
 
   var reasonNotRunning: ReplicaError.Reason { shutdown.hasBegun ? .stopping : .notReady }
-
-  // MARK: - Readiness
-
-  var lifecycle: ReadinessWatch.Lifecycle {
-    ReadinessWatch.Lifecycle(
-      isJoining: cluster.around.isJoining, isReplaying: replay != nil, isRemoved: cluster.around.isGone,
-      isStopping: shutdown.hasBegun)
-  }
-
-  /// Calls the handler as soon as the replica can serve requests, once it is certain that it never will, or
-  /// after the timeout.
-  ///
-  /// - Returns: A function that ends the wait at once.
-  func whenReady(
-    within milliseconds: UInt64?, _ handler: @escaping (Result<Void, ReplicaError>) -> Void
-  ) -> () -> Void {
-    loop.preconditionOnLoop()
-    let giveUp = readiness.wait(within: milliseconds, handler)
-    noticeReadiness()
-    return giveUp
-  }
-
-  /// Calls the waiting handlers if the replica's readiness is known.
-  func noticeReadiness() {
-    if readiness.hasWaiters { readiness.endWaitsIfKnown(in: lifecycle) }
-  }
 
   // MARK: - The loop
 
@@ -376,6 +355,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
       carryOutReads(running, usesMachine: usesMachine)
     }
     if running.driver.hasEnded { finishWrites(running) }
+    if admission.hasWaiters { admission.admitWaiting() }
     if !isMachineBusy { noticeApplied() }
     noticeMachine()
     noticeReadiness()
@@ -448,9 +428,14 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   private func finishWrites(_ running: Running) {
     running.driver.takeEndings()
     while let ended = running.driver.completions.popFirst() {
-      guard let writer = writers.remove(ended.ticket) else { continue }
+      let error: ReplicaError? = if case .failure(let error) = ended.result { error } else { nil }
+      if error != nil { admission.expiredWait = ended.wait }
+      defer { if error != nil { admission.expiredWait = nil } }
+      guard let writer = writers.remove(ended.ticket) else {
+        if let error { admission.reject(ended.ticket, with: error) }
+        continue
+      }
       if let begin = writer.begin {
-        let error: ReplicaError? = if case .failure(let error) = ended.result { error } else { nil }
         measurements.writesEnded(writer.clients, error, after: latestTime &- begin)
       }
       endingRevision = ended.revision

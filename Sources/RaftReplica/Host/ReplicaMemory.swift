@@ -4,8 +4,8 @@ import RaftTransport
 
 /// A replica's part in the memory budget of its process. Use it on the replica's loop.
 package final class ReplicaMemory {
-  /// The budget; nil in a simulation, whose runs must not depend on the real process.
-  package let budget: MemoryBudget?
+  /// The budget. A simulation has its own or none, because its runs must not depend on the real process.
+  package internal(set) var budget: MemoryBudget?
   /// Whether clients hold so much that all but short reads must wait for their turn.
   package var isTight = false
   /// Returns the memory of the clients' requests and replies.

@@ -28,7 +28,7 @@ package struct ApplyWork: Sendable {
   var dataBytes = 0
   /// The sizes of the stored state's recent changes, and of the parts that wait; nil if the state isn't stored.
   var unflushed: (changes: Int, records: Int, parts: Int)?
-  var race = ChainRace()
+  var chains = ChainSizes()
 
   mutating func reset() {
     entries.recycle(upTo: .max)
@@ -68,7 +68,7 @@ extension Applier {
     work.dataBytes = dataBytes
     work.unflushed = if let state { (state.recentBytes, state.recentRecords, chains.bytes) } else { nil }
     work.timeOffset = timeOffset
-    work.race = chains.isEmpty ? ChainRace() : chains.race(of: work.node, at: time)
+    work.chains = chains.isEmpty ? ChainSizes() : chains.sizes(for: work.node, at: time)
   }
 
   /// The size of the machine's data.

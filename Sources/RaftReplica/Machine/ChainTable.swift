@@ -55,11 +55,11 @@ struct ChainTable: Sendable {
   var bytes: Int { buffers.reduce(0) { $0 + $1.bytes } }
 
   /// Compares a node's chain with those of the others. A chain that has stood still for two seconds is no rival.
-  func race(of node: NodeID, at time: UInt64) -> ChainRace {
+  func sizes(for node: NodeID, at time: UInt64) -> ChainSizes {
     let own = buffers.first { $0.head.node == node.rawValue }?.bytes ?? 0
     let rivals = buffers.filter { $0.head.node != node.rawValue && time - min(time, $0.head.time) < 2_000 }
     let ahead = rivals.filter { ($0.bytes, $0.head.node) > (own, node.rawValue) }
-    return ChainRace(bytes: bytes, bytesAhead: ahead.reduce(0) { $0 + $1.bytes })
+    return ChainSizes(bytes: bytes, bytesAhead: ahead.reduce(0) { $0 + $1.bytes })
   }
 
   /// Applies a part. One that doesn't continue its node's buffer changes nothing.

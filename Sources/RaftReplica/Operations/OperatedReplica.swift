@@ -4,6 +4,7 @@ import RaftCore
 package protocol OperatedReplica: BackupSource {
   var currentMetrics: ReplicaMetrics { get }
   var memoryUsage: MemoryUsage { get }
+  var admission: AdmissionGate { get }
   var recentActivity: RecentActivity { get }
   var unreadyReason: String? { get }
   var isProtected: Bool { get }

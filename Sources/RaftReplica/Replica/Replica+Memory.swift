@@ -17,9 +17,6 @@ extension Replica {
     return (told.reduce(own) { min($0, Int(clamping: $1)) }, told.count == others.count)
   }
 
-  /// Whether another large change would make all later entries wait seconds for a flush. Use this on ``loop``.
-  package var isFlushBehind: Bool { host.running?.driver.isFlushBehind ?? false }
-
   /// Rejects the large writes that meet a condition and aren't in the log yet. Use this on ``loop``.
   package func rejectLargeWrites(with reason: ReplicaError.Reason, where isDue: (Machine.Command) -> Bool) {
     guard host.running?.driver.hasLargeWrites == true else { return }

@@ -1,14 +1,18 @@
 import RaftCore
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 // For a simulator, which has one thread and so can't await anything. Call all of this on the loop.
 
 extension Replica {
   /// Starts a replica on the loop of a `LoopWorld`, with a store that is open.
+  ///
+  /// - Parameter budget: The memory that the node's clients share. Commands and long reads don't draw from it, because they
+  ///   would block the only thread.
   package static func start(
     _ machine: Machine, at endpoint: Endpoint, peers: [String], store: any LogStore & SnapshotStore,
-    kind: StoreKind, options: ReplicaOptions, seed: UInt64, on loop: EventLoop,
+    kind: StoreKind, options: ReplicaOptions, seed: UInt64, on loop: EventLoop, budget: MemoryBudget? = nil,
     clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?
   ) throws -> Replica<Machine> {
     var (options, random) = (try options.validated().completed(for: machine), RandomSource(seed: seed))
@@ -20,6 +24,7 @@ extension Replica {
       opened, blank, endpoint: endpoint, peers: peers, memberFile: nil, options: options, random: random,
       loop: loop)
     replica.host.activity.gauge = nil
+    replica.host.memory.budget = budget
     try replica.host.start(on: endpoint, security: nil) { [unowned replica] in clients(replica, $0, $1) }
     replica.host.resume(opened, since: loop.milliseconds)
     return replica

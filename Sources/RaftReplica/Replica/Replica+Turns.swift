@@ -2,6 +2,9 @@
 // depends on the machine's type then runs once per turn. Call all of this on the loop.
 
 extension Replica {
+  /// The place where a server's requests wait for their turn.
+  package var admission: AdmissionGate { host.admission }
+
   /// Adds an action that runs at the end of each turn in which requests have arrived.
   package func whenTurnEnds(_ submit: @escaping () -> Void) { host.gatherers.append(submit) }
 

@@ -341,7 +341,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
   ) {
-    submit(command, once: stamp, for: clients, within: milliseconds) { handler(Replica.outcome(in: $0)) }
+    submit(command, once: stamp, for: clients, within: milliseconds, on: nil) {
+      handler(Replica.outcome(in: $0))
+    }
   }
 
   /// Returns the outcome of a submitted command.
@@ -360,17 +362,18 @@ public final class Replica<Machine: StateMachine>: Sendable {
   @usableFromInline
   package func submit(
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
-    then done: @escaping (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
+    on terms: RequestTerms?, then done: @escaping (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
   ) {
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     let bytesMax = host.options.commandBytesMax
     if var pieces = splitter?(command, bytesMax), pieces.bytes - BatchLayout.operationBytes > bytesMax {
       pieces.command = command
       return host.write(
-        pieces, session: stamp, level: level, version: version, within: milliseconds, then: done)
+        pieces, session: stamp, level: level, version: version, within: milliseconds, on: terms, then: done)
     }
     host.write(
-      .command, session: stamp, level: level, version: version, within: milliseconds, clients: clients,
+      .command, session: stamp, level: level, version: version, within: milliseconds, on: terms,
+      clients: clients,
       isSurelyReadable: access.shortcuts?.isSurelyReadable(command) ?? false,
       command: { command.encode(into: &$0) }, then: done)
   }

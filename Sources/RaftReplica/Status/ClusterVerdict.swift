@@ -19,7 +19,7 @@ package struct ClusterVerdict: Hashable, Sendable {
     problems += problemsOfData + problemsOfMachines
     problems.merge(status.problems)
     for member in status.members { problems.merge(member.problems ?? []) }
-    problems.dropEffectsOfConflicts()
+    problems.dropEffects()
   }
 
   // MARK: - Stopping a node

@@ -77,11 +77,3 @@ extension NodeStatus {
     problems.contains { $0.kind == .conflictingHistory && $0.node == address }
   }
 }
-
-extension [Problem] {
-  /// Removes what only follows from a node's conflict. The advice for it would be to wait, or to discard that node's data.
-  package mutating func dropEffectsOfConflicts() {
-    let stopped = filter { $0.kind == .conflictingHistory }.compactMap(\.node)
-    removeAll { $0.kind != .conflictingHistory && $0.node.map(stopped.contains) == true }
-  }
-}

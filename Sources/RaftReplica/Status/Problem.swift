@@ -45,4 +45,13 @@ extension [Problem] {
   package mutating func merge(_ others: [Problem]) {
     self += others.filter { !contains(where: $0.isSame) }
   }
+
+  /// Removes what only follows from another problem of the same node. The advice for it would be to wait, to check a healthy
+  /// disk, or to discard the data of a node with a conflict.
+  package mutating func dropEffects() {
+    let stopped = filter { $0.kind == .conflictingHistory }.compactMap(\.node)
+    removeAll { $0.kind != .conflictingHistory && $0.node.map(stopped.contains) == true }
+    let stuck = filter { $0.kind == .snapshotFailing }.compactMap(\.node)
+    removeAll { ($0.kind == .behind || $0.kind == .catchingUp) && $0.node.map(stuck.contains) == true }
+  }
 }

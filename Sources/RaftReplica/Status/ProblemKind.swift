@@ -19,6 +19,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case tooOld = "too_old"
   case behind
   case catchingUp = "catching_up"
+  case snapshotFailing = "snapshot_failing"
   case stopWaits = "stop_waits"
 
   // Disks and links
@@ -58,6 +59,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case lowMemory = "low_memory"
   case clientsRejected = "clients_rejected"
   case writesFailing = "writes_failing"
+  case requestsWaiting = "requests_waiting"
   case mixedStores = "mixed_stores"
   case mixedVersions = "mixed_versions"
 

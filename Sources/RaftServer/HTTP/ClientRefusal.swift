@@ -7,6 +7,8 @@ package enum ClientRefusal {
   case plainText
   /// The node's clients use too much memory, and this one uses the most.
   case memory
+  /// The client's large request has waited for memory until its deadline.
+  case memoryTimeout
 
   /// The message for people.
   package var reason: String {
@@ -16,6 +18,9 @@ package enum ClientRefusal {
     case .memory:
       "this node has reached its limit of memory for clients, and this "
         + "client uses the most; send smaller requests or pipelines"
+    case .memoryTimeout:
+      "this node has reached its limit of memory for clients, and the deadline passed while this "
+        + "large request waited for its turn; try again later"
     }
   }
 }

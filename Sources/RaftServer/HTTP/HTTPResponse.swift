@@ -67,7 +67,8 @@ extension HTTPResponse {
     switch refusal {
     case .tooManyClients: self.init(.unavailable, "this node has reached its limit of clients")
     case .plainText: self.init(.forbidden, "this node takes encrypted connections only; use https")
-    case .memory: self.init(.unavailable, "this node has reached its limit of memory for clients")
+    case .memory, .memoryTimeout:
+      self.init(.unavailable, "this node has reached its limit of memory for clients")
     }
   }
 }

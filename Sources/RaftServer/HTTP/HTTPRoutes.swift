@@ -71,6 +71,7 @@ extension OperatedReplica {
     if let checks = status.checks { text.write(checks) }
     text.write(metrics)
     text.write(memoryUsage)
+    text.write(waits: admission.figures)
     text.write(problems: verdict.problems)
     if let backups = latestBackups { text.write(report(of: backups)) }
     if let clients { clients(&text) } else { text.write(callsOf: metrics) }

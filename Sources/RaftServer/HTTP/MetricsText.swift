@@ -168,6 +168,20 @@ package struct MetricsText: Sendable {
     }
   }
 
+  mutating func write(waits: [WaitFigures]) {
+    write(
+      "raftnode_waiting_requests", .gauge, "Requests that wait for their turn.", by: "reason",
+      waits.map { ($0.reason.rawValue, $0.waiting) })
+    write(
+      "raftnode_waiting_seconds_total", .counter, "Time that requests have waited for their turn.",
+      by: "reason",
+      waits.map { ($0.reason.rawValue, Double($0.milliseconds) / 1e3) })
+    write(
+      "raftnode_waiting_rejected_total", .counter,
+      "Requests that were rejected instead of getting their turn.",
+      by: "reason", waits.map { ($0.reason.rawValue, $0.rejected) })
+  }
+
   /// Writes the results of the checks that compare the members' data.
   mutating func write(_ checks: StateCheckStatus) {
     write(

@@ -121,7 +121,7 @@ package struct RequestRefusal: Error, Hashable, Sendable {
     switch refusal {
     case .tooManyClients: self.init(.tooManyConnections, refusal.reason)
     case .plainText: self.init(.tlsRequired, refusal.reason)
-    case .memory: self.init(.busy, refusal.reason)
+    case .memory, .memoryTimeout: self.init(.busy, refusal.reason)
     }
   }
 

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// An in-memory store for the log and snapshots. Its contents last only as long as the process. A node that
 /// uses it is a new incarnation at every start, so its successor isn't bound by anything it acknowledged.
@@ -17,9 +18,13 @@ public struct MemoryLogStore: LogStore, SnapshotStore, Sendable {
   /// The snapshots held for callers that asked for a copy.
   private var held: [(snapshot: Snapshot, bytes: MemorySnapshot)] = []
   private var reception: (progress: SnapshotReception, bytes: MemorySnapshot)?
+  private let budget: MemoryBudget
 
   /// Creates an empty store.
-  public init() {}
+  public init() { self.init(within: .shared) }
+
+  /// Creates an empty store whose snapshots must fit into a budget.
+  package init(within budget: MemoryBudget) { self.budget = budget }
 
   private var lastIndex: LogIndex { base.index.advanced(by: log.count - head) }
 
@@ -122,13 +127,13 @@ extension MemoryLogStore {
 
   /// Begins a snapshot.
   public func beginSnapshot() -> SnapshotDraft {
-    let content = MemorySnapshot()
+    let content = MemorySnapshot(within: budget)
     return SnapshotDraft(generation: 0, content: content) { _, bytes in content.appendOrGiveUp(bytes) }
   }
 
   /// Keeps a snapshot.
   public mutating func save(_ snapshot: Snapshot, _ draft: SnapshotDraft) {
-    let bytes = draft.content ?? MemorySnapshot()
+    let bytes = draft.content ?? MemorySnapshot(within: budget)
     // A snapshot that was installed in the meantime reaches further, and remains the node's own.
     guard snapshot.last.index > snapshots.last?.snapshot.last.index ?? .zero else { return }
     snapshots.append((snapshot, bytes))
@@ -137,7 +142,7 @@ extension MemoryLogStore {
 
   /// Holds a snapshot until it is released.
   public mutating func hold(_ snapshot: Snapshot, _ draft: SnapshotDraft) {
-    held.append((snapshot, draft.content ?? MemorySnapshot()))
+    held.append((snapshot, draft.content ?? MemorySnapshot(within: budget)))
     draft.content?.offer()
   }
 
@@ -152,7 +157,8 @@ extension MemoryLogStore {
   public mutating func receive(_ piece: InstallSnapshot, bytes: Bytes) -> Bool {
     if piece.offset == 0 {
       // This store cannot give a state machine the files of a database. The leader will find that out too.
-      reception = FolderReception.isMeant(by: bytes) ? nil : (SnapshotReception(piece), MemorySnapshot())
+      reception =
+        FolderReception.isMeant(by: bytes) ? nil : (SnapshotReception(piece), MemorySnapshot(within: budget))
     }
     guard reception?.progress.continues(with: piece, bytes) == true, reception?.bytes.hasRoomToGrow == true
     else {

@@ -29,6 +29,9 @@ final class MemorySnapshot: SpareMemory {
   private static var spareBytesMin: Int { 4 << 20 }
 
   private let content = Mutex(Content())
+  private let budget: MemoryBudget
+
+  init(within budget: MemoryBudget = .shared) { self.budget = budget }
 
   deinit { change { $0.heldBytes = 0 } }
 
@@ -38,7 +41,7 @@ final class MemorySnapshot: SpareMemory {
       body(&content)
       return content.heldBytes - before
     }
-    MemoryBudget.shared.change(.snapshots, by: growth)
+    budget.change(.snapshots, by: growth)
   }
 
   func append(_ bytes: Bytes) {
@@ -57,15 +60,14 @@ final class MemorySnapshot: SpareMemory {
   /// by the size of the data while everything else waits for room, and crash the node.
   func appendOrGiveUp(_ bytes: Bytes) {
     append(bytes)
-    let (count, isGivenUp) = content.withLock { ($0.count, $0.discardedCount > 0) }
-    if isGivenUp || count >= Self.spareBytesMin && MemoryBudget.shared.needsSpareMemory { giveUp() }
+    let count = content.withLock { $0.count }
+    if isGivenUp || count >= Self.spareBytesMin && budget.needsSpareMemory { giveUp() }
   }
 
   /// Whether a snapshot that is being received may grow. The node keeps its former state until it installs this one, so both
   /// have to fit, and a copy of one value.
   var hasRoomToGrow: Bool {
     let count = content.withLock { $0.count }
-    let budget = MemoryBudget.shared
     return count < Self.spareBytesMin
       || budget.hasRoom(toGrow: 0, by: min(count, budget.bytes / 16, 64 << 20))
   }
@@ -73,13 +75,15 @@ final class MemorySnapshot: SpareMemory {
   /// Lets the budget take a complete snapshot. Once the state has moved on, each one is a further copy of all data, and the
   /// node would otherwise crash at a command that is already committed.
   func offer() {
-    if content.withLock({ $0.heldBytes >= Self.spareBytesMin }) { MemoryBudget.shared.offer(self) }
+    if content.withLock({ $0.heldBytes >= Self.spareBytesMin }) { budget.offer(self) }
   }
 
   func giveUp() { discard(upTo: .max) }
 
+  var isGivenUp: Bool { content.withLock { $0.discardedCount > 0 } }
+
   func copy() -> MemorySnapshot {
-    let (copy, own) = (MemorySnapshot(), content.withLock { $0 })
+    let (copy, own) = (MemorySnapshot(within: budget), content.withLock { $0 })
     copy.change { $0 = own }
     return copy
   }

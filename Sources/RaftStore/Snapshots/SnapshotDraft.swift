@@ -18,6 +18,10 @@ public final class SnapshotDraft: @unchecked Sendable {
   package private(set) var wasInterrupted = false
   /// The written bytes, if they stay in memory.
   let content: MemorySnapshot?
+  /// Whether the store has dropped those bytes for lack of memory.
+  package var isGivenUp: Bool { content?.isGivenUp ?? false }
+  /// Whether the writing then ends with an error, which is no failure of the store.
+  package var stopsIfGivenUp = false
   /// Whether the state machine has failed to write its state, while the store is sound.
   package var hasMachineFailed = false
   /// Removes the chunks of a draft that will not be finished.
@@ -47,6 +51,7 @@ public final class SnapshotDraft: @unchecked Sendable {
     guard !piece.isEmpty else { return }
     wasInterrupted = isBroken()
     guard !wasInterrupted else { throw .failed("the node is stopping") }
+    guard !stopsIfGivenUp || !isGivenUp else { throw .failed("the snapshot does not fit into memory") }
     try put(bytes, piece)
     running.add(piece)
     bytes += UInt64(piece.count)

@@ -21,6 +21,13 @@ enum Socket {
     SystemSocket.keepAlive(descriptor, seconds: keepAliveSeconds)
   }
 
+  /// Limits the output that the system accepts while the other side reads nothing; nil restores its own limit. Unlike a fixed
+  /// send buffer, this doesn't limit the bytes in flight, so a distant client keeps its bandwidth.
+  static func limitUnsentBytes(to bytes: Int?, on descriptor: Int32, of loop: EventLoop) {
+    guard loop.world == nil else { return }
+    SystemSocket.set(TCP_NOTSENT_LOWAT, of: Int32(IPPROTO_TCP), to: bytes ?? 0, on: descriptor)
+  }
+
   /// Returns the pending error of a socket, or 0 if there is none. Reading the error clears it.
   static func pendingError(_ descriptor: Int32, of loop: EventLoop) -> Int32 {
     loop.world?.pendingError(descriptor) ?? SystemSocket.pendingError(descriptor)

@@ -109,6 +109,11 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
 
   // MARK: - Writing
 
+  /// Limits the output that waits in the system, where ``pendingBytes`` doesn't count it; nil lifts the limit.
+  package func limitUnsentBytes(to bytes: Int?) {
+    if isOpen { Socket.limitUnsentBytes(to: bytes, on: descriptor, of: loop) }
+  }
+
   /// Sends as much of `bytes` as the system accepts in one call, and keeps the rest until it accepts more.
   /// Once the connection is closed or closing, the bytes are dropped.
   public func write(_ bytes: Bytes) {

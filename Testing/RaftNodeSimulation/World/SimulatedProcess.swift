@@ -4,6 +4,7 @@ import RaftKVMachine
 import RaftServer
 import RaftSimulation
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 /// One life of a node: the production replica, port and expiry clock, assembled as in `raftnode`.
@@ -55,16 +56,19 @@ final class SimulatedProcess: @unchecked Sendable {
   private func start(_ plan: NodePlan, on loop: EventLoop) throws {
     var (json, resp) = (JSONProtocolOptions(), RESPOptions())
     (json.outputBytesMax, resp.outputBytesMax) = (4 * plan.socketBytes, 4 * plan.socketBytes)
-    let port = try ClientPort(json, resp, budgetBytes: .max)
+    let memory = system.machine.memoryBytes.map(SimulatedMemory.init)
+    let port = try ClientPort(json, resp, budgetBytes: memory?.budget.bytes ?? .max)
     var options = Self.options(plan)
     system.machine.configure(&options)
     disk = system.machine.disk
-    let store: any LogStore & SnapshotStore = try disk?.open(segmentsLevel: 6) ?? MemoryLogStore()
+    let store: any LogStore & SnapshotStore =
+      try disk?.open(segmentsLevel: 6) ?? MemoryLogStore(within: memory?.budget ?? .shared)
     let replica = try KeyValueReplica.start(
       KeyValueMachine(), at: Endpoint(SocketNetwork.address(of: system.host)),
       peers: system.machine.peers.map(SocketNetwork.address), store: store,
       kind: disk == nil ? .memory : .durable,
-      options: options, seed: system.random.next(), on: loop, clients: port.accept)
+      options: options, seed: system.random.next(), on: loop, budget: memory?.budget, clients: port.accept)
+    memory?.measure(replica, holdsData: disk == nil)
     node = (replica, ExpiryClock(of: replica), equip(replica, system))
     replica.observeEvents { [weak self] in self?.note($0) }
     if let audit { replica.observeChanges { audit.check($0) } }
@@ -95,6 +99,10 @@ final class SimulatedProcess: @unchecked Sendable {
   }
 
   var hasPostponedEntries: Bool { node?.replica.hasPostponedEntries == true }
+
+  /// Whether no request waits for its turn, and every grant has been returned.
+  var isAdmissionIdle: Bool { node?.replica.admission.isIdle ?? true }
+  var waitFigures: [WaitFigures] { node?.replica.admission.figures ?? [] }
 
   func askForStatus() { loop?.async { [self] in status = node?.replica.currentStatus } }
 

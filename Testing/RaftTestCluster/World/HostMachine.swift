@@ -5,6 +5,10 @@ import RaftSimulation
 package final class HostMachine {
   /// The time that each task of the disk takes, besides a short random delay.
   package var syncMilliseconds = 0
+  /// The further time that each flush of the state takes.
+  package var flushMilliseconds = 0
+  /// The memory of the node at its next start; nil if it has no limit.
+  package var memoryBytes: Int?
   /// The lead of the machine's time of day over the true one.
   package var calendarErrorMilliseconds = 0
   /// The number of bytes that may be on their way on each connection that the node opens.

@@ -130,7 +130,9 @@ package final class SimulatedThread: LoopWorld, @unchecked Sendable {
     let usual = isOfDisk && system.network.plan.hasFastDisks ? 50...600 : 100...2_000
     let delay = system.random.duration(microseconds: isHeldUp ? 5_000...80_000 : usual)
     let sync = isOfDisk ? UInt64.milliseconds(system.machine.syncMilliseconds) : 0
-    let time = max(timeline.now, system.queueEnds[label] ?? 0) + delay + sync
+    let flush = isOfDisk && label == "raftnode.state" ? system.machine.flushMilliseconds : 0
+    let time = max(timeline.now, system.queueEnds[label] ?? 0) + delay + sync + .milliseconds(flush)
+    if label == "raftnode.bulk" { system.bulkJobs += 1 }
     system.queueEnds[label] = time
     timeline.at(time) { [system] in system.run(body, afterSyncOf: sync) }
     return time
@@ -256,6 +258,8 @@ package final class SimulatedSystem {
   package var random: RandomSource
   /// The time at which each serial queue has done its work.
   package var queueEnds: [String: UInt64] = [:]
+  /// The number of long jobs so far, such as snapshots.
+  package fileprivate(set) var bulkJobs = 0
   package private(set) var sockets: [SimulatedSocket] = []
   package private(set) var hasPower = true
   /// Whether the threads have ended.

@@ -75,6 +75,20 @@ struct MemoryGuardTests {
     #expect(log.run(["COPY a c"], marks: .resumable) == [.integer(1)])
   }
 
+  @Test(
+    "from level 10, taking or moving long elements creates no data",
+    arguments: ["LPOP list", "LMOVE list other LEFT RIGHT", "EVAL return_#redis.call('lpop','list') 0"],
+    [9, 10] as [UInt8])
+  func netGrowth(line: String, level: UInt8) {
+    var log = MachineLog(level: level)
+    let words =
+      [Bytes("RPUSH".utf8), Bytes("list".utf8)]
+      + repeatElement(Bytes(repeating: 1, count: 1 << 20), count: 36)
+    log.apply(.run([KeyValueCall(namespace: MachineLog.namespace, arguments: words)]))
+    let answered = (0..<35).count { _ in !log.run([line], marks: .resumable).isEmpty }
+    #expect((answered == 35) == (level == 10))
+  }
+
   @Test("a retry is postponed again if other nodes have used up the room that its node saw")
   func ceiling() throws {
     var log = MachineLog()

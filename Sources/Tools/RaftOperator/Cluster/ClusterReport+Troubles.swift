@@ -16,7 +16,7 @@ extension ClusterReport {
     found += views.flatMap(troubles(with:)) + troublesOfChecks + troublesOfOutsider
     found.merge(reported)
     found.merge(troublesOfVerdict(besides: found))
-    found.dropEffectsOfConflicts()
+    found.dropEffects()
     return found
   }
 
