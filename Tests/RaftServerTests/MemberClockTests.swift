@@ -80,10 +80,9 @@ struct MemberClockTests {
     let reading = ClockReading(wallMilliseconds: sent, logTime: sent)
     _ = time.receive(reading, from: network.drivers[leader].id, on: follower.node)
     #expect(time.clock.isSet)
-    // Between two ticks, only the time of day moves.
-    for passed: UInt64 in 0..<10 {
-      time.advance(
-        to: Moment(ticks: network.moment.ticks, wallMilliseconds: network.wallMilliseconds + passed))
+    for passed: UInt64 in 0..<30 {
+      let ticks = network.moment.ticks + Int(passed + 9) / 10
+      time.advance(to: Moment(ticks: ticks, wallMilliseconds: network.wallMilliseconds + passed))
       #expect(time.proposalTime == network.wallMilliseconds + passed)
     }
   }

@@ -56,6 +56,10 @@ struct LogClock: Sendable {
   mutating func set(to time: UInt64, at moment: Moment) {
     isSet = true
     ticks = max(ticks, moment.ticks)
+    guard time != moment.wallMilliseconds else {
+      estimate = time
+      return
+    }
     // Choose the estimate so that the clock reads `time` now. That is then the edge of the slack nearest to
     // the time of day.
     let (latest, isTooLate) = time.addingReportingOverflow(Self.slackMilliseconds)

@@ -237,7 +237,9 @@ struct Timekeeper: Sendable {
     if !isUrgent {
       guard peer == leader, clocks.isPrompt(difference, of: peer) else { return ahead }
       let known = clock.time(at: agreedMoment)
-      guard max(known, told) - min(known, told) > LogClock.slackMilliseconds else { return ahead }
+      // A first reading that was slow leaves this node behind both clocks.
+      let isBehind = known < min(told, agreedMoment.wallMilliseconds)
+      guard isBehind || max(known, told) - min(known, told) > LogClock.slackMilliseconds else { return ahead }
     }
     follow(told)
     return ahead
