@@ -149,6 +149,9 @@ extension DriverCore {
       return withdrawSnapshot(piece.fingerprint)
     }
     guard !isWithdrawn, let bytes, let configuration = node.configuration(for: message) else { return }
+    if case .installSnapshot(let piece) = message.body, piece.end == piece.bytes {
+      disk.saving = SnapshotBackoff()
+    }
     let boot = boot
     effects.write(to: message.to, .bulk) {
       MessageCodec.writeFrame(

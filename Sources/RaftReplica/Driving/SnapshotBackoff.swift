@@ -12,10 +12,13 @@ struct SnapshotBackoff: Sendable {
   private var forgottenAt = Ticks.zero
   /// The size of the data at the last failure, and about how much of it was too much.
   private var dataBytes = 0
-  private(set) var excessBytes = 0
+  private var excessBytes = 0
 
   /// Returns the number of recent failures in a row.
   func failures(at now: Ticks) -> Int { now < forgottenAt ? count : 0 }
+
+  /// Returns about how much of the data is still too much. Otherwise, `status` would ask for the same deletions twice.
+  func excessBytes(of dataBytes: Int) -> Int { excessBytes - max(self.dataBytes - dataBytes, 0) }
 
   /// Returns whether the next attempt may begin. It needn't wait once an operator has deleted data.
   func allowsAttempt(at now: Ticks, dataBytes: Int) -> Bool {
@@ -38,6 +41,11 @@ extension DriverCore {
     disk.saving.didFail(
       at: now.ticks, tickMilliseconds: options.tickMilliseconds, dataBytes: machine.dataBytes,
       fittingBytes: bytes)
+    guard disk.saving.failures(at: now.ticks) == 2 else { return }
+    effects.notify(
+      .warning,
+      "too little free memory for a snapshot: no member can catch up from this node, and its backups fail; see raftnode status"
+    )
   }
 
   /// Returns whether a message is a chunk that comes too soon after a discarded snapshot. The leader sends it again.
@@ -58,8 +66,9 @@ extension DriverCore {
         )
       ]
     }
-    guard disk.saving.failures(at: now.ticks) > 1 else { return [] }
-    let excess = Prose.bytes(UInt64(max(disk.saving.excessBytes, 1_000_000) + 999_999))
+    let excessBytes = disk.saving.excessBytes(of: machine.dataBytes)
+    guard disk.saving.failures(at: now.ticks) > 1, excessBytes > 0 else { return [] }
+    let excess = Prose.bytes(UInt64(max(excessBytes, 1_000_000) + 999_999))
     return status.members.filter { $0.isReachable && $0.snapshot != nil && $0.snapshot?.bytes == nil }.map {
       Problem(
         .snapshotFailing, at: $0.address,

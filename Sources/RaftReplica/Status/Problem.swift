@@ -52,6 +52,7 @@ extension [Problem] {
     let stopped = filter { $0.kind == .conflictingHistory }.compactMap(\.node)
     removeAll { $0.kind != .conflictingHistory && $0.node.map(stopped.contains) == true }
     let stuck = filter { $0.kind == .snapshotFailing }.compactMap(\.node)
-    removeAll { ($0.kind == .behind || $0.kind == .catchingUp) && $0.node.map(stuck.contains) == true }
+    let effects: [ProblemKind?] = [.behind, .catchingUp, .newIncarnation, .noAnswer]
+    removeAll { effects.contains($0.kind) && $0.node.map(stuck.contains) == true }
   }
 }
