@@ -7,6 +7,7 @@ import argparse
 import os
 import random
 import re
+import shlex
 import statistics
 import subprocess
 import sys
@@ -172,9 +173,23 @@ class Run:
         checks = {
             "a connection was closed without a reply": any(kind.startswith(UNANSWERED) for kind in self.results),
             "the well-behaved clients weren't served": self.longest_pause > PAUSE_SECONDS_MAX,
+            "a node exceeded its memory": self.options.container and self.peak_bytes > self.options.mebibytes * MIB,
             "the components explain too little": explained < EXPLAINED_MIN,
         }
         return [problem for problem, is_present in checks.items() if is_present]
+
+
+def in_container(executable: Path, mebibytes: int, directory: Path) -> Path:
+    """Returns a script that shows the executable a cgroup's limit, in a mount namespace of its own.
+
+    The node then sets up its allocator as in a container. Nothing enforces that limit, so the run checks the peak."""
+    group = "/sys/fs/cgroup"
+    steps = f'mount -t tmpfs limits {group} && echo {mebibytes * MIB} >{group}/memory.max && exec "$@"'
+    command = ["unshare", "--map-root-user", "--mount", "sh", "-c", steps, "sh", str(executable)]
+    path = directory / "raftnode"
+    path.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
+    path.chmod(0o755)
+    return path
 
 
 def value_limit(mebibytes: int) -> int:
@@ -196,6 +211,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--mebibytes", type=int, default=1_024, help="the memory of each node")
     parser.add_argument("--value-mebibytes", type=int, help="the size of the longest value; by default, the limit")
     parser.add_argument("--clients", type=int, default=8)
+    parser.add_argument("--container", action="store_true", help="limit resident memory as a cgroup does, not ulimit")
     options = parser.parse_args()
     options.value_mebibytes = options.value_mebibytes or value_limit(options.mebibytes)
     return options
@@ -206,7 +222,8 @@ def main() -> int:
     random.seed(options.seed)
     with tempfile.TemporaryDirectory(prefix="raftnode-") as name:
         directory = Path(name)
-        executable, slow_disk = with_memory(options.executable, options.mebibytes, directory), directory / "slow.so"
+        limited = in_container if options.container else with_memory
+        executable, slow_disk = limited(options.executable, options.mebibytes, directory), directory / "slow.so"
         source = Path(__file__).parents[2] / "Benchmarks/sizes/slow_disk.c"
         subprocess.run(["clang", "-shared", "-fPIC", "-o", slow_disk, source], check=True)
         arguments = ["--election-timeout", "3", *limits(options.mebibytes)]
