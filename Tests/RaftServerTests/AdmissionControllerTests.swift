@@ -132,6 +132,21 @@ struct AdmissionControllerTests {
     #expect(node.controller.reasonOfLongWaits(at: node.now + 200) == nil)
   }
 
+  @Test("short waits of one request add up to a long one")
+  func repeatedWaits() {
+    var node = Node()
+    node.load.server.hasPlentyOfMemory = false
+    node.submit(.largeInput, client: 1)
+    var request = AdmissionRequest(.largeInput)
+    request.waitedTicks = 90
+    let source = RequestSource(tenant: 0, address: 0, client: 2)
+    #expect(
+      node.controller.submit(request, from: source, ticket: 9, deadline: Deadline(ticks: node.now + 500))
+        == .wait)
+    #expect(node.pass(10).isEmpty)
+    #expect(node.controller.reasonOfLongWaits(at: node.now) == .memory)
+  }
+
   @Test("slow flushes hold back retries, but let one through every twenty seconds")
   func flushes() {
     var node = Node()

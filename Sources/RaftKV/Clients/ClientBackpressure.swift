@@ -4,7 +4,8 @@ import RaftSystem
 import RaftTransport
 
 /// Keeps a node's clients within its `MemoryBudget`. When memory is short, large requests are read one at a time, in the order
-/// that the admission controller gives them. This type samples the memory, and closes a connection only if waiting doesn't help.
+/// that the admission controller gives them. This type samples the memory, and closes connections, in the `SheddingOrder`, only if
+/// waiting doesn't help.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class ClientBackpressure: @unchecked Sendable {
@@ -67,17 +68,16 @@ final class ClientBackpressure: @unchecked Sendable {
     guard memory.bytes > shareBytes, memory.bytes - checkedBytes >= Self.mediumBytes else { return }
     checkedBytes = memory.bytes
     measure()
-    if budget.isExhausted { dropLargest() }
+    if budget.isExhausted { closeNext(in: .exhausted) }
   }
 
   /// Returns whether the node may read more from a large client. If not, it calls ``ClientHandler/pump()`` later.
   func admitsInput(of client: ClientHandler) -> Bool {
     let size = client.heldBytes - client.replyBytes
     guard size >= Self.largeBytes, memory.bytes > shareBytes / 16 else { return true }
-    // A request's buffer grows to four times its content, and a JSON value is then copied once more.
-    let isMedium = size <= Self.mediumBytes
-    let hasRoom = budget.hasRoom(toGrow: size, by: isMedium ? 0 : min(5 * size, shareBytes))
+    let (isMedium, hasRoom) = (size <= Self.mediumBytes, hasRoom(for: client))
     if turn?.client !== client {
+      if exchange(&client.wasSilent, with: false), hasRoom { return true }
       if isMedium ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && isRoomy {
         return true
       }
@@ -88,6 +88,12 @@ final class ClientBackpressure: @unchecked Sendable {
     }
     turn?.lacksRoom = !hasRoom
     return hasRoom
+  }
+
+  /// A request's buffer grows to four times its content, and a JSON value is then copied once more.
+  private func hasRoom(for client: ClientHandler) -> Bool {
+    let size = client.heldBytes - client.replyBytes
+    return budget.hasRoom(toGrow: size, by: size <= Self.mediumBytes ? 0 : min(5 * size, shareBytes))
   }
 
   private var isRoomy: Bool { memory.bytes <= shareBytes && budget.hasPlenty }
@@ -131,19 +137,24 @@ final class ClientBackpressure: @unchecked Sendable {
   private func requestTurn(for client: ClientHandler) {
     let bytes = client.heldBytes - client.replyBytes + (client.announcedBytes ?? 0)
     var request = AdmissionRequest(.largeInput, bytes: bytes)
-    request.expires = client.isRejectable
+    (request.expires, request.waitedTicks) = (client.isRejectable, client.inputWaitTicks)
     let (terms, since) = (
       RequestTerms(client.source(in: client.namespace), since: client.requestStart), admission.clock
     )
     client.inputTicket = admission.request(request, on: terms) { [self] verdict in
       let hasWaited = client.inputTicket.take() != nil
       client.inputWaitTicks += max(admission.clock, since).rawValue - since.rawValue
+      // A client that has paused in the middle of its request waits for nothing. It must neither be closed at the deadline, nor
+      // hold up the others with a turn. It asks again after its next bytes.
+      client.wasSilent = hasWaited && !client.connection.hasUnreadInput && hasRoom(for: client)
       switch verdict {
-      case .success(let grant): beginTurn(of: client, holding: grant)
+      case .success(let grant):
+        client.wasSilent ? admission.release(grant) : beginTurn(of: client, holding: grant)
       case .failure(let error):
-        let isOverdue = error.reason == .deadline || error.reason == .noLeader
+        let isOverdue = !client.wasSilent && (error.reason == .deadline || error.reason == .noLeader)
         if isOverdue, client.isReadingPaused, client.isRejectable { client.letGo(because: .memoryTimeout) }
       }
+      if client.wasSilent { client.inputWaitTicks = 0 }
       // The controller is still going through the other requests.
       if hasWaited { loop.async { client.pump() } }
     }
@@ -192,24 +203,36 @@ final class ClientBackpressure: @unchecked Sendable {
     let wait = budget.commandWait
     guard wait != nil || budget.hasWaitingReads || hasWaiters || turn?.lacksRoom == true else { return }
     if large.values.contains(where: \.isStalled), !budget.hasPlenty {
-      for client in large.values where client.isStalled { client.letGo() }
+      for client in order(in: .workWaits) { client.letGo() }
     }
     guard let wait, wait >= MemoryBudget.commandWaitMax - Self.closingMilliseconds,
       loop.milliseconds >= nextDrop
     else { return }
     nextDrop = loop.milliseconds + 100
     let isLastChance = wait >= MemoryBudget.commandWaitMaxForReplies - Self.closingMilliseconds
-    dropLargest(sparingReaders: !isLastChance || !budget.isCritical)
+    closeNext(in: isLastChance && budget.isCritical ? .exhausted : .commandWaits)
   }
 
-  /// - Parameter sparingReaders: Whether to close only a client that can get an error for its request.
-  private func dropLargest(sparingReaders: Bool = false) {
-    let open = large.values.filter { !$0.isOver }
-    guard !open.isEmpty else { return sparingReaders ? () : memory.shrink(by: Self.mediumBytes) }
-    let candidates = open.filter {
-      $0.closableBytes >= Self.largeBytes && (!sparingReaders || $0.canReceiveReason)
+  private func closeNext(in shortage: SheddingOrder<ClientHandler>.Shortage) {
+    if shortage == .exhausted, large.values.allSatisfy(\.isOver) {
+      return memory.shrink(by: Self.mediumBytes)
     }
-    candidates.max { $0.closableBytes < $1.closableBytes }?.letGo()
+    var order = order(in: shortage)
+    order.next()?.letGo()
+  }
+
+  /// Addresses don't count here, because only one client goes at a time. Otherwise, a reply of 30 MiB could exhaust the memory
+  /// while the node closes the small connections of another address.
+  private func order(in shortage: SheddingOrder<ClientHandler>.Shortage) -> SheddingOrder<ClientHandler> {
+    let clients = large.values.filter { !$0.isOver }.sorted { $0.admissionNumber < $1.admissionNumber }
+    let candidates = clients.compactMap { client -> SheddingOrder<ClientHandler>.Candidate? in
+      let bytes = shortage == .workWaits ? client.heldBytes : client.closableBytes
+      guard bytes >= Self.largeBytes else { return nil }
+      return .init(
+        client, address: 0, bytes: bytes, isStalled: client.isStalled,
+        canReceiveReason: client.canReceiveReason)
+    }
+    return SheddingOrder(candidates, in: shortage)
   }
 }
 

@@ -1,3 +1,5 @@
+import RaftServer
+
 /// An object that holds memory for a client.
 protocol MemoryHolder: AnyObject {
   /// The memory that it holds, in bytes.
@@ -8,8 +10,7 @@ protocol MemoryHolder: AnyObject {
   func letGo()
 }
 
-/// The memory used by all clients of a node. Beyond the limit, the node closes stalled connections if that is enough, and
-/// otherwise the largest connection of the origin that uses the most memory.
+/// The memory used by all clients of a node. Beyond the limit, the node closes connections in the `SheddingOrder`.
 ///
 /// Counter-example to rejecting new requests at the limit: twenty clients that request a lot of data and
 /// never read it would lock out all others for as long as they like.
@@ -33,7 +34,6 @@ final class ClientMemory: @unchecked Sendable {
 
   fileprivate final class Origin {
     let id: UInt64
-    var bytes = 0
     var accounts: [Account] = []
 
     init(_ id: UInt64) { self.id = id }
@@ -97,7 +97,6 @@ final class ClientMemory: @unchecked Sendable {
 
   private func change(_ account: Account, to bytes: Int) {
     self.bytes += bytes - account.bytes
-    account.origin.bytes += bytes - account.bytes
     account.bytes = bytes
   }
 
@@ -109,31 +108,26 @@ final class ClientMemory: @unchecked Sendable {
         change(account, to: account.holder?.heldBytes ?? 0)
       }
     }
-    if isOverLimit { closeStalled() }
-    while isOverLimit, evictLargest() {}
+    guard isOverLimit else { return }
+    var order = order(in: .beyondLimit(bytes: excessBytes))
+    while isOverLimit, let account = order.next() { evict(account) }
   }
 
   /// Closes connections until they have released some memory.
   func shrink(by wanted: Int) {
     let target = bytes - wanted
-    while bytes > target, evictLargest() {}
+    var order = order(in: .exhausted)
+    while bytes > target, let account = order.next() { evict(account) }
   }
 
-  private func evictLargest() -> Bool {
-    guard let origin = origins.values.max(by: { ($0.bytes, $0.id) < ($1.bytes, $1.id) }),
-      let account = origin.accounts.max(by: { $0.bytes < $1.bytes }), account.bytes > 0
-    else { return false }
-    evict(account)
-    return true
-  }
-
-  /// Stalled clients go first. Otherwise, abandoned requests could fill the memory, and each active client would be the largest.
-  private func closeStalled() {
-    let stalled = origins.values.sorted { $0.id < $1.id }.flatMap {
-      $0.accounts.filter { $0.holder?.isStalled == true }
+  private func order(in shortage: SheddingOrder<Account>.Shortage) -> SheddingOrder<Account> {
+    let accounts = origins.values.sorted { $0.id < $1.id }.flatMap(\.accounts).filter { $0.bytes > 0 }
+    let candidates = accounts.map {
+      SheddingOrder.Candidate(
+        $0, address: $0.origin.id, bytes: $0.bytes, isStalled: $0.holder?.isStalled == true,
+        canReceiveReason: false)
     }
-    guard stalled.reduce(0, { $0 + $1.bytes }) >= excessBytes else { return }
-    for account in stalled.sorted(by: { $0.bytes > $1.bytes }) where isOverLimit { evict(account) }
+    return SheddingOrder(candidates, in: shortage)
   }
 
   private func evict(_ account: Account) {

@@ -70,7 +70,8 @@ struct AdmissionController: Sendable {
   mutating func submit(
     _ request: AdmissionRequest, from source: RequestSource, ticket: UInt64, deadline: Deadline
   ) -> Verdict {
-    var waiter = Waiter(ticket: ticket, request: request, source: source, deadline: deadline, since: now)
+    let since = Ticks(now.rawValue - min(request.waitedTicks, now.rawValue))
+    var waiter = Waiter(ticket: ticket, request: request, source: source, deadline: deadline, since: since)
     if isAvailable(.roomForData), !waiting.hasLine(of: source.client, for: request.kind) {
       waiter.request.addsData = false
     }

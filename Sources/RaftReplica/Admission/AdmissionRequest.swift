@@ -51,6 +51,8 @@ package struct AdmissionRequest: Sendable {
   package var keepsPosition = false
   /// Whether it gives up at its deadline.
   package var expires = true
+  /// The time for which it has waited for earlier turns. Many short waits of one request count as a long one.
+  package var waitedTicks: UInt64 = 0
 
   package init(_ kind: Kind, bytes: Int = 0) { (self.kind, self.bytes) = (kind, bytes) }
 }

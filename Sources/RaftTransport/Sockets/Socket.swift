@@ -65,6 +65,18 @@ enum Socket {
     }
   }
 
+  /// Returns whether data has arrived that hasn't been received yet.
+  static func hasInput(on descriptor: Int32, of loop: EventLoop) -> Bool {
+    if let world = loop.world {
+      guard case .moved = world.receive(into: .init(start: nil, count: 0), on: descriptor) else {
+        return false
+      }
+      return true
+    }
+    var byte: UInt8 = 0
+    return recv(descriptor, &byte, 1, Int32(MSG_PEEK)) > 0
+  }
+
   /// Sends the end of the stream. Returns false if the connection is broken.
   static func endOutput(_ descriptor: Int32, of loop: EventLoop) -> Bool {
     loop.world?.endOutput(descriptor) ?? (shutdown(descriptor, Int32(SHUT_WR)) == 0)

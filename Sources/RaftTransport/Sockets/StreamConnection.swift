@@ -214,6 +214,9 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
 
   // MARK: - Reading
 
+  /// Whether the other side has sent data that hasn't been read yet.
+  package var hasUnreadInput: Bool { isOpen && Socket.hasInput(on: descriptor, of: loop) }
+
   /// Stops reading, so that the other side has to wait.
   public func pauseReading() {
     loop.preconditionOnLoop()
