@@ -27,6 +27,8 @@ final class ClientBackpressure: @unchecked Sendable {
     /// Its size when it last made progress, and the time of that.
     var bytes: Int
     var time: UInt64
+    /// The same for growth by any number of bytes.
+    var latest: (bytes: Int, time: UInt64)
     var lacksRoom = false
   }
 
@@ -169,7 +171,8 @@ final class ClientBackpressure: @unchecked Sendable {
       if needsTurn { client.letGo() }
       return
     }
-    turn = Turn(client: client, grant: grant, bytes: size, time: loop.milliseconds)
+    turn = Turn(
+      client: client, grant: grant, bytes: size, time: loop.milliseconds, latest: (size, loop.milliseconds))
   }
 
   private func endTurn() { if let grant = turn.take()?.grant { admission.release(grant) } }
@@ -178,7 +181,8 @@ final class ClientBackpressure: @unchecked Sendable {
     guard let current = turn else { return }
     let (client, now) = (current.client, loop.milliseconds)
     let size = client.heldBytes - client.replyBytes
-    if client.isOver || size < current.bytes / 2 {
+    if size != current.latest.bytes { turn?.latest = (size, now) }
+    if client.isOver || size < current.bytes / 2 || size == current.latest.bytes && hasPaused(current) {
       endTurn()
     } else if size >= current.bytes + Self.mediumBytes {
       turn?.bytes = size
@@ -194,6 +198,16 @@ final class ClientBackpressure: @unchecked Sendable {
     guard current.lacksRoom else { return }
     client.pump()
     if turn?.lacksRoom == false { turn?.time = now }
+  }
+
+  /// Returns whether a client has sent nothing for its share of a quarter of the timeout. With a fixed time, sixty clients that
+  /// pause in their requests would keep all those behind them waiting until their deadlines.
+  private func hasPaused(_ turn: Turn) -> Bool {
+    let client = turn.client
+    guard !client.isReadingPaused, client.isIdle else { return false }
+    let waiters = large.values.count { $0.inputTicket != nil }
+    return (loop.milliseconds - turn.latest.time) * UInt64(4 * waiters) >= client.timeout
+      && !client.connection.hasUnreadInput
   }
 
   // MARK: - Closing connections
