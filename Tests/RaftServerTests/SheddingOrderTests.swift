@@ -34,7 +34,8 @@ struct SheddingOrderTests {
     var random = RandomSource(seed: seed)
     var left = (0..<30).map {
       SheddingOrder.Candidate(
-        $0, address: UInt64(random.draw(0...4)), bytes: random.draw(1...20), isStalled: random.oneIn(3),
+        $0, address: UInt64(Int.random(in: 0...4, using: &random)),
+        bytes: Int.random(in: 1...20, using: &random), isStalled: Bool.random(using: &random),
         canReceiveReason: true)
     }
     func bytes(of address: UInt64) -> [Int] { left.filter { $0.address == address }.map(\.bytes) }

@@ -10,13 +10,16 @@ extension OverloadSimulation {
   /// Consumers must keep up with producers.
   func queueJobs() {
     for machine in cluster.machines { machine.flushMilliseconds = 2_200 }
-    cluster.link(roundTrip: 2, bitsPerSecond: 48_000_000)
     let (push, count) = (
       LoadClient.Request("RPUSH", "jobs", value: Self.value(plan.scaled(600_000...1_000_000))), 8
     )
     var pop = LoadClient.Request("BLPOP", "jobs", "1")
     pop.allowance = 1_000
     let producers = add(count, "producer") { _ in [push] }
+    // Without an end, they would move gigabytes once consumers keep up. Pauses or a narrow link would hide a starving consumer.
+    for producer in producers {
+      producer.onReply = { [unowned producer] _ in if producer.successCount == 20 { producer.stop() } }
+    }
     var popped = 0
     let consumers = add(count, "consumer") { _ in [pop] }
     for consumer in consumers { consumer.onReply = { if case .array = $0 { popped += 1 } } }
@@ -110,7 +113,7 @@ extension OverloadSimulation {
     let problems = cluster.status(of: leader).map { ClusterVerdict($0).problems } ?? []
     cluster.timeline.note("\(attempts) attempts; \(problems)")
     guard let problem = problems.first(where: { $0.code == "snapshot_failing" }),
-      !problems.contains(where: { $0.kind == .behind }),
+      !problems.contains(where: { [.behind, .newIncarnation, .noAnswer].contains($0.kind) }),
       let megabytes = problem.advice.split(separator: " ").compactMap({ Int($0) }).first
     else { return fail("status doesn't name the cause of a failing snapshot: \(problems.map(\.what))") }
     for _ in 0..<min(megabytes * 1_000_000 / valueBytes, keys.count) {
