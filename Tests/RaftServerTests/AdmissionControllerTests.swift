@@ -179,6 +179,16 @@ struct AdmissionControllerTests {
   }
 
   @Test(
+    "a large write that runs out of time after a pause names that pause, unless it has made progress since",
+    arguments: [false, true])
+  func expiryAfterPause(hasProgressed: Bool) {
+    var node = Node()
+    for isLagging in [true, false] { _ = node.controller.admitsParts(isMajorityLagging: isLagging) }
+    if hasProgressed { node.controller.renewLargeDeadlines(until: node.now) }
+    #expect(node.controller.expirePausedWrite() == (hasProgressed ? nil : .majorityLag))
+  }
+
+  @Test(
     "whatever happens, each request ends once, and each connection keeps its order",
     arguments: 1...40 as ClosedRange<UInt64>)
   func randomLoad(seed: UInt64) {

@@ -27,6 +27,9 @@ struct AdmissionController: Sendable {
   private var yieldsUntil = Ticks.zero
   /// The reason why the large write that is being sent gets no further part, and the time since then.
   private var pause: (reason: WaitReason, since: Ticks)?
+  /// The reason for which that write has last waited since its deadline was set. If it may go on just before the deadline, and
+  /// then runs out of time, that is still the cause.
+  private var latestWait: WaitReason?
 
   init(_ limits: AdmissionLimits) { self.limits = limits }
 
@@ -86,6 +89,7 @@ struct AdmissionController: Sendable {
       waiting.add(waiter)
       return .wait
     }
+    if request.kind == .largeWrite { latestWait = nil }
     grant(request, times: 1)
     return .admit
   }
@@ -95,6 +99,7 @@ struct AdmissionController: Sendable {
     while isAvailable(.roomForData), waiting.takeNext(for: .roomForData) != nil {}
     for kind in kinds where isAvailable(.share(kind)) {
       guard let waiter = waiting.takeNext(for: .share(kind)) else { continue }
+      if kind == .largeWrite { latestWait = reason(for: waiter.resource) }
       grant(waiter.request, times: 1)
       return waiter
     }
@@ -172,6 +177,7 @@ struct AdmissionController: Sendable {
   mutating func admitsParts(isMajorityLagging: Bool) -> Bool {
     let reason: WaitReason? = isMajorityLagging ? .majorityLag : now < yieldsUntil ? .largeWrites : nil
     if reason != pause?.reason { pause = reason.map { ($0, now) } }
+    latestWait = reason ?? latestWait
     return reason == nil
   }
 
@@ -180,9 +186,15 @@ struct AdmissionController: Sendable {
 
   /// Rejects that write at its deadline. Returns the reason for which it has waited; nil if it hasn't.
   mutating func expirePausedWrite() -> WaitReason? {
-    guard let reason = pause.take()?.reason else { return nil }
+    guard let reason = pause.take()?.reason ?? latestWait else { return nil }
     statistics.countRejection(for: reason)
     return reason
+  }
+
+  /// Notes that a large write has made progress, so that default deadlines begin anew.
+  mutating func renewLargeDeadlines(until ticks: Ticks) {
+    latestWait = nil
+    moveLargeDeadlines { $0.renew(until: ticks) }
   }
 
   /// Moves the deadlines of the large writes that wait.

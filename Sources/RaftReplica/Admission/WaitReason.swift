@@ -39,7 +39,8 @@ package enum WaitReason: String, CaseIterable, Sendable {
     case .eviction: "Write more slowly, or raise maxmemory."
     case .flush: "Write less, or give the node a faster disk."
     case .majorityLag: "Check the disks and the CPU of the other members."
-    case .memory: "Send fewer large requests at once, or spread them over the nodes. More memory helps up to 2 GiB."
+    case .memory:
+      "Send fewer large requests at once, or spread them over the nodes. More memory helps up to 2 GiB."
     }
   }
 }

@@ -121,7 +121,7 @@ extension DriverCore {
   mutating func renewLargeDeadlines() {
     let renewed = deadline(in: nil)
     largeWrites.didProgress(until: renewed)
-    admission.moveLargeDeadlines { $0.renew(until: renewed) }
+    admission.renewLargeDeadlines(until: renewed)
   }
 }
 
