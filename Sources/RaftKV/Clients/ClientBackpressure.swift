@@ -74,15 +74,23 @@ final class ClientBackpressure: @unchecked Sendable {
   }
 
   /// Returns whether the node may read more from a large client. If not, it calls ``ClientHandler/pump()`` later.
+  ///
+  /// A client that has sent nothing since the last call is never paused. Otherwise, its own timer would make it queue again and
+  /// again, it would never count as stalled, and an active client would be closed in its place.
   func admitsInput(of client: ClientHandler) -> Bool {
     let size = client.heldBytes - client.replyBytes
+    guard size == client.admittedBytes && turn?.client !== client || mayGrow(client, from: size) else {
+      return false
+    }
+    client.admittedBytes = size
+    return true
+  }
+
+  private func mayGrow(_ client: ClientHandler, from size: Int) -> Bool {
     guard size >= Self.largeBytes, memory.bytes > shareBytes / 16 else { return true }
-    let (isMedium, hasRoom) = (size <= Self.mediumBytes, hasRoom(for: client))
+    let hasRoom = hasRoom(for: client)
     if turn?.client !== client {
-      if exchange(&client.wasSilent, with: false), hasRoom { return true }
-      if isMedium ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && isRoomy {
-        return true
-      }
+      if size <= Self.mediumBytes ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && isRoomy { return true }
       hadPlenty = false
       lookSoon()
       if client.inputTicket == nil { requestTurn(for: client) }
@@ -148,15 +156,17 @@ final class ClientBackpressure: @unchecked Sendable {
       client.inputWaitTicks += max(admission.clock, since).rawValue - since.rawValue
       // A client that has paused in the middle of its request waits for nothing. It must neither be closed at the deadline, nor
       // hold up the others with a turn. It asks again after its next bytes.
-      client.wasSilent = hasWaited && !client.connection.hasUnreadInput && hasRoom(for: client)
+      let wasSilent = hasWaited && !client.connection.hasUnreadInput && hasRoom(for: client)
       switch verdict {
       case .success(let grant):
-        client.wasSilent ? admission.release(grant) : beginTurn(of: client, holding: grant)
+        wasSilent ? admission.release(grant) : beginTurn(of: client, holding: grant)
       case .failure(let error):
-        let isOverdue = !client.wasSilent && (error.reason == .deadline || error.reason == .noLeader)
+        let isOverdue = !wasSilent && (error.reason == .deadline || error.reason == .noLeader)
         if isOverdue, client.isReadingPaused, client.isRejectable { client.letGo(because: .memoryTimeout) }
       }
-      if client.wasSilent { client.inputWaitTicks = 0 }
+      if wasSilent {
+        (client.inputWaitTicks, client.admittedBytes) = (0, client.heldBytes - client.replyBytes)
+      }
       // The controller is still going through the other requests.
       if hasWaited { loop.async { client.pump() } }
     }

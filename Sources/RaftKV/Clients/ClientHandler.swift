@@ -34,8 +34,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// The ticket with which its large request waits for memory, and the time for which that request has waited so far.
   final var inputTicket: UInt64?
   final var inputWaitTicks: UInt64 = 0
-  /// Whether it has sent nothing during that wait, so that reading resumes without a turn.
-  final var wasSilent = false
+  /// The size of its input when reading was last allowed to go on. It needs no turn until more has arrived.
+  final var admittedBytes = 0
   /// The time at which its latest write began, by the clock of ``admission``.
   final var writeStart = Ticks.zero
   /// Whether its calls are in a shared group of writes.
@@ -211,7 +211,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Pauses or resumes reading, and sets the timer.
   func settle(wantsReading: Bool, deadline: UInt64?) {
     let isLarge = account.bytes >= ClientBackpressure.largeBytes
-    if !isLarge, inputTicket != nil || inputWaitTicks > 0 || wasSilent { endInputWait() }
+    if !isLarge, inputTicket != nil || inputWaitTicks > 0 { endInputWait() }
     let wantsReading = wantsReading && (!isLarge || context.backpressure?.admitsInput(of: self) ?? true)
     if wantsReading == isReadingPaused {
       isReadingPaused.toggle()
@@ -233,7 +233,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Notes that its large request has ended, or needs no turn any more.
   final func endInputWait() {
     if let ticket = inputTicket.take() { admission.withdraw(ticket) }
-    (inputWaitTicks, wasSilent) = (0, false)
+    inputWaitTicks = 0
   }
 
   /// The beginning of its current request, as far as its deadline goes. The time in which the request was being read doesn't
