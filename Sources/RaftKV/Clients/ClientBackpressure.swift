@@ -78,7 +78,7 @@ final class ClientBackpressure: @unchecked Sendable {
   /// A client that has sent nothing since the last call is never paused. Otherwise, its own timer would make it queue again and
   /// again, it would never count as stalled, and an active client would be closed in its place.
   func admitsInput(of client: ClientHandler) -> Bool {
-    let size = client.heldBytes - client.replyBytes
+    let size = client.inputBytes
     guard size == client.admittedBytes && turn?.client !== client || mayGrow(client, from: size) else {
       return false
     }
@@ -102,7 +102,7 @@ final class ClientBackpressure: @unchecked Sendable {
 
   /// A request's buffer grows to four times its content, and a JSON value is then copied once more.
   private func hasRoom(for client: ClientHandler) -> Bool {
-    let size = client.heldBytes - client.replyBytes
+    let size = client.inputBytes
     return budget.hasRoom(toGrow: size, by: size <= Self.mediumBytes ? 0 : min(5 * size, shareBytes))
   }
 
@@ -145,7 +145,7 @@ final class ClientBackpressure: @unchecked Sendable {
 
   /// A client that can't be rejected waits without a deadline. That ends soon, because those ahead of it give up.
   private func requestTurn(for client: ClientHandler) {
-    let bytes = client.heldBytes - client.replyBytes + (client.announcedBytes ?? 0)
+    let bytes = client.inputBytes + (client.announcedBytes ?? 0)
     var request = AdmissionRequest(.largeInput, bytes: bytes)
     (request.expires, request.waitedTicks) = (client.isRejectable, client.inputWaitTicks)
     let (terms, since) = (
@@ -165,7 +165,7 @@ final class ClientBackpressure: @unchecked Sendable {
         if isOverdue, client.isReadingPaused, client.isRejectable { client.letGo(because: .memoryTimeout) }
       }
       if wasSilent {
-        (client.inputWaitTicks, client.admittedBytes) = (0, client.heldBytes - client.replyBytes)
+        (client.inputWaitTicks, client.admittedBytes) = (0, client.inputBytes)
       }
       // The controller is still going through the other requests.
       if hasWaited { loop.async { client.pump() } }
@@ -173,7 +173,7 @@ final class ClientBackpressure: @unchecked Sendable {
   }
 
   private func beginTurn(of client: ClientHandler, holding grant: AdmissionGate.Grant) {
-    let size = client.heldBytes - client.replyBytes
+    let size = client.inputBytes
     let needsTurn = !hadPlenty && !client.isOver && size >= Self.largeBytes
     guard needsTurn, turn == nil else {
       admission.release(grant)
@@ -190,7 +190,7 @@ final class ClientBackpressure: @unchecked Sendable {
   private func followTurn() {
     guard let current = turn else { return }
     let (client, now) = (current.client, loop.milliseconds)
-    let size = client.heldBytes - client.replyBytes
+    let size = client.inputBytes
     if size != current.latest.bytes { turn?.latest = (size, now) }
     if client.isOver || size < current.bytes / 2 || size == current.latest.bytes && hasPaused(current) {
       endTurn()
@@ -261,6 +261,9 @@ final class ClientBackpressure: @unchecked Sendable {
 }
 
 extension ClientHandler {
+  /// The part of its memory that isn't output.
+  fileprivate var inputBytes: Int { heldBytes - replyBytes }
+
   /// Whether it has an incomplete request whose error would cost it no other reply.
   fileprivate var isRejectable: Bool { !isOver && announcedBytes != nil && canReceiveReason }
 
