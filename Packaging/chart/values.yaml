@@ -49,6 +49,11 @@ removedUsers: []
 
 # Settings of the cluster, such as `maxmemory: 2gb`.
 settings: {}
+# Settings of namespaces: maxmemory, maxmemory-policy, work-limit and reply-limit. The value `cluster` resets one.
+namespaces: {}
+#  "1":
+#    maxmemory: 2gb
+#    maxmemory-policy: allkeys-lru
 # Options of each node, such as `hold-level: 8`.
 options: {}
 

@@ -27,7 +27,7 @@ public struct KeyValueError: Error, Hashable, Sendable, CustomStringConvertible 
     public static let tooLarge = Code(rawValue: "too_large")
     /// The sum doesn't fit into 64 bits.
     public static let overflow = Code(rawValue: "overflow")
-    /// The data has reached the node's limit, and the write could make it grow.
+    /// The data has reached the limit of the node or of its namespace, and the write could make it grow.
     public static let dataFull = Code(rawValue: "data_full")
     /// The cluster dropped the store's session while the outcome of a write was unknown.
     public static let sessionExpired = Code(rawValue: "session_expired")

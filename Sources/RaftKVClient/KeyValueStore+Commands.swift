@@ -25,10 +25,11 @@ extension KeyValueStore {
       throw KeyValueError(.invalidArgument, "a Redis command can't check a fencing token; use put or apply")
     }
     let name = Bytes(namespace.utf8)
-    guard Databases.namespace(named: name) == name else {
+    guard Databases.namespace(named: name, among: Databases.countMax) == name else {
       throw KeyValueError(
         .invalidArgument,
-        "SELECT can't reach the namespace \(namespace.debugDescription); use a name, or 1 to 15")
+        "SELECT can't reach the namespace \(namespace.debugDescription); use a name, or the number of a database from 1 on"
+      )
     }
     let request = StoreRequest(
       command.words, on: .redis(command.kind, name), mayChangeData: command.mayChangeData)

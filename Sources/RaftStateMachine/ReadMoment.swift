@@ -9,7 +9,7 @@ package struct ReadMoment: Sendable {
   /// Whether only a short answer counts as brief, so that longer ones wait for memory.
   package var isMemoryTight = false
 
-  package init(time: UInt64 = 0, seed: UInt64 = 0, mayAwaitTick: Bool = false) {
+  @inlinable package init(time: UInt64 = 0, seed: UInt64 = 0, mayAwaitTick: Bool = false) {
     self.time = time
     self.seed = seed
     self.mayAwaitTick = mayAwaitTick

@@ -261,6 +261,9 @@ struct Options: ParsableArguments {
     \.firstSettings, .redisMode, "the kind of Redis that clients see: standalone, sentinel, cluster or mixed")
   var redisMode: Setting?
 
+  @Option(\.firstSettings, .databases, "the number of numbered databases")
+  var databases: Setting?
+
   @Option(\.firstSettings, .workLimit, "the work of one command")
   var workLimit: Setting?
 

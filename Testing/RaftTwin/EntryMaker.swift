@@ -36,6 +36,11 @@ struct EntryMaker {
 
   private var hasSettings: Bool { level >= FeatureLevel.ofReservedCalls }
 
+  private var hasNamespaceSettings: Bool { level >= FeatureLevel.ofNamespaceSettings }
+  private var policyCount: Int {
+    EvictionPolicy.allCases.count { hasNamespaceSettings || !$0.followsFrequency }
+  }
+
   /// Returns the first entries of a run, which set the limits and create the keys.
   mutating func opening() -> [KeyValueCommand] {
     let preparations = CommandExamples.preparations
@@ -51,7 +56,47 @@ struct EntryMaker {
     let filling = lists.map { KeyValueCommand.run($0.map { call($0, in: Self.namespaces[0]) }) }
     let wide = hasSettings ? [KeyValueCommand.set([SettingChange(.workLimit, to: 50)])] : []
     let users = level >= 2 ? [UserMaker.entry(UserMaker.user(&random))] : []
-    return wide + filling + users + [limits()].compactMap { $0 }
+    return wide + filling + users + namespaceOpening() + [limits()].compactMap { $0 }
+  }
+
+  /// Returns the entries that give namespaces records. Some have more keys than one command measures, or a flush removes singly.
+  private mutating func namespaceOpening() -> [KeyValueCommand] {
+    guard hasNamespaceSettings else { return [] }
+    let namespace = Self.namespaces[random.one(of: 0, 0, 2)]
+    let keys = (0..<random.one(of: 0, 0, 1_100, 2_300)).flatMap {
+      CommandExamples.commands("set \(["a", "k", "z"][$0 % 3])\($0) v px \(1_000 * $0 + 500)")
+    }
+    let counted = Self.namespaces.prefix(2).map { NamespaceChange(.dataLimit, of: $0, to: 1 << 40) }
+    return [.run(keys.map { call($0, in: namespace) }), .configure(counted)]
+  }
+
+  /// Returns an entry about the limits of namespaces.
+  private mutating func namespaceEntry(for machine: KeyValueMachine) -> KeyValueCommand {
+    let namespace = Self.namespaces[random.one(of: 0, 0, 0, 1, 2)]
+    let bytes = machine.keyspace.figures.record(of: namespace)?.usage.bytes ?? 0
+    switch random.below(10) {
+    case 0...2:
+      let limit = random.one(of: nil, bytes / 10 * 9, bytes + 200, 1 << 40)
+      let policy = random.isOne(in: 5) ? nil : random.below(policyCount)
+      return .configure([
+        NamespaceChange(.dataLimit, of: namespace, to: limit),
+        NamespaceChange(.evictionPolicy, of: namespace, to: policy),
+      ])
+    case 3:
+      return .configure([
+        NamespaceChange(.workLimit, of: namespace, to: random.one(of: nil, 1, 50)),
+        NamespaceChange(.replyLimit, of: namespace, to: random.one(of: nil, 1 << 10, 8 << 20)),
+      ])
+    case 4: return .set([SettingChange(.databases, to: random.one(of: 16, 64, 1_024))])
+    case 5 where random.isOne(in: 3):
+      let calls = CommandExamples.commands("flushdb").map { call($0, in: namespace) } + calls()
+      return .run(calls, marks: random.one(of: [], .transaction))
+    default:
+      guard case .replies(let replies) = machine.read(.run([ReservedCall.namespaceVictims.call])),
+        case .bulk(let word) = replies.first
+      else { return .tick }
+      return .run([call([word], in: [])])
+    }
   }
 
   /// Returns the entry that sets small limits, or nil if the level has no settings.
@@ -62,7 +107,7 @@ struct EntryMaker {
       SettingChange(.workMemoryLimit, to: 1 << 20 + random.below(random.one(of: 1, 1 << 20, 8 << 20))),
       SettingChange(.replyLimit, to: 1 << 10 + random.below(random.one(of: 1 << 10, 1 << 16, 8 << 20))),
       SettingChange(.valueLimit, to: 1 << 20 + random.below(1 << 20)),
-      SettingChange(.evictionPolicy, to: random.below(EvictionPolicy.allCases.count)),
+      SettingChange(.evictionPolicy, to: random.below(policyCount)),
     ])
   }
 
@@ -88,6 +133,7 @@ struct EntryMaker {
       let schedule = BackupState.Schedule(place: "file:///backups", seconds: 60, keep: 2)
       return .backup(random.one(of: .schedule(schedule), .schedule(nil), .now))
     case 5...6: return forwarded()
+    case 8...12 where hasNamespaceSettings: return namespaceEntry(for: machine)
     case 7 where random.isOne(in: 4):
       let change = SettingChange(random.one(of: .dataLimit, .notices, .workLimit), to: 1 + random.below(50))
       return .run([ReservedCall.start([change]).call])

@@ -42,6 +42,7 @@ struct Twins {
     watch { outcome = warm.machine.apply(decoded, at: next) }
     try checkSignals(in: outcome)
     if case .replies(let replies) = outcome { try ReplyCheck.check(replies) }
+    try NamespaceRecount.check(warm.machine)
     if isAlone { return outcome }
     try cold.restart(after: previous)
     try Self.expectEqual("replies", outcome, cold.machine.apply(decoded, at: next))
@@ -85,10 +86,13 @@ struct Twins {
     try Self.expectEqual("counts of the databases", counted.figures.databases, recounted.figures.databases)
   }
 
-  /// Whether a call may run RANDOMKEY, SRANDMEMBER or the like, itself or in a script.
+  /// Whether a call may run RANDOMKEY, SRANDMEMBER, OBJECT FREQ or the like, itself or in a script.
   private static func isRandom(_ call: KeyValueCall) -> Bool {
     call.info?.name == "fcall_ro"
-      || call.arguments.prefix(2).contains { $0.prefix(1 << 14).firstRange(of: Bytes("rand".utf8)) != nil }
+      || call.arguments.prefix(2).contains { word in
+        let text = String(decoding: word.prefix(1 << 14), as: UTF8.self).lowercased().utf8
+        return ["rand", "freq", "idletime"].contains { Bytes(text).firstRange(of: Bytes($0.utf8)) != nil }
+      }
   }
 
   // MARK: - Comparing

@@ -47,7 +47,7 @@ struct DataLimiterTests {
       limiter.attach(to: replica)
       evictor.attach(to: replica)
       evictor.refresh()
-      return (rejects: limiter.staysFull, evicts: evictor.hasWork)
+      return (rejects: limiter.staysFull, evicts: evictor.hasWork(on: replica))
     }
     #expect(found.rejects != lasts && found.evicts == lasts)
     await stage.stop()

@@ -87,6 +87,7 @@ struct TestClient {
     case .watch(let request): connection.answer(number, with: .watching(request, .failure(error)))
     case .unwatch(let id): connection.answer(number, with: .unwatched(id: id))
     case .leases: connection.answer(number, with: .leases(false))
+    case .usage: connection.answer(number, with: .usage(.null))
     case .status, .ping: connection.answer(number, with: .status(status))
     case .logIn: connection.answer(number, with: .loggedIn)
     case .users: connection.answer(number, with: .users(.failure(error)))
@@ -157,6 +158,7 @@ struct TestClient {
       connection.answer(number, with: .watching(request, .success(request.from ?? index + 1)))
     case .unwatch(let id): connection.answer(number, with: .unwatched(id: id))
     case .leases: connection.answer(number, with: .leases(true))
+    case .usage: connection.answer(number, with: .usage(.null))
     case .status, .ping:
       connection.answer(number, with: .status(status))
     case .logIn: connection.answer(number, with: .loggedIn)

@@ -62,7 +62,7 @@ struct OptionSourceTests {
     let typed = try node(["--ip", "a:1"], file: Bytes("maxmemory 1.5 GB\nmaxmemory-policy ALLKEYS-LRU".utf8))
     #expect(
       typed.settings.firstSettings.changes == [.init(.dataLimit, to: 3 << 29), .init(.evictionPolicy, to: 1)])
-    #expect(throws: (any Error).self) { try node(["--ip", "a:1", "--maxmemory-policy", "allkeys-lfu"]) }
+    #expect(throws: (any Error).self) { try node(["--ip", "a:1", "--maxmemory-policy", "allkeys-mru"]) }
   }
 
   @Test("a variable may have a comment, unless a folder has that name, and a switch may be false")

@@ -22,10 +22,10 @@ private struct Node {
   mutating func submit(
     _ kind: AdmissionRequest.Kind, bytes: Int = 0, addsData: Bool = false, tenant: UInt64 = 0,
     address: UInt64 = 0,
-    client: UInt64, within ticks: Int = 10_000
+    client: UInt64, weight: Int? = nil, within ticks: Int = 10_000
   ) -> (ticket: UInt64, verdict: AdmissionController.Verdict) {
     var request = AdmissionRequest(kind, bytes: bytes)
-    request.addsData = addsData
+    (request.addsData, request.weight) = (addsData, weight.map { (tenant, $0) })
     lastTicket += 1
     controller.update(load, at: now)
     let source = RequestSource(tenant: tenant, address: address, client: client)
@@ -61,6 +61,36 @@ private struct Node {
 
 @Suite("Who goes next, and who gives up")
 struct AdmissionControllerTests {
+  @Test(
+    "a tenant's bulk writes wait beyond its share, which grows if commits are slow, and other tenants pass")
+  func shares() {
+    var node = Node()
+    let share = node.controller.limits.weightMax(delayTicks: 0)
+    let bulk = (1...4).map { node.submit(.mediumWrite, bytes: 1, tenant: 1, client: $0, weight: share / 2) }
+    #expect(bulk.map(\.verdict) == [.admit, .admit, .wait, .wait])
+    #expect(node.submit(.smallWrite, tenant: 1, client: 5).verdict == .admit)
+    let other = node.submit(.mediumWrite, bytes: 1, tenant: 2, client: 6, weight: share / 2)
+    #expect(node.admitAll() == [other.ticket])
+    var done = AdmissionRequest(.mediumWrite, bytes: 1)
+    done.weight = (1, share / 2)
+    node.controller.release(done)
+    #expect(node.admitAll() == [bulk[2].ticket])
+    node.load.delayTicks = 1
+    #expect(node.admitAll() == [bulk[3].ticket])
+  }
+
+  @Test("only the writes of a full tenant wait for its room, and only for a while")
+  func fullTenants() {
+    var node = Node()
+    node.load.server.fullTenants = [1, 2]
+    let writes = (1...3).map { node.submit(.smallWrite, addsData: true, tenant: $0, client: $0) }
+    #expect(writes.map(\.verdict) == [.wait, .wait, .admit] && node.admitAll().isEmpty)
+    node.load.server.fullTenants = [1]
+    #expect(node.admitAll() == [writes[1].ticket])
+    #expect(node.pass(node.controller.limits.reclaimingTicks - 1).isEmpty && node.admitAll().isEmpty)
+    #expect(node.pass(1).isEmpty && node.admitAll() == [writes[0].ticket])
+  }
+
   @Test("tenants take turns, then their addresses, and then the clients of an address")
   func turns() {
     var node = Node()

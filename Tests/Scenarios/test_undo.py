@@ -362,6 +362,24 @@ def test_only_a_terminal_is_asked(place: Place, client: RedisClient) -> None:
     assert "Continue" not in place.run(*limit).stderr
 
 
+def test_a_terminal_is_asked_before_a_namespace_loses_its_keys(place: Place, client: RedisClient) -> None:
+    client.insist("SET", "a", bytes(100_000))
+
+    def question(*words: str) -> str:
+        status, shown = at_terminal(place, b"n\n", "config", *words)
+        assert status == 1
+        return shown
+
+    assert "rejects all writes" in question("set", "maxmemory", "256", "-n", "0")
+    place.run("config", "set", "maxmemory", "1kb", "-n", "0")
+    for scope in ([], ["-n", "0"]):
+        assert "evicts about 99%" in question("set", "maxmemory-policy", "allkeys-lru", *scope)
+    assert at_terminal(place, b"n\n", "config", "set", "maxmemory-policy", "noeviction", "-n", "0")[0] == 0
+    assert at_terminal(place, b"n\n", "config", "set", "maxmemory-policy", "allkeys-lru")[0] == 0
+    assert "The namespace default" in question("reset", "maxmemory-policy", "-n", "0")
+    assert client.insist("STRLEN", "a").text == b"100000"
+
+
 def test_an_import_outlasts_its_node_and_a_signal_leaves_nothing(place: Place, client: RedisClient) -> None:
     node = place.cluster.nodes[0]
     client.insist("RPUSH", "long", *range(5_000), *LONG)

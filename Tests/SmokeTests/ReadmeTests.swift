@@ -50,12 +50,13 @@ extension EndToEnd {
         return try process.awaitEnd() == .exited(0) && process.output.contains("No problems found.")
       }
       let others = commands.filter { !$0.hasPrefix("raftnode --ip") && $0 != status }
-      #expect(others.count == 6)
+      #expect(others.count == 9)
       let outputs = try others.map { try output(of: $0) }
       #expect(outputs[0] == "OK\n")
       #expect(outputs[1] == "blue\n")
       #expect(outputs[2].contains(#""value":"blue""#))
       #expect(outputs[4] == "blue\n")
+      #expect(outputs[8].contains(/256MiB +allkeys-lru/))
     }
   }
 }

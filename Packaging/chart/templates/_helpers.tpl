@@ -71,6 +71,15 @@ user remove {{ . }}
 {{- range $name, $value := .Values.settings }}
 config set {{ $name }} {{ include "raftnode.word" $value }}
 {{- end }}
+{{- range $namespace, $settings := .Values.namespaces }}
+{{- range $name, $value := $settings }}
+{{- if eq (include "raftnode.text" $value) "cluster" }}
+config reset {{ $name }} --namespace={{ include "raftnode.word" $namespace }}
+{{- else }}
+config set {{ $name }} {{ include "raftnode.word" $value }} --namespace={{ include "raftnode.word" $namespace }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- with .Values.backup }}
 {{- if eq (include "raftnode.text" .destination) "off" }}
 backup schedule off

@@ -19,6 +19,7 @@ final class ClientContext: @unchecked Sendable {
   let limiter = DataLimiter()
   let outage = Outage()
   let census = ClientCensus()
+  let namespaces: NamespaceReport
   /// The most output that the kernel holds for a client that doesn't read. A cgroup charges it to the node, so 200 such clients
   /// would otherwise take 350 MiB that the node can't see. With this limit, they take a tenth of the budget.
   let unsentBytesMax: Int
@@ -46,6 +47,8 @@ final class ClientContext: @unchecked Sendable {
       extraBytesMax: isLowered ? 0 : 512 << 20)
     unsentBytesMax = min(max(budgetBytes / 2_048, 64 << 10), 1 << 20)
     self.process = process
+    namespaces = NamespaceReport(statistics.namespaces)
+    statistics.namespaces.hasSettings = { [limiter] in !limiter.settings(of: $0).isEmpty }
   }
 
   deinit {

@@ -8,11 +8,31 @@ extension ClientHandler {
   /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and they needn't wait, they may be in
   /// one group with those of other clients.
   final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
-    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(), limiter.admitsAll,
+    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(),
+      limiter.admitsAll(in: calls.firstNamespace), calls.count < Self.bulkCount || !isContended,
       let start = admission.admitSmallWrite(of: admissionNumber)
     else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
     (isSharingWrite, writeStart, inputWaitTicks) = (true, start, 0)
     turn.write(calls, bytes: bytes, as: login, at: level, for: self)
+  }
+
+  /// The number of commands from which a client's writes take their namespace's turn, while other namespaces are in use.
+  static var bulkCount: Int { 8 }
+  /// The work of a command apart from its bytes, in bytes of the same cost.
+  private static var commandWeight: Int { 256 }
+
+  /// Whether other namespaces are in use. A node sees only its own clients, so it assumes that once any namespace has settings.
+  private var isContended: Bool {
+    limiter.hasNamespaceSettings || statistics.namespaces.areSeveralInUse(at: connection.loop.milliseconds)
+  }
+
+  /// Returns the weight of a write that must stay within its namespace's share; nil for any other. Otherwise, fifty deep
+  /// pipelines would put thousands of commands in front of each request of another namespace.
+  @inline(__always)
+  private func weight(of command: KeyValueCommand, bytes: Int) -> Int? {
+    let count = command.commandCount
+    guard count >= Self.bulkCount || bytes >= 16 << 10 || isPipelining, isContended else { return nil }
+    return bytes + count * Self.commandWeight
   }
 
   /// The place where the result of a write goes. The frequent cases need no closure, and so no allocation.
@@ -49,16 +69,19 @@ extension ClientHandler {
   ) {
     guard !dismissesRequest() else { return pass(.failure(.notExecuted(.noLeader)), to: recipient) }
     let size = command.payloadBytes
-    guard size <= AdmissionRequest.smallBytesMax, start == nil, limiter.admitsAll,
-      let now = admission.admitSmallWrite(of: admissionNumber)
-    else { return proposeInTurn(command, of: size, once: stamp, since: start, for: recipient) }
+    let weight = weight(of: command, bytes: size)
+    guard size <= AdmissionRequest.smallBytesMax, start == nil, weight == nil,
+      limiter.admitsAll(in: command.firstNamespace), let now = admission.admitSmallWrite(of: admissionNumber)
+    else {
+      return proposeInTurn(command, of: size, weight: weight, once: stamp, since: start, for: recipient)
+    }
     (writeStart, inputWaitTicks) = (now, 0)
     submit(command, once: stamp, on: nil, holding: nil, for: recipient)
   }
 
   @inline(never)
   private func proposeInTurn(
-    _ command: KeyValueCommand, of size: Int, once stamp: SessionStamp, since start: Ticks?,
+    _ command: KeyValueCommand, of size: Int, weight: Int?, once stamp: SessionStamp, since start: Ticks?,
     for recipient: Recipient
   ) {
     // Every replica holds the request and its values before the command can be rejected.
@@ -69,11 +92,12 @@ extension ClientHandler {
     writeStart = start ?? requestStart
     endInputWait()
     // A write that travels in parts asks for its own turn later. Here it only stays behind the client's earlier writes.
-    let isMedium = size > AdmissionRequest.smallBytesMax && size <= replica.commandBytesMax
+    let isMedium = (size > AdmissionRequest.smallBytesMax || weight != nil) && size <= replica.commandBytesMax
     var request = AdmissionRequest(isMedium ? .mediumWrite : .smallWrite, bytes: size)
     let addsData = limiter.makesRoom(for: command)
     request.addsData = addsData
     let terms = RequestTerms(source(in: command.firstNamespace), since: writeStart)
+    if isMedium, let weight { request.weight = (terms.source.tenant, weight) }
     admission.request(request, on: terms) { [self] verdict in
       switch verdict {
       case .failure(let error):
@@ -114,14 +138,13 @@ extension ClientHandler {
 }
 
 extension KeyValueCommand {
-  /// The namespace whose turn the command takes.
-  fileprivate var firstNamespace: Bytes {
+  /// The number of its calls or changes.
+  fileprivate var commandCount: Int {
     switch self {
-    case .put(let namespace, _, _), .delete(let namespace, _): namespace
-    case .run(let calls, _): calls.first { !$0.isReserved }?.namespace ?? []
-    case .change(let changes): changes.first?.namespace ?? []
-    case .by(_, let command): command.firstNamespace
-    case .tick, .users, .backup: []
+    case .run(let calls, _): calls.count
+    case .change(let changes): changes.count
+    case .by(_, let command): command.commandCount
+    case .put, .delete, .tick, .users, .backup: 1
     }
   }
 }

@@ -91,6 +91,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   var announcedBytes: Int? { nil }
   /// The namespace that it uses, unless each request names one.
   var namespace: Bytes { [] }
+  /// Whether it has many requests under way, each of which is a write of its own.
+  var isPipelining: Bool { false }
   /// The client's user, and the name that the client has given itself.
   var names: (user: Bytes, client: Bytes) { ([], []) }
   /// Handles bytes from the client.
@@ -245,8 +247,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   /// Returns the client as the admission controller knows it. Its tenant is a namespace.
   final func source(in namespace: Bytes) -> RequestSource {
-    let tenant = namespace.reduce(UInt64(namespace.count)) { RandomSource.mix($0 ^ UInt64($1)) }
-    return RequestSource(tenant: tenant, address: connection.origin, client: admissionNumber)
+    RequestSource(
+      tenant: RequestSource.tenant(of: namespace), address: connection.origin, client: admissionNumber)
   }
 
   /// Gives the client's address to the logs, if the write whose outcome is arriving has made a notable change.

@@ -23,6 +23,8 @@ package final class ClientStatistics: @unchecked Sendable {
   /// The number of clients that were disconnected because all clients together took too much memory.
   var evictedClients: UInt64 = 0
   let byCommand = CommandCounts()
+  /// These counts aren't reset, because metrics show them.
+  let namespaces = NamespaceTraffic()
   /// The number of keys that had expired at the last reset.
   private(set) var expiredBefore: UInt64 = 0
 

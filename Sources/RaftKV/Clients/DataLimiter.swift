@@ -32,6 +32,13 @@ final class DataLimiter: @unchecked Sendable {
     return evictor.settings
   }
 
+  /// Returns the own settings of a namespace that this node has applied by now.
+  func settings(of namespace: Bytes) -> NamespaceSettings {
+    summary?.namespaces.directory[namespace] ?? NamespaceSettings()
+  }
+
+  var hasNamespaceSettings: Bool { summary?.namespaces.directory.count ?? 0 > 0 }
+
   private func look() {
     guard let replica else { return }
     evictor.refresh()
@@ -54,8 +61,20 @@ final class DataLimiter: @unchecked Sendable {
   /// deletes a long list to make room, and gets OOM until enough of its elements are reclaimed.
   var staysFull: Bool { isFull && !evictor.needsReclaiming }
 
-  /// Whether any write may be proposed now, whatever it does.
-  var admitsAll: Bool { !evictor.isOverLimit || !isFull && !evictor.isFarOver }
+  /// Returns whether any write to a namespace may be proposed now, whatever it does.
+  @inline(__always)
+  func admitsAll(in namespace: @autoclosure () -> Bytes) -> Bool {
+    (!evictor.isOverLimit || !isFull && !evictor.isFarOver)
+      && (summary?.hasExcess != true || !crowdedNamespaces.contains(namespace()))
+  }
+
+  /// The namespaces whose writes wait while the leader makes room within their own limits.
+  private var crowdedNamespaces: [Bytes] {
+    guard let summary, summary.hasExcess else { return [] }
+    return summary.namespaces.excesses.filter {
+      $0.evicts ? $0.isFar : summary.namespacesWithGarbage.contains($0.name)
+    }.map(\.name)
+  }
 
   /// Whether the limit on the data is that of the disks.
   var isLimitedByDisks: Bool {
@@ -67,7 +86,10 @@ final class DataLimiter: @unchecked Sendable {
 
   /// Returns whether a write should wait for room, and starts to make it if so.
   func makesRoom(for command: KeyValueCommand) -> Bool {
-    guard evictor.isFarOver || evictor.needsReclaiming, command.mayGrowData, let replica else { return false }
+    guard evictor.isFarOver || evictor.needsReclaiming, command.mayGrowData, let replica else {
+      return summary?.hasExcess == true && crowdedNamespaces.contains(command.firstNamespace)
+        && command.mayGrowData
+    }
     evictor.start(on: replica)
     return true
   }
@@ -77,7 +99,13 @@ final class DataLimiter: @unchecked Sendable {
     var conditions = ServerConditions()
     conditions.isEvicting = evictor.isRunning && evictor.isFarOver
     conditions.isReclaiming = evictor.isRunning && evictor.needsReclaiming
+    conditions.fullTenants = crowdedNamespaces.map(RequestSource.tenant)
     conditions.isPostponing = summary?.isPostponing ?? true
     return conditions
   }
+}
+
+extension RequestSource {
+  /// Returns the tenant that stands for a namespace.
+  static func tenant(of namespace: Bytes) -> UInt64 { KeyRecency.digest(namespace: namespace, key: []) }
 }

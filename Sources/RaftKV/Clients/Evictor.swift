@@ -7,12 +7,15 @@ import RaftTransport
 /// The size of the data isn't replicated, so every node does this for itself. The cluster thereby evicts for the one
 /// with the largest excess. The state machine ignores an eviction that another one has overtaken.
 ///
+/// The size of a namespace with its own limit is replicated, so only the leader evicts for those.
+///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class Evictor: @unchecked Sendable {
   /// The settings that this node had applied at the last ``refresh()``.
   private(set) var settings = ClusterSettings() {
     didSet { bytesMax = settings.dataBytesMax(own: nil) ?? .max }
   }
+  private(set) var namespaces = NamespaceSummary.empty
   /// The limit on the data in those settings, which each request needs.
   private var bytesMax = Int.max
   /// Whether an eviction is being chosen or proposed, or a tick that reclaims.
@@ -26,6 +29,17 @@ final class Evictor: @unchecked Sendable {
   /// The times at which the current series of excesses began, and at which one was last seen, in milliseconds.
   private var pressure: (first: UInt64, last: UInt64)?
 
+  /// Whether it also keeps namespaces within their own limits, and whether they have the next turn.
+  private let guardsNamespaces: Bool
+  private var prefersNamespaces = false
+
+  init(guardsNamespaces: Bool = false) { self.guardsNamespaces = guardsNamespaces }
+
+  /// Whether the policy of the cluster, or that of any namespace, evicts, follows the use of keys, or counts it.
+  private var mayEvict: Bool { settings.policy != .noEviction || namespaces.directory.evicts }
+  var followsUse: Bool { settings.policy.followsUse || namespaces.directory.followsUse }
+  var followsFrequency: Bool { settings.policy.followsFrequency || namespaces.directory.followsFrequency }
+
   var policy: DataPolicy {
     DataPolicy(bytesMax: settings.dataBytesMax(own: nil), evicts: makesRoom)
   }
@@ -36,6 +50,7 @@ final class Evictor: @unchecked Sendable {
 
   func refresh() {
     if let latest = summary?.settings, latest != settings { (settings, isStuck) = (latest, false) }
+    if let latest = summary?.namespaces, latest !== namespaces { namespaces = latest }
   }
 
   /// Whether the data exceeds any limit.
@@ -47,7 +62,7 @@ final class Evictor: @unchecked Sendable {
   /// Whether evictions bring the data within all limits. They don't follow a limit that may soon rise again.
   /// Counter-example: another program fills the disk for ten seconds, and an idle cache loses most of its keys.
   var makesRoom: Bool {
-    settings.policy != .noEviction && !isStuck && size?.limit ?? .max >= target
+    mayEvict && !isStuck && size?.limit ?? .max >= target
   }
 
   /// The size down to which keys are evicted.
@@ -62,7 +77,7 @@ final class Evictor: @unchecked Sendable {
 
   /// Whether the data exceeds the limit by a twentieth, although keys can be evicted.
   var isFarOver: Bool {
-    guard let excess, settings.policy != .noEviction, !isStuck else { return false }
+    guard let excess, mayEvict, !isStuck else { return false }
     return excess.bytes > excess.limit / 20
   }
 
@@ -70,35 +85,73 @@ final class Evictor: @unchecked Sendable {
   var needsReclaiming: Bool { isOverLimit && !makesRoom && summary?.hasGarbage == true }
 
   /// Whether keys have to be evicted, and can be.
-  var hasWork: Bool { settings.policy != .noEviction && !isStuck && excess != nil }
+  func hasWork(on replica: KeyValueReplica) -> Bool {
+    mayEvict && !isStuck && excess != nil || fullNamespaces(on: replica).contains(where: \.evicts)
+  }
+
+  private func fullNamespaces(on replica: KeyValueReplica) -> [NamespaceSummary.Excess] {
+    guardsNamespaces && !namespaces.excesses.isEmpty && replica.isLeader ? namespaces.excesses : []
+  }
 
   /// Returns whether to wait for the other nodes to report their reads, which the first eviction after a quiet second
   /// does. Counter-example: a client reads old keys at one node and then writes at another, which evicts just those.
   private func awaitsReports(at now: UInt64) -> Bool {
     let first = pressure.flatMap { now - $0.last < 1_000 ? $0.first : nil } ?? now
     pressure = (first, now)
-    return settings.policy.followsUse && !isStuck && !isFarOver && now - first < 3 * ReadReporter.period
+    return followsUse && now - first < 3 * ReadReporter.period
   }
 
-  /// Starts to reclaim or evict, if that is needed and allowed.
+  /// Starts to reclaim or evict, if that is needed and allowed. The cluster's limit and those of namespaces take turns.
   func start(on replica: KeyValueReplica) {
-    if !isRunning, needsReclaiming { return propose(.tick, on: replica) }
-    guard !isRunning, settings.policy != .noEviction else { return }
+    guard !isRunning else { return }
+    prefersNamespaces.toggle()
+    if prefersNamespaces { startForNamespaces(on: replica) }
+    if !isRunning { startForCluster(on: replica) }
+    if !isRunning, !prefersNamespaces { startForNamespaces(on: replica) }
+  }
+
+  private func startForCluster(on replica: KeyValueReplica) {
+    if needsReclaiming { return propose(.tick, on: replica) }
+    guard mayEvict else { return }
     guard let limit = excess?.limit else {
       isStuck = false
       return
     }
-    guard !awaitsReports(at: replica.loop.milliseconds) else { return }
-    isRunning = true
-    replica.read(.run([ReservedCall.victims(bytesMax: limit).call]), .linearizable, within: nil) {
-      [self] answer in
-      guard case .success(.replies(let replies)) = answer else { return end() }
+    guard !awaitsReports(at: replica.loop.milliseconds) || isStuck || isFarOver else { return }
+    evict(asking: .victims(bytesMax: limit), on: replica) { [self] replies in
       // Counter-example to trusting `limit`: it is lifted while the read waits, so the choice is newer than that change.
+      guard target == limit else { return false }
+      if replies != [ReservedCall.undecided] { isStuck = replies == [.null] }
+      return true
+    }
+  }
+
+  private func startForNamespaces(on replica: KeyValueReplica) {
+    let full = fullNamespaces(on: replica)
+    guard !full.isEmpty else { return }
+    // Only the members of removed collections can make room in the others.
+    guard full.contains(where: \.evicts) else {
+      let mayReclaim = full.contains { summary?.namespacesWithGarbage.contains($0.name) == true }
+      return mayReclaim ? propose(.tick, on: replica) : ()
+    }
+    guard !awaitsReports(at: replica.loop.milliseconds) || full.contains(where: { $0.evicts && $0.isFar })
+    else {
+      return
+    }
+    evict(asking: .namespaceVictims, on: replica) { _ in true }
+  }
+
+  /// Takes a step of a search for victims, and proposes their eviction if `isCurrent` accepts the replies.
+  private func evict(
+    asking query: ReservedCall, on replica: KeyValueReplica, if isCurrent: @escaping ([Reply]) -> Bool
+  ) {
+    isRunning = true
+    replica.read(.run([query.call]), .linearizable, within: nil) { [self] answer in
+      guard case .success(.replies(let replies)) = answer else { return end() }
       refresh()
-      guard target == limit else { return goOn(on: replica) }
+      guard isCurrent(replies) else { return goOn(on: replica) }
       // Clients are served between the steps of a search.
       if replies == [ReservedCall.undecided] { return replica.loop.async { self.goOn(on: replica) } }
-      isStuck = replies == [.null]
       guard case .bulk(let word)? = replies.first else { return end() }
       propose(.run([KeyValueCall(namespace: [], arguments: [word])]), on: replica)
     }
@@ -114,6 +167,7 @@ final class Evictor: @unchecked Sendable {
 
   private func goOn(on replica: KeyValueReplica) {
     isRunning = false
+    if guardsNamespaces { refresh() }
     start(on: replica)
     afterRound()
   }

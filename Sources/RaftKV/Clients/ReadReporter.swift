@@ -10,7 +10,7 @@ final class ReadReporter: @unchecked Sendable {
   /// The minimum interval between reports, in milliseconds.
   static var period: UInt64 { 50 }
 
-  /// The task that calls ``report(to:)``.
+  /// The task that calls ``report(to:counting:)``.
   weak var task: PacedTask?
   private let loop: EventLoop
   private var isReporting = false
@@ -18,15 +18,17 @@ final class ReadReporter: @unchecked Sendable {
 
   init(on loop: EventLoop) { self.loop = loop }
 
-  func report(to replica: KeyValueReplica) {
+  /// - Parameter counting: Whether the report also says how often each key was read.
+  func report(to replica: KeyValueReplica, counting: Bool) {
     guard !isReporting, let use = (replica.shortcuts as? KeyValueShortcuts)?.use else { return }
     guard loop.milliseconds >= earliest else { return task?.run(by: earliest) ?? () }
-    let used = use.takeReads { [weak self] in
+    let used = use.takeReads(counting: counting) { [weak self] in
       if let self { loop.async { self.task?.runSoon() } }
     }
     guard !used.isEmpty else { return }
     (isReporting, earliest) = (true, loop.milliseconds + Self.period)
-    replica.propose(.run([ReservedCall.used(used).call]), within: nil) { [self] _ in
+    let report: ReservedCall = counting ? .counted(used) : .used(used)
+    replica.propose(.run([report.call]), within: nil) { [self] _ in
       isReporting = false
       task?.runSoon()
     }

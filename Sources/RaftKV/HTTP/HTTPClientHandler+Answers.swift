@@ -15,22 +15,26 @@ extension HTTPClientHandler {
   private func answer(_ request: HTTPRequest, for viewer: Viewer, then send: @escaping (HTTPResponse) -> Void)
   {
     switch request.path {
-    case "/activity": send(HTTPResponse(page.activity(of: replica, figures: figures, for: viewer)))
+    case "/activity":
+      send(HTTPResponse(page.activity(of: replica, figures: replica.knownFigures, for: viewer)))
     case "/namespaces": page.namespaces(of: replica, for: viewer, then: send)
     case "/keys": KeyBrowser(replica: replica, viewer: viewer, request: request, send: send).answer()
     // A browser asks for a password only after a 401, and while `default` is open, no other path has one.
     case "/login":
       send(viewer.isProven ? HTTPResponse(.ok, "ok") : HTTPResponse(.unauthorized, "log in with a password"))
-    default: send(replica.page(at: request.path) { [self] in $0.write(context, figures: figures) })
+    case "/metrics" where viewer.rights.allows("dbsize"):
+      // A scrape must get its answer even while a long command runs.
+      context.namespaces.refresh(on: replica, age: 5_000, timeout: 200) { [self] in
+        let figures = replica.knownFigures
+        send(
+          replica.page(at: request.path) { [self] in
+            $0.write(context, figures: figures)
+            $0.write(context.namespaces.rows(for: viewer.rights, figures: figures))
+          })
+      }
+    default:
+      send(replica.page(at: request.path) { [self] in $0.write(context, figures: replica.knownFigures) })
     }
-  }
-
-  private var figures: KeyspaceFigures? {
-    var figures: KeyspaceFigures?
-    replica.read(.figures, .stale, within: nil) { answer in
-      if case .success(.figures(let known)) = answer { figures = known }
-    }
-    return figures
   }
 
   // MARK: - Users

@@ -7,15 +7,10 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class PageSources: @unchecked Sendable {
-  /// The minimum time between two measurements of the namespaces, in milliseconds.
-  private static let sizeMilliseconds: UInt64 = 5_000
-
   /// Whether viewers see keys without a password or a certificate.
   var showsKeysToAll = false
   private let context: ClientContext
   private let slowLog: () -> SlowLog
-  private var sizes: [NamespaceSize]?
-  private var nextMeasurement: UInt64 = 0
 
   init(_ context: ClientContext, slowLog: @escaping () -> SlowLog) {
     (self.context, self.slowLog) = (context, slowLog)
@@ -61,35 +56,25 @@ final class PageSources: @unchecked Sendable {
     }
   }
 
-  /// Answers `/namespaces`. All viewers share one measurement, which runs on another thread.
+  /// Answers `/namespaces`.
   func namespaces(
     of replica: KeyValueReplica, for viewer: Viewer, then send: @escaping (HTTPResponse) -> Void
   ) {
     guard viewer.rights.allows("dbsize") else {
       return send(HTTPResponse(.forbidden, "This needs permission to run DBSIZE."))
     }
-    let (loop, begin) = (replica.loop, replica.loop.milliseconds)
-    guard begin >= nextMeasurement else { return send(knownSizes(for: viewer)) }
-    nextMeasurement = .max
-    replica.readStaleSoon(Login.keyHolder.marking(.run([NamespaceSize.call]))) { [self] answer in
-      // Among very long values, a measurement is slow, and so must be rare.
-      nextMeasurement = begin + min(max(Self.sizeMilliseconds, 50 * (loop.milliseconds - begin)), 30_000)
-      if case .success(.replies(let replies)) = answer { sizes = replies.first.map(NamespaceSize.list) }
-      send(knownSizes(for: viewer))
+    let report = context.namespaces
+    report.refresh(on: replica, age: 5_000, timeout: 3_000) {
+      guard report.hasMeasured else {
+        return send(HTTPResponse(.unavailable, "The node has not measured its data yet."))
+      }
+      let rows = report.rows(for: viewer.rights, figures: replica.knownFigures)
+      send(
+        HTTPResponse(
+          JSONValue([
+            "namespaces": rows.map { $0.json(named: $0.name.legible(upTo: 1_024).json) },
+            "more": report.isIncomplete,
+          ])))
     }
-  }
-
-  private func knownSizes(for viewer: Viewer) -> HTTPResponse {
-    guard let sizes else { return HTTPResponse(.unavailable, "The node has not measured its data yet.") }
-    let seesNames = viewer.rights.allows("namespaces")
-    let rows = sizes.filter { size in
-      (seesNames || Databases.number(of: size.name) != nil)
-        && viewer.may(KeyValueCall(namespace: size.name, arguments: [Bytes("dbsize".utf8)]))
-    }.map { size in
-      JSONValue([
-        "name": size.name.legible(upTo: 1_024), "keys": size.keys, "bytes": size.bytes, "exact": size.isExact,
-      ])
-    }
-    return HTTPResponse(JSONValue(["namespaces": rows, "more": sizes.count == NamespaceSize.countMax]))
   }
 }

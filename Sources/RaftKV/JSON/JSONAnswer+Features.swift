@@ -17,8 +17,8 @@ extension JSONWriter {
         if template.wantsVersion { $0.field("version", version) }
       }
     case .refused(let refusal): write(refusal, for: template)
-    case .replies(let replies) where template.kind == .config: write(configReplies: replies, for: template)
-    case .done, .replies, .changed: writeDone(template.kind)
+    case .replies(let replies): write(replies, for: template)
+    case .done, .changed: writeDone(template.kind)
     }
   }
 
@@ -90,7 +90,7 @@ extension JSONWriter {
       write(value: json, finding, age, for: template)
     case .page(let page): write(page, age, for: template)
     case .namespacePage(let page): write(page, age)
-    case .figures(let figures): write(figures.settings)
+    case .figures(let figures): write(settingsIn: figures, for: template)
     case .forbidden(let needsLogin): writeForbidden(template, needsLogin: needsLogin)
     case .notText, .replies, .namespaces, .versions, .clock, .changes, .changed, .forgotten, .position,
       .users, .backups:

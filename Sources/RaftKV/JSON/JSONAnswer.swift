@@ -35,6 +35,8 @@ package enum ClientAnswer: Sendable {
   indirect case backup(Result<BackupReply, ReplicaError>)
   /// The result of a ``ClientOperation/verify(_:)``, with the `data` of the reply.
   indirect case verify(Result<JSONValue, MembershipError>)
+  /// The result of a ``ClientOperation/usage``, with the `data` of the reply.
+  indirect case usage(JSONValue)
 }
 
 extension ClientAnswer {
@@ -86,7 +88,7 @@ struct ReplyTemplate: Hashable, Sendable {
     warning = FieldWarning.text(for: document, kind)
     self.document =
       switch kind {
-      case .get, .ping: document
+      case .get, .ping, .config: document
       default: nil
       }
     wantsVersion = document["version"]?.bool == true
@@ -122,6 +124,7 @@ extension JSONWriter {
     case (.user, .users(.failure(let error))): write(error, for: template)
     case (.backup, .backup(let result)): write(result)
     case (_, .verify(let result)): write(result, type: template.kind.rawValue)
+    case (_, .usage(let data)): object(type: "namespaces") { $0.field("data", data) }
     case (.unwatch, .unwatched): writeDone(template.kind)
     case (.lease, .leases(let isOn)): writeDone(type: "lease") { $0.field("on", isOn) }
     case (.session, .session(let result)):
@@ -206,7 +209,7 @@ extension ClientAnswer {
     case .users(let result): (.other, RequestOutcome(result))
     case .snapshot(let result): (.other, RequestOutcome(result))
     case .backup(let result): (.other, RequestOutcome(result))
-    case .status, .administered, .unwatched, .leases, .loggedIn, .verify: (.other, .ok)
+    case .status, .administered, .unwatched, .leases, .loggedIn, .verify, .usage: (.other, .ok)
     }
   }
 }

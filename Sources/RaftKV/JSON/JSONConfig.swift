@@ -1,42 +1,106 @@
 import RaftCore
+import RaftServer
 
-// A JSON client's request about the settings of the cluster.
+// A JSON client's request about the settings of the cluster, or of a namespace.
 
 extension FieldReader {
   /// Returns the operation that reads all settings, or changes the one that the request names.
   func configOperation() throws(RequestRefusal) -> ClientOperation {
-    let (name, value) = (word("name"), word("value"))
-    guard name != nil || value != nil else { return .read(.figures) }
-    guard let setting = name.flatMap({ ClusterSetting(named: $0.keyword.lowercased()) }) else {
-      let names = ClusterSetting.allCases.map(\.name).joined(separator: ", ")
-      throw refusal(.badConfig, "the 'name' of a setting must be one of \(names)")
+    let namespace = document["namespace"] == nil ? nil : try namespace()
+    guard let value = document["value"] else {
+      guard document["name"] != nil else { return .read(.figures) }
+      _ = try setting(named: document["name"].map(Self.word), among: ClusterSetting.allCases)
+      throw refusal(.badConfig, "the request has a 'name', but no 'value'")
     }
-    guard let value else { throw refusal(.badConfig, "the request has a 'name', but no 'value'") }
-    do throws(CommandError) {
-      return .write(.set([SettingChange(setting, to: try setting.number(of: value))]))
-    } catch {
+    // Clients of version 0.7 may add their namespace to every request, also for a setting that only the cluster has.
+    let named = document["name"].flatMap { ClusterSetting(named: Self.word($0).keyword.lowercased()) }
+    if let namespace, named.map(NamespaceSettings.supported.contains) ?? true {
+      return .write(.configure(try changes(to: value, of: namespace)))
+    }
+    let setting = try setting(named: document["name"].map(Self.word), among: ClusterSetting.allCases)
+    return .write(.set([SettingChange(setting, to: try number(in: Self.word(value), of: setting))]))
+  }
+
+  /// Reads one change, or an object with several. Nodes of version 0.7 refuse the latter, whereas they would ignore the namespace
+  /// of the former, and change the whole cluster.
+  private func changes(to value: JSONSlice, of namespace: Bytes) throws(RequestRefusal) -> [NamespaceChange] {
+    guard namespace.count <= NamespaceSettings.nameBytesMax else {
+      throw refusal(
+        .namespaceTooLarge, "a namespace with settings has at most \(NamespaceSettings.nameBytesMax) bytes")
+    }
+    guard namespace != [UInt8(ascii: "0")] else {
+      throw refusal(.badConfig, "the namespace of database 0 is called 'default'")
+    }
+    var pairs = [(name: document["name"].map(Self.word), text: value.unlessNull.map(Self.word))]
+    if document["name"] == nil, value.kind == .object, value.length <= 4_096,
+      let object = JSONDocument(value.copiedText, limits: options.jsonLimits)
+    {
+      pairs = object.distinctMembers.map { member in
+        (
+          Bytes(object.text[member.name].dropFirst().dropLast()),
+          JSONSlice(object.text, at: member.value).unlessNull.map(Self.word)
+        )
+      }
+    }
+    return try pairs.map { name, text throws(RequestRefusal) in
+      let setting = try setting(named: name, among: NamespaceSettings.supported)
+      guard let text else { return NamespaceChange(setting, of: namespace, to: nil) }
+      return NamespaceChange(setting, of: namespace, to: try number(in: text, of: setting))
+    }
+  }
+
+  private func setting(named name: Bytes?, among known: [ClusterSetting]) throws(RequestRefusal)
+    -> ClusterSetting
+  {
+    guard let setting = name.flatMap({ ClusterSetting(named: $0.keyword.lowercased()) }),
+      known.contains(setting)
+    else {
+      let owner = known == NamespaceSettings.supported ? "namespace's " : ""
+      throw refusal(
+        .badConfig,
+        "the 'name' of a \(owner)setting must be one of \(known.map(\.name).joined(separator: ", "))")
+    }
+    return setting
+  }
+
+  private func number(in text: Bytes, of setting: ClusterSetting) throws(RequestRefusal) -> Int {
+    // The manual and the commands write Redis's `mb` as `MiB`.
+    var text = text
+    if ["kib", "mib", "gib"].contains(text.suffix(3).keyword.lowercased()) {
+      text.remove(at: text.count - 2)
+    }
+    do throws(CommandError) { return try setting.number(of: text) } catch {
       throw refusal(.badConfig, "\(setting.name): \(error.text)")
     }
   }
 
   /// Returns the text of a string, or any other value as it's written.
-  private func word(_ name: StaticString) -> Bytes? {
-    document[name].map { $0.bytes ?? Bytes($0.text) }
-  }
+  private static func word(_ value: JSONSlice) -> Bytes { value.bytes ?? Bytes(value.text) }
 }
 
 extension JSONWriter {
-  /// Writes the answer with all settings.
-  mutating func write(_ settings: ClusterSettings) {
+  /// Writes the answer with all settings, as they apply to the namespace of the request if it has one.
+  mutating func write(settingsIn figures: KeyspaceFigures, for template: ReplyTemplate) {
+    let namespace = template.document?["namespace"]?.bytes
+    let own = namespace.flatMap(figures.record)?.settings ?? NamespaceSettings()
+    let settings = figures.settings.overridden(by: own)
     let members = ClusterSetting.allCases.map { JSONValue.Member($0.name, $0.text(of: settings[$0]).json) }
-    object(type: "config") { $0.field("data", JSONValue.object(members)) }
+    object(type: "config") {
+      $0.field("data", JSONValue.object(members))
+      if namespace != nil {
+        $0.field("own", NamespaceSettings.supported.filter(settings.isOwn).map(\.name).json)
+      }
+    }
   }
 
-  /// Writes the answer to a change of a setting.
-  mutating func write(configReplies replies: [Reply], for template: ReplyTemplate) {
-    guard case .error(let text)? = replies.first else { return writeDone(.config) }
-    writeError(
-      type: template.typeText, code: RequestRefusal.Code.forbidden.rawValue, message: text,
-      mayBeExecuted: false)
+  /// Writes the answer to a write whose outcome has replies: a change of settings, or a write to a full namespace.
+  mutating func write(_ replies: [Reply], for template: ReplyTemplate) {
+    guard case .error(let text)? = replies.first else { return writeDone(template.kind) }
+    let error = CommandError(text)
+    let code =
+      error.isAboutFullData
+      ? ReplicaError.Reason.dataFull.rawValue
+      : (error.isAboutPermission ? RequestRefusal.Code.forbidden : .badConfig).rawValue
+    writeError(type: template.typeText, code: code, message: error.message, mayBeExecuted: false)
   }
 }

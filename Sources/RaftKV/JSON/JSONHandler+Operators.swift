@@ -35,6 +35,21 @@ extension JSONHandler {
     }
   }
 
+  /// Reports the namespaces that the user may know of.
+  func reportUsage(_ number: UInt64) {
+    let report = context.namespaces
+    report.refresh(on: replica, age: 0, timeout: 5_000) { [weak self] in
+      guard let self else { return }
+      guard report.hasMeasured, let figures = replica.knownFigures, let users = access.source?.users() else {
+        return refuse(
+          number, RequestRefusal(.notReady, "this node has not measured its data yet; try again later"))
+      }
+      let rows = report.rows(for: users.rights(of: login), figures: figures)
+      let list = rows.map { $0.json(named: JSONValue(name: $0.name)) }
+      answer(number, .usage(JSONValue(inOrder: ["namespaces": list, "more": report.isIncomplete])))
+    }
+  }
+
   /// Runs a request about checks.
   func carryOut(_ request: VerifyRequest, _ number: UInt64) {
     do throws(RequestRefusal) {
@@ -85,7 +100,7 @@ extension ClientOperation {
   /// - Parameter inDoubt: Whether that data may be wrong. If not, it may still be saved.
   func usesData(inDoubt: Bool) -> Bool {
     switch self {
-    case .write, .writeOnce, .session, .read, .readStale, .watch, .users, .backup: true
+    case .write, .writeOnce, .session, .read, .readStale, .watch, .users, .backup, .usage: true
     case .snapshot: inDoubt
     default: false
     }

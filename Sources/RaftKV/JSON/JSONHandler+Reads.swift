@@ -24,6 +24,7 @@ extension JSONHandler {
     let begin = connection.loop.milliseconds
     read(inLog: query, as: author) { [self] result in
       guard case .failure(let error) = result else {
+        count(requestIn: query.firstNamespace, isHit: (try? result.get())?.isHit)
         return answer(
           number, isStale ? .readStale(result, age: connection.loop.milliseconds - begin) : .read(result))
       }
@@ -67,7 +68,10 @@ extension JSONHandler {
   private func conclude(_ query: KeyValueQuery, isStale: Bool, _ number: UInt64, with result: ClientAnswer) {
     let isOrdered = if case .read(.success) = result { true } else { false }
     guard !isOver, client.pipeline.mustRepeat(number) || isOrdered && client.pipeline.hasOvertakenRead(number)
-    else { return answer(number, result) }
+    else {
+      count(requestIn: query.firstNamespace, isHit: result.isHit)
+      return answer(number, result)
+    }
     client.pipeline.postpone(isStale ? .readStale(query) : .read(query), number)
     pumpSoon()
   }
@@ -119,5 +123,26 @@ extension JSONHandler {
       }
     }
     if isLogged { read(inLog: .position, as: .anonymous, then: end) } else { read(.position, then: end) }
+  }
+}
+
+extension ClientAnswer {
+  fileprivate var isHit: Bool? {
+    switch self {
+    case .read(.success(let answer)), .readStale(.success(let answer), _): answer.isHit
+    default: nil
+    }
+  }
+}
+
+extension KeyValueAnswer {
+  /// Whether a key had a value; nil if the answer isn't about one key.
+  fileprivate var isHit: Bool? {
+    switch self {
+    case .value(.some): true
+    case .value(.none): false
+    case .found(let finding): finding.value != nil
+    default: nil
+    }
   }
 }

@@ -170,6 +170,7 @@ extension ClientOperation {
     case .users: "user"
     case .backup: "backup"
     case .verify: "verify"
+    case .usage: "namespaces"
     case .session, .unwatch, .leases, .status, .ping, .logIn, .authenticated: "other"
     }
   }
@@ -192,6 +193,7 @@ extension UserTable {
         try entry.rights.check(
           .changes(ChangeQuery(filter: request.filter, position: position, bytesMax: 0)), &meter)
       case .backup(.show): break
+      case .usage: guard entry.rights.allows("dbsize") else { return .command("dbsize") }
       case .administer, .snapshot, .backup, .verify:
         guard entry.rights.isAdministrator, !entry.user.hasNoPassword else { return .command("admin") }
       case .users:

@@ -25,6 +25,9 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   private var isPumpScheduled = false
   private var backlog = InputBacklog()
   private var isBacklogScheduled = false
+  /// The namespace of the latest request for data, and its counts.
+  private var countedNamespace = Databases.first
+  private var traffic: NamespaceTraffic.Counts
 
   init(
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
@@ -32,6 +35,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   ) {
     self.clients = clients
     number = clients.nextNumber()
+    traffic = context.statistics.namespaces.counts(of: Databases.first)
     client = JSONConnection(options: clients.options)
     client.unreadBytesMin = 2 << 20
     // A command can be larger than its request.
@@ -42,6 +46,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
 
   override var heldBytes: Int { client.heldBytes + backlog.bytes + connection.pendingBytes }
   override var isIdle: Bool { client.requestCount == 0 }
+  override var isPipelining: Bool { client.requestCount >= Self.bulkCount }
   override var isListening: Bool { !client.watches.isEmpty }
   override var mayPause: Bool { access.isLoggedIn(login) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
@@ -238,8 +243,11 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
       return answer(number, .written(.failure(refusal)))
     }
     switch operation {
-    case .write(let command): propose(author.marking(command), for: .request(number))
+    case .write(let command):
+      count(requestIn: command.firstNamespace)
+      propose(author.marking(command), for: .request(number))
     case .writeOnce(let command, let stamp):
+      count(requestIn: command.firstNamespace)
       var stamp = stamp
       stamp.owner = login.owner
       propose(author.marking(command), once: stamp, for: .request(number))
@@ -264,6 +272,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     case .users(let request): carryOut(request, number)
     case .backup(let request): carryOut(request, number)
     case .verify(let request): carryOut(request, number)
+    case .usage: reportUsage(number)
     case .logIn, .authenticated: admit(operation, number)
     case .snapshot(let request):
       request.carryOut(on: replica) { [weak self] in self?.answer(number, .snapshot($0)) }
@@ -272,6 +281,16 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
         self?.answer(number, .administered($0))
       }
     }
+  }
+
+  /// Counts a request for data, and whether it has found a value. Other requests have no namespace.
+  func count(requestIn namespace: Bytes, isHit: Bool? = nil) {
+    if namespace != countedNamespace {
+      guard !namespace.isEmpty else { return }
+      (countedNamespace, traffic) = (namespace, statistics.namespaces.counts(of: namespace))
+    }
+    traffic.requests &+= 1
+    if isHit == true { traffic.hits &+= 1 } else if isHit == false { traffic.misses &+= 1 }
   }
 
   override func written(_ result: Result<KeyValueOutcome, ReplicaError>, for number: UInt64) {

@@ -39,6 +39,8 @@ package indirect enum ClientOperation: Hashable, Sendable {
   case backup(BackupRequest)
   /// Compares the members' data, or repairs this node's. The answer is ``ClientAnswer/verify(_:)``.
   case verify(VerifyRequest)
+  /// Reports the size and the traffic of namespaces. The answer is ``ClientAnswer/usage(_:)``.
+  case usage
 }
 
 extension ClientOperation {
@@ -155,7 +157,7 @@ struct FieldReader: RequestFields {
     case .scan:
       return try reading(.page(try page()))
     case .namespaces:
-      return try reading(try namespaces())
+      return document["usage"]?.bool == true ? .usage : try reading(try namespaces())
     case .watch:
       return .watch(try watch())
     case .unwatch:

@@ -62,7 +62,7 @@ extension ClientOperation {
     switch self {
     // The only calls of a JSON client are changes of settings, and it reads figures only for the settings in them.
     case .write(.run), .writeOnce(.run, _), .administer, .users, .backup, .verify: .administration
-    case .read(.figures), .status, .ping, .unwatch, .leases, .logIn: .aside
+    case .read(.figures), .status, .ping, .unwatch, .leases, .logIn, .usage: .aside
     case .write, .writeOnce, .session: .write
     case .read, .readStale, .watch, .snapshot: .read
     case .authenticated(_, let operation): operation.lane

@@ -9,7 +9,7 @@ import RaftTransport
 /// The log's time never goes back, stalls, or jumps, whichever node leads. If there is a leader, a key
 /// is removed within some tens of milliseconds of its expiry. A linearizable read that comes sooner proposes its own tick.
 ///
-/// On every node, it also evicts keys while the data is too large, if the cluster's `maxmemory-policy` allows it. And it
+/// On every node, it also evicts keys while the data is too large, if a `maxmemory-policy` allows it. And it
 /// keeps commands within the memory of the members.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
@@ -25,8 +25,9 @@ public final class ExpiryClock: @unchecked Sendable {
   private var isBusy = false
   /// The time before which the clock isn't read again.
   private var nextRead: UInt64 = 0
-  private let evictor = Evictor()
+  private let evictor = Evictor(guardsNamespaces: true)
   private let limiter = MemoryLimiter()
+  private let warnings = NamespaceWarnings()
   private let reporter: ReadReporter
 
   /// Starts to advance the clock of a replica, for as long as the replica exists.
@@ -46,12 +47,13 @@ public final class ExpiryClock: @unchecked Sendable {
   private func look() {
     guard let replica else { return }
     evictor.refresh()
-    if evictor.settings.policy.followsUse { reporter.report(to: replica) }
+    if evictor.followsUse { reporter.report(to: replica, counting: evictor.followsFrequency) }
     evictor.start(on: replica)
     replica.dataPolicy = evictor.policy
     limiter.look(at: replica)
+    if evictor.namespaces.directory.count > 0 { warnings.look(at: replica) }
     // An eviction that fails or waits changes nothing, so nothing else would start the next one.
-    if evictor.hasWork { task?.runSoon() }
+    if evictor.hasWork(on: replica) { task?.runSoon() }
     guard replica.isLeader else { return }
     let (loop, begin) = (replica.loop, replica.loop.milliseconds)
     guard !isBusy, begin >= nextRead, !replica.isMachineBusy else { return task?.run(by: nextRead) ?? () }

@@ -22,13 +22,14 @@ final class MemoryLimiter: @unchecked Sendable {
   /// Does both, at most twice a second.
   func look(at replica: KeyValueReplica) {
     guard let budget = replica.memory.budget, replica.loop.milliseconds >= nextLook else { return }
-    guard let summary = replica.shortcuts as? KeyValueShortcuts, let settings = summary.settings else {
+    guard let summary = replica.shortcuts as? KeyValueShortcuts, var settings = summary.settings else {
       return
     }
     nextLook = replica.loop.milliseconds + 500
     if let problem = Self.problem(of: budget.bytes, under: settings, at: replica.currentStatus.address) {
       replica.raise(problem, for: 2_500)
     }
+    settings[.replyLimit] = max(settings[.replyLimit], summary.namespaces.directory.replyBytesMax)
     guard !isProposing, replica.isLeader, replica.committedLevel >= FeatureLevel.ofBackpressure,
       let affordable = replica.affordableCommandBytes,
       let limit = Self.newLimit(affordable, replacing: summary.commandBytesMax, under: settings)

@@ -1,8 +1,8 @@
 import RaftCore
 
 extension ClusterSetting {
-  /// Whether Redis has it. CONFIG reaches only those.
-  var isOfRedis: Bool { ![.workLimit, .workMemoryLimit, .replyLimit, .redisMode].contains(self) }
+  /// Whether CONFIG SET changes it in Redis. It reaches only those.
+  var isOfRedis: Bool { ![.workLimit, .workMemoryLimit, .replyLimit, .redisMode, .databases].contains(self) }
 }
 
 /// A valid CONFIG SET that changes settings of the cluster, and so goes through the log.
@@ -34,5 +34,9 @@ struct ConfigChange: Hashable, Sendable {
     if !own.isEmpty { rest = Words([request[0], request[1]] + own) }
   }
 
-  var call: KeyValueCall { ReservedCall.set(changes).call }
+  /// The lowest feature level at which the log takes it.
+  var level: UInt8 { changes.reduce(0) { max($0, $1.level) } }
+
+  /// Returns its call, for a client that has selected a namespace.
+  func call(selecting namespace: Bytes) -> KeyValueCall { .set(changes, selecting: namespace) }
 }

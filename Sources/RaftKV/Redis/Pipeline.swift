@@ -38,6 +38,8 @@ final class Pipeline {
     var isAlone = false
     /// Whether a call is PUBLISH or SPUBLISH.
     var publishes = false
+    /// Whether a call needs a query for its true reply. See ``CommandInfo/readsNodeState``.
+    var readsNodeState = false
   }
 
   /// The maximum number of reads after the last write that stay in its group. All replicas execute them, which is
@@ -66,6 +68,8 @@ final class Pipeline {
   private var usualCount = 0
   /// Whether a request may wait for an element.
   private(set) var mayWait = false
+  /// Whether some calls may be in another namespace than the one that is selected now.
+  var hasOtherNamespaces = false
   /// Whether later requests depend on the outcome of the last one.
   private var isSealed = false
   private let bytesMax: Int
@@ -173,8 +177,12 @@ final class Pipeline {
       // Reads before the first write run as a query, which allows larger answers.
       if place == firstSlot {
         group.work.isWrite = next.isWrite
+      } else if next.readsNodeState, group.work.isWrite {
+        break
       } else if next.isWrite, !group.work.isWrite {
-        guard isLate, hasMarks, portion == nil, trailingReads <= Self.trailingReadsMax.later else { break }
+        guard isLate, hasMarks, !group.work.readsNodeState, portion == nil,
+          trailingReads <= Self.trailingReadsMax.later
+        else { break }
         group.work.isWrite = true
       }
       group.add(next, at: place)
@@ -251,6 +259,7 @@ final class Pipeline {
     calls.recycle(upTo: idleSlotsMax)
     if watchingCount > 0 { (openWatches, watchingCount) = ([], 0) }
     (firstSlot, firstCall, bytes, portion, mayWait, isSealed) = (0, 0, 0, nil, false, false)
+    hasOtherNamespaces = false
   }
 }
 

@@ -31,6 +31,42 @@ final class PipelineReplies {
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
     _ tally: inout GroupTally
   ) {
+    guard !pipeline.hasOtherNamespaces else {
+      return answerAcrossNamespaces(result, sharedFrom: start, level, &tally)
+    }
+    take(result, sharedFrom: start, level, &tally)
+    state.traffic.add(tally)
+  }
+
+  /// Does the same, and counts each request that it answers in its own namespace.
+  @inline(never)
+  private func answerAcrossNamespaces(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ tally: inout GroupTally
+  ) {
+    var requests: [(call: KeyValueCall, work: Pipeline.Work, offset: Int)] = []
+    var offset = 0
+    for work in pipeline.slots[pipeline.firstSlot..<group.end].lazy.map(\.work) where work.callCount > 0 {
+      offset += work.callCount
+      requests.append((pipeline.calls[pipeline.firstCall + offset - 1], work, offset - 1))
+    }
+    take(result, sharedFrom: start, level, &tally)
+    for (call, work, offset) in requests.prefix(tally.reads + tally.writes) {
+      var own = GroupTally(outcome: tally.outcome, nanoseconds: 0)
+      own.note(isWrite: work.isWrite)
+      if !work.isWrite, work.callCount == 1, case .success(.replies(let replies)) = result,
+        case let position = (start ?? 0) + offset, position < replies.count
+      {
+        own.noteValues(in: replies[position], of: call.info)
+      }
+      if !call.namespace.isEmpty { state.statistics.namespaces.counts(of: call.namespace).add(own) }
+    }
+  }
+
+  private func take(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ tally: inout GroupTally
+  ) {
     switch result {
     case .success(.replies(let replies)) where !group.work.isAlone:
       answerSlots(replies, sharedFrom: start, level, &tally)
@@ -162,9 +198,9 @@ final class PipelineReplies {
       counts.note(
         pipeline.calls, in: first..<first + min(replies.count, work.callCount - 1), replies,
         nanoseconds: tally.nanoseconds)
-      // Only a transaction with its mark is undone.
+      // Only a transaction with its mark is undone. In a full namespace, the mark has a reply too.
       if level >= FeatureLevel.ofReservedCalls, case .error(let text)? = replies.first,
-        replies[0].isOverBudget(proposedAt: level)
+        replies[0].isOverBudget(proposedAt: level) || replies.count == work.callCount
       {
         state.writer.write(.discarded(because: text))
       } else {

@@ -66,9 +66,9 @@ extension RESPClientState {
             ? .bundle(count: bundleCounts.removeFirst()) : .call(channel: call.publishedChannel))
         continue
       }
-      if let change = ConfigChange(call.arguments, server.settings), level >= FeatureLevel.ofReservedCalls {
+      if let change = ConfigChange(call.arguments, server.settings), level >= change.level {
         if let rest = change.rest { _ = server.reply(to: rest, info.name, facts) }
-        calls.append(change.call)
+        calls.append(change.call(selecting: session.namespace))
         items.append(.call(channel: nil))
         (work.isWrite, work.isAlone) = (true, true)
       } else {

@@ -17,8 +17,12 @@ final class RESPClientState {
     didSet {
       (writer.version, sessionBytes) = (session.version, session.bytes)
       if gate.login != session.login { gate.login = session.login }
+      if countedNamespace != session.namespace { countRequests(in: session.namespace) }
     }
   }
+  /// The counts of the selected namespace, and its name.
+  private(set) var traffic: NamespaceTraffic.Counts
+  private var countedNamespace = Databases.first
   private var sessionBytes = RESPSession().bytes
   let transaction: Transaction
   var subscriptions: Subscriptions
@@ -55,12 +59,18 @@ final class RESPClientState {
     (pipeline, transaction) = (Pipeline(server.options), Transaction(server.options))
     subscriptions = Subscriptions(of: id, in: channels)
     gate = AccessGate(statistics: server.statistics)
+    traffic = server.statistics.namespaces.counts(of: Databases.first)
     writer.counts = server.statistics.byCommand
     writer.pieceBytes = pieceBytes
   }
 
   private var options: RESPOptions { server.options }
   private var pieceBytes: Int { max(options.outputBytesMax, 1 << 20) }
+
+  private func countRequests(in namespace: Bytes) {
+    (traffic, countedNamespace) = (statistics.namespaces.counts(of: namespace), namespace)
+    if !pipeline.isEmpty { pipeline.hasOtherNamespaces = true }
+  }
 
   /// The memory use in bytes.
   @inline(__always) var heldBytes: Int {
@@ -132,7 +142,8 @@ final class RESPClientState {
       callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking ? info.mayWait(request) : false,
       mayShare: info.mayShareGroup,
       isCached: session.tracking.isOn && useCachingMark(),
-      publishes: !info.mayShareGroup && CommandRole(info) == .publishing)
+      publishes: !info.mayShareGroup && CommandRole(info) == .publishing,
+      readsNodeState: info.readsNodeState ? info.part(for: request).readsNodeState : false)
     pipeline.append(request, info, in: session.namespace, work)
     if info.mayAmplify, level >= FeatureLevel.ofBackpressure { pipeline.makeLastCallResumable() }
   }
@@ -242,7 +253,10 @@ final class RESPClientState {
   /// Returns the operation of a command that needs the replica, but not the pipeline.
   private func operation(for request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
     switch name {
-    case "config": return ConfigChange(request, server.settings).map { (.write([$0.call]), .config($0)) }
+    case "config":
+      return ConfigChange(request, server.settings).map {
+        (.write([$0.call(selecting: session.namespace)]), .config($0))
+      }
     case "namespaces": return (.namespaces, .namespaces)
     case "auth", "hello", "acl":
       guard let operation = gate.operation(for: request, name) else { return nil }
@@ -322,7 +336,7 @@ final class RESPClientState {
     switch role {
     case .ping: ping(request)
     case .echo: .bulk(request[1])
-    case .select: session.select(request[1])
+    case .select: select(request[1])
     case .caching where request.count == 3: session.tracking.mark(request[2].lowered)
     case .replyMode where request.count == 3: session.setReplyMode(request)
     case .caching, .replyMode: .wrongArity(ofSubcommand: request)
@@ -350,6 +364,11 @@ final class RESPClientState {
     case "pubsub": return subscriptions.registry.reply(to: request)
     default: return server.reply(to: request, name, facts)
     }
+  }
+
+  private func select(_ word: Bytes) -> Reply {
+    let count = server.settings.cluster()[.databases]
+    return session.select(word, among: count)
   }
 
   private func ping(_ request: Words) -> Reply {

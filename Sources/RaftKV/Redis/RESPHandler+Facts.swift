@@ -20,6 +20,7 @@ extension RESPHandler {
     facts.clientsMax = replica.clientConnectionsMax
     facts.dataBytes = status.dataBytes
     facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: replica.chosenDataBytesMax)
+    (facts.namespace, facts.own) = (namespace, limiter.settings(of: namespace))
     facts.uptimeSeconds =
       (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
     facts.wallMicroseconds = context.wallMicroseconds()
@@ -89,9 +90,7 @@ extension RESPHandler {
     var usage = NodeUsage()
     usage.process = context.process()
     usage.commandsPerSecond = context.statistics.commandsPerSecond(at: connection.loop.milliseconds)
-    replica.read(.figures, .stale, within: nil) { answer in
-      if case .success(.figures(let figures)) = answer { usage.figures = figures }
-    }
+    usage.figures = replica.knownFigures
     return usage
   }
 }

@@ -45,10 +45,10 @@ extension RESPSession {
     "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
     + "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
 
-  mutating func select(_ word: Bytes) -> Reply {
+  mutating func select(_ word: Bytes, among count: Int) -> Reply {
     guard word.count <= 1_024, !word.isEmpty else { return .error("ERR invalid DB index") }
     if let number = NumberText.integer(word) {
-      guard let named = Databases.namespace(of: Int(number)) else {
+      guard let named = Databases.namespace(of: Int(number), among: count) else {
         return .error("ERR DB index is out of range")
       }
       namespace = named
@@ -66,7 +66,7 @@ extension RESPSession {
       user.databases.count == 1
     else { return }
     namespace = user.databases[0]
-    database = Databases.number(of: namespace) ?? 0
+    database = Databases.number(of: namespace, among: Databases.countMax) ?? 0
   }
 
   mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool, topology: Topology) -> Reply {

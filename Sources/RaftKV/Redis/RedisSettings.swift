@@ -87,8 +87,12 @@ package final class RedisSettings: @unchecked Sendable {
   func fault(in value: Bytes, of name: String) -> String? {
     if let setting = ClusterSetting(named: name) {
       guard setting.isOfRedis else { return "it is changed with: raftnode config set \(setting.name) VALUE" }
-      do throws(CommandError) { _ = try setting.number(of: value) } catch { return error.text }
-      return setting == .notices ? nil : "it can be changed once the cluster is at feature level 6"
+      do throws(CommandError) {
+        let level = SettingChange(setting, to: try setting.number(of: value)).level
+        return setting == .notices ? nil : "it can be changed once the cluster is at feature level \(level)"
+      } catch {
+        return error.text
+      }
     }
     switch name {
     case "slowlog-log-slower-than", "slowlog-max-len", "timeout":

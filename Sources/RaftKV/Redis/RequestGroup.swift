@@ -11,6 +11,7 @@ struct RequestGroup {
     stopsAtWait = work.mayWait
     work.callCount += next.callCount
     work.publishes = work.publishes || next.publishes
+    work.readsNodeState = work.readsNodeState || next.readsNodeState
     work.mayWait = work.mayWait || next.mayWait
     work.mayShare = work.mayShare && next.mayShare
   }

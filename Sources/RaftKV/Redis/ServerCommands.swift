@@ -70,9 +70,10 @@ struct ServerCommands: Sendable {
     let mode = cluster.redisMode
     let kind = mode == .mixed ? [] : [("cluster-enabled", mode == .cluster ? "yes" : "no")]
     return [
-      ("appendonly", facts.isDurable ? "yes" : "no"), ("databases", "\(Databases.count)"),
-      ("maxclients", "\(facts.clientsMax)"), ("maxmemory", "\(facts.dataBytesMax ?? 0)"),
-      ("maxmemory-policy", cluster.policy.name),
+      ("appendonly", facts.isDurable ? "yes" : "no"), ("databases", "\(cluster[.databases])"),
+      ("maxclients", "\(facts.clientsMax)"),
+      ("maxmemory", "\(facts.own.bytesMax ?? facts.dataBytesMax ?? 0)"),
+      ("maxmemory-policy", (facts.own.policy ?? cluster.policy).name),
       ("proto-max-bulk-len", "\(min(options.valueBytesMax, cluster[.valueLimit]))"), ("save", ""),
     ] + kind + settings.all
   }

@@ -25,6 +25,9 @@ package struct ServerInfo: Sendable {
   package var dataBytes = 0
   /// The size of the data at which clients can't make it grow any further; nil for no limit.
   package var dataBytesMax: Int?
+  /// The namespace that the client has selected, and its own settings.
+  var namespace = Databases.first
+  var own = NamespaceSettings()
   /// The node's uptime in seconds.
   package var uptimeSeconds: UInt64 = 0
   /// The node's clock, in microseconds since 1970.
@@ -111,7 +114,7 @@ extension ServerInfo {
       ("Persistence", persistence(usage, details)),
       (
         "Stats",
-        Self.counts(statistics, usage) + subscriptions + Self.traffic(statistics, details)
+        counts(statistics, usage) + subscriptions + Self.traffic(statistics, details)
           + Self.refusals(statistics)
       ),
       (
@@ -165,18 +168,29 @@ extension ServerInfo {
     ]
   }
 
-  /// Returns the memory section. `used_memory` is the value that `maxmemory` limits.
+  /// Returns the memory section. `used_memory` is the value that `maxmemory` limits. Both are those of the selected namespace if it
+  /// has its own limit, because libraries compare them.
   private func memory(_ usage: NodeUsage, _ details: Details) -> Lines {
     func size(_ name: String, _ bytes: Int?) -> Lines {
       bytes.map { [(name, "\($0)"), ("\(name)_human", Self.text(bytes: $0))] } ?? []
     }
     let (resident, peak) = (usage.process?.residentBytes, max(details.peakDataBytes, dataBytes))
+    let ownBytes = own.isEmpty ? nil : usage.figures?.record(of: namespace)?.usage.bytes
+    let usedBytes = (own.bytesMax == nil ? nil : ownBytes) ?? dataBytes
     var lines =
-      size("used_memory", dataBytes) + size("used_memory_rss", resident) + size("used_memory_peak", peak)
+      size("used_memory", usedBytes) + size("used_memory_rss", resident) + size("used_memory_peak", peak)
     lines.append(("used_memory_peak_perc", Self.ratio(100 * dataBytes, peak) + "%"))
-    lines.append(("used_memory_dataset", "\(dataBytes)"))
-    lines += size("total_system_memory", MemoryLimit().machineBytes) + size("maxmemory", dataBytesMax ?? 0)
-    lines.append(("maxmemory_policy", (usage.figures?.settings.policy ?? .noEviction).name))
+    lines.append(("used_memory_dataset", "\(usedBytes)"))
+    lines +=
+      size("total_system_memory", MemoryLimit().machineBytes)
+      + size("maxmemory", own.bytesMax ?? dataBytesMax ?? 0)
+    lines.append(("maxmemory_policy", (own.policy ?? usage.figures?.settings.policy ?? .noEviction).name))
+    if let ownBytes {
+      lines += [
+        ("raft_namespace_used_memory", "\(ownBytes)"), ("raft_cluster_used_memory", "\(dataBytes)"),
+        ("raft_cluster_maxmemory", "\(dataBytesMax ?? 0)"),
+      ]
+    }
     if let resident {
       lines.append(("mem_fragmentation_ratio", Self.ratio(resident, dataBytes)))
       lines.append(("mem_fragmentation_bytes", "\(resident - dataBytes)"))
@@ -232,7 +246,7 @@ extension ServerInfo {
     return "\(ratio(bytes, 1 << (10 * power)))\(Array("KMGTP")[power - 1])"
   }
 
-  private static func counts(_ statistics: ClientStatistics, _ usage: NodeUsage) -> Lines {
+  private func counts(_ statistics: ClientStatistics, _ usage: NodeUsage) -> Lines {
     var lines = [
       ("total_connections_received", "\(statistics.connections)"),
       ("total_commands_processed", "\(statistics.commands)"),
@@ -246,8 +260,10 @@ extension ServerInfo {
       // After receiving a snapshot, a node counts from zero again.
       lines.append(("expired_keys", "\(expired - min(expired, statistics.expiredBefore))"))
     }
+    let evictsApart = own.bytesMax != nil || own.policy != nil
+    let evicted = evictsApart ? usage.figures?.activity[namespace].evicted : usage.figures?.evicted
     return lines + [
-      ("evicted_keys", "\(usage.figures?.evicted ?? 0)"), ("keyspace_hits", "\(statistics.hits)"),
+      ("evicted_keys", "\(evicted ?? 0)"), ("keyspace_hits", "\(statistics.hits)"),
       ("keyspace_misses", "\(statistics.misses)"), ("latest_fork_usec", "0"), ("total_forks", "0"),
     ]
   }

@@ -8,26 +8,28 @@ final class CommandContext: Sendable {
   let walk: RandomWalk?
   /// The saved positions of scans; nil for commands in the log.
   let bookmarks: ScanBookmarks?
+  /// This replica's knowledge of the use of keys; nil for commands in the log.
+  let use: KeyUse?
 
   init(
     scripts: CompiledScripts = CompiledScripts(), rights: Rights? = nil, walk: RandomWalk? = nil,
-    bookmarks: ScanBookmarks? = nil
+    bookmarks: ScanBookmarks? = nil, use: KeyUse? = nil
   ) {
-    (self.scripts, self.rights, self.walk, self.bookmarks) = (scripts, rights, walk, bookmarks)
+    (self.scripts, self.rights, self.walk, self.bookmarks, self.use) = (scripts, rights, walk, bookmarks, use)
   }
 
   /// The context outside of a machine, such as for reading the arguments of a command.
   static let standalone = CommandContext()
 
   /// Returns a context for reads that only this node runs, whose replies may depend on earlier reads.
-  func forReads() -> CommandContext {
+  func forReads(with use: KeyUse) -> CommandContext {
     CommandContext(
-      scripts: scripts, rights: rights, walk: RandomWalk(), bookmarks: ScanBookmarks())
+      scripts: scripts, rights: rights, walk: RandomWalk(), bookmarks: ScanBookmarks(), use: use)
   }
 
   /// Returns the context with a user's rights, or with all rights for nil.
   func limited(to rights: Rights?) -> CommandContext {
     guard rights !== self.rights else { return self }
-    return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks)
+    return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks, use: use)
   }
 }

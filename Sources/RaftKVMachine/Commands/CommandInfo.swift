@@ -37,6 +37,8 @@ public final class CommandInfo: Sendable {
   package let mayShareGroup: Bool
   /// Whether it only inspects keys. As in Redis, that doesn't save them from eviction.
   let isInspecting: Bool
+  /// Whether its reply, or that of a subcommand, comes from what only one node knows, which the log doesn't show it.
+  package let readsNodeState: Bool
   let replyLength: ReplyLength
   /// Whether it may write far more than its request holds, for example by copying a long value.
   package let mayAmplify: Bool
@@ -95,6 +97,7 @@ public final class CommandInfo: Sendable {
     mayShareGroup =
       keys.first > 0 && !isConnection && !isBlocking && subcommands.isEmpty && (isShort || !isWrite)
     isInspecting = Self.inspecting.contains(name)
+    readsNodeState = ["object", "object|freq", "object|idletime"].contains(name)
     replyLength = ReplyLength(of: name)
     mayAmplify = isWrite && !Self.proportional.contains(name)
     let effects = KeyEffect.of(name, isWrite: isWrite)

@@ -35,7 +35,20 @@ package enum CommandInterpreter {
   /// Runs a command that has already been looked up.
   @inline(never)
   static func execute(_ call: CommandCall, on keyspace: inout Keyspace) -> Reply {
-    conclude(on: &keyspace) { keyspace throws(CommandError) in try run(call, on: &keyspace) { _ in } }
+    conclude(on: &keyspace) { keyspace throws(CommandError) in
+      if keyspace.namespaces.hasSettings { try admit(call, on: &keyspace) }
+      return try run(call, on: &keyspace) { _ in }
+    }
+  }
+
+  /// Applies the limits of a command's namespace. A transaction has checked for room as a whole.
+  @inline(never)
+  private static func admit(_ call: CommandCall, on keyspace: inout Keyspace) throws(CommandError) {
+    guard !keyspace.meter.hasRefused else { return }
+    keyspace.enter(call.namespace)
+    if !keyspace.isInTransaction {
+      try call.info.checkRoom(for: call.arguments, in: call.namespace, of: &keyspace)
+    }
   }
 
   /// Keeps the changes of a command, or undoes them if it fails.
@@ -81,7 +94,7 @@ package enum CommandInterpreter {
     guard info.accepts(argumentCount: count, by: call.rules) else { throw call.wrongArity }
     try check(&keyspace)
     keyspace.command = info.name
-    keyspace.touched.isInspecting = info.isInspecting
+    keyspace.touched.beginCommand(isInspecting: info.isInspecting)
     guard case .none = keyspace.history.trail else { return try trace(call, body, on: &keyspace) }
     return try body(call, &keyspace)
   }

@@ -7,6 +7,8 @@ extension FeatureLevel {
   @inlinable package static var ofKeyEffects: UInt8 { 8 }
   /// The level from which a pipeline can have the mark ``RunMarks/resumable``.
   @inlinable package static var ofBackpressure: UInt8 { 9 }
+  /// The level from which namespaces can have their own settings.
+  package static var ofNamespaceSettings: UInt8 { 10 }
 
   /// The commands that a log may contain below the highest level, by the level that they need. When you raise
   /// ``highest``, add the commands of the level before it.

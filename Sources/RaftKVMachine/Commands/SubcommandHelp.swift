@@ -6,11 +6,14 @@ package enum SubcommandHelp {
   }
 
   /// Returns the reply to the subcommand HELP of a command.
-  package static func reply(for info: CommandInfo) -> Reply {
+  package static func reply(for info: CommandInfo) -> Reply { reply(for: info, by: .latest) }
+
+  private static func reply(for info: CommandInfo, by rules: Rules) -> Reply {
     var lines = ["\(info.name.uppercased()) has these subcommands. Brackets are optional, and + repeats."]
     for part in info.subcommands {
       guard let (syntax, summary) = synopsis(of: part) else { continue }
-      lines += ["\(part.name.dropFirst(info.name.count + 1).uppercased())\(syntax)", "    \(summary)."]
+      let purpose = (rules.isolatesNamespaces ? nil : FormerHelp.summary(of: part.name)) ?? summary
+      lines += ["\(part.name.dropFirst(info.name.count + 1).uppercased())\(syntax)", "    \(purpose)."]
     }
     return .array(lines.map { .status($0) })
   }
@@ -36,7 +39,7 @@ package enum SubcommandHelp {
       guard help.accepts(argumentCount: call.count) else { throw .arity(help.name) }
       guard call.rules.hasOwnHelp else { return .array(FormerHelp.lines.map { .status($0) }) }
       try store.meter.charge(WorkMeter.lookupUnits * call.info.subcommands.count)
-      return reply(for: call.info)
+      return reply(for: call.info, by: call.rules)
     }
   }
 
@@ -72,8 +75,8 @@ package enum SubcommandHelp {
     usage key [SAMPLES count]: Estimates the bytes of a key with its value
     object
     encoding key: Names the form of the value, such as int, listpack or hashtable
-    freq key: Fails, because the data doesn't record how often a key is read
-    idletime key: Gives 0, because the data doesn't record when a key was read
+    freq key: Gives the logarithmic count of a key's uses, under an LFU policy
+    idletime key: Gives the seconds since a key's last use under an LRU policy, and otherwise 0
     refcount key: Gives 2147483647 for the integers from 0 to 9999, and 1 for any other value
     script
     exists sha1+: Tests for stored scripts

@@ -10,6 +10,8 @@ struct CollectionGarbage: Sendable {
   private var mayExist = true
   /// Whether reclaiming has work left, as far as this node has seen. No result of an entry depends on it.
   private(set) var isPending = false
+  /// The same for some namespaces, each with the last of its collections in the order of reclaiming.
+  private(set) var owners: [(namespace: Bytes, id: UInt64)] = []
 
   private static func key(of id: UInt64, in namespace: Bytes) -> Bytes {
     var key = StoredTable.garbage.prefix
@@ -27,8 +29,7 @@ struct CollectionGarbage: Sendable {
   /// Marks the members of a collection for removal.
   mutating func add(_ id: UInt64, of namespace: Bytes, in backend: inout NodeBackend) {
     backend.put([], for: Self.key(of: id, in: namespace))
-    mayExist = true
-    isPending = true
+    note(id, of: namespace)
   }
 
   /// Marks all members in a namespace for removal. Later collections have higher numbers, and aren't
@@ -37,8 +38,7 @@ struct CollectionGarbage: Sendable {
     let latest = backend.number(at: StoredTable.latestCollection.prefix)
     guard latest > 0 else { return }
     backend.put([1], for: Self.key(of: latest, in: namespace))
-    mayExist = true
-    isPending = true
+    note(latest, of: namespace)
   }
 
   /// Returns the first records of the table.
@@ -63,39 +63,72 @@ struct CollectionGarbage: Sendable {
   ///
   /// - Returns: The number and size of the removed records.
   @discardableResult
-  mutating func reclaim(limit: Int, in backend: inout NodeBackend, _ counts: inout KeyspaceCounts) -> (
-    members: Int, bytes: Int
-  ) {
-    var removed = (members: 0, bytes: 0)
-    guard mayExist else { return removed }
+  mutating func reclaim(
+    limit: Int, in backend: inout NodeBackend, _ counts: inout KeyspaceCounts,
+    _ namespaces: inout NamespaceTable
+  ) -> (members: Int, bytes: Int) {
+    guard mayExist else { return (0, 0) }
     // Finding the members of a collection takes as long as removing several of them.
     let marks = marks(limit: limit / 4, in: backend)
     if marks.isEmpty { mayExist = false }
-    var left = limit
-    for mark in marks {
-      guard let (id, namespace) = Self.split(mark.key) else { break }
-      let lower = StoredCollection.prefix(of: mark.isAllBefore ? 0 : id, in: namespace)
-      let upper = StoredCollection.prefix(of: id, in: namespace).afterAllWithPrefix
-      var (keys, bytes) = ([Bytes](), 0)
-      backend.scan(from: lower, to: upper, upTo: 0) { key, value in
-        keys.append(key)
-        bytes += key.count + value.total
-        // A database loads each value that the scan passes, so a long one counts as many members.
-        left -= 1 + (key.count + value.total) / 4_096
-        return left > 0
-      }
-      // Only an unfinished collection is scanned again.
-      if left > 0 {
-        for key in keys { backend.delete(key) }
-      } else {
-        backend.delete(first: keys, from: lower)
-      }
-      counts.change(bytes: -bytes)
-      removed = (removed.members + keys.count, removed.bytes + bytes)
-      guard left > 0 else { break }
-      backend.delete(mark.key)
+    var work = Work(left: limit)
+    for mark in marks where work.left > 0 { reclaim(mark, &work, in: &backend, &counts, &namespaces) }
+    isPending = work.left <= 0 || marks.count >= max(limit / 4, 1)
+    if !isPending, !owners.isEmpty { owners = [] }
+    return (work.members, work.bytes)
+  }
+
+  /// Removes members of one collection, ahead of all others. Returns their number, and whether none is left.
+  mutating func reclaim(
+    _ id: UInt64, of namespace: Bytes, limit: Int, in backend: inout NodeBackend,
+    _ counts: inout KeyspaceCounts,
+    _ namespaces: inout NamespaceTable
+  ) -> (members: Int, isDone: Bool) {
+    let key = Self.key(of: id, in: namespace)
+    guard let value = backend.get(key) else { return (0, true) }
+    var work = Work(left: limit)
+    reclaim((key, !value.isEmpty), &work, in: &backend, &counts, &namespaces)
+    return (work.members, work.left > 0)
+  }
+
+  /// The number of members that may still go, and the number and size of the removed ones.
+  private struct Work {
+    var left: Int
+    var members = 0
+    var bytes = 0
+  }
+
+  private mutating func reclaim(
+    _ mark: (key: Bytes, isAllBefore: Bool), _ work: inout Work, in backend: inout NodeBackend,
+    _ counts: inout KeyspaceCounts, _ namespaces: inout NamespaceTable
+  ) {
+    guard let (id, namespace) = Self.split(mark.key) else { return }
+    let lower = StoredCollection.prefix(of: mark.isAllBefore ? 0 : id, in: namespace)
+    let upper = StoredCollection.prefix(of: id, in: namespace).afterAllWithPrefix
+    var (keys, bytes) = ([Bytes](), 0)
+    backend.scan(from: lower, to: upper, upTo: 0) { key, value in
+      keys.append(key)
+      bytes += key.count + value.total
+      namespaces.count(NamespaceUsage(memberBytes: -key.count - value.total), at: key)
+      // A database loads each value that the scan passes, so a long one counts as many members.
+      work.left -= 1 + (key.count + value.total) / 4_096
+      return work.left > 0
     }
-    isPending = left <= 0 || marks.count >= max(limit / 4, 1)
-    return removed
+    counts.change(bytes: -bytes)
+    (work.members, work.bytes) = (work.members + keys.count, work.bytes + bytes)
+    // Only an unfinished collection is scanned again.
+    guard work.left > 0 else { return backend.delete(first: keys, from: lower) }
+    for key in keys { backend.delete(key) }
+    backend.delete(mark.key)
+    owners.removeAll { $0.id == id && $0.namespace == namespace }
+  }
+
+  private mutating func note(_ id: UInt64, of namespace: Bytes) {
+    (mayExist, isPending) = (true, true)
+    guard let known = owners.firstIndex(where: { $0.namespace == namespace }) else {
+      if owners.count < 64 { owners.append((namespace, id)) }
+      return
+    }
+    owners[known].id = max(owners[known].id, id)
   }
 }

@@ -34,3 +34,8 @@ package struct Eviction: ByteCodable, Hashable {
     victims = try VictimList(from: &reader)
   }
 }
+
+/// The removal of keys from namespaces that exceed their own limits. The leader chooses them.
+package struct NamespaceEviction: Hashable, Sendable {
+  var victims: VictimList
+}

@@ -7,10 +7,15 @@ import struct RaftSystem.ByteFiller
 ///
 /// A key in ``StoredTable/expiries`` is the expiry (8 bytes, big-endian), followed by the stored key of the value
 /// without its group and table. The values are empty. If a field of a hash expires before its key, the index has
-/// that time instead.
+/// that time instead. After a flush, it also has ``StaleExpiries`` for a while.
 struct ExpiryIndex: Sendable {
   /// A lower bound for the next expiry. It only avoids scans, and doesn't affect when keys are removed.
   private var nothingExpiresBefore: UInt64 = 0
+  /// False only if there are no ``StaleExpiries``.
+  var mayBeStale = false
+
+  /// The lowest key that a record of a value can have.
+  static let start = StoredTable.expiries.prefix + [0]
 
   /// Returns the time under which the index lists a stored value, given its start; nil if it isn't listed.
   static func time(of record: Bytes) -> UInt64? { record.lend { RecordSummary($0).due } }
@@ -39,7 +44,7 @@ struct ExpiryIndex: Sendable {
 
   /// Visits the expiry and the stored key of each value, earliest first, until `visit` returns false.
   static func scan(
-    _ backend: NodeBackend, from lower: Bytes = StoredTable.expiries.prefix,
+    _ backend: NodeBackend, from lower: Bytes = ExpiryIndex.start,
     _ visit: (_ expiry: UInt64, _ stored: Bytes) -> Bool
   ) {
     let start = StoredTable.prefixBytes

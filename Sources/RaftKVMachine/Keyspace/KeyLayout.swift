@@ -41,6 +41,15 @@ public enum KeyLayout {
     return (lower, upper)
   }
 
+  /// Returns the same range in any table with one range per namespace.
+  static func range(of namespace: Bytes, in table: StoredTable) -> (lower: Bytes, upper: Bytes) {
+    var (lower, upper) = range(of: namespace)
+    (lower[StoredTable.prefixBytes - 1], upper[StoredTable.prefixBytes - 1]) = (
+      table.rawValue, table.rawValue
+    )
+    return (lower, upper)
+  }
+
   /// Returns the namespace and key of a stored key, or nil if it doesn't belong to user data.
   public static func split(_ stored: Bytes) -> (namespace: Bytes, key: Bytes)? {
     guard StoredTable(of: stored) == .values else { return nil }

@@ -1,36 +1,17 @@
 import RaftCore
 import Synchronization
 
-/// The keys that one log entry or query has found. No result depends on them.
-///
-/// Counter-example to going by the words of a command: `SORT … BY` and scripts use keys that they don't name, and
-/// `XREADGROUP` is a write that leaves the version of its key as it is.
-struct TouchedKeys: Sendable {
-  private static var countMax: Int { 1 << 18 }
-
-  /// Whether the policy of eviction depends on use.
-  var isWanted = false
-  /// Whether the running command only inspects keys.
-  var isInspecting = false
-  private(set) var digests: [UInt64] = []
-
-  @inline(__always)
-  mutating func note(_ key: some ByteString, in namespace: Bytes) {
-    if isWanted, !isInspecting { key.lend { add($0, in: namespace) } }
-  }
-
-  @inline(never)
-  private mutating func add(_ key: BorrowedBytes, in namespace: Bytes) {
-    if digests.count < Self.countMax { digests.append(KeyRecency.digest(of: key, in: namespace)) }
-  }
-}
-
 /// A replica's knowledge of the use of keys. It sees the uses in log entries by itself, and nodes tell each other about
 /// those in queries. Long queries run on other threads.
+///
+/// A read adds to a key's number of uses only when its report comes out of the log, even at the node that has served it.
+/// Otherwise, that node would count it twice.
 package final class KeyUse: Sendable {
   private struct State {
     var recency = KeyRecency()
-    var unreported: Set<UInt64> = []
+    /// The keys that were read since the last report, and how often.
+    var unreported: [UInt64] = []
+    var readCounts: [UInt64: UInt64] = [:]
     var wake: (@Sendable () -> Void)?
   }
 
@@ -39,19 +20,37 @@ package final class KeyUse: Sendable {
 
   private let state = Mutex(State())
 
+  /// Notes the first revision of a second.
+  func note(_ revision: UInt64, atSeconds seconds: UInt64) {
+    state.withLock { $0.recency.times.note(revision, at: seconds) }
+  }
+
   /// Notes uses that all replicas learn of from the log.
-  func note(logged digests: [UInt64], at revision: UInt64) {
-    guard !digests.isEmpty else { return }
-    state.withLock { for digest in digests { $0.recency.note(digest, at: revision) } }
+  ///
+  /// - Parameter counts: Whether any policy depends on the number of uses.
+  func note(logged digests: [UInt64], at revision: UInt64, counts: Bool) {
+    state.withLock { for digest in digests { $0.recency.note(digest, at: revision, adding: counts ? 1 : 0) } }
+  }
+
+  /// Does the same for the words of ``CountedUse``s.
+  func note(counted words: [UInt64], at revision: UInt64) {
+    state.withLock {
+      for use in words.lazy.map(CountedUse.init) {
+        $0.recency.note(use.digest, at: revision, adding: use.count)
+      }
+    }
   }
 
   /// Notes the uses in a query that has seen a revision.
   func note(read digests: [UInt64], after revision: UInt64) {
-    guard !digests.isEmpty else { return }
     let wake = state.withLock { state in
       for digest in digests {
-        state.recency.note(digest, at: revision &+ 1)
-        if state.unreported.count < Self.reportMax { state.unreported.insert(digest) }
+        let isReported = state.unreported.count < Self.reportMax
+        state.recency.note(digest, at: revision &+ 1, adding: isReported ? 0 : 1)
+        guard isReported else { continue }
+        let known = state.readCounts.count
+        state.readCounts[digest, default: 0] += 1
+        if state.readCounts.count > known { state.unreported.append(digest) }
       }
       return state.wake.take()
     }
@@ -59,12 +58,32 @@ package final class KeyUse: Sendable {
   }
 
   /// Returns the keys that queries have used since the last call. The next such query calls `wake`, on its own thread.
-  package func takeReads(thenCalling wake: @escaping @Sendable () -> Void) -> [UInt64] {
-    let digests = state.withLock { state in
+  ///
+  /// - Parameter counting: Whether to return the words for ``ReservedCall/counted(_:)`` instead of digests.
+  package func takeReads(counting: Bool = false, thenCalling wake: @escaping @Sendable () -> Void) -> [UInt64]
+  {
+    let (digests, readCounts) = state.withLock { state in
       state.wake = wake
-      return exchange(&state.unreported, with: [])
+      return (exchange(&state.unreported, with: []), exchange(&state.readCounts, with: [:]))
     }
-    return digests.sorted()
+    return counting ? digests.map { CountedUse($0, count: readCounts[$0] ?? 1).word } : digests
+  }
+
+  /// Returns a key's idle time, and its logarithmic counter as Redis has it.
+  ///
+  /// - Parameter version: The revision of its last write.
+  func statistics(of digest: UInt64, version: UInt64, in store: borrowing Keyspace) -> (
+    idleSeconds: UInt64, counter: UInt64
+  ) {
+    let (revision, now) = (store.revision, store.currentTime / 1_000)
+    return state.withLock { state in
+      let use = state.recency.use(of: digest)
+      let last = max(use.revision, version)
+      let idle = last > revision ? 0 : state.recency.times.seconds(since: last, at: now)
+      let counter =
+        CountedUse.firstCounter + CountedUse.steps(after: use.count + (state.readCounts[digest] ?? 0))
+      return (idle, counter - min(idle / 60, counter))
+    }
   }
 
   /// The revisions of all known uses. Counter-example to lending them under the lock: a search for victims waits for the

@@ -133,7 +133,7 @@ extension Keyspace {
     beginUndo()
     var former: Int?
     backend.exchange(value, for: stored) { former = $1 }
-    counts.change(bytes: value.count - (former ?? -stored.count))
+    count(memberBytes: value.count - (former ?? -stored.count), at: stored)
     try meter.charge(former ?? 0)
     try noteChange(of: stored, holding: value.count + (former ?? 0))
     tally.undoBytes &+= former ?? 0
@@ -149,7 +149,7 @@ extension Keyspace {
     try meter.charge(copying: units + stored.count + value.count)
     beginUndo()
     backend.put(value, for: stored, isAbsent: true)
-    counts.change(bytes: stored.count + value.count)
+    count(memberBytes: stored.count + value.count, at: stored)
     try noteChange(of: stored, holding: value.count)
   }
 
@@ -161,12 +161,19 @@ extension Keyspace {
     try meter.charge(WorkMeter.memberUnits + stored.count)
     beginUndo()
     guard let former = stored.lend({ backend.take($0) }) else { return nil }
-    counts.change(bytes: -stored.count - former.count)
+    count(memberBytes: -stored.count - former.count, at: stored)
     try meter.charge(former.count)
     try noteChange(of: stored, holding: former.count)
     tally.undoBytes &+= WorkMeter.recordBytes &+ stored.count &+ former.count
     tally.removedBytes &+= former.count
     return former
+  }
+
+  /// Counts a change in the size of a member's record.
+  @inline(__always)
+  mutating func count(memberBytes change: Int, at stored: some ByteString) {
+    counts.change(bytes: change)
+    namespaces.count(NamespaceUsage(memberBytes: change), at: stored)
   }
 
   private mutating func noteChange(of stored: some ByteString, holding bytes: Int) throws(CommandError) {
@@ -303,6 +310,7 @@ extension Keyspace {
   var hasGarbage: Bool { garbage.exists(in: backend) }
 
   /// Removes up to `limit` members of removed collections.
-  mutating func reclaimMembers(limit: Int) { garbage.reclaim(limit: limit, in: &backend, &counts) }
-
+  mutating func reclaimMembers(limit: Int) {
+    garbage.reclaim(limit: limit, in: &backend, &counts, &namespaces)
+  }
 }

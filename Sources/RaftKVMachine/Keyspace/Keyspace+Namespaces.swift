@@ -12,8 +12,7 @@ extension Keyspace {
   package func count(namespace: Bytes) -> Int { NamespaceCounts.count(of: namespace, in: backend) }
 
   /// The namespaces that have keys, in the order of their bytes.
-  package var namespaces: [Bytes] { NamespaceCounts.names(limit: .max, in: backend) }
-
+  package var namespaceNames: [Bytes] { NamespaceCounts.names(limit: .max, in: backend) }
 }
 
 // MARK: - Expiring
@@ -21,6 +20,25 @@ extension Keyspace {
 extension Keyspace {
   /// The earliest expiry of any key, even if it has already passed.
   package var nextExpiry: UInt64? { expiries.earliest(in: backend) }
+
+  /// Lists a stored key in the ``ExpiryIndex``. The caller counts the record.
+  @inline(__always)
+  mutating func index(_ stored: BorrowedBytes, at expiry: UInt64) {
+    if expiries.mayBeStale { takeOverStaleExpiry(expiry, of: stored) }
+    expiries.add(stored, at: expiry, in: &backend)
+  }
+
+  /// An import after a flush gives the same keys the same expiries, whose records would then count twice.
+  @inline(never)
+  private mutating func takeOverStaleExpiry(_ expiry: UInt64, of stored: BorrowedBytes) {
+    guard backend.size(of: ExpiryIndex.key(at: expiry, of: stored.array)) != nil else { return }
+    counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored)
+  }
+
+  mutating func remove(staleExpiry expiry: UInt64, of stored: Bytes) {
+    ExpiryIndex.remove(stored, at: expiry, in: &backend)
+    counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored)
+  }
 
   /// Moves the expiry of a stored key that is no collection. Its version stays, and no event reports the change.
   mutating func postponeExpiry(of stored: Bytes, by delay: UInt64) {
@@ -31,7 +49,7 @@ extension Keyspace {
     backend.put(header.record(with: record[header.length...]).array, for: stored)
     stored.lend {
       ExpiryIndex.remove($0, at: old, in: &backend)
-      expiries.add($0, at: new, in: &backend)
+      index($0, at: new)
     }
   }
 
@@ -46,7 +64,7 @@ extension Keyspace {
       let found = backend.part(StoredValue.headRange, of: stored)?.bytes ?? []
       guard ExpiryIndex.time(of: found) == expiry, let (namespace, key) = KeyLayout.split(stored) else {
         // The key is absent, or has a different expiry.
-        ExpiryIndex.remove(stored, at: expiry, in: &backend)
+        remove(staleExpiry: expiry, of: stored)
         continue
       }
       if live(found) == nil {
@@ -81,20 +99,25 @@ extension Keyspace {
 
   /// Removes all keys of `namespace`.
   ///
-  /// - Complexity: O(log n) if no other namespace has keys; otherwise, at most O(keys of the namespace).
+  /// - Complexity: O(log n). It is O(keys of the namespace) below feature level 10, and for a large named namespace without a
+  ///   measured ``NamespaceRecord``.
   mutating func empty(_ namespace: Bytes) {
     let count = count(namespace: namespace)
     if count > Self.removedSingly, NamespaceCounts.names(limit: 2, in: backend).count == 1 {
       return emptyAll(noting: namespace)
     }
     let range = KeyLayout.range(of: namespace)
-    if rules.notesRemovals {
-      RemovedKeys.note(from: range.lower, to: range.upper, at: revision, in: &backend)
-    }
+    noteRemovals(from: range.lower, to: range.upper, in: namespace)
     if count > Self.removedSingly {
+      let recorded = namespaces[namespace].flatMap { $0.isMeasured ? $0.usage.valueBytes : nil }
       let bytes =
-        counts.bytes(of: namespace, keys: count) ?? counts.measure(namespace, keys: count, in: backend)
-      counts.indexBytes &-= ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
+        counts.bytes(of: namespace, keys: count) ?? recorded
+        ?? counts.measure(namespace, keys: count, in: backend)
+      if rules.isolatesNamespaces {
+        StaleExpiries.add(namespace, to: &self)
+      } else {
+        counts.indexBytes &-= ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
+      }
       backend.delete(from: range.lower, to: range.upper)
       counts.clear(namespace, keys: count, bytes: bytes)
     } else {
@@ -116,6 +139,7 @@ extension Keyspace {
       counts.indexBytes &-= indexBytes
     }
     garbage.addAll(of: namespace, in: &backend)
+    namespaces.clearValues(of: namespace)
     NamespaceCounts.set(0, of: namespace, in: &backend)
     if count > 0 { counts.indexBytes &-= NamespaceCounts.recordBytes(of: namespace) }
     note(.cleared, namespace, Bytes())
@@ -123,14 +147,19 @@ extension Keyspace {
 
   /// Removes all keys of all namespaces.
   mutating func emptyAll(noting namespace: Bytes? = nil) {
-    if rules.notesRemovals {
-      RemovedKeys.note(
-        from: StoredTable.values.prefix, to: StoredTable.values.end, at: revision, in: &backend)
-    }
+    noteRemovals(from: StoredTable.values.prefix, to: StoredTable.values.end, in: namespace)
     backend.delete(from: StoredTable.values.prefix, to: StoredTable.keyCounts.end)
     backend.delete(from: StoredTable.members.prefix, to: StoredTable.latestCollection.end)
     counts.clear()
+    namespaces.clearAll()
     note(.cleared, namespace, Bytes())
+  }
+
+  /// Notes for WATCH that a range is about to be removed, whose keys are those of one namespace, or of any if it's nil.
+  private mutating func noteRemovals(from lower: Bytes, to upper: Bytes, in namespace: Bytes?) {
+    guard rules.notesRemovals else { return }
+    RemovedKeys.note(
+      from: lower, to: upper, of: rules.isolatesNamespaces ? namespace : nil, at: revision, in: &backend)
   }
 }
 
@@ -177,12 +206,19 @@ extension Keyspace {
   package var countedBytes: Int { counts.totalBytes }
 
   package var figures: KeyspaceFigures {
-    let databases = (0..<Databases.count).compactMap { number -> KeyspaceFigures.Database? in
+    var databases = (0..<Databases.count).compactMap { number -> KeyspaceFigures.Database? in
       let keys = Databases.namespace(of: number).map { count(namespace: $0) } ?? 0
       return keys == 0 ? nil : .init(number: number, keys: keys, expiring: counts.expiring[number])
     }
+    for record in namespaces.records where record.usage.valueBytes > 0 {
+      guard let number = Databases.number(of: record.name, among: databaseCount), number >= Databases.count
+      else { continue }
+      databases.append(
+        .init(number: number, keys: count(namespace: record.name), expiring: record.usage.expiring))
+    }
     return KeyspaceFigures(
-      databases: databases, expired: counts.expired, changes: counts.changes, keys: counts.keys,
-      evicted: counts.evicted, settings: StoredSettings.read(from: backend))
+      databases: databases.sorted { $0.number < $1.number }, expired: counts.expired, changes: counts.changes,
+      keys: counts.keys, evicted: counts.evicted, settings: StoredSettings.read(from: backend),
+      namespaces: namespaces.records, activity: activity)
   }
 }

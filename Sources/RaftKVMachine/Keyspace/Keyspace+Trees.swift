@@ -69,8 +69,10 @@ extension Keyspace {
     let isSpare = page.number == spareLeaf.number
     if isSpare { spareLeaf.bytes = [] }
     defer { if isSpare { spareLeaf.bytes = page.bytes } }
-    collection.lendStored(page: page.number) { backend.splice(&page.bytes, at: $0, range, size: size, fill) }
-    counts.change(bytes: size - range.count)
+    collection.lendStored(page: page.number) {
+      backend.splice(&page.bytes, at: $0, range, size: size, fill)
+      count(memberBytes: size - range.count, at: $0)
+    }
   }
 
   /// Gives a page new bytes.

@@ -39,6 +39,10 @@ package struct Keyspace: Sendable {
   var storedBytes = 0
   /// The statistics about the data.
   var counts = KeyspaceCounts()
+  /// The settings and sizes of namespaces, and the slot of the one whose limits ``meter`` has taken last.
+  var namespaces = NamespaceTable()
+  var meteredSlot: Int?
+  var activity = NamespaceActivity()
   var deeds = Deeds()
   var replyArrays = ReplyArrays()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
@@ -60,11 +64,14 @@ package struct Keyspace: Sendable {
   var isFull = false
   /// The keys that the current log entry or query has used.
   var touched = TouchedKeys()
-  /// The revision after which no key was given an expiry. It only avoids searches for keys to evict.
+  /// The revision after which no key under the cluster's policy was given an expiry. It only avoids searches for keys to evict.
   var latestVolatileRevision: UInt64 = 0
-  private var isInTransaction = false
+  /// Whether the commands are those of a transaction.
+  var isInTransaction = false
+  /// Whether none of the running transaction's namespaces was full when it began. It then runs to its end, as in Redis.
+  var hadRoomForTransaction = false
   /// The position before the running command of a transaction.
-  private var commandStart = UndoLog.Mark()
+  var commandStart = UndoLog.Mark()
 
   /// The counts of a log entry that its results may depend on, unlike the units of its work.
   struct Tally: Sendable {
@@ -307,14 +314,21 @@ extension Keyspace {
     }
     let (wasExpired, oldDue) = (old?.header?.isExpired(at: time), old?.due)
     if wasExpired == true { note(.expired, of: stored, nameBytes: nameBytes) }
-    if new.header?.expiry != nil { latestVolatileRevision = revision }
+    let hasOwnPolicy = namespaces.count(
+      .of(stored, new, recordBytes: record.count) - .of(stored, old, recordBytes: oldBytes), at: stored)
+    if new.header?.expiry != nil, !hasOwnPolicy { latestVolatileRevision = revision }
     if oldDue != new.due {
       if let oldDue { ExpiryIndex.remove(stored, at: oldDue, in: &backend) }
-      if let due = new.due { expiries.add(stored, at: due, in: &backend) }
+      if let due = new.due { index(stored, at: due) }
       if oldDue == nil { counts.indexBytes &+= ExpiryIndex.recordBytes(of: stored) }
       if new.due == nil { counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored) }
     }
-    if old == nil { NamespaceCounts.add(1, to: namespace, in: &backend, &counts) }
+    if old == nil {
+      let count = NamespaceCounts.add(1, to: namespace, in: &backend, &counts)
+      if rules.isolatesNamespaces { namespaces.note(keys: count, in: namespace) }
+    } else if touched.policy.followsFrequency {
+      touched.note(stored.part(from: stored.count - keyBytes), in: namespace)
+    }
     let isNew = wasExpired ?? true
     if new.header?.isPaged == true {
       let record = eventRecord(ofPaged: record.array, in: namespace)
@@ -359,106 +373,9 @@ extension Keyspace {
       garbage.add(id, of: namespace, in: &backend)
     }
     counts.remove(stored, total, expires: old.header?.expiry != nil, in: namespace)
+    namespaces.count(NamespaceUsage() - .of(stored, old, recordBytes: total), at: stored)
     NamespaceCounts.add(-1, to: namespace, in: &backend, &counts)
     let wasThere = old.header?.isExpired(at: time) == false
     note(wasThere ? .deleted : .expired, of: stored, nameBytes: namespace.count + keyBytes)
-  }
-}
-
-// MARK: - Undoing
-
-extension Keyspace {
-  /// Starts to apply changes immediately, and to record them so that they can be undone if the command is
-  /// rejected. For a script, this includes the changes of all its commands.
-  mutating func beginUndo() {
-    guard !backend.undoLog.isOpen else { return }
-    backend.undoLog.open(in: surroundings)
-    history.hold()
-    messages.hold()
-  }
-
-  private mutating func releaseEvents() {
-    history.release()
-    messages.release()
-  }
-
-  /// Starts a transaction. Until it ends, its commands can be undone.
-  mutating func beginTransaction() {
-    beginUndo()
-    isInTransaction = true
-    markCommandStart()
-  }
-
-  /// Starts a command that can fail after it has changed something. In a transaction, that undoes only this command.
-  mutating func beginCommand() { if isInTransaction { markCommandStart() } }
-
-  @inline(never)
-  private mutating func markCommandStart() { commandStart = mark }
-
-  /// Makes all changes of the transaction permanent, or undoes them.
-  mutating func endTransaction(isKept: Bool) {
-    isInTransaction = false
-    if isKept { commit() } else { rollBack() }
-  }
-
-  /// The current position among the changes that can be undone.
-  var mark: UndoLog.Mark {
-    mutating get { backend.undoLog.mark(in: surroundings) }
-  }
-
-  private var surroundings: UndoLog.Surroundings {
-    UndoLog.Surroundings(counts: counts, changes: history.end, messages: messages.end, deeds: deeds.count)
-  }
-
-  /// Undoes all changes since a position, because a command of the script was rejected. The script continues.
-  mutating func goBack(to mark: UndoLog.Mark) {
-    forgetChanges()
-    if backend.undoLog.hasChanges(since: mark) { undo(to: mark) }
-  }
-
-  /// Events are undone too. Counter-example to leaving them: a message is delivered, although the rest of its
-  /// transaction was undone.
-  private mutating func undo(to mark: UndoLog.Mark) {
-    backend.undo(to: mark)
-    counts = mark.surroundings.counts
-    history.takeBack(to: mark.surroundings.changes)
-    messages.takeBack(to: mark.surroundings.messages)
-    deeds.takeBack(to: mark.surroundings.deeds)
-  }
-
-  /// The data that the current command has written, less the members that it has removed.
-  ///
-  /// A value that it has replaced isn't subtracted. Otherwise, a hundred clients that copy a long value over the same key would
-  /// fill the log ahead of all other writes.
-  var createdBytes: Int {
-    mutating get { meter.heldBytes &- (rules.countsNetGrowth ? tally.undoBytes &+ tally.removedBytes : 0) }
-  }
-
-  /// Charges for the old value of a key, which is kept in case the change is undone.
-  mutating func chargeForUndo(_ namespace: Bytes, _ key: some ByteString) throws(CommandError) {
-    guard backend.undoLog.isOpen else { return }
-    if !rules.undoesCheaply { try meter.charge(WorkMeter.lookupUnits) }
-    var count: Int?
-    seek(namespace, key, upTo: 0) { count = $1 }
-    guard let count else { return }
-    try meter.charge(count)
-    try meter.hold(count)
-    tally.undoBytes &+= count
-  }
-
-  /// Removes keys one by one, because each removal may have to be undone.
-  private mutating func removeAll(in namespace: Bytes?) throws(CommandError) {
-    let names =
-      namespace.map { [$0] }
-      ?? NamespaceCounts.names(limit: meter.unitsLeft / WorkMeter.visitUnits + 1, in: backend)
-    try meter.charge(names.count * WorkMeter.visitUnits)
-    for namespace in names {
-      var keys: [Bytes] = []
-      try scanKeys(namespace: namespace) { key, _, _ in
-        keys.append(key)
-        return true
-      }
-      for key in keys { try remove(namespace: namespace, key: key) }
-    }
   }
 }

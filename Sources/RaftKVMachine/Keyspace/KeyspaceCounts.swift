@@ -140,7 +140,7 @@ extension KeyspaceCounts {
   /// Returns the ``indexBytes`` by reading the indexes. Up to version 0.5, they weren't counted.
   static func measureIndexes(in backend: NodeBackend) -> Int {
     var bytes = 0
-    backend.scan(from: StoredTable.expiries.prefix, to: StoredTable.keyCounts.end, upTo: 0) { key, value in
+    backend.scan(from: ExpiryIndex.start, to: StoredTable.keyCounts.end, upTo: 0) { key, value in
       bytes += key.count + value.total
       return true
     }
@@ -217,6 +217,7 @@ extension KeyspaceCounts {
       }
     }
     guard budget > 0 else { return nil }
+    if backend.size(of: StaleExpiries.key) != nil { counts.indexBytes = Self.measureIndexes(in: backend) }
     self = counts
   }
 
@@ -266,4 +267,13 @@ public struct KeyspaceFigures: Hashable, Sendable {
   public var evicted: UInt64 = 0
   /// The settings of the cluster.
   package var settings = ClusterSettings()
+  /// The namespaces with settings, and some others whose size is known.
+  package var namespaces: [NamespaceRecord] = []
+  package var activity = NamespaceActivity()
+
+  /// The figures of a node that has no data yet.
+  package static var unknown: Self { Self() }
+
+  /// Returns the record of a namespace, if it has one.
+  package func record(of namespace: Bytes) -> NamespaceRecord? { namespaces.first { $0.name == namespace } }
 }

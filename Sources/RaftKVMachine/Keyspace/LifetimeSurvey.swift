@@ -35,7 +35,12 @@ package struct LifetimeSurvey: Sendable {
         return false
       }
       (budget, visited) = (budget - stored.count - 256, visited + 1)
-      if let name = KeyLayout.splitNamespace(stored), let database = Databases.number(of: name.namespace) {
+      if let name = KeyLayout.splitNamespace(stored),
+        let database = Databases.number(of: name.namespace, among: Databases.countMax)
+      {
+        if database >= sums.count {
+          sums += repeatElement((milliseconds: 0.0, keys: 0.0), count: database + 1 - sums.count)
+        }
         sums[database].milliseconds += Double(expiry - start)
         sums[database].keys += 1
       }

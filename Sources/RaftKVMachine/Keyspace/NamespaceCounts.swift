@@ -22,18 +22,21 @@ enum NamespaceCounts {
   /// Returns the size of a namespace's record.
   static func recordBytes(of namespace: Bytes) -> Int { StoredTable.prefixBytes + namespace.count + 8 }
 
+  /// Changes the number of keys, and returns the new one.
+  @discardableResult
   static func add(
     _ change: Int, to namespace: Bytes, in backend: inout NodeBackend, _ counts: inout KeyspaceCounts
-  ) {
+  ) -> Int {
+    var count = change
     StoredTable.keyCounts.lendKey(upTo: namespace.count) {
       $0.append(string: namespace)
     } to: { key in
-      var count = change
       backend.seek(key) { if $1 == 8 { count += Int(truncatingIfNeeded: $0.littleEndian(at: 0)) } }
       set(count, at: key, in: &backend)
       if count == change { counts.indexBytes &+= recordBytes(of: namespace) }
       if count <= 0 { counts.indexBytes &-= recordBytes(of: namespace) }
     }
+    return count
   }
 
   private static func set(_ count: Int, at key: BorrowedBytes, in backend: inout NodeBackend) {

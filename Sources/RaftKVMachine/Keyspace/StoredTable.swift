@@ -38,6 +38,8 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case settings = 13
   /// The traces of removed keys, for WATCH. See ``RemovedKeys``.
   case removals = 14
+  /// The settings and the size of some namespaces. See ``NamespaceRecord``.
+  case namespaces = 15
 
   /// The length of the group and the table number in bytes.
   static var prefixBytes: Int { 5 }

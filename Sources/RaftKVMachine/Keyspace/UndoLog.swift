@@ -18,6 +18,8 @@ struct UndoLog: Sendable {
     var (changes, messages) = (0, 0)
     /// The number of ``Deeds``.
     var deeds = 0
+    /// The ``NamespaceTable/mark()``.
+    var usage = 0
   }
 
   /// A position in the log.

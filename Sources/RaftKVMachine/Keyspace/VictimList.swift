@@ -29,7 +29,7 @@ struct VictimList: ByteCodable, Hashable, Sequence {
     }
   }
 
-  private var count = 0
+  private(set) var count = 0
   private var bytes: Bytes = []
 
   init(_ keys: [WatchedKey] = []) {

@@ -35,6 +35,8 @@ struct VictimPool {
   private var offered = 0
 
   var count: Int { candidates.count }
+  /// The memory that it holds, in candidates. Those that have gone still count.
+  var size: Int { load.count + names.count / 64 }
   var isFull: Bool { load.percent >= 100 }
 
   mutating func add(_ stored: Bytes, rank: UInt64, header: StoredValue.Header, valueBytes: Int) {
@@ -73,16 +75,17 @@ struct VictimPool {
   ///
   /// They stay in the pool until they are gone. Counter-example to dropping them: their eviction is overtaken, and the
   /// next one takes younger keys.
-  mutating func victims(freeing bytes: Int, _ ranking: inout VictimRanking, in store: borrowing Keyspace)
-    -> VictimList
-  {
+  ///
+  /// - Parameter average: The size that evicting a key frees on average.
+  mutating func victims(
+    freeing bytes: Int, average: Int, _ ranking: inout VictimRanking, in store: borrowing Keyspace
+  ) -> VictimList {
     // Victims go in order, so the last one tells about all.
     if let last = candidates.prefix(offered).last, store.backend.size(of: names[last.name]) == nil {
       candidates = candidates.dropFirst(offered)
     }
     offered = 0
     var (victims, freed, nameBytes, stored) = (VictimList(), 0, 0, Bytes())
-    let average = store.averageKeyBytes
     for place in candidates.indices.prefix(Self.victimsMax) {
       guard freed < bytes, nameBytes < Self.nameBytesMax else { break }
       let candidate = candidates[place]

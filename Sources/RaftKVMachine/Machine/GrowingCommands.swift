@@ -2,14 +2,6 @@ import RaftCore
 
 // The commands that can make the data grow. A node rejects them once its data has reached the limit.
 
-extension CommandInfo {
-  /// Whether the command, or the subcommand in a request, can make the data grow.
-  func mayGrowData(with request: Words) -> Bool { mayGrowData || part(for: request).mayGrowData }
-
-  /// Whether a full node rejects a request for this command without running it.
-  package func addsData(with request: Words) -> Bool { mayGrowData(with: request) && !isScript }
-}
-
 extension KeyValueCall {
   /// Whether it runs a command that can make the data grow, and that meets a condition.
   fileprivate func mayGrowData(where isCounted: (CommandInfo) -> Bool) -> Bool {
@@ -18,6 +10,15 @@ extension KeyValueCall {
         ?? false
     }
     return info.mayGrowData(with: arguments) && isCounted(info)
+  }
+
+  /// Throws if the call, which may be a bundle, adds data to a namespace that rejects that.
+  func checkRoom(in keyspace: inout Keyspace) throws(CommandError) {
+    if let info { return try info.checkRoom(for: arguments, in: namespace, of: &keyspace) }
+    guard let bundle = CallBundle(self) else { return }
+    for member in bundle.calls {
+      try member.info?.checkRoom(for: member.arguments, in: member.namespace, of: &keyspace)
+    }
   }
 }
 
@@ -49,7 +50,7 @@ extension KeyValueCommand {
 extension KeyChange {
   /// Counter-example to counting every write: on a full node, the holder of a lock can neither renew it nor fence a
   /// deletion, so the worker that would make room loses its lock.
-  fileprivate var mayGrowData: Bool {
+  var mayGrowData: Bool {
     // The expected value null also matches an absent key.
     let isPresent = condition.value.map { $0 != Bytes("null".utf8) } ?? false
     return switch action {

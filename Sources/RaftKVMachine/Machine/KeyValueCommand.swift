@@ -168,7 +168,7 @@ public enum KeyValueCommand: ByteCodable, Hashable {
 public enum KeyValueOutcome: ByteCodable, Hashable {
   /// The command ran.
   case done
-  /// The commands ran, with these replies.
+  /// The commands ran, with these replies. A put or a change has one error instead if its namespace has reached its own limit.
   case replies([Reply])
   /// A watched key has changed, so nothing ran.
   case changed

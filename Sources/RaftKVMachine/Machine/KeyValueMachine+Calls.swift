@@ -11,11 +11,21 @@ extension KeyValueMachine {
     switch keyspace.rules.hasReservedCalls ? RunForm(calls) : .commands(from: 0, []) {
     // Nodes evict by themselves, without a user.
     case .reserved(.evict(let eviction)): return keyspace.evict(eviction) ? .done : .changed
-    case .reserved(.used(let digests)):
-      use.note(logged: digests, at: keyspace.revision)
+    case .reserved(.evictFromNamespaces(let eviction)) where keyspace.rules.isolatesNamespaces:
+      keyspace.evict(fromNamespaces: eviction.victims)
       return .done
-    case .reserved(.start(let changes)) where keyspace.rules.hasFirstSettings && rights == nil:
+    case .reserved(.used(let digests)):
+      use.note(logged: digests, at: keyspace.revision, counts: countsUses)
+      return .done
+    case .reserved(.counted(let words)) where keyspace.rules.isolatesNamespaces:
+      use.note(counted: words, at: keyspace.revision)
+      return .done
+    case .reserved(.start(let changes))
+    where keyspace.rules.hasFirstSettings && rights == nil
+      && ReservedCall(calls[0], by: keyspace.rules) != nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
+    case .reserved(.configure(let changes)) where keyspace.rules.isolatesNamespaces:
+      return .replies([change(namespaces: changes, with: rights)])
     case .reserved(.query(let read)) where keyspace.rules.sharesGroups:
       return perform(read, with: rights)
     case .reserved(.limitMemory(let bytes)) where keyspace.rules.hasBackpressure:
@@ -79,6 +89,10 @@ extension KeyValueMachine {
       }
     }
     if marks.contains(.transaction) {
+      // One reply more than there are calls tells the connection that none has run.
+      if let full = refusalOfData(by: calls[first...]) {
+        return .replies(Array(repeating: .error(full.text), count: calls.count - first + 1))
+      }
       let denial = transact(&cursor, upTo: calls.count)
       if let refusal = keyspace.meter.refusal { return .replies([.error(refusal.text)]) }
       if let denial {
@@ -110,8 +124,9 @@ extension KeyValueMachine {
     if isResumable { keyspace.backend.store.warm(cursor.calls, at: 0) }
     while !cursor.isOver {
       if keyspace.rules.sharesGroups, let members = cursor.beginTransaction() {
-        let denial = transact(&cursor, upTo: members.upperBound)
-        if let error = keyspace.meter.refusal ?? denial.map({ CommandError($0.text) }) {
+        let full = refusalOfData(by: cursor.calls[members])
+        let denial = full == nil ? transact(&cursor, upTo: members.upperBound) : nil
+        if let error = keyspace.meter.refusal ?? full ?? denial.map({ CommandError($0.text) }) {
           cursor.refuse(members, with: error)
         }
       } else {
@@ -136,6 +151,19 @@ extension KeyValueMachine {
     }
   }
 
+  /// Returns the error for a transaction that adds data to a full namespace. Rejecting only that command would run the others.
+  @inline(__always)
+  private mutating func refusalOfData(by calls: @autoclosure () -> ArraySlice<KeyValueCall>) -> CommandError?
+  {
+    guard keyspace.namespaces.hasSettings, !keyspace.meter.hasRefused else { return nil }
+    do throws(CommandError) {
+      for call in calls() { try call.checkRoom(in: &keyspace) }
+      return nil
+    } catch {
+      return error
+    }
+  }
+
   /// Runs all calls before a position, or none if they exceed a limit. From level 8 on, a denial also undoes all, and is
   /// returned. Other errors undo only their own command, as in Redis.
   ///
@@ -145,7 +173,10 @@ extension KeyValueMachine {
     let formerSettings = settings
     let firstCall = keyspace.history.trail?.calls.count ?? 0
     var denial: Denial?
-    keyspace.beginTransaction()
+    let hasRoom =
+      !keyspace.namespaces.hasSettings
+      || !cursor.calls[cursor.position..<end].contains { keyspace.isFull($0.namespace) }
+    keyspace.beginTransaction(hasRoom: hasRoom)
     while cursor.position < end, !keyspace.meter.hasRefused, denial == nil {
       if let found = executeNext(of: &cursor, isInTransaction: true), keyspace.rules.sharesGroups {
         denial = found
@@ -179,8 +210,9 @@ extension KeyValueMachine {
   /// Runs a call whose name isn't that of a command, or one of a bundle.
   @inline(never)
   private mutating func execute(other call: KeyValueCall, in context: CommandContext) -> Reply {
-    if keyspace.rules.hasReservedCalls, case .set(let changes) = ReservedCall(call) {
-      return change(settings: changes)
+    if case .set(let changes) = ReservedCall(call, by: keyspace.rules) {
+      if let refusal = refusal(of: changes, with: context.rights) { return refusal }
+      return change(settings: changes, selecting: call.selectedNamespace(after: changes))
     }
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
   }
@@ -199,45 +231,5 @@ extension KeyValueMachine {
       replies.append(denial.map { .error($0.text) } ?? run(&self, call))
     }
     return (CallBundle.reply(from: replies), first)
-  }
-
-  /// Changes settings from the next entry on. This takes no budget, so that no limit can keep an operator from raising it.
-  private mutating func change(settings changes: [SettingChange]) -> Reply {
-    for change in changes {
-      // Some libraries repeat their settings with every connection.
-      if settings[change.setting] != change.number {
-        let texts = [settings[change.setting], change.number].map { change.setting.text(of: $0) }
-        keyspace.deeds.add(
-          .settings, "changed \(change.setting.name) from \"\(texts[0])\" to \"\(texts[1])\"")
-      }
-      keyspace.backend.put(number: UInt64(change.number), for: StoredSettings.key(of: change.setting))
-      settings[change.setting] = change.number
-      // Counter-example to running an eviction that is on its way: an operator sets noeviction, gets OK, and loses keys.
-      if keyspace.rules.settingsCancelEvictions,
-        change.setting == .dataLimit || change.setting == .evictionPolicy
-      {
-        keyspace.backend.put(number: keyspace.revision, for: StoredSettings.evictionKey)
-      }
-    }
-    keyspace.commit()
-    return .ok
-  }
-}
-
-extension KeyValueMachine {
-  /// Answers ``ReservedCall/victims(bytesMax:)``. The reply is 0 if the data is small enough. It frees a hundredth
-  /// more than needed, so that not every write needs an eviction.
-  func eviction(below bytesMax: Int) -> Reply {
-    guard dataBytes > bytesMax else { return .integer(0) }
-    let bytes = dataBytes - bytesMax + bytesMax / 100
-    let ranking = VictimRanking(settings.policy, use.recency)
-    let choice = victims.choose(freeing: bytes, below: bytesMax, by: ranking, in: keyspace)
-    var eviction = Eviction(revision: keyspace.revision, bytes: bytes, victims: [])
-    switch choice {
-    case .victims(let keys): eviction.victims = keys
-    case .undecided: return ReservedCall.undecided
-    case .impossible: guard settings.policy != .noEviction, keyspace.hasGarbage else { return .null }
-    }
-    return .bulk(ReservedCall.evict(eviction).word)
   }
 }

@@ -5,6 +5,7 @@ extension KeyValueMachine {
   /// changes.
   mutating func make(_ changes: [KeyChange]) -> KeyValueOutcome {
     keyspace.command = ""
+    if keyspace.namespaces.hasSettings, let refusal = refusalOfData(by: changes) { return refusal }
     var results: [KeyChangeResult] = []
     results.reserveCapacity(changes.count)
     for (position, change) in changes.enumerated() {
@@ -31,6 +32,7 @@ extension KeyValueMachine {
   /// Makes a change without a condition, which only a limit can refuse.
   mutating func make(_ change: KeyChange) -> KeyValueOutcome {
     keyspace.command = ""
+    if keyspace.namespaces.hasSettings, let refusal = refusalOfData(by: [change]) { return refusal }
     var refusal = KeyChangeRefusal(position: 0, reason: .tooMuchWork, version: 0)
     guard (try? prepare(change, &refusal)) != nil else {
       keyspace.rollBack()
@@ -39,6 +41,19 @@ extension KeyValueMachine {
     }
     keyspace.commit()
     return .done
+  }
+
+  /// Takes the limits of the changes' namespaces, and returns the outcome if one of the changes adds data to a full one.
+  @inline(never)
+  private mutating func refusalOfData(by changes: [KeyChange]) -> KeyValueOutcome? {
+    for change in changes {
+      keyspace.enter(change.namespace)
+      guard change.mayGrowData else { continue }
+      do throws(CommandError) { try keyspace.checkRoom(in: change.namespace) } catch {
+        return .replies([.error(error.text)])
+      }
+    }
+    return nil
   }
 
   /// Prepares one change. If it cannot be made, returns nil and sets `refusal` to the reason.

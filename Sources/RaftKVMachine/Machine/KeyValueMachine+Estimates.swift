@@ -14,6 +14,8 @@ extension KeyValueMachine {
     var allowance = ReadAllowance(
       bytes: keyspace.rules.hasBackpressure ? read.bytesMax : LoggedRead.plainBytesMax)
     guard allowance.covers(read.query, in: keyspace) else { return .changed }
+    isReadingInLog = true
+    defer { isReadingInLog = false }
     return LoggedRead.outcome(of: answer(read.query, checking: rights))
   }
 }

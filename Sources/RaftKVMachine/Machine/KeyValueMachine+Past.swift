@@ -92,8 +92,12 @@ extension KeyValueMachine {
 }
 
 extension KeyValueCall {
-  /// The settings that the call changes.
-  package var changedSettings: [ClusterSetting] {
-    if case .set(let changes) = ReservedCall(self) { changes.map(\.setting) } else { [] }
+  /// The settings that the call changes, each with its namespace unless it is the cluster's.
+  package var changedSettings: [(setting: ClusterSetting, namespace: Bytes?)] {
+    switch ReservedCall(self) {
+    case .set(let changes): changes.map { ($0.setting, nil) }
+    case .configure(let changes): changes.map { ($0.setting, $0.namespace) }
+    default: []
+    }
   }
 }

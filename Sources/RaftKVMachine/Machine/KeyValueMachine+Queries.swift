@@ -16,20 +16,23 @@ extension KeyValueMachine {
   /// Answers a query without checking any rights.
   mutating func answer(_ query: KeyValueQuery, isBrief: Bool = false) -> KeyValueAnswer {
     if case .run(let calls) = query { return answer(calls, with: nil, isBrief: isBrief) }
-    return reading { $0.look(for: query) }
+    return reading(in: query.firstNamespace) { $0.look(for: query) }
   }
 
   /// Runs `body` with the rules and the budget of a read.
   @inline(__always)
-  private mutating func reading(_ body: (inout Self) -> KeyValueAnswer) -> KeyValueAnswer {
+  private mutating func reading(
+    in namespace: @autoclosure () -> Bytes, _ body: (inout Self) -> KeyValueAnswer
+  ) -> KeyValueAnswer {
     let (rules, tally) = (keyspace.rules, keyspace.tally)
-    keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
+    keyspace.beginWork(in: namespace(), totalBytesMax: memory.commandBytesMax)
     keyspace.meter.isQuery = true
     keyspace.rules = rules.forReads
-    keyspace.touched.isWanted = settings.policy.followsUse
     let answer = body(&self)
     (keyspace.rules, keyspace.tally) = (rules, tally)
-    use.note(read: exchange(&keyspace.touched, with: TouchedKeys()).digests, after: keyspace.revision)
+    if keyspace.touched.hasDigests, !isReadingInLog {
+      use.note(read: keyspace.touched.take(), after: keyspace.revision)
+    }
     return answer
   }
 
@@ -44,7 +47,7 @@ extension KeyValueMachine {
       // One more than a client receives.
       return .namespaces(NamespaceCounts.names(limit: AnswerLimit.namespaces + 1, in: keyspace.backend))
     case .versions(let keys):
-      keyspace.touched.isInspecting = true
+      keyspace.touched.beginCommand(isInspecting: true)
       return .versions(
         keys.map { key in
           keyspace.meter = WorkMeter()
@@ -53,8 +56,10 @@ extension KeyValueMachine {
           return WatchedKey(namespace: key.namespace, key: key.key, version: version)
         })
     case .clock:
-      // Ticks also remove the remains of deleted collections, and convert old ones.
-      let hasWork = keyspace.hasGarbage || ConversionCursor.position(in: keyspace) != nil
+      // Ticks also remove the remains of deleted collections and flushed keys, convert old collections, and measure namespaces.
+      let hasWork =
+        keyspace.hasGarbage || keyspace.expiries.mayBeStale || keyspace.namespaces.isMeasuring
+        || ConversionCursor.position(in: keyspace) != nil
       return .clock(now: keyspace.time, nextExpiry: hasWork ? keyspace.time : keyspace.nextExpiry)
     case .lookup(let namespace, let key):
       let value = JSONView.value(of: key, in: namespace, &keyspace)
@@ -99,11 +104,12 @@ extension KeyValueMachine {
     switch RunForm(calls) {
     // Nodes evict by themselves, without a user.
     case .reserved(.victims(let bytesMax)): return .replies([eviction(below: bytesMax)])
+    case .reserved(.namespaceVictims): return .replies([namespaceEviction()])
     case .reserved(.reads(let keys)): watched = keys
     default: break
     }
     readContext = readContext.limited(to: rights)
-    return reading { machine in
+    return reading(in: calls.firstNamespace) { machine in
       if calls.count == 1, calls[0].namespace.isEmpty, calls[0] == NamespaceSize.call,
         rights?.needsLogin != true
       {

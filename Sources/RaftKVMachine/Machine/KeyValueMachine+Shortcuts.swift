@@ -20,6 +20,11 @@ package final class KeyValueShortcuts: MachineShortcuts {
   /// Whether ticks may free the members of removed collections.
   package private(set) var hasGarbage = false
   package private(set) var historyBytes = 0
+  package private(set) var namespaces = NamespaceSummary.empty
+  /// Whether any namespace exceeds its own limit, which each write asks.
+  package private(set) var hasExcess = false
+  /// While that is so, the namespaces in which ticks may free the members of removed collections.
+  package private(set) var namespacesWithGarbage: [Bytes] = []
   private var memory = MemoryGuard(in: NodeBackend())
   private var timer: CallTimer?
   private var timerSlot: CallTimerSlot?
@@ -47,6 +52,11 @@ package final class KeyValueShortcuts: MachineShortcuts {
     }
     (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
     hasGarbage = machine.keyspace.garbage.isPending
+    if namespaces !== machine.keyspace.namespaces.summary {
+      namespaces = machine.keyspace.namespaces.summary
+      hasExcess = !namespaces.excesses.isEmpty
+    }
+    if hasExcess { namespacesWithGarbage = machine.keyspace.garbage.owners.map(\.namespace) }
     (memory, historyBytes) = (machine.memory, machine.keyspace.history.bytes)
     guard use !== machine.use else { return }
     (use, timerSlot) = (machine.use, machine.timerSlot)

@@ -25,9 +25,10 @@ extension KeyValueMachine {
       keyspace.counts.count(restored: key, value)
     }
     pairs.end(in: &keyspace.backend)
+    keyspace.counts.indexBytes &+= pairs.staleBytes
     keyspace.loadTime()
+    keyspace.loadNamespaces()
     users = UserTable(in: keyspace.backend)
-    settings = StoredSettings.read(from: keyspace.backend)
     (memory, renewable) = (MemoryGuard(in: keyspace.backend), RenewableKeys())
     keepCounts()
   }
@@ -44,6 +45,10 @@ private struct RestoredPairs {
   private var namespace: Bytes?
   private var count = 0
   private var userBytes = 0
+  private var recordCount = 0
+  private var hasStaleExpiries = false
+  /// The size of the ``StaleExpiries``. All replicas must have the same ones, because they count toward the work of a tick.
+  private(set) var staleBytes = 0
 
   mutating func take(_ key: Bytes, _ value: Bytes, into backend: inout NodeBackend) throws(MalformedBytes) {
     guard last.map({ $0.lexicographicallyPrecedes(key) }) ?? true else {
@@ -53,6 +58,12 @@ private struct RestoredPairs {
     let isKnown: Bool
     switch StoredTable(of: key) {
     case .values: isKnown = try index(key, value, in: &backend)
+    case .expiries where key == StaleExpiries.key:
+      hasStaleExpiries = StaleExpiries(value) != nil
+      isKnown = hasStaleExpiries
+    case .expiries where hasStaleExpiries && backend.size(of: key) == nil:
+      staleBytes &+= key.count
+      isKnown = key.count > StoredTable.prefixBytes + 8 && value.isEmpty
     case .expiries, .keyCounts: return
     case .time where key == Keyspace.timeOffsetKey: isKnown = value.count == 8
     case .time: isKnown = key == StoredTable.time.prefix && Self.isNumber(value, upTo: Keyspace.latestTime)
@@ -72,6 +83,9 @@ private struct RestoredPairs {
     // The content isn't checked here, because a library is parsed again each time it runs.
     case .libraries, .functions: isKnown = key.count > StoredTable.prefixBytes
     case .removals: isKnown = RemovedKeys.isReadable(key, value)
+    case .namespaces:
+      recordCount += 1
+      isKnown = recordCount <= NamespaceTable.countMax && NamespaceRecord(key: key, value: value) != nil
     case nil: isKnown = false
     }
     guard isKnown else {

@@ -27,8 +27,6 @@ public struct KeyValueMachine: StateMachine {
   package internal(set) var keyspace: Keyspace
   /// The users and their rights.
   var users: UserTable
-  /// The settings of the cluster, as stored.
-  package internal(set) var settings: ClusterSettings
   var memory: MemoryGuard
   var renewable = RenewableKeys()
   var victims = VictimChooser()
@@ -42,6 +40,8 @@ public struct KeyValueMachine: StateMachine {
   var readContext: CommandContext
   /// Whether only the proposer gets the outcome of the current command.
   private(set) var isOutcomePrivate = false
+  /// Whether the current query is in the log. Every replica then sees its uses of keys, so none reports them.
+  var isReadingInLog = false
   /// The memory that the earlier commands of the current entry have taken.
   private var entryBytes = 0
 
@@ -62,18 +62,18 @@ public struct KeyValueMachine: StateMachine {
   public init(backend: NodeBackend, history: ChangeHistory = ChangeHistory()) {
     keyspace = Keyspace(backend: backend)
     users = UserTable(in: backend)
-    settings = StoredSettings.read(from: backend)
     memory = MemoryGuard(in: backend)
-    readContext = logContext.forReads()
+    readContext = logContext.forReads(with: use)
     keyspace.history = history
     keyspace.loadTime()
+    keyspace.loadNamespaces()
   }
 
   /// Applies a command to the store.
   public mutating func apply(_ command: KeyValueCommand, at context: ApplyContext) -> KeyValueOutcome {
     defer { keepCounts() }
-    keyspace.touched.isWanted = settings.policy.followsUse
-    defer { use.note(logged: exchange(&keyspace.touched, with: TouchedKeys()).digests, at: context.revision) }
+    defer { if keyspace.namespaces.hasChanges { keyspace.namespaces.store(in: &keyspace.backend) } }
+    defer { if keyspace.touched.hasDigests { noteUses() } }
     keyspace.revision = context.revision
     keyspace.rules = Rules(context)
     isOutcomePrivate = context.isOutcomePrivate
@@ -81,7 +81,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace.history.trail?.clear()
     (keyspace.tally, keyspace.command) = (Keyspace.Tally(), "")
     if keyspace.rules.takesLimitsFromSettings {
-      keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
+      keyspace.beginWork(in: command.firstNamespace, totalBytesMax: memory.commandBytesMax)
     } else {
       keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
     }
@@ -90,6 +90,9 @@ public struct KeyValueMachine: StateMachine {
     if context.time > keyspace.time {
       let gap = context.time - keyspace.time
       if gap >= RenewableKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
+      if context.time / 1_000 > keyspace.time / 1_000 {
+        use.note(context.revision, atSeconds: context.time / 1_000)
+      }
       keyspace.time = context.time
       keyspace.storeTime()
     }
@@ -99,6 +102,11 @@ public struct KeyValueMachine: StateMachine {
     case .users: return perform(command, by: .anonymous)
     default: return users.isOpen ? perform(command) : perform(command, by: .anonymous)
     }
+  }
+
+  @inline(never)
+  private mutating func noteUses() {
+    use.note(logged: keyspace.touched.take(), at: keyspace.revision, counts: countsUses)
   }
 
   /// Applies a command without checking any rights.
@@ -113,6 +121,12 @@ public struct KeyValueMachine: StateMachine {
       keyspace.reclaimExpired(limit: Self.reclaimedWithTick)
       keyspace.reclaimMembers(limit: Self.membersWithTick)
       LayoutConverter.advance(&keyspace)
+      StaleExpiries.advance(&keyspace)
+      if keyspace.namespaces.isMeasuring {
+        // Measuring may move the slots that the changes so far refer to.
+        keyspace.namespaces.store(in: &keyspace.backend)
+        keyspace.namespaces.measure(in: &keyspace.backend)
+      }
     case .change(let changes):
       let outcome = make(changes)
       keyspace.reclaimExpired(limit: reclaimedWithCommand)

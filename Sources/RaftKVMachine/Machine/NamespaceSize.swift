@@ -1,9 +1,9 @@
 import RaftCore
 import RaftStore
 
-/// The stored size of a namespace, for the status page.
+/// The stored size of a namespace, for operators.
 ///
-/// A node counts only totals, because a count for each namespace would cost every write a lookup. Small namespaces are
+/// Most namespaces have no ``NamespaceRecord``, because that would cost every write a lookup. Small ones are
 /// therefore read, and the large ones divide the rest of the totals in proportion to samples.
 package struct NamespaceSize: Hashable, Sendable {
   package let name: Bytes
@@ -11,7 +11,7 @@ package struct NamespaceSize: Hashable, Sendable {
   package let bytes: Int
   package let isExact: Bool
 
-  /// The maximum number of namespaces that are measured.
+  /// The maximum number of namespaces that are listed besides the numbered ones and those with a record.
   package static var countMax: Int { 256 }
 
   /// The call of a query for the sizes. It has the form of a ``ReservedCall``, but never enters the log.
@@ -31,24 +31,33 @@ package struct NamespaceSize: Hashable, Sendable {
 
   /// Answers ``call``.
   static func reply(from store: Keyspace) -> Reply {
-    let names = NamespaceCounts.names(limit: countMax, in: store.backend)
+    var names = NamespaceCounts.names(limit: countMax, in: store.backend)
+    let (isComplete, first) = (names.count < countMax, Set(names))
+    let numbered = (0..<Databases.count).compactMap { Databases.namespace(of: $0) }
+    names += numbered.filter {
+      !first.contains($0) && store.namespaces[$0] == nil && store.count(namespace: $0) > 0
+    }
+    names += store.namespaces.records.filter { !$0.settings.isEmpty || $0.usage.valueBytes > 0 }.map(\.name)
+      .filter { !first.contains($0) }
     let keys = names.map { store.count(namespace: $0) }
-    var (values, members, budget) = ([Part](), [Part](), 128 << 20)
+    var (values, members, indexes, budget) = ([Part](), [Part](), [Part](), 128 << 20)
     for (name, count) in zip(names, keys) {
       let parts = measure(name, keys: count, in: store, &budget)
       values.append(parts.values)
       members.append(parts.members)
+      indexes.append(parts.index)
     }
-    if names.count < countMax {
+    if isComplete {
       fit(&values, to: store.counts.valueBytes)
       fit(&members, to: store.counts.bytes - store.counts.valueBytes)
     }
     return .array(
       names.indices.map { place in
-        let bytes = min(max(values[place].bytes + members[place].bytes, 0), 1e18).rounded()
+        let bytes = min(max(values[place].bytes + members[place].bytes + indexes[place].bytes, 0), 1e18)
+          .rounded()
         return .array([
           .bulk(names[place]), .integer(Int64(keys[place])), .integer(Int64(bytes)),
-          .boolean(values[place].isExact && members[place].isExact),
+          .boolean(values[place].isExact && members[place].isExact && indexes[place].isExact),
         ])
       })
   }
@@ -61,12 +70,17 @@ package struct NamespaceSize: Hashable, Sendable {
   }
 
   private static func measure(_ name: Bytes, keys: Int, in store: Keyspace, _ budget: inout Int) -> (
-    values: Part, members: Part
+    values: Part, members: Part, index: Part
   ) {
-    var memberCount = 0.0
-    var values = sample(.values, of: name, in: store, &budget) { record in
+    if let record = store.namespaces[name], record.isMeasured, case let usage = record.usage {
+      let parts = [usage.valueBytes, usage.memberBytes, usage.indexBytes].map { Part(bytes: Double($0)) }
+      return (parts[0], parts[1], parts[2])
+    }
+    var (memberCount, index) = (0.0, Part())
+    var values = sample(.values, of: name, in: store, &budget) { stored, record in
       record.lend { record in
         let summary = RecordSummary(record)
+        if summary.due != nil { index.bytes += Double(ExpiryIndex.recordBytes(of: stored)) }
         guard summary.collection != nil, let start = summary.header?.length, record.count >= start + 16
         else { return }
         let count: UInt64 = record.littleEndian(at: start + 8)
@@ -75,24 +89,24 @@ package struct NamespaceSize: Hashable, Sendable {
     }
     let scale = Double(keys) / max(values.sampled, 1)
     values.bytes *= scale
+    (index.bytes, index.isExact) = (index.bytes * scale, values.isExact || index.bytes == 0)
     if let counted = store.counts.bytes(of: name, keys: keys) { values = Part(bytes: Double(counted)) }
-    var members = sample(.members, of: name, in: store, &budget) { _ in }
+    var members = sample(.members, of: name, in: store, &budget) { _, _ in }
     if !members.isExact { members.bytes *= max(memberCount * scale / max(members.sampled, 1), 1) }
-    return (values, members)
+    return (values, members, index)
   }
 
   /// Reads the first records of a namespace. A store loads each one whole, so long ones end the sample early.
   private static func sample(
-    _ table: StoredTable, of name: Bytes, in store: Keyspace, _ budget: inout Int, _ visit: (Bytes) -> Void
+    _ table: StoredTable, of name: Bytes, in store: Keyspace, _ budget: inout Int,
+    _ visit: (Bytes, Bytes) -> Void
   ) -> Part {
     guard budget > 0 else { return Part(bytes: 1, isExact: false) }
-    let range = KeyLayout.range(of: name)
+    let range = KeyLayout.range(of: name, in: table)
     var part = Part()
-    store.backend.scan(
-      from: table.prefix + range.lower.dropFirst(StoredTable.prefixBytes),
-      to: table.prefix + range.upper.dropFirst(StoredTable.prefixBytes), upTo: StoredValue.headRange.count
-    ) { stored, value in
-      visit(value.bytes)
+    store.backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) {
+      stored, value in
+      visit(stored, value.bytes)
       part.bytes += Double(stored.count + value.total)
       part.sampled += 1
       part.isExact = part.sampled < 256 && part.bytes < 200_000

@@ -5,12 +5,14 @@ import RaftStateMachine
 /// enum can't grow. Clients can't send one, since no command has such a name.
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
-/// 5 victims, 7 start, 9 reads, 10 query, 11 limit memory), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
+/// 5 victims, 7 start, 9 reads, 10 query, 11 limit memory, 12 configure, 13 evict from namespaces, 14 namespace victims,
+/// 15 counted), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
 /// and kind 8 is ``KeyValueCall/transaction(of:)``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
   case marks(RunMarks)
-  /// Changes settings: their count (4 bytes), and for each its raw value (1 byte) and number (8 bytes).
+  /// Changes settings: their count (4 bytes), and for each its raw value (1 byte) and number (8 bytes). The ``KeyValueCall/selectedNamespace``
+  /// may follow.
   case set([SettingChange])
   /// Changes those of some settings that were never set, with the same fields. It needs feature level 7.
   case start([SettingChange])
@@ -27,6 +29,15 @@ package enum ReservedCall: Hashable, Sendable {
   indirect case query(LoggedRead)
   /// Sets the most memory that one command may take (8 bytes); 0 for no limit. It needs feature level 9.
   case limitMemory(Int)
+  /// Changes settings of namespaces: their count (4 bytes), and for each the namespace, the setting's raw value (1 byte), and the
+  /// number or -1 (8 bytes). This and the next three need feature level 10.
+  case configure([NamespaceChange])
+  /// Removes keys from the namespaces that exceed their own limits, with the victims as in an ``Eviction``.
+  case evictFromNamespaces(NamespaceEviction)
+  /// A query for that call. The reply is as for ``victims(bytesMax:)``.
+  case namespaceVictims
+  /// Says how often keys were read: their count (4 bytes), and a ``CountedUse`` for each (8 bytes).
+  case counted([UInt64])
 
   /// The reply to a query for victims whose search continues with the next such query.
   package static var undecided: Reply { .integer(1) }
@@ -34,6 +45,7 @@ package enum ReservedCall: Hashable, Sendable {
   private static var startKind: UInt8 { 7 }
   private static var queryKind: UInt8 { 10 }
   private static var memoryKind: UInt8 { 11 }
+  private static var namespaceKinds: ClosedRange<UInt8> { 12...15 }
 
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
@@ -47,10 +59,21 @@ package enum ReservedCall: Hashable, Sendable {
       if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
     }
-    if kind == 2, case .set(let changes) = Self(call), changes.contains(where: { $0.setting == .redisMode }) {
-      return FeatureLevel.ofRedisMode
+    if namespaceKinds.contains(kind) { return FeatureLevel.ofNamespaceSettings }
+    let least = kind == startKind ? FeatureLevel.ofFirstSettings : FeatureLevel.ofReservedCalls
+    guard kind == 2 || kind == startKind else { return least }
+    return switch Self(call) {
+    case .set(let changes), .start(let changes): changes.reduce(least) { max($0, $1.level) }
+    default: least
     }
-    return kind == startKind ? FeatureLevel.ofFirstSettings : FeatureLevel.ofReservedCalls
+  }
+
+  /// Reads a call of a log entry. Returns nil for one that is too new for the entry, as the entry's author would have.
+  init?(_ call: KeyValueCall, by rules: Rules) {
+    guard rules.hasReservedCalls, let known = Self(call),
+      rules.isolatesNamespaces || Self.level(of: call) < FeatureLevel.ofNamespaceSettings
+    else { return nil }
+    self = known
   }
 
   /// The call that carries it.
@@ -73,8 +96,8 @@ package enum ReservedCall: Hashable, Sendable {
     case .evict(let eviction):
       writer.write(3 as UInt8)
       eviction.encode(into: &writer)
-    case .used(let digests):
-      writer.write(4 as UInt8)
+    case .used(let digests), .counted(let digests):
+      if case .used = self { writer.write(4 as UInt8) } else { writer.write(15 as UInt8) }
       writer.write(UInt32(digests.count))
       for digest in digests { writer.write(digest) }
     case .victims(let bytesMax):
@@ -90,6 +113,14 @@ package enum ReservedCall: Hashable, Sendable {
     case .limitMemory(let bytes):
       writer.write(Self.memoryKind)
       writer.write(UInt64(truncatingIfNeeded: bytes))
+    case .configure(let changes):
+      writer.write(12 as UInt8)
+      writer.write(UInt32(changes.count))
+      for change in changes { change.encode(into: &writer) }
+    case .evictFromNamespaces(let eviction):
+      writer.write(13 as UInt8)
+      eviction.victims.encode(into: &writer)
+    case .namespaceVictims: writer.write(14 as UInt8)
     }
     return writer.bytes
   }
@@ -116,10 +147,10 @@ package enum ReservedCall: Hashable, Sendable {
       }
       return kind == startKind ? .start(changes) : .set(changes)
     case 3: return .evict(try Eviction(from: &reader))
-    case 4:
+    case 4, 15:
       var digests: [UInt64] = []
       for _ in 0..<(try reader.readCount(elementBytes: 8)) { digests.append(try reader.readUInt64()) }
-      return .used(digests)
+      return kind == 4 ? .used(digests) : .counted(digests)
     case 5: return .victims(bytesMax: Int(clamping: try reader.readUInt64()))
     case 9:
       var watched: [WatchedKey] = []
@@ -127,6 +158,14 @@ package enum ReservedCall: Hashable, Sendable {
       return .reads(watched: watched)
     case queryKind: return try LoggedRead.read(from: &reader).map { .query($0) }
     case memoryKind: return .limitMemory(Int(clamping: try reader.readUInt64()))
+    case 12:
+      var changes: [NamespaceChange] = []
+      for _ in 0..<(try reader.readCount(elementBytes: 13)) {
+        changes.append(try NamespaceChange(from: &reader))
+      }
+      return changes.count <= NamespaceChange.countMax ? .configure(changes) : nil
+    case 13: return .evictFromNamespaces(NamespaceEviction(victims: try VictimList(from: &reader)))
+    case 14: return .namespaceVictims
     default: return nil
     }
   }
@@ -169,14 +208,6 @@ extension KeyValueCall {
   var ceiling: UInt64? {
     marks != nil && arguments.length(of: 0) == 11 ? arguments[0].littleEndian(at: 3) as UInt64 : nil
   }
-}
-
-/// A new value for a setting.
-package struct SettingChange: Hashable, Sendable {
-  package let setting: ClusterSetting
-  package let number: Int
-
-  package init(_ setting: ClusterSetting, to number: Int) { (self.setting, self.number) = (setting, number) }
 }
 
 /// The meaning of the calls in a ``KeyValueCommand/run(_:watched:)`` or a ``KeyValueQuery/run(_:)``.
@@ -227,7 +258,4 @@ extension KeyValueCommand {
     word.append(littleEndian: ceiling)
     return .run([KeyValueCall(namespace: [], arguments: [word])] + calls, watched: watched)
   }
-
-  /// Returns the command that changes settings, all of them or none.
-  package static func set(_ changes: [SettingChange]) -> Self { .run([ReservedCall.set(changes).call]) }
 }

@@ -77,7 +77,7 @@ extension KeyValueMachine {
       let id: UInt64 = Bytes(member).bigEndian(at: 0)
       (owner.namespace, owner.name) = (namespace, key(ofCollection: id, in: namespace))
       owner.end = StoredCollection.prefix(of: id, in: namespace).afterAllWithPrefix ?? owner.end
-    case .keyCounts: owner.namespace = rest
+    case .keyCounts, .namespaces: owner.namespace = rest
     case .users, .scripts, .libraries, .functions: owner.name = rest
     default: break
     }

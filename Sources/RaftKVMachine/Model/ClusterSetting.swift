@@ -23,10 +23,12 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
   case notices = 6
   /// The raw value of the ``RedisMode``. It needs feature level 7.
   case redisMode = 7
+  /// The number of numbered databases. It needs feature level 10.
+  case databases = 8
 
   /// The meaning of a setting's number.
   package enum Kind: Sendable {
-    case milliseconds, bytes, choice, letters
+    case milliseconds, bytes, count, choice, letters
   }
 
   /// The name for operators, which is that of Redis if it has the setting.
@@ -40,6 +42,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .evictionPolicy: "maxmemory-policy"
     case .notices: "notify-keyspace-events"
     case .redisMode: "redis-mode"
+    case .databases: "databases"
     }
   }
 
@@ -49,6 +52,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .workMemoryLimit, .replyLimit, .valueLimit, .dataLimit: .bytes
     case .evictionPolicy, .redisMode: .choice
     case .notices: .letters
+    case .databases: .count
     }
   }
 
@@ -62,6 +66,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .dataLimit: 0...1 << 50
     case .evictionPolicy, .redisMode: 0...choices.count - 1
     case .notices: 0...1 << Self.noticeLetters.count - 1
+    case .databases: Databases.count...Databases.countMax
     }
   }
 
@@ -72,6 +77,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .workMemoryLimit: 512 << 20
     case .replyLimit: 256 << 20
     case .valueLimit: 64 << 20
+    case .databases: Databases.count
     case .dataLimit, .evictionPolicy, .notices, .redisMode: 0
     }
   }
@@ -83,33 +89,6 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
   }
 }
 
-/// The rule for choosing the keys to remove when the data is too large.
-package enum EvictionPolicy: Int, CaseIterable, Sendable {
-  case noEviction = 0
-  case allKeysLRU = 1
-  case volatileLRU = 2
-  case allKeysRandom = 3
-  case volatileRandom = 4
-  case volatileTTL = 5
-
-  /// The name in Redis.
-  package var name: String {
-    switch self {
-    case .noEviction: "noeviction"
-    case .allKeysLRU: "allkeys-lru"
-    case .volatileLRU: "volatile-lru"
-    case .allKeysRandom: "allkeys-random"
-    case .volatileRandom: "volatile-random"
-    case .volatileTTL: "volatile-ttl"
-    }
-  }
-
-  /// Whether it removes only keys that have an expiry.
-  var isVolatile: Bool { self == .volatileLRU || self == .volatileRandom || self == .volatileTTL }
-  /// Whether it needs to know which keys are read.
-  package var followsUse: Bool { self == .allKeysLRU || self == .volatileLRU }
-}
-
 /// The kind of server that nodes describe to Redis clients.
 package enum RedisMode: Int, CaseIterable, Sendable {
   /// A single server that also answers as a sentinel and as a cluster.
@@ -117,35 +96,6 @@ package enum RedisMode: Int, CaseIterable, Sendable {
   case standalone = 1
   case sentinel = 2
   case cluster = 3
-}
-
-/// The values of all settings.
-package struct ClusterSettings: Hashable, Sendable {
-  /// The numbers by raw value; negative for a setting that was never set.
-  private var numbers = Quartet(repeating: SIMD2<Int>(repeating: -1))
-
-  /// Creates the defaults.
-  package init() {}
-
-  package subscript(setting: ClusterSetting) -> Int {
-    @inline(__always) get { isSet(setting) ? number(of: setting) : setting.standard }
-    set { numbers[Int(setting.rawValue) / 2][Int(setting.rawValue) % 2] = newValue }
-  }
-
-  private func number(of setting: ClusterSetting) -> Int {
-    numbers[Int(setting.rawValue) / 2][Int(setting.rawValue) % 2]
-  }
-
-  /// Whether anyone has set a setting, even if only to its default.
-  package func isSet(_ setting: ClusterSetting) -> Bool { number(of: setting) >= 0 }
-
-  package var policy: EvictionPolicy { EvictionPolicy(rawValue: self[.evictionPolicy]) ?? .noEviction }
-  package var redisMode: RedisMode { RedisMode(rawValue: self[.redisMode]) ?? .mixed }
-
-  /// Returns the limit on the data of a node that may also have its own; nil if there is none.
-  package func dataBytesMax(own: Int?) -> Int? {
-    self[.dataLimit] == 0 ? own : min(self[.dataLimit], own ?? .max)
-  }
 }
 
 // MARK: - As text
@@ -161,12 +111,15 @@ extension ClusterSetting {
 
   /// The units that Redis accepts for sizes, and those for durations.
   private var units: [(name: String, factor: Int)] {
-    kind == .milliseconds
-      ? [("", 1), ("ms", 1), ("s", 1_000), ("m", 60_000)]
-      : [
+    switch kind {
+    case .milliseconds: [("", 1), ("ms", 1), ("s", 1_000), ("m", 60_000)]
+    case .count, .choice, .letters: [("", 1)]
+    case .bytes:
+      [
         ("", 1), ("b", 1), ("k", 1_000), ("kb", 1 << 10), ("m", 1_000_000), ("mb", 1 << 20),
         ("g", 1_000_000_000), ("gb", 1 << 30),
       ]
+    }
   }
 
   /// Parses a value as `CONFIG SET` does.
@@ -187,7 +140,7 @@ extension ClusterSetting {
         bits |= 1 << place
       }
       return bits
-    case .bytes, .milliseconds: return try amount(of: text)
+    case .bytes, .milliseconds, .count: return try amount(of: text)
     }
   }
 
@@ -195,9 +148,10 @@ extension ClusterSetting {
     let digits = text.prefix { NumberText.digit($0) != nil }
     let unit = text.dropFirst(digits.count).keyword.lowercased()
     guard let factor = units.first(where: { $0.name == unit })?.factor, let count = Int(digits.keyword) else {
-      throw CommandError(
-        kind == .bytes ? "argument must be a memory value" : "argument must be a duration, such as 50ms or 5s"
-      )
+      let expected =
+        kind == .bytes
+        ? "a memory value" : kind == .count ? "a whole number" : "a duration, such as 50ms or 5s"
+      throw CommandError("argument must be \(expected)")
     }
     let (number, isTooMuch) = count.multipliedReportingOverflow(by: factor)
     guard !isTooMuch, range.contains(number) else {
@@ -211,7 +165,7 @@ extension ClusterSetting {
   /// Returns a value in a form that ``number(of:)`` accepts.
   package func text(of number: Int) -> String {
     switch kind {
-    case .bytes: "\(number)"
+    case .bytes, .count: "\(number)"
     case .milliseconds: number % 1_000 == 0 ? "\(number / 1_000)s" : "\(number)ms"
     case .choice: choices[range.contains(number) ? number : standard]
     case .letters:

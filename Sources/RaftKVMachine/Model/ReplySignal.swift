@@ -46,9 +46,8 @@ extension CommandError {
       default: "it needs too much memory"
       }
     let limit = setting.text(of: settings[setting]) + (setting.kind == .bytes ? " bytes" : "")
-    return Self(
-      ReplySignal.overSettingCode
-        + "\(what) (the limit is \(limit), set by raftnode config set \(setting.name))")
+    let source = "raftnode config set \(setting.name)" + (settings.isOwn(setting) ? " --namespace" : "")
+    return Self(ReplySignal.overSettingCode + "\(what) (the limit is \(limit), set by \(source))")
   }
 
   /// Returns the error for the limit on all memory of a command.
@@ -71,6 +70,10 @@ extension CommandError {
 
   /// Returns an error for ``ReplySignal/noGroup``.
   package static func noGroup(_ message: String) -> Self { Self(ReplySignal.noGroupCode + message) }
+
+  /// Whether it says that the data has reached a limit, or that the user lacks a permission.
+  package var isAboutFullData: Bool { text.utf8.starts(with: "OOM ".utf8) }
+  package var isAboutPermission: Bool { text.utf8.starts(with: "NOPERM ".utf8) }
 
   /// The text without the general code `ERR`, for quoting it in another error.
   package var message: String { text.utf8.starts(with: "ERR ".utf8) ? String(text.dropFirst(4)) : text }

@@ -176,4 +176,7 @@ struct Rules: Hashable, Sendable {
   /// Whether ``MemoryGuard`` counts the data that a command adds. Before, it also counted the copies for undoing, so a command
   /// that pops a long element seemed to create one.
   var countsNetGrowth: Bool { level >= 10 }
+  /// Whether namespaces can have settings and a ``NamespaceRecord``, and the cluster LFU policies and more databases. Flushing a
+  /// large namespace then leaves its expiries to ticks, and aborts no WATCH in another one.
+  var isolatesNamespaces: Bool { level >= 10 }
 }

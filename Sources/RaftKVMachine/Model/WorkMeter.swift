@@ -79,7 +79,7 @@ package struct WorkMeter: Hashable, Sendable {
     WorkMeter(limits: Limits(countsWork: false, units: 1 << 60, replyBytes: 1 << 60, answerBytes: .max))
   }
 
-  let limits: Limits
+  private(set) var limits: Limits
   private(set) var units = 0
   private var budget: Int { limits.units }
   var settings: ClusterSettings? { limits.settings }
@@ -128,6 +128,20 @@ package struct WorkMeter: Hashable, Sendable {
   mutating func restart(with settings: ClusterSettings, totalBytesMax: Int) {
     self = WorkMeter(limits: .of(settings))
     self.totalBytesMax = totalBytesMax
+  }
+
+  /// Leaves at most the work and the replies that other settings allow.
+  mutating func lower(to other: ClusterSettings) {
+    let lower = Limits.of(other)
+    if lower.units < limits.units - units {
+      limits.units = units + lower.units
+      limits.settings?.adopt(.workLimit, of: other)
+    }
+    guard lower.replyBytes < limits.replyBytes else { return }
+    let cut = max(answerBytesLeft - lower.answerBytes, 0)
+    (limits.answerBytes, answerBytesLeft) = (limits.answerBytes - cut, answerBytesLeft - cut)
+    limits.replyBytes = lower.replyBytes
+    limits.settings?.adopt(.replyLimit, of: other)
   }
 
   /// The memory and the work of a trial. A new value for either needs a new feature level.

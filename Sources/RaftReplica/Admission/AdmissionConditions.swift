@@ -5,6 +5,8 @@ package struct ServerConditions: Hashable, Sendable {
   /// Whether the data is far beyond its limit while keys are evicted, or beyond it while removed members are reclaimed.
   package var isEvicting = false
   package var isReclaiming = false
+  /// The tenants for which the same holds of their own limits.
+  package var fullTenants: [UInt64] = []
   /// Whether the state machine postpones the commands that may create much data.
   package var isPostponing = false
   /// Whether there is memory for any number of large requests.
@@ -23,6 +25,8 @@ struct AdmissionConditions: Hashable, Sendable {
   var largeWriteBytes = 0
   /// Whether another large change would make all later entries wait seconds for a flush.
   var isFlushBehind = false
+  /// The time that slow disks and long links add to each commit.
+  var delayTicks = 0
   var server = ServerConditions()
 }
 
@@ -52,7 +56,11 @@ struct AdmissionLimits: Sendable {
     (chainBytesMax, tickMilliseconds) = (options.chainBytesMax, options.tickMilliseconds)
   }
 
-  /// The time after which a write no longer waits for evictions, or for reclaiming. The data limit then decides.
+  /// Returns the weight of a tenant's writes from which its further ones wait. Another tenant's request waits for about that
+  /// much work, a few milliseconds. Slow commits need more to keep the state machine busy.
+  func weightMax(delayTicks: Int) -> Int { (256 << 10) * (1 + min(delayTicks * tickMilliseconds / 2, 1_000)) }
+
+  /// The time after which a write no longer waits for evictions, or for reclaiming or room in its tenant. The data limit then decides.
   var evictionTicks: Int { ticks(1_000) }
   var reclaimingTicks: Int { ticks(5_000) }
   /// The longest time for which flushes hold back all retries. Small writes alone can keep flushes behind.

@@ -21,6 +21,8 @@ struct AdmissionController: Sendable {
   private var statistics = WaitStatistics()
   /// The bytes of medium writes, and the turns of other kinds, that haven't been returned yet.
   private var granted = (mediumBytes: 0, trials: 0, retries: 0, inputs: 0)
+  /// The weight of the medium writes that haven't been returned yet, for each tenant that has any.
+  private var weights: [UInt64: Int] = [:]
   /// The time since which flushes have held back all retries.
   private var retriesHeldSince: Ticks?
   /// The time until which the next part of a large write waits for that of another node.
@@ -34,7 +36,7 @@ struct AdmissionController: Sendable {
   init(_ limits: AdmissionLimits) { self.limits = limits }
 
   var hasWaiters: Bool { !waiting.isEmpty || pause != nil }
-  var hasGrants: Bool { granted != (0, 0, 0, 0) }
+  var hasGrants: Bool { granted != (0, 0, 0, 0) || !weights.isEmpty }
 
   /// Takes a sample of the load, and the time.
   mutating func update(_ conditions: AdmissionConditions, at now: Ticks) {
@@ -75,7 +77,9 @@ struct AdmissionController: Sendable {
   ) -> Verdict {
     let since = Ticks(now.rawValue - min(request.waitedTicks, now.rawValue))
     var waiter = Waiter(ticket: ticket, request: request, source: source, deadline: deadline, since: since)
-    if isAvailable(.roomForData), !waiting.hasLine(of: source.client, for: request.kind) {
+    if isAvailable(.roomForData), !conditions.server.fullTenants.contains(source.tenant),
+      !waiting.hasLine(of: source.client, for: request.kind)
+    {
       waiter.request.addsData = false
     }
     if request.kind == .largeWrite, conditions.largeWriteBytes + request.bytes > limits.largeWriteBytesMax {
@@ -85,7 +89,9 @@ struct AdmissionController: Sendable {
     if request.kind == .trial || request.kind == .retry, isOverdue(waiter) {
       return reject(waiter, as: .deadline)
     }
-    guard !waiter.request.addsData, admits(request.kind, of: source.client) else {
+    guard !waiter.request.addsData, admits(request.kind, of: source.client),
+      request.weight == nil || weights[source.tenant] ?? 0 < weightMax
+    else {
       waiting.add(waiter)
       return .wait
     }
@@ -96,9 +102,13 @@ struct AdmissionController: Sendable {
 
   /// Admits the next waiting request of some kinds, if there is one that may go now.
   mutating func admitNext(of kinds: [AdmissionRequest.Kind]) -> Waiter? {
-    while isAvailable(.roomForData), waiting.takeNext(for: .roomForData) != nil {}
+    guard !waiting.isEmpty else { return nil }
+    let (full, weights, weightMax) = (conditions.server.fullTenants, weights, weightMax)
+    while isAvailable(.roomForData), waiting.takeNext(for: .roomForData, where: { !full.contains($0) }) != nil
+    {}
     for kind in kinds where isAvailable(.share(kind)) {
-      guard let waiter = waiting.takeNext(for: .share(kind)) else { continue }
+      let next = waiting.takeNext(for: .share(kind)) { kind != .mediumWrite || weights[$0] ?? 0 < weightMax }
+      guard let waiter = next else { continue }
       if kind == .largeWrite { latestWait = reason(for: waiter.resource) }
       grant(waiter.request, times: 1)
       return waiter
@@ -117,7 +127,11 @@ struct AdmissionController: Sendable {
     switch request.kind {
     // The samples count these.
     case .smallWrite, .largeWrite: break
-    case .mediumWrite: granted.mediumBytes += times * request.bytes
+    case .mediumWrite:
+      granted.mediumBytes += times * request.bytes
+      guard let (tenant, bytes) = request.weight else { break }
+      let sum = (weights[tenant] ?? 0) + times * bytes
+      weights[tenant] = sum == 0 ? nil : sum
     case .trial: granted.trials += times
     case .retry: (granted.retries, retriesHeldSince) = (granted.retries + times, nil)
     case .largeInput: granted.inputs += times
@@ -125,6 +139,8 @@ struct AdmissionController: Sendable {
   }
 
   // MARK: - The rules
+
+  private var weightMax: Int { limits.weightMax(delayTicks: conditions.delayTicks) }
 
   /// Returns whether a new request would overtake none that waits.
   private func isNext(_ kind: AdmissionRequest.Kind, of client: UInt64) -> Bool {
@@ -140,7 +156,9 @@ struct AdmissionController: Sendable {
     switch resource {
     case .roomForData: !conditions.server.isEvicting && !conditions.server.isReclaiming
     case .share(.smallWrite): hasWindow(besides: conditions.writeCount, writeBytes: conditions.writeBytes)
-    case .share(.mediumWrite): granted.mediumBytes < limits.windowBytes
+    case .share(.mediumWrite):
+      granted.mediumBytes < limits.windowBytes
+        && (weights.isEmpty || conditions.writeCount < 2 * limits.windowCount)
     case .share(.largeWrite): !conditions.isSendingLargeWrite
     case .share(.trial): granted.trials < limits.trialCountMax
     // In the log, a retry would wait just as long for the flushes, but in front of all small writes.
@@ -209,7 +227,6 @@ struct AdmissionController: Sendable {
     if let pause, now >= pause.since + limits.longWaitTicks {
       statistics.noteLongWait(for: pause.reason, at: now)
     }
-    let roomTicks = conditions.server.isReclaiming ? limits.reclaimingTicks : limits.evictionTicks
     var (expired, skipping) = ([(ticket: UInt64, reason: WaitReason)](), [UInt64]())
     for resource in Resource.all {
       let reason = reason(for: resource)
@@ -218,7 +235,7 @@ struct AdmissionController: Sendable {
         earliest = min(earliest, waiter.since)
         if isOverdue(waiter) {
           expired.append((waiter.ticket, reason))
-        } else if waiter.request.addsData, now >= waiter.since + roomTicks {
+        } else if waiter.request.addsData, now >= waiter.since + roomTicks(of: waiter.source.tenant) {
           skipping.append(waiter.ticket)
         }
       }
@@ -232,6 +249,11 @@ struct AdmissionController: Sendable {
     }
     for ticket in skipping { waiting.skipRoom(ticket) }
     return expired
+  }
+
+  private func roomTicks(of tenant: UInt64) -> Int {
+    conditions.server.isReclaiming || conditions.server.fullTenants.contains(tenant)
+      ? limits.reclaimingTicks : limits.evictionTicks
   }
 
   /// Removes a request that nobody waits for any more.

@@ -31,7 +31,7 @@ package struct AdmissionRequest: Sendable {
   package enum Kind: Int, CaseIterable, Sendable {
     /// A write of at most ``AdmissionRequest/smallBytesMax``.
     case smallWrite
-    /// Another write that fits into one entry. Its bytes are granted.
+    /// Another write that fits into one entry, or one with a ``AdmissionRequest/weight``. Its bytes are granted.
     case mediumWrite
     /// A write that travels in parts. One at a time does.
     case largeWrite
@@ -47,6 +47,8 @@ package struct AdmissionRequest: Sendable {
   package let bytes: Int
   /// Whether it waits while room is being made for data.
   package var addsData = false
+  /// For a medium write while tenants compete: its tenant, and the work of applying it, in bytes of the same cost.
+  package var weight: (tenant: UInt64, bytes: Int)?
   /// Whether it goes before the other clients of its address, because it has lost its turn to another node.
   package var keepsPosition = false
   /// Whether it gives up at its deadline.

@@ -35,9 +35,11 @@ struct FairQueue<Element: Equatable & Sendable>: Sendable {
     }
   }
 
-  /// Removes the element whose turn it is.
-  mutating func takeNext() -> Element? {
-    guard let tenant = tenants.popFirst(), let address = addresses[tenant]?.popFirst() else { return nil }
+  /// Removes the element whose turn it is. Tenants that must wait keep their positions.
+  mutating func takeNext(where mayGo: (_ tenant: UInt64) -> Bool = { _ in true }) -> Element? {
+    guard let position = tenants.firstIndex(where: mayGo), case let tenant = tenants.remove(at: position),
+      let address = addresses[tenant]?.popFirst()
+    else { return nil }
     let group = Group(tenant, address)
     let element = groups[group]?.popFirst()
     if groups[group]?.isEmpty == true { groups[group] = nil } else { addresses[tenant]?.append(address) }

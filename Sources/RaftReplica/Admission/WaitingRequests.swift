@@ -72,8 +72,10 @@ struct WaitingRequests: Sendable {
   }
 
   /// Returns the request whose turn it is. One that has waited for room goes on to wait for its share, and others leave.
-  mutating func takeNext(for resource: Resource) -> Waiter? {
-    guard let line = queues[resource.position].takeNext(), let first = lines[line]?.first else { return nil }
+  mutating func takeNext(for resource: Resource, where mayGo: (_ tenant: UInt64) -> Bool) -> Waiter? {
+    guard let line = queues[resource.position].takeNext(where: mayGo), let first = lines[line]?.first else {
+      return nil
+    }
     change(line, isQueued: false) { waiters in
       if resource == .roomForData { waiters[0].request.addsData = false } else { waiters.removeFirst() }
     }

@@ -14,6 +14,7 @@ extension DriverCore {
     (load.isSendingLargeWrite, load.largeWriteBytes) = (largeWrites.isSending, largeWrites.bytes)
     load.isFlushBehind =
       disk.isFlushing && disk.slowFlushTicks > 0 && writeBufferBytes / 2 >= options.stateBytes
+    load.delayTicks = node.pace.roundTrip + node.pace.sync
     load.server = server ?? admission.conditions.server
     admission.update(load, at: now.ticks)
   }

@@ -119,13 +119,14 @@ extension ReplicaHost {
     var attempt = ReadAttempt.tooLong
     running.driver.lend(forQuery: &running.job)
     useMachine { attempt = waiter.run(on: &running.job.applier, at: moment) }
-    if attempt == .needsTick {
+    if case .needsTick = attempt {
       waiter.mayAwaitTick = false
       running.driver.postponeQueryUntilTick()
     } else if waiter.clients > 0 {
       measurements.metrics.readDurations.record(now &- min(now, waiter.begin), times: UInt64(waiter.clients))
     }
-    let isWanted = running.driver.takeBack(&running.job, hasAnswer: attempt == .answered)
+    let hasAnswer = if case .answered = attempt { true } else { false }
+    let isWanted = running.driver.takeBack(&running.job, hasAnswer: hasAnswer)
     guard self.running === running else { return }
     summarize(running)
     if isWanted { readers.remove(ticket)?.succeed() }

@@ -55,6 +55,9 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case dataDiffers = "data_differs"
   case notServing = "not_serving"
   case dataFull = "data_full"
+  case namespaceFull = "namespace_full"
+  case namespaceAlmostFull = "namespace_almost_full"
+  case limitsExceedCapacity = "limits_exceed_capacity"
   case diskAlmostFull = "disk_almost_full"
   case lowMemory = "low_memory"
   case clientsRejected = "clients_rejected"
@@ -83,7 +86,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   package var severity: Severity {
     switch self {
     case .noQuorum, .noLeader, .secondCluster, .conflictingHistory, .duplicateIdentity, .clusterTime,
-      .certificateInvalid, .dataDiffers, .dataFull, .clientsRejected, .writesFailing:
+      .certificateInvalid, .dataDiffers, .dataFull, .namespaceFull, .clientsRejected, .writesFailing:
       .critical
     default: .warning
     }

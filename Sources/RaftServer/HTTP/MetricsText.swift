@@ -2,8 +2,7 @@ import RaftCore
 
 /// Metrics in the text format of Prometheus.
 ///
-/// Labels have few values, whatever clients do. They never contain keys, namespaces, users, or client
-/// addresses.
+/// Labels have a bounded number of values, whatever clients do. They never contain keys, users, or client addresses.
 package struct MetricsText: Sendable {
   package enum Kind: String, Sendable {
     case counter
@@ -28,9 +27,15 @@ package struct MetricsText: Sendable {
 
   mutating func add(_ name: String, _ kind: Kind, _ labels: [(String, String)], _ value: some Numeric) {
     let sample = Sample(name: name, kind: kind, labels: labels, value: "\(value)")
-    let list = labels.map { "\($0)=\"\($1)\"" }.joined(separator: ",")
+    let list = labels.map { "\($0)=\"\(Self.escaped($1))\"" }.joined(separator: ",")
     text += "\(name)\(labels.isEmpty ? "" : "{\(list)}") \(sample.value)\n"
     samples.append(sample)
+  }
+
+  private static func escaped(_ value: String) -> String {
+    guard value.utf8.contains(where: { $0 == 0x5C || $0 == 0x22 || $0 == 0x0A }) else { return value }
+    return value.unicodeScalars.map { $0 == "\n" ? "\\n" : $0 == "\\" || $0 == "\"" ? "\\\($0)" : String($0) }
+      .joined()
   }
 
   package mutating func write(_ name: String, _ kind: Kind, _ help: String, _ value: (some Numeric)?) {

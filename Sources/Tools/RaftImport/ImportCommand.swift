@@ -29,8 +29,14 @@ package struct ImportCommand: OperatorCommand {
   @Flag(help: "Change nothing, but compare the cluster with the source, and name each difference.")
   var compare = false
 
-  @Flag(help: "First remove all keys of the cluster's numbered databases.")
+  @Flag(help: "First remove all keys of the cluster's numbered databases, or only those of --into.")
   var flush = false
+
+  @Option(
+    help: ArgumentHelp(
+      "The namespace or database that gets the source's database 0. Other databases aren't imported.",
+      valueName: "namespace"))
+  var into: String?
 
   @Flag(help: "Make a single copy of only the given shard of a Redis Cluster.")
   var oneShard = false
@@ -59,6 +65,11 @@ package struct ImportCommand: OperatorCommand {
     }
     guard !oneShard || !follow && !compare else {
       throw UsageError("--one-shard makes a single copy; --follow and --compare must reach all shards")
+    }
+    guard into?.isEmpty != true else { throw UsageError("--into needs the name of a namespace, or a number") }
+    guard into == nil || !BackupImport.takes(source) else {
+      throw UsageError(
+        "--into needs a file or a server of Redis; the keys of a backup return to their own namespaces")
     }
     let hasRedisOptions = follow || compare || flush || sourceAuthority ?? sourceCertificate != nil
     if try backup.check(source, hasRedisOptions: hasRedisOptions) { return }

@@ -14,7 +14,7 @@ struct ImportRun {
   private let loader: KeyLoader
 
   init(_ command: ImportCommand, _ line: ProgressLine) throws {
-    (self.command, self.line, target) = (command, line, try ImportTarget(command.node))
+    (self.command, self.line, target) = (command, line, try ImportTarget(command.node, into: command.into))
     target.announce = { line.warn("waiting: \($0)") }
     loader = KeyLoader(target, line)
   }

@@ -25,13 +25,14 @@ final class ImportTarget: KeyServer {
   /// One connection, with the commands that it hasn't answered yet.
   private final class Lane {
     let link: RedisLink
-    var database: UInt64 = 0
+    /// The source's database that is selected; nil if none is.
+    var database: UInt64?
     var waiting: [Purpose] = []
     var answered = 0
     /// The bytes since the lane's turn began.
     var turnBytes = 0
 
-    init(_ link: RedisLink) { self.link = link }
+    init(_ link: RedisLink, in database: UInt64?) { (self.link, self.database) = (link, database) }
 
     var waitingCount: Int { waiting.count - answered }
   }
@@ -53,6 +54,12 @@ final class ImportTarget: KeyServer {
   /// Whether the outcome of any command so far is unknown.
   private(set) var wasInterrupted = false
 
+  /// The cluster's number of numbered databases.
+  private(set) var databaseCount = Databases.count
+
+  /// The namespace that gets database 0, and is then the only one that is touched; nil if the databases keep their numbers.
+  let into: String?
+
   private var finder: NodeFinder
   /// The failure that ends the use of the present connections.
   private var interruption: NodeError?
@@ -71,9 +78,14 @@ final class ImportTarget: KeyServer {
   /// The answers to SELECT and DBSIZE, for each database so far.
   private var databases: [UInt64: (refusal: String?, wasEmpty: Bool)] = [:]
 
-  init(_ node: NodeOptions) throws {
-    finder = try NodeFinder(node)
-    lanes = try finder.connect(count: Self.laneCount).map(Lane.init)
+  init(_ node: NodeOptions, into: String? = nil) throws {
+    (finder, self.into) = (try NodeFinder(node), into)
+    lanes = try finder.connect(count: Self.laneCount).map { Lane($0, in: into == nil ? 0 : nil) }
+    // A node of version 0.3 has no settings, and so answers with an error.
+    let settings = try repeating { try ask(json: [NodeRequest("config")]) }
+    if let count = settings.first?["data"]?["databases"]?.string.flatMap({ Int($0) }) {
+      databaseCount = count
+    }
   }
 
   // MARK: - Interruptions
@@ -104,7 +116,7 @@ final class ImportTarget: KeyServer {
       guard let links = try? finder.connect(count: Self.laneCount), let answer = try? links[0].ask("DBSIZE"),
         !Self.isPassing(answer.failure ?? "")
       else { continue }
-      lanes = links.map(Lane.init)
+      lanes = links.map { Lane($0, in: into == nil ? 0 : nil) }
       return
     }
     throw failure
@@ -137,7 +149,8 @@ final class ImportTarget: KeyServer {
       throw NodeError.notInTime("\(link.address) answers: \(failure)")
     }
     guard let failure = answers.compactMap(\.failure).first(where: Self.isFinal) else { return answers }
-    throw NodeError.notInTime("\(link.address) has stopped the import: \(failure)")
+    let advice = failure.hasPrefix("OOM") ? " (make room first; raftnode status says how)" : ""
+    throw NodeError.notInTime("\(link.address) has stopped the import: \(failure)\(advice)")
   }
 
   /// Does the same with requests in JSON, at the same node.
@@ -152,9 +165,9 @@ final class ImportTarget: KeyServer {
 
   // MARK: - Databases
 
-  /// Returns the name of a database for SELECT. Nodes have only 16 numbers, but any number of names.
-  static func name(of database: UInt64) -> String {
-    database < Databases.count ? "\(database)" : "db\(database)"
+  /// Returns the name of a database for SELECT. A cluster has only `count` numbers, but any number of names.
+  static func name(of database: UInt64, among count: Int = Databases.count) -> String {
+    database < count ? "\(database)" : "db\(database)"
   }
 
   /// Returns the databases that mirror those of a source, if it tells how many it has.
@@ -173,21 +186,24 @@ final class ImportTarget: KeyServer {
   /// and the following keys overwrite those of database 0.
   func state(of database: UInt64) throws -> (refusal: String?, wasEmpty: Bool) {
     if let known = databases[database] { return known }
+    guard into == nil || database == 0 else { return (Self.onlyFirst, true) }
     try drain()
     let lane = lanes[0]
-    let answers = try ask([Self.selection(database), [Bytes](command: "DBSIZE")])
+    let answers = try ask([selection(database), [Bytes](command: "DBSIZE")])
     if answers[0].failure == nil { lane.database = database }
     if needsEmptyDatabases, answers[0].failure == nil, answers[1] != .integer(0) {
       throw NodeError.senseless(
-        "database \(database) of the cluster has keys, and --follow makes an exact copy. To remove them, add --flush"
+        "database \(into ?? "\(database)") of the cluster has keys, and --follow makes an exact copy. To remove them, add --flush"
       )
     }
     databases[database] = (answers[0].failure, answers[1] == .integer(0))
     return try state(of: database)
   }
 
-  private static func selection(_ database: UInt64) -> [Bytes] {
-    [Bytes](command: "SELECT \(name(of: database))")
+  static var onlyFirst: String { "--into takes only database 0 of the source" }
+
+  private func selection(_ database: UInt64) -> [Bytes] {
+    ["SELECT", into ?? Self.name(of: database, among: databaseCount)].map { Bytes($0.utf8) }
   }
 
   // MARK: - Sending
@@ -255,7 +271,7 @@ final class ImportTarget: KeyServer {
   private func send(_ command: [Bytes], in database: UInt64, _ purpose: Purpose) throws {
     let lane = lanes[turn]
     if lane.database != database {
-      lane.link.queue(Self.selection(database))
+      lane.link.queue(selection(database))
       lane.waiting.append(.selection)
       lane.database = database
     }

@@ -36,9 +36,9 @@ package struct FirstSettings: Hashable, Sendable {
       } catch {
         if error.reason == .notSupportedYet, !exchange(&hasWarned, with: true) {
           let names = changes.map { "--\($0.setting.name)" }.joined(separator: ", ")
+          let level = changes.reduce(FeatureLevel.ofFirstSettings) { max($0, $1.level) }
           logger.warning(
-            "\(names) can take effect only at feature level \(FeatureLevel.ofFirstSettings); until then, use raftnode config set"
-          )
+            "\(names) can take effect only at feature level \(level); until then, use raftnode config set")
         }
       }
       try? await Task.sleep(for: .seconds(1))
@@ -79,7 +79,7 @@ extension ClusterSetting {
       switch kind {
       case .bytes: "\(try Quantity.bytes(value))"
       case .milliseconds: "\(try Quantity.milliseconds(value))"
-      case .choice, .letters: value
+      case .count, .choice, .letters: value
       }
     do throws(CommandError) { return try number(of: Bytes(text.utf8)) } catch {
       // These are the words of Redis, which starts only some of them as a sentence.

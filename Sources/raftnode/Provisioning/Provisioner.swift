@@ -164,7 +164,14 @@ actor Provisioner {
     let changes = file.settings.filter {
       !figures.settings.isSet($0.setting) || figures.settings[$0.setting] != $0.number
     }
+    let own = file.namespaceSettings.filter {
+      figures.record(of: $0.namespace)?.settings[$0.setting] != $0.number
+    }
+    // Protections begin before the cluster's settings change, and end after that. Otherwise, keys could be evicted in between.
+    let (added, removed) = (own.filter { $0.number != nil }, own.filter { $0.number == nil })
+    if !added.isEmpty { try await propose(.configure(changes.isEmpty ? own : added)) }
     if !changes.isEmpty { try await propose(.set(changes)) }
+    if !removed.isEmpty, added.isEmpty || !changes.isEmpty { try await propose(.configure(removed)) }
   }
 
   @discardableResult

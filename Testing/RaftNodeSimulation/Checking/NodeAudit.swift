@@ -59,8 +59,8 @@ final class NodeAudit: @unchecked Sendable {
     guard settings[.dataLimit] > 0 else { return "while the data has no limit" }
     return switch settings.policy {
     case .noEviction: "under noeviction"
-    case .allKeysLRU, .allKeysRandom: nil
-    case .volatileLRU, .volatileRandom, .volatileTTL: hasExpiry ? nil : "that has no expiry"
+    case .allKeysLRU, .allKeysLFU, .allKeysRandom: nil
+    case .volatileLRU, .volatileLFU, .volatileRandom, .volatileTTL: hasExpiry ? nil : "that has no expiry"
     }
   }
 

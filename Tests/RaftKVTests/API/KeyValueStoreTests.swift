@@ -4,6 +4,27 @@ import Testing
 
 @Suite("The values of a KeyValueStore", .realTime, .timeLimit(.minutes(2)))
 struct KeyValueStoreTests {
+  @Test(
+    "a namespace gets its own limits, and is then the only one that is full", arguments: StoreFace.allCases)
+  func limits(face: StoreFace) async throws {
+    try await withStore(face) { store, _ in
+      let shop = store.inNamespace("shop")
+      let limits = NamespaceLimits(maxMemory: 100, policy: .noEviction, workLimit: .milliseconds(50))
+      try await shop.setLimits(limits)
+      #expect(try await [shop.limits(), store.limits()] == [limits, NamespaceLimits()])
+      try await shop.put(String(repeating: "x", count: 200), for: "long")
+      let error = try await #require(throws: KeyValueError.self) { try await shop.put(1, for: "more") }
+      #expect(error.code == .dataFull && error.message.contains("\"shop\"") && !error.mayHaveBeenApplied)
+      try await store.put(1, for: "more")
+      let invalid = await #expect(throws: KeyValueError.self) {
+        try await shop.setLimits(NamespaceLimits(replyLimit: 1))
+      }
+      #expect(invalid?.code == .invalidArgument)
+      try await shop.setLimits(NamespaceLimits())
+      try await shop.put(1, for: "more")
+    }
+  }
+
   @Test("typed values come back as they were put, in their namespace", arguments: StoreFace.allCases)
   func values(face: StoreFace) async throws {
     try await withStore(face) { store, _ in

@@ -79,9 +79,9 @@ struct KeyCommandTests {
     #expect(bench.run("FLUSHDB NOW") == .error("ERR syntax error"))
     #expect(bench.run("FLUSHDB ASYNC") == .ok)
     #expect(bench.run("DBSIZE") == .integer(0))
-    #expect(bench.keyspace.namespaces == [Bytes("1".utf8)])
+    #expect(bench.keyspace.namespaceNames == [Bytes("1".utf8)])
     #expect(bench.run("FLUSHALL") == .ok)
-    #expect(bench.keyspace.namespaces == [])
+    #expect(bench.keyspace.namespaceNames == [])
   }
 
   @Test("KEYS finds the keys that match a pattern")

@@ -58,11 +58,11 @@ struct KeyspaceTests {
     #expect(try found(second, [1])?.payload == [0x62])
     #expect(try found(second, [1])?.version == 7)
     #expect(keyspace.count(namespace: second) == 2)
-    #expect(keyspace.namespaces == [second, first])
+    #expect(keyspace.namespaceNames == [second, first])
     let removals = [try remove(second, [1]), try remove(second, [1])]
     #expect(removals == [true, false])
     try clear(second)
-    #expect(keyspace.namespaces == [first])
+    #expect(keyspace.namespaceNames == [first])
     #expect(keyspace.count(namespace: second) == 0)
     try clear(nil)
     #expect(keyspace.backend.count == 0)
@@ -99,7 +99,7 @@ struct KeyspaceTests {
     #expect(keyspace.count(namespace: first) == 2)
     let some = keyspace.reclaimExpired(limit: 1)
     #expect(some == 1)
-    #expect(keyspace.namespaces == [first])
+    #expect(keyspace.namespaceNames == [first])
     #expect(keyspace.nextExpiry == 2000)
     let rest = keyspace.reclaimExpired(limit: 10)
     #expect(rest == 1)
@@ -129,8 +129,11 @@ struct KeyspaceTests {
     #expect(keyspace.backend.count == 0)
   }
 
-  @Test("A large namespace is emptied at once, along with its expiries")
-  mutating func clearing() throws {
+  @Test(
+    "A large namespace is emptied at once, and from level 10 on, ticks remove its expiries",
+    arguments: [9, 10])
+  mutating func clearing(level: UInt8) throws {
+    keyspace.rules = Rules(ApplyContext(revision: 7, time: 1000, level: level))
     for number in 0..<5000 {
       keyspace.meter = WorkMeter()
       try set(value("v", expiry: number % 2 == 0 ? nil : 5000), first, Bytes("\(number)".utf8))
@@ -139,14 +142,15 @@ struct KeyspaceTests {
     keyspace.meter = WorkMeter()
     try clear(first)
     #expect(keyspace.meter.units < WorkMeter.unitsMax / 10)
-    #expect(keyspace.namespaces == [second])
+    #expect(keyspace.namespaceNames == [second])
     #expect(try found(first, Bytes("1".utf8)) == nil)
+    for _ in 0..<(level == 9 ? 0 : 4) { StaleExpiries.advance(&keyspace) }
     #expect(keyspace.backend.count == 3)
     try set(value("new"), first, Bytes("1".utf8))
     try set(value("new", expiry: 9000), first, Bytes("3".utf8))
     keyspace.time = 5000
     for _ in 0..<5 { keyspace.reclaimExpired(limit: 1000) }
-    #expect(keyspace.namespaces == [first])
+    #expect(keyspace.namespaceNames == [first])
     #expect(keyspace.count(namespace: first) == 2)
     #expect(try found(first, Bytes("1".utf8))?.payload == value("new").payload)
     #expect(keyspace.backend.count == 4)

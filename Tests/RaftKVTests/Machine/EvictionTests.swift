@@ -50,8 +50,8 @@ struct EvictionTests {
     #expect(log.machine.keyspace.figures.evicted == UInt64(evicted.count))
     switch policy {
     case .noEviction: #expect(evicted == [])
-    case .allKeysLRU: #expect(evicted == Array(evicted.indices))
-    case .volatileLRU: #expect(evicted == evicted.indices.map { 2 * $0 + 1 })
+    case .allKeysLRU, .allKeysLFU: #expect(evicted == Array(evicted.indices))
+    case .volatileLRU, .volatileLFU: #expect(evicted == evicted.indices.map { 2 * $0 + 1 })
     case .volatileTTL: #expect(evicted == evicted.indices.map { 99 - 2 * $0 })
     case .allKeysRandom: #expect(evicted != evicted.sorted() && Set(evicted.map { $0 % 2 }) == [0, 1])
     case .volatileRandom: #expect(evicted != evicted.sorted() && Set(evicted.map { $0 % 2 }) == [1])

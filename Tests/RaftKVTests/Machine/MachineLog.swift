@@ -11,6 +11,7 @@ struct MachineLog {
   var machine = KeyValueMachine()
   var revision: UInt64 = 0
   var level = FeatureLevel.highest
+  var time: UInt64 = 1_000
 
   /// Creates the call of a line. If it starts with `@`, its first word is the namespace.
   static func call(_ line: String) -> KeyValueCall {
@@ -24,7 +25,7 @@ struct MachineLog {
   mutating func apply(_ command: KeyValueCommand) -> KeyValueOutcome {
     revision += 1
     let decoded = (try? KeyValueCommand(decoding: command.encoded())) ?? .tick
-    return machine.apply(decoded, at: ApplyContext(revision: revision, time: 1_000, level: level))
+    return machine.apply(decoded, at: ApplyContext(revision: revision, time: time, level: level))
   }
 
   @discardableResult
@@ -37,6 +38,50 @@ struct MachineLog {
 
   mutating func set(_ setting: ClusterSetting, _ number: Int) {
     apply(.set([SettingChange(setting, to: number)]))
+  }
+
+  /// Changes settings of a namespace, given as in `maxmemory=1000 maxmemory-policy=`.
+  @discardableResult
+  mutating func configure(_ namespace: String, _ settings: String) -> KeyValueOutcome {
+    let changes = settings.split(separator: " ").compactMap { pair -> NamespaceChange? in
+      let words = pair.split(separator: "=")
+      return ClusterSetting(named: String(words[0])).map { setting in
+        NamespaceChange(
+          setting, of: Bytes(namespace.utf8),
+          to: words.count > 1 ? try? setting.number(of: Bytes(words[1].utf8)) : nil)
+      }
+    }
+    return apply(.configure(changes))
+  }
+
+  func record(_ namespace: String) -> NamespaceRecord? { machine.keyspace.namespaces[Bytes(namespace.utf8)] }
+
+  /// Evicts until no namespace that can is beyond its own limit.
+  mutating func evictFromNamespaces() {
+    while case .replies(let replies) = machine.read(.run([ReservedCall.namespaceVictims.call])),
+      replies != [.null]
+    {
+      if case .bulk(let word) = replies[0] { apply(.run([KeyValueCall(namespace: [], arguments: [word])])) }
+    }
+  }
+
+  /// Applies ticks while they have work, and returns their number.
+  @discardableResult
+  mutating func settle() -> Int {
+    var count = 0
+    while case .clock(let now, let next?) = machine.read(.clock), next <= now {
+      apply(.tick)
+      count += 1
+    }
+    return count
+  }
+
+  /// Returns a replica that has restored a snapshot of this one.
+  func restored() throws -> MachineLog {
+    var copy = MachineLog(revision: revision, level: level, time: time)
+    try copy.machine.restore(from: snapshot)
+    copy.machine.resume(after: revision)
+    return copy
   }
 
   var snapshot: Bytes { machine.snapshotBytes() }

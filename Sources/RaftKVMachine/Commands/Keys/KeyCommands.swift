@@ -95,7 +95,7 @@ enum KeyCommands {
         replaces = true
       } else if word == "DB", index + 1 < call.count {
         index += 1
-        namespace = try database(call, at: index)
+        namespace = try database(call, at: index, among: store.databaseCount)
       } else {
         throw .syntax
       }
@@ -110,7 +110,7 @@ enum KeyCommands {
   }
 
   private static func move(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    let namespace = try database(call, at: 2)
+    let namespace = try database(call, at: 2, among: store.databaseCount)
     guard namespace != call.namespace else {
       throw CommandError("ERR source and destination objects are the same")
     }
@@ -121,12 +121,14 @@ enum KeyCommands {
     return .integer(1)
   }
 
-  private static func database(_ call: CommandCall, at index: Int) throws(CommandError) -> Bytes {
+  private static func database(_ call: CommandCall, at index: Int, among count: Int) throws(CommandError)
+    -> Bytes
+  {
     let number = try call.integer(index)
     guard Int32(exactly: number) != nil else {
       throw CommandError("ERR value is out of range, value must between -2147483648 and 2147483647")
     }
-    guard let namespace = Databases.namespace(of: Int(number)) else {
+    guard let namespace = Databases.namespace(of: Int(number), among: count) else {
       throw CommandError("ERR DB index is out of range")
     }
     return namespace

@@ -16,13 +16,29 @@ enum ObjectCommand {
     switch word {
     case "ENCODING": return .bulk(encoding(of: value, count: count))
     case "REFCOUNT": return .integer(references(to: value))
-    // The data doesn't record when a key was last read.
-    case "IDLETIME": return .integer(0)
-    default:
+    default: return try use(of: value, wantsFrequency: word == "FREQ", call, store)
+    }
+  }
+
+  /// Answers FREQ and IDLETIME. Each replica knows other uses, so in the log, the replies don't depend on them.
+  private static func use(
+    of value: StoredValue, wantsFrequency: Bool, _ call: CommandCall, _ store: borrowing Keyspace
+  ) throws(CommandError) -> Reply {
+    let policy = store.namespaces.settings(at: store.namespaces.slot(of: call.namespace)).policy
+    guard wantsFrequency == policy.followsFrequency else {
+      let state = wantsFrequency ? "not selected, access frequency" : "selected, idle time"
       throw CommandError(
-        "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when "
+        "ERR An LFU maxmemory policy is \(state) not tracked. Please note that when "
           + "switching between policies at runtime LRU and LFU data will take some time to adjust.")
     }
+    guard policy.followsUse, let use = call.context.use else {
+      guard wantsFrequency else { return .integer(0) }
+      throw CommandError(
+        "ERR OBJECT FREQ differs between nodes, so scripts and transactions that may write can't use it")
+    }
+    let digest = KeyRecency.digest(namespace: call.namespace, key: call[2])
+    let known = use.statistics(of: digest, version: value.version, in: store)
+    return .integer(Int64(clamping: wantsFrequency ? known.counter : known.idleSeconds))
   }
 
   private static func encoding(of value: StoredValue, count: Int) -> String {

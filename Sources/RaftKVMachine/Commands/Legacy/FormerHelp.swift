@@ -1,7 +1,17 @@
-/// The reply to OBJECT HELP in log entries without ``Rules/hasOwnHelp``, which is that of Redis 7.0.
+/// The reply to OBJECT HELP in older log entries.
 ///
 /// Counter-example to replacing it: a script stores a line of the reply, and replicas of two versions then differ.
 enum FormerHelp {
+  /// Returns the purpose of a subcommand without ``Rules/isolatesNamespaces``; nil if it's the same as with it.
+  static func summary(of name: String) -> Substring? {
+    switch name {
+    case "object|freq": "Fails, because the data doesn't record how often a key is read"
+    case "object|idletime": "Gives 0, because the data doesn't record when a key was read"
+    default: nil
+    }
+  }
+
+  /// The whole reply without ``Rules/hasOwnHelp``, which is that of Redis 7.0.
   static var lines: [String] {
     [
       "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",

@@ -89,6 +89,9 @@ package final class Rights: Sendable {
     return CommandTable.commands(named: name)?.allSatisfy(commands.contains) ?? false
   }
 
+  /// Whether the user may use a namespace, or all of them if it's nil.
+  package func allows(namespace: Bytes?) -> Bool { (try? checkDatabase(namespace)) != nil }
+
   func checkDatabase(_ name: Bytes?) throws(Denial) {
     guard let databases else { return }
     guard let name, databases.contains(name) else { throw .database }
@@ -187,7 +190,9 @@ package final class Rights: Sendable {
     _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
   ) throws(Denial) {
     if databases != nil {
-      for name in Self.databases(of: request, info, in: namespace) { try checkDatabase(name) }
+      // Outside the log, the command itself rejects a number that the cluster lacks.
+      let count = meter.settings?[.databases] ?? (isFormer ? Databases.count : Databases.countMax)
+      for name in Self.databases(of: request, info, in: namespace, among: count) { try checkDatabase(name) }
     }
     if !allowsAllChannels { try checkChannels(request, info, &meter) }
     guard !allowsAllKeys else { return }
@@ -268,18 +273,19 @@ package final class Rights: Sendable {
     }
   }
 
-  /// Returns the databases that a command uses, or nil for all of them.
-  private static func databases(
-    of request: Words, _ info: CommandInfo, in namespace: Bytes
+  /// Returns the databases that a command uses, or nil for all of them. The target of a copy is the last.
+  static func databases(
+    of request: Words, _ info: CommandInfo, in namespace: Bytes, among count: Int
   ) -> [Bytes?] {
     switch info.name {
-    case "select": return [request.count > 1 ? Databases.namespace(named: request[1]) : nil]
+    case "select": return [request.count > 1 ? Databases.namespace(named: request[1], among: count) : nil]
     case "flushall", "namespaces", "monitor": return [nil]
     case "copy":
       let target = request.indices.dropFirst(3).last { request.has("DB", at: $0) }
       guard let target, target + 1 < request.count else { return [namespace] }
-      return [namespace, Databases.namespace(named: request[target + 1])]
-    case "move": return [namespace, request.count > 2 ? Databases.namespace(named: request[2]) : nil]
+      return [namespace, Databases.namespace(named: request[target + 1], among: count)]
+    case "move":
+      return [namespace, request.count > 2 ? Databases.namespace(named: request[2], among: count) : nil]
     case "watch": return [namespace]
     default: return info.isConnection ? [] : [namespace]
     }

@@ -53,7 +53,9 @@ enum ScriptCommands {
   ) throws(CommandError) -> Reply {
     let keyCount = try checked(keyCount: try call.integer(2), of: call)
     let header = try ScriptHeader(text)
-    if store.isFull, header.mayExceedLimit == false, !header.isReadOnly { throw .dataFull }
+    if header.mayExceedLimit == false, !header.isReadOnly, call.info.isWrite || store.isFull {
+      try store.checkRoom(forScriptIn: call.namespace)
+    }
     let compiled = if let compiled { compiled } else { try compile(text, isKnown: isStored, call, &store) }
     store.beginUndo()
     if call.info.isWrite { try StoredScripts.keep(text, named: compiled.digest, isStored: isStored, &store) }

@@ -18,7 +18,7 @@ final class ScriptHost: LuaMemoryHost {
   private static let searchedCount = 32
   /// Whether a library is being loaded. It can't run commands then.
   private var isLoading = false
-  /// Whether the script may run commands that add data. On a full node, that holds only after its first write, as in
+  /// Whether the script may run commands that add data without a check. On a full node or namespace, that holds only after its first write, as in
   /// Redis. Counter-example to rejecting a later command: the script has taken a job, and can't store it elsewhere.
   var mayAddData: Bool
   /// The number of times that the script has called `os.clock`.
@@ -37,7 +37,7 @@ final class ScriptHost: LuaMemoryHost {
 
   private init(_ store: UnsafeMutablePointer<Keyspace>, for call: CommandCall, isReadOnly: Bool) {
     (self.store, namespace, context, self.isReadOnly) = (store, call.namespace, call.context, isReadOnly)
-    mayAddData = !store.pointee.isFull
+    mayAddData = !store.pointee.isFull && !store.pointee.namespaces.hasSettings
   }
 
   /// Lends the store to a host, which must not outlive `body`. With a copy of the store, every change would
@@ -230,10 +230,7 @@ final class ScriptHost: LuaMemoryHost {
     guard !info.isWrite || !isReadOnly else {
       return .error("ERR Write commands are not allowed from read-only scripts.")
     }
-    guard mayAddData || !info.mayGrowData(with: words) else {
-      return .error(CommandError.dataFull.text)
-    }
-    if !mayAddData, info.flags.contains("write") { mayAddData = true }
+    if !mayAddData, let refusal = refusalOfData(by: words, info) { return refusal }
     let (mark, hasTotal) = (keyspace.mark, keyspace.meter.hasTotal)
     if hasTotal { shareMemory(with: run) }
     do throws(CommandError) {
@@ -250,6 +247,20 @@ final class ScriptHost: LuaMemoryHost {
       if keyspace.meter.refusal != nil { throw .exhausted }
       return .error(error.text)
     }
+  }
+
+  /// Checks for room before the script's first write.
+  @inline(never)
+  private func refusalOfData(by words: Words, _ info: CommandInfo) -> Reply? {
+    if keyspace.isFull, info.mayGrowData(with: words) { return .error(CommandError.dataFull.text) }
+    guard info.isWrite else { return nil }
+    do throws(CommandError) {
+      if !keyspace.hadRoomForTransaction { try info.checkRoom(for: words, in: namespace, of: &keyspace) }
+    } catch {
+      return .error(error.text)
+    }
+    mayAddData = info.flags.contains("write")
+    return nil
   }
 
   private static var notAllowed: Reply { .error("ERR This Redis command is not allowed from script") }
@@ -304,7 +315,7 @@ final class ScriptHost: LuaMemoryHost {
     case "time":
       return .array([.bulk("\(keyspace.date / 1_000)"), .bulk("\(keyspace.date % 1_000 * 1_000)")])
     case "select":
-      guard let chosen = Databases.namespace(named: words[1]) else {
+      guard let chosen = Databases.namespace(named: words[1], among: keyspace.databaseCount) else {
         return .error("ERR DB index is out of range")
       }
       namespace = chosen

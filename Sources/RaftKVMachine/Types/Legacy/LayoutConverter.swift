@@ -76,6 +76,7 @@ struct LayoutConverter {
     let record = value.encoded
     store.backend.put(record, for: stored)
     store.counts.change(namespace, keys: 0, bytes: record.count - former.count, expiring: 0)
+    store.namespaces.count(NamespaceUsage(valueBytes: record.count - former.count), at: stored)
     return collection.recordCount == 0
   }
 

@@ -42,6 +42,7 @@ package struct RDBExport {
     try records.scan(StoredTable.time.prefix) {
       if $0.isEmpty { time = try UInt64(decoding: $1) } else { offset = try TimeOffset(decoding: $1) }
     }
+    let databaseCount = try Self.databaseCount(in: records)
     try records.scan(StoredTable.libraries.prefix) { _, text in
       writer.write(library: text)
       libraries += 1
@@ -53,7 +54,7 @@ package struct RDBExport {
           ?? PagedValue(record: record)?.value(in: namespace, scan: { try records.scan($0, $1) })
       else { throw VolumeRefusal.unfit("the copy of the data has a damaged key") }
       guard value.expiry ?? .max > time, only ?? namespace == namespace else { return }
-      guard let database = only == nil ? Databases.number(of: namespace) : 0 else {
+      guard let database = only == nil ? Databases.number(of: namespace, among: databaseCount) : 0 else {
         return count(in: namespace)
       }
       guard let kind = RedisEncoder.kind(of: value) else {
@@ -79,6 +80,14 @@ package struct RDBExport {
     }
     writer.finishFile()
     if let failure { throw failure }
+  }
+
+  private static func databaseCount(in records: SnapshotRecords) throws -> Int {
+    var count = Databases.count
+    try records.scan(StoredTable.settings.prefix + [ClusterSetting.databases.rawValue]) { _, value in
+      count = Int(clamping: try UInt64(decoding: value))
+    }
+    return count
   }
 
   private mutating func count(in namespace: Bytes) {

@@ -214,7 +214,7 @@ extension User {
   private mutating func add(databases names: ArraySlice<UInt8>) throws(RuleError) {
     try Self.check(Bytes(names))
     let words = names.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false).map { Bytes($0) }
-    let named = words.compactMap { Databases.namespace(named: $0) }
+    let named = words.compactMap { Databases.namespace(named: $0, among: Databases.countMax) }
     guard named.count == words.count else { throw .syntax }
     flags.remove(.allDatabases)
     for name in named where !databases.contains(name) { databases.append(name) }

@@ -80,7 +80,9 @@ final class KeyRestorer {
     while let namespace = batch.first?.key.namespace {
       try target.repeating {
         let items = batch.filter { !$0.isSettled && $0.key.namespace == namespace }
-        guard Databases.namespace(named: namespace) == namespace else { return try items.forEach(put) }
+        guard Databases.namespace(named: namespace, among: target.databaseCount) == namespace else {
+          return try items.forEach(put)
+        }
         if let reason = try target.ask([[Bytes("SELECT".utf8), namespace]])[0].failure {
           for item in items { settle(item, as: .refused(reason)) }
           return

@@ -70,6 +70,11 @@ final class ChangeApplier {
         database = number
       }
       guard change.isOfData else { continue }
+      // MOVE and COPY would otherwise write into another application's database.
+      guard loader.target.into == nil || change.keys?.allSatisfy({ $0.database == 0 }) != false else {
+        throw NodeError.senseless(
+          "the source has begun to use another database, but \(ImportTarget.onlyFirst)")
+      }
       sentChanges.append((change, offset, batch.count))
       batch += commands(for: change, databases)
     }
@@ -90,6 +95,11 @@ final class ChangeApplier {
     if change.name == "function" || change.isFlush && probe.mode == "cluster" { return [] }
     // It may also have other namespaces, which aren't the source's to flush.
     if change.name == "flushall" { return databases.map { ($0, [Bytes](command: "FLUSHDB")) } }
+    // Its option DB names the source's database 0, which isn't the cluster's.
+    if change.name == "copy", loader.target.into != nil {
+      let replaces = change.words.indices.dropFirst(3).filter { change.option($0) == "replace" }
+      return [(change.database, Array(change.words.prefix(3)) + replaces.map { change.words[$0] })]
+    }
     return [change.expiryRequest, change.words].compactMap { $0 }.map { (change.database, $0) }
   }
 

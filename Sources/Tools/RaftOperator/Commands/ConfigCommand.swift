@@ -1,33 +1,82 @@
 import ArgumentParser
+import RaftCore
 import RaftJSON
 import RaftKVMachine
 import RaftProcess
 import RaftServer
+import RaftSystem
+import RaftText
 
-/// Shows and changes the settings of the cluster.
+/// Shows and changes the settings of the cluster and of namespaces.
 struct ConfigCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "config", abstract: "Show and change the settings of the whole cluster.",
+    commandName: "config", abstract: "Show and change the settings of the whole cluster, or of a namespace.",
     discussion:
-      "The settings are \(names.joined(separator: ", ")). They are stored with the data, and apply to all nodes.",
-    subcommands: [Get.self, Set.self], defaultSubcommand: Get.self)
+      "The settings are \(names.joined(separator: ", ")). They are stored with the data, and apply to all nodes. "
+      + "A namespace can have its own \(Prose.list(ownNames)).",
+    subcommands: [Get.self, Set.self, Reset.self], defaultSubcommand: Get.self)
 
   private static let names = ClusterSetting.allCases.map(\.name)
+  private static let ownNames = NamespaceSettings.supported.map(\.name)
 
-  private static func setting(named name: String) throws(ValidationError) -> ClusterSetting {
-    guard let setting = ClusterSetting(named: name.lowercased()) else {
-      throw ValidationError(
-        "there is no setting '\(name)'; the settings are \(names.joined(separator: ", "))")
+  /// The option that chooses a namespace instead of the cluster.
+  struct Scope: ParsableArguments {
+    @Option(
+      name: .shortAndLong, help: "The namespace, or the number of a database. (default: the whole cluster)")
+    var namespace: String?
+
+    func validate() throws {
+      guard let namespace, !(1...NamespaceSettings.nameBytesMax).contains(namespace.utf8.count) else {
+        return
+      }
+      throw ValidationError("--namespace must have 1 to \(NamespaceSettings.nameBytesMax) bytes")
     }
-    return setting
-  }
 
-  static func change(of name: String, to value: String) throws(ValidationError) -> SettingChange {
-    let setting = try setting(named: name)
-    do throws(UsageError) {
-      return SettingChange(setting, to: try setting.number(typed: value))
-    } catch {
-      throw ValidationError("\(setting.name) is '\(value)'; \(error)")
+    /// The name as nodes store it.
+    var name: String? { namespace == "0" ? "default" : namespace }
+    /// The words that follow a setting in messages.
+    var suffix: String { name.map { " of namespace \(Bytes($0.utf8).legibleWord)" } ?? "" }
+    var settings: [ClusterSetting] {
+      namespace == nil ? ClusterSetting.allCases : NamespaceSettings.supported
+    }
+
+    func setting(named name: String) throws(ValidationError) -> ClusterSetting {
+      guard let setting = ClusterSetting(named: name.lowercased()) else {
+        throw ValidationError(
+          "there is no setting '\(name)'; the settings are \(settings.map(\.name).joined(separator: ", "))")
+      }
+      guard settings.contains(setting) else {
+        throw ValidationError(
+          "\(setting.name) is a setting of the whole cluster; a namespace can have its own \(Prose.list(ownNames))"
+        )
+      }
+      return setting
+    }
+
+    func change(of name: String, to value: String) throws(ValidationError) -> SettingChange {
+      let setting = try setting(named: name)
+      do throws(UsageError) {
+        return SettingChange(setting, to: try setting.number(typed: value))
+      } catch {
+        let hint = setting == .dataLimit && !value.contains(where: \.isNumber) ? "; 0 means no limit" : ""
+        throw ValidationError("\(setting.name) is '\(value)'; \(error)\(hint)")
+      }
+    }
+
+    /// Returns the settings as they apply here.
+    func read(from node: NodeOptions) throws -> NodeReply {
+      let reply = try node.ask(NodeRequest("config", [("namespace", name)]))
+      guard namespace == nil || reply["own"] != nil else {
+        throw NodeError.senseless("the settings of a namespace need version 0.8 on all nodes")
+      }
+      return reply
+    }
+
+    /// Changes settings of the namespace, in a form that older nodes refuse.
+    func write(_ values: [(ClusterSetting, String?)], to node: NodeOptions) throws -> NodeReply {
+      var request = NodeRequest("config", [("namespace", name)])
+      request.add("value", JSONValue.object(values.map { JSONValue.Member($0.name, $1.json) }))
+      return try node.ask(request)
     }
   }
 
@@ -41,20 +90,25 @@ struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Show one setting, or all of them.")
 
     @OptionGroup var node: NodeOptions
+    @OptionGroup var scope: Scope
     @Argument(help: "The name of the setting. (default: all)", completion: .list(names)) var name: String?
 
-    func validate() throws { if let name { _ = try setting(named: name) } }
+    func validate() throws { if let name { _ = try scope.setting(named: name) } }
 
     func perform() throws {
-      let reply = try node.ask(NodeRequest("config"))
+      let reply = try scope.read(from: node)
       func value(_ setting: ClusterSetting) -> String {
         words(reply.fields["data"]?[setting.name]?.string ?? setting.text(of: setting.standard), of: setting)
       }
-      if let chosen = try name.map(setting) { return node.show(reply, value(chosen)) }
-      let rows = ClusterSetting.allCases.map {
-        [$0.name, value($0), words($0.text(of: $0.standard), of: $0)]
+      if let chosen = try name.map(scope.setting) { return node.show(reply, value(chosen)) }
+      let own = reply["own"]?.elements?.compactMap(\.string)
+      let rows = scope.settings.map { setting in
+        let source = own.map { $0.contains(setting.name) ? "namespace" : "cluster" }
+        return [
+          setting.name, value(setting), source ?? words(setting.text(of: setting.standard), of: setting),
+        ]
       }
-      node.show(reply, TextTable(["SETTING", "VALUE", "DEFAULT"], rows).text)
+      node.show(reply, TextTable(["SETTING", "VALUE", own == nil ? "DEFAULT" : "SET FOR"], rows).text)
     }
   }
 
@@ -62,40 +116,67 @@ struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Change a setting on all nodes.")
 
     @OptionGroup var node: NodeOptions
+    @OptionGroup var scope: Scope
     @Argument(help: "The name of the setting.", completion: .list(names)) var name: String
     @Argument(help: "The new value, such as 50ms, 2GB or allkeys-lru.") var value: String
     @OptionGroup var confirmation: Confirmation
 
-    func validate() throws { _ = try change() }
-
-    /// Returns the setting, and its value in the form that nodes show.
-    private func change() throws(ValidationError) -> (setting: ClusterSetting, text: String) {
-      let change = try ConfigCommand.change(of: name, to: value)
-      return (change.setting, change.setting.text(of: change.number))
-    }
-
-    /// Asks if the limit and the policy together would evict more than half of the data.
-    private func confirmEviction(_ setting: ClusterSetting, _ text: String) throws {
-      guard confirmation.isNeeded, setting == .dataLimit || setting == .evictionPolicy else { return }
-      let current = try node.ask(NodeRequest("config")).fields["data"]
-      func value(_ other: ClusterSetting) -> String? {
-        other == setting ? text : current?[other.name]?.string
-      }
-      guard let policy = value(.evictionPolicy), policy != EvictionPolicy.noEviction.name,
-        let limit = value(.dataLimit).flatMap({ Int($0) }), limit > 0,
-        let bytes = try node.ask(.status)["data_bytes"]?.integer(Int.self), limit < bytes / 2
-      else { return }
-      let share = "\(policy.hasPrefix("volatile") ? "up to" : "about") \(100 - limit * 100 / bytes)%"
-      try confirmation.ask(
-        "The data has \(Prose.bytes(UInt64(bytes))). With a maxmemory of \(Quantity.text(bytes: limit)), "
-          + "\(policy) evicts \(share) of it.")
-    }
+    func validate() throws { _ = try scope.change(of: name, to: value) }
 
     func perform() throws {
-      let (setting, text) = try change()
-      try confirmEviction(setting, text)
-      let reply = try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
-      node.show(reply, "\(setting.name) is now \(text.isEmpty ? "empty" : words(text, of: setting))")
+      let change = try scope.change(of: name, to: value)
+      let (setting, text) = (change.setting, change.setting.text(of: change.number))
+      let current = scope.namespace == nil ? nil : try scope.read(from: node)
+      try LimitForecast.confirm([(setting, text)], of: scope.name, at: node, with: confirmation)
+      let reply =
+        scope.namespace == nil
+        ? try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
+        : try scope.write([(setting, text)], to: node)
+      node.show(
+        reply, "\(setting.name)\(scope.suffix) is now \(text.isEmpty ? "empty" : words(text, of: setting))")
+      if let number = scope.name.flatMap({ Int($0) }),
+        let count = current?.fields["data"]?[ClusterSetting.databases.name]?.string.flatMap({ Int($0) }),
+        number >= count, number < Databases.countMax
+      {
+        StandardError.write(
+          "raftnode: before Redis clients can select it, run raftnode config set databases \(number + 1)")
+      }
     }
+  }
+
+  struct Reset: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Let a namespace follow the cluster's settings again.")
+
+    @OptionGroup var node: NodeOptions
+    @OptionGroup var scope: Scope
+    @Argument(help: "The name of the setting. (default: all)", completion: .list(ownNames)) var name: String?
+    @OptionGroup var confirmation: Confirmation
+
+    func validate() throws { _ = try scope.settingsToReset(name) }
+
+    func perform() throws {
+      let settings = try scope.settingsToReset(name)
+      let own = try scope.read(from: node)["own"]?.elements ?? []
+      let changes = settings.map { ($0, String?.none) }
+      try LimitForecast.confirm(changes, of: scope.name, at: node, with: confirmation)
+      let reply = try scope.write(changes, to: node)
+      let subject =
+        settings.count == 1 ? "\(settings[0].name)\(scope.suffix) is" : "all settings\(scope.suffix) are"
+      let hadAny = own.contains { name in settings.contains { $0.name == name.string } }
+      node.show(reply, "\(subject) \(hadAny ? "now" : "already") the cluster's")
+    }
+  }
+}
+
+extension ConfigCommand.Scope {
+  /// Returns one setting of the namespace, or all for nil.
+  func settingsToReset(_ name: String?) throws(ValidationError) -> [ClusterSetting] {
+    guard namespace != nil else {
+      throw ValidationError(
+        "config reset needs --namespace; to change a setting of the cluster, use config set")
+    }
+    guard let name else { return settings }
+    return [try setting(named: name)]
   }
 }

@@ -61,7 +61,7 @@ struct KeyUsage {
   }
 
   private static func key(_ key: Key, inDatabase number: Bytes) -> Key? {
-    Databases.namespace(named: number).map { Key(namespace: $0, name: key.name) }
+    Databases.namespace(named: number, among: Databases.countMax).map { Key(namespace: $0, name: key.name) }
   }
 
   /// Whether a call has left its keys in a state that doesn't depend on their former one.

@@ -75,7 +75,9 @@ struct LoggedCommand {
       changes = list.map { change($0.user == nil ? "deluser" : "setuser", of: .other($0.name)) }
     case (.run(let calls, _), .replies(let replies)):
       for (call, reply) in zip(calls.answered, replies) where call.isReserved && reply == .ok {
-        let own = call.changedSettings.map { change("config", of: .other(Bytes($0.name.utf8))) }
+        let own = call.changedSettings.map { setting, namespace in
+          change("config", of: .other(Bytes(setting.name.utf8) + (namespace.map { " of ".utf8 + $0 } ?? [])))
+        }
         changes += own
       }
     default: break

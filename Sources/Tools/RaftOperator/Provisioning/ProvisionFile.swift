@@ -21,12 +21,19 @@ package struct ProvisionFile: Sendable {
     @Option(transform: TypedText.path) var passwordFile: String
   }
 
+  private struct ConfigLine: ParsableArguments {
+    @OptionGroup var scope: ConfigCommand.Scope
+    @Argument var words: [String] = []
+  }
+
   package let path: String
   package private(set) var users: [DeclaredUser] = []
   package private(set) var settings: [SettingChange] = []
+  package private(set) var namespaceSettings: [NamespaceChange] = []
   package private(set) var backups: Backups?
   /// Whether anonymous clients lack any permission.
   package private(set) var restrictsDefault = false
+  private var limitedNamespaces: Set<Bytes> = []
   /// This file and those of the passwords, as they were read.
   private var sources: [(path: String, bytes: Bytes)] = []
 
@@ -96,18 +103,56 @@ package struct ProvisionFile: Sendable {
     case ("user add", _): try add(try UserLine.parse(arguments))
     case ("user remove", 1): try add(DeclaredUser(removing: arguments[0]))
     case ("acl setuser", 1...): try add(rules: Array(arguments.dropFirst()), to: arguments[0])
-    case ("config set", 2):
-      let change = try ConfigCommand.change(of: arguments[0], to: arguments[1])
-      guard !settings.contains(where: { $0.setting == change.setting }) else {
-        throw UsageError("\(change.setting.name) is declared twice")
-      }
-      settings.append(change)
+    // A negative value would look like an option.
+    case ("config set", 2): try add(setting: try ConfigLine.parse(["--"] + arguments))
+    case ("config set", 3...4): try add(setting: try ConfigLine.parse(arguments))
+    case ("config reset", 0...3): try add(reset: try ConfigLine.parse(arguments))
     case ("backup schedule", _): try add(try BackupCommand.Timetable.parse(arguments))
     default:
       throw UsageError(
         "expected user add NAME OPTIONS, user remove NAME, acl setuser NAME RULES, config set NAME VALUE, "
-          + "or backup schedule DESTINATION OPTIONS")
+          + "config set NAME VALUE --namespace NAME, config reset --namespace NAME, or backup schedule DESTINATION OPTIONS"
+      )
     }
+  }
+
+  private mutating func add(setting line: ConfigLine) throws {
+    guard line.words.count == 2 else {
+      throw UsageError("expected config set NAME VALUE, and optionally --namespace NAME")
+    }
+    let change = try line.scope.change(of: line.words[0], to: line.words[1])
+    if let name = line.scope.name {
+      return try add(NamespaceChange(change.setting, of: Bytes(name.utf8), to: change.number))
+    }
+    guard !settings.contains(where: { $0.setting == change.setting }) else {
+      throw UsageError("\(change.setting.name) is declared twice")
+    }
+    settings.append(change)
+  }
+
+  private mutating func add(reset line: ConfigLine) throws {
+    guard line.words.count < 2 else {
+      throw UsageError("expected config reset --namespace NAME, and optionally one setting")
+    }
+    let (settings, name) = (
+      try line.scope.settingsToReset(line.words.first), Bytes((line.scope.name ?? "").utf8)
+    )
+    for setting in settings { try add(NamespaceChange(setting, of: name, to: nil)) }
+  }
+
+  private mutating func add(_ change: NamespaceChange) throws(UsageError) {
+    let earlier = namespaceSettings.firstIndex {
+      $0.setting == change.setting && $0.namespace == change.namespace
+    }
+    // A value after a reset means "this setting, and no other".
+    if let earlier, namespaceSettings.remove(at: earlier).number != nil {
+      throw UsageError("\(change.setting.name) of this namespace is declared twice")
+    }
+    if change.number != nil { limitedNamespaces.insert(change.namespace) }
+    guard limitedNamespaces.count <= NamespaceSettings.countMax,
+      namespaceSettings.count < NamespaceChange.countMax
+    else { throw UsageError("at most \(NamespaceSettings.countMax) namespaces can have their own settings") }
+    namespaceSettings.append(change)
   }
 
   private mutating func add(_ line: UserLine) throws {

@@ -1,0 +1,63 @@
+import RaftCore
+
+// The limits of namespaces, as commands meet them. They follow from the replicated state, so all replicas reject the same
+// commands, whichever node or protocol has proposed them.
+
+extension Keyspace {
+  /// Reads the settings, and what else is kept in memory about namespaces.
+  mutating func loadNamespaces() {
+    namespaces = NamespaceTable(in: backend, inheriting: StoredSettings.read(from: backend))
+    expiries.mayBeStale = backend.size(of: StaleExpiries.key) != nil
+  }
+
+  /// Starts the budget of a log entry or a query, with the settings of its first namespace.
+  @inline(__always)
+  mutating func beginWork(in namespace: @autoclosure () -> Bytes, totalBytesMax: Int) {
+    touched.beginCommand(isInspecting: false)
+    guard !namespaces.hasSettings else {
+      return beginWork(inAnyOf: namespace(), totalBytesMax: totalBytesMax)
+    }
+    meter.restart(with: namespaces.cluster, totalBytesMax: totalBytesMax)
+    touched.policy = namespaces.cluster.policy
+  }
+
+  @inline(never)
+  private mutating func beginWork(inAnyOf namespace: Bytes, totalBytesMax: Int) {
+    meteredSlot = namespaces.slot(of: namespace)
+    let settings = namespaces.settings(at: meteredSlot)
+    meter.restart(with: settings, totalBytesMax: totalBytesMax)
+    touched.policy = settings.policy
+  }
+
+  /// Goes on in a namespace. Its limits can only lower the rest of the budget. A call that fails because of an earlier one's
+  /// limits runs again as the first of its group, and then has its own.
+  @inline(never)
+  mutating func enter(_ namespace: Bytes) {
+    let slot = namespaces.slot(of: namespace)
+    guard exchange(&meteredSlot, with: slot) != slot else { return }
+    let settings = namespaces.settings(at: slot)
+    meter.lower(to: settings)
+    touched.policy = settings.policy
+  }
+
+  /// Returns whether a namespace rejects the commands that add data.
+  func isFull(_ namespace: Bytes) -> Bool {
+    namespaces.hasSettings && namespaces.slot(of: namespace).map(namespaces.rejectsData) == true
+  }
+
+  /// Throws if a namespace rejects the commands that add data.
+  mutating func checkRoom(in namespace: Bytes) throws(CommandError) {
+    guard isFull(namespace) else { return }
+    activity.note(rejectionIn: namespace)
+    throw .full(namespace: namespace)
+  }
+
+  /// Throws if a script must not begin to add data, because its node or its namespace is full.
+  mutating func checkRoom(forScriptIn namespace: Bytes) throws(CommandError) {
+    if isFull { throw .dataFull }
+    if !hadRoomForTransaction { try checkRoom(in: namespace) }
+  }
+
+  /// The number of numbered databases.
+  var databaseCount: Int { namespaces.cluster[.databases] }
+}

@@ -1,0 +1,94 @@
+import RaftCore
+import RaftStateMachine
+import RaftText
+
+// Changes of settings take no budget, so that no limit can keep an operator from raising it.
+
+extension KeyValueMachine {
+  /// The settings of the cluster, as stored.
+  package internal(set) var settings: ClusterSettings {
+    get { keyspace.namespaces.cluster }
+    set { keyspace.namespaces.inherit(newValue) }
+  }
+
+  /// Changes settings of the cluster from the next entry on.
+  ///
+  /// - Parameter namespace: The one that the client has selected, if the change is a `CONFIG SET`.
+  mutating func change(settings changes: [SettingChange], selecting namespace: Bytes? = nil) -> Reply {
+    if let namespace, let own = keyspace.namespaces[namespace]?.settings,
+      let name = changes.first(where: { own[$0.setting] != nil })?.setting.name
+    {
+      let number = Databases.number(of: namespace, among: Databases.countMax)
+      return .error(
+        "ERR CONFIG SET failed (possibly related to argument '\(name)') - it would change the whole cluster, but the selected "
+          + "namespace has its own value; use: raftnode config set \(name) VALUE --namespace \(number?.description ?? "NAME")"
+      )
+    }
+    var settings = settings
+    for change in changes {
+      note(change.setting, from: settings[change.setting], to: change.number)
+      keyspace.backend.put(number: UInt64(change.number), for: StoredSettings.key(of: change.setting))
+      settings[change.setting] = change.number
+      if change.setting == .databases { includeDatabases(below: change.number) }
+    }
+    self.settings = settings
+    keyspace.commit()
+    return .ok
+  }
+
+  private static var confined: Reply {
+    .error("NOPERM only a user with all namespaces may change their limits")
+  }
+
+  /// Returns the error for a confined user who would change limits that namespaces inherit. Until any has its own, such a user
+  /// keeps that right.
+  func refusal(of changes: [SettingChange], with rights: Rights?) -> Reply? {
+    guard keyspace.namespaces.hasSettings, rights?.allows(namespace: nil) == false else { return nil }
+    return changes.contains { NamespaceSettings.supported.contains($0.setting) } ? Self.confined : nil
+  }
+
+  /// Changes settings of namespaces. A user who is confined to some of them must not lift their limits.
+  mutating func change(namespaces changes: [NamespaceChange], with rights: Rights?) -> Reply {
+    do throws(Denial) {
+      try rights?.checkLogin()
+      guard rights?.allows("config|set") ?? true else { throw .command("config|set") }
+      try rights?.checkDatabase(nil)
+    } catch {
+      return error == .database ? Self.confined : .error(error.text)
+    }
+    let former = keyspace.namespaces.summary.directory
+    do throws(CommandError) { try keyspace.namespaces.make(changes, in: &keyspace.backend) } catch {
+      return .error(error.text)
+    }
+    for change in changes {
+      note(
+        change.setting, of: change.namespace, from: former[change.namespace][change.setting],
+        to: change.number)
+    }
+    // A namespace may have returned to the cluster's policy, with keys that a search hasn't seen.
+    keyspace.latestVolatileRevision = keyspace.revision
+    return .ok
+  }
+
+  private mutating func note(
+    _ setting: ClusterSetting, of namespace: Bytes? = nil, from old: Int?, to new: Int?
+  ) {
+    // Counter-example to running an eviction that is on its way: an operator sets noeviction, gets OK, and loses keys.
+    if keyspace.rules.settingsCancelEvictions, setting == .dataLimit || setting == .evictionPolicy {
+      keyspace.backend.put(number: keyspace.revision, for: StoredSettings.evictionKey)
+    }
+    // Some libraries repeat their settings with every connection.
+    guard old != new else { return }
+    let texts = [old, new].map { $0.map { "\"\(setting.text(of: $0))\"" } ?? "the cluster's value" }
+    let owner = namespace.map { " of namespace \($0.quotedName)" } ?? ""
+    keyspace.deeds.add(.settings, "changed \(setting.name)\(owner) from \(texts[0]) to \(texts[1])")
+  }
+
+  /// Gives a record to the databases that JSON clients have filled while they were only names.
+  private mutating func includeDatabases(below count: Int) {
+    for number in Databases.count..<max(count, Databases.count) {
+      guard let name = Databases.namespace(of: number, among: count) else { continue }
+      keyspace.namespaces.considerRecord(for: name, keys: keyspace.count(namespace: name))
+    }
+  }
+}

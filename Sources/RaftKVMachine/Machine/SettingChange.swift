@@ -1,0 +1,43 @@
+import RaftCore
+import RaftStateMachine
+
+/// A new value for a setting of the cluster.
+package struct SettingChange: Hashable, Sendable {
+  package let setting: ClusterSetting
+  package let number: Int
+
+  package init(_ setting: ClusterSetting, to number: Int) { (self.setting, self.number) = (setting, number) }
+
+  /// The lowest feature level at which a log may contain it.
+  package var level: UInt8 {
+    let isLFU = setting == .evictionPolicy && EvictionPolicy(rawValue: number)?.followsFrequency == true
+    if isLFU || setting == .databases { return FeatureLevel.ofNamespaceSettings }
+    return setting == .redisMode ? FeatureLevel.ofRedisMode : FeatureLevel.ofReservedCalls
+  }
+}
+
+extension KeyValueCall {
+  /// Returns the call of a `CONFIG SET`. It is rejected if the namespace that its client has selected has its own value. Otherwise,
+  /// a tool that restores the policy of its cache would expose all other namespaces to eviction.
+  package static func set(_ changes: [SettingChange], selecting namespace: Bytes) -> Self {
+    var writer = ByteWriter()
+    writer.write(namespace)
+    return Self(namespace: [], arguments: [ReservedCall.set(changes).word + writer.bytes])
+  }
+
+  /// Returns that namespace of a ``ReservedCall/set(_:)`` with some changes; nil if it has none. Earlier versions ignore it.
+  func selectedNamespace(after changes: [SettingChange]) -> Bytes? {
+    var reader = ByteReader(Bytes(arguments.slice(0).dropFirst(6 + 9 * changes.count)))
+    return try? reader.readBytes()
+  }
+}
+
+extension KeyValueCommand {
+  /// Returns the command that changes settings, all of them or none.
+  package static func set(_ changes: [SettingChange]) -> Self { .run([ReservedCall.set(changes).call]) }
+
+  /// Returns the same for the settings of namespaces.
+  package static func configure(_ changes: [NamespaceChange]) -> Self {
+    .run([ReservedCall.configure(changes).call])
+  }
+}

@@ -1,0 +1,59 @@
+/// The values of all settings, for the cluster or as they apply to one namespace.
+package struct ClusterSettings: Hashable, Sendable {
+  /// The numbers by raw value; negative for a setting that was never set.
+  private var numbers = Quartet(repeating: SIMD2<Int>(repeating: -1))
+  private var databases: Int32 = -1
+  /// One bit for each setting whose value is that of a namespace.
+  private var ownBits: UInt16 = 0
+
+  /// Creates the defaults.
+  package init() {}
+
+  package subscript(setting: ClusterSetting) -> Int {
+    @inline(__always) get { isSet(setting) ? number(of: setting) : setting.standard }
+    set {
+      guard setting != .databases else {
+        databases = Int32(clamping: newValue)
+        return
+      }
+      numbers[Int(setting.rawValue) / 2][Int(setting.rawValue) % 2] = newValue
+    }
+  }
+
+  @inline(__always)
+  private func number(of setting: ClusterSetting) -> Int {
+    setting == .databases ? Int(databases) : numbers[Int(setting.rawValue) / 2][Int(setting.rawValue) % 2]
+  }
+
+  /// Whether anyone has set a setting, even if only to its default.
+  package func isSet(_ setting: ClusterSetting) -> Bool { number(of: setting) >= 0 }
+
+  /// Whether the value of a setting is a namespace's own.
+  package func isOwn(_ setting: ClusterSetting) -> Bool { ownBits >> setting.rawValue & 1 == 1 }
+
+  package var policy: EvictionPolicy { EvictionPolicy(rawValue: self[.evictionPolicy]) ?? .noEviction }
+  package var redisMode: RedisMode { RedisMode(rawValue: self[.redisMode]) ?? .mixed }
+
+  /// Returns the limit on the data of a node that may also have its own; nil if there is none.
+  package func dataBytesMax(own: Int?) -> Int? {
+    self[.dataLimit] == 0 ? own : min(self[.dataLimit], own ?? .max)
+  }
+
+  /// Returns the settings as they apply to a namespace.
+  package func overridden(by own: NamespaceSettings) -> ClusterSettings {
+    var settings = self
+    for setting in NamespaceSettings.supported {
+      guard let number = own[setting] else { continue }
+      settings[setting] = number
+      settings.ownBits |= 1 << setting.rawValue
+    }
+    return settings
+  }
+
+  /// Takes one value from other settings.
+  mutating func adopt(_ setting: ClusterSetting, of other: ClusterSettings) {
+    self[setting] = other[setting]
+    let bit: UInt16 = 1 << setting.rawValue
+    ownBits = ownBits & ~bit | other.ownBits & bit
+  }
+}

@@ -1,0 +1,131 @@
+import ArgumentParser
+import RaftCore
+import RaftJSON
+import RaftKVMachine
+import RaftProcess
+import RaftServer
+import RaftText
+
+/// Shows who uses what.
+struct NamespacesCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "namespaces", abstract: "Show the size, limit and traffic of each namespace.",
+    discussion:
+      "Requests and hits are the sums of all members that answer. All counts begin when a node starts. A size with ~ is an estimate."
+  )
+
+  @OptionGroup var node: NodeOptions
+
+  func perform() throws {
+    let address = NodeLink.chooseNode(of: node.addresses, seconds: node.patience)
+    let reply = try NodeLink.ask(.usage, anyOf: [address], seconds: node.patience)
+    guard var uses = NamespaceUse.list(in: reply) else {
+      throw NodeError.senseless("\(address) is older than version 0.8, and can't report its namespaces")
+    }
+    let silent = addOtherMembers(of: address, to: &uses)
+    let isIncomplete = reply["data"]?["more"]?.bool == true
+    guard !node.json else {
+      return print(
+        JSONLine.text(["namespaces": uses.map(\.json), "more": isIncomplete, "unreachable": silent]))
+    }
+    let head = ["NAMESPACE", "KEYS", "SIZE", "LIMIT", "POLICY", "REQUESTS", "HITS", "EVICTED", "REJECTED"]
+    print(TextTable(head, uses.sorted { $0.bytes > $1.bytes }.map(\.cells)).text)
+    if isIncomplete {
+      print("Of the small namespaces without settings, only the first 256 by name are listed.")
+    }
+    if !silent.isEmpty {
+      print("The requests at \(Prose.list(silent)) are missing, because there was no answer.")
+    }
+  }
+
+  /// Adds the counts of the other members, and returns the addresses of those that don't answer.
+  private func addOtherMembers(of address: String, to uses: inout [NamespaceUse]) -> [String] {
+    guard let status = try? NodeLink.ask(.status, anyOf: [address], seconds: node.patience) else { return [] }
+    let others = (status["members"]?.elements ?? []).filter { $0["id"]?.string != status["id"]?.string }
+    return others.prefix(ClusterProbe.membersMax).compactMap { member -> String? in
+      guard let other = member["addr"]?.string else { return nil }
+      guard member["reachable"]?.bool != false,
+        let reply = try? NodeLink.askOnce(
+          .usage, at: other, seconds: min(node.patience, ClusterProbe.secondsMax)),
+        let list = NamespaceUse.list(in: reply)
+      else { return other }
+      let byName = Dictionary(list.map { ($0.name, $0) }) { first, _ in first }
+      for position in uses.indices { if let more = byName[uses[position].name] { uses[position].add(more) } }
+      return nil
+    }
+  }
+}
+
+extension NodeRequest {
+  static var usage: NodeRequest {
+    var request = NodeRequest("namespaces")
+    request.add("usage", true)
+    return request
+  }
+}
+
+/// One namespace in the answer to ``NodeRequest/usage``.
+struct NamespaceUse {
+  /// A string, or an object for a name that isn't UTF-8.
+  let name: JSONValue
+  let bytes: Int
+  private let fields: [JSONValue.Member]
+  private var counts: [String: Int] = [:]
+
+  /// Each node counts the first for its own clients, and the second for the whole cluster.
+  private static let summed = ["requests", "hits", "misses"]
+  private static let shared = ["evicted", "rejected"]
+
+  /// Reads an answer. Returns nil if it is that of an older node, which lists only names.
+  static func list(in reply: NodeReply) -> [NamespaceUse]? {
+    reply["data"]?["namespaces"]?.elements?.compactMap { slice in
+      NodeReply(slice.copiedText).map(NamespaceUse.init)
+    }
+  }
+
+  private init(_ row: NodeReply) {
+    let value = row.fields
+    (name, fields) = (value["name"] ?? .null, value.members ?? [])
+    bytes = min(max(row["bytes"]?.integer(Int.self) ?? 0, 0), 1 << 56)
+    for field in Self.summed + Self.shared + ["keys", "limit"] {
+      if case .number(let text)? = value[field] { counts[field] = Int(text).map { min(max($0, 0), 1 << 56) } }
+    }
+  }
+
+  mutating func add(_ other: NamespaceUse) {
+    for field in Self.summed { counts[field] = self[field] + other[field] }
+    for field in Self.shared { counts[field] = max(self[field], other[field]) }
+  }
+
+  private subscript(field: String) -> Int { counts[field] ?? 0 }
+
+  var json: JSONValue { .object(fields.map { JSONValue.Member($0.name, counts[$0.name]?.json ?? $0.value) }) }
+
+  var limit: Int? { counts["limit"] }
+
+  var ownPolicy: String? {
+    let row = JSONValue.object(fields)
+    return row["own_policy"] == .bool(true) ? row["policy"]?.string : nil
+  }
+
+  /// The name as one word.
+  var title: String {
+    guard let text = name.string else {
+      return "base64:" + Bytes((name["base64"]?.string ?? "").utf8).legibleWord
+    }
+    return text == "default" ? "default (0)" : Bytes(text.utf8).legibleWord
+  }
+
+  var cells: [String] {
+    let (row, lookups) = (JSONValue.object(fields), self["hits"] + self["misses"])
+    return [
+      title, "\(self["keys"])",
+      (row["exact"] == .bool(true) ? "" : "~") + NamespaceUsage.text(bytes: bytes),
+      limit.map(NamespaceUsage.text) ?? "-",
+      Bytes((row["policy"]?.string ?? "-").utf8).legibleWord,
+      "\(self["requests"])",
+      lookups == 0 ? "-" : "\(Int((100 * Double(self["hits"]) / Double(lookups)).rounded()))%",
+      "\(self["evicted"])", "\(self["rejected"])",
+    ]
+  }
+}
