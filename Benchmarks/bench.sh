@@ -63,13 +63,13 @@ case $name in
     if [ "$name" = backup ]; then set -- log "$@"; fi
     Scripts/python.sh Benchmarks/bench-background.py "$name" "$@"
     ;;
-  import | follow | large | eviction | collections)
+  import | follow | large | eviction | namespaces | collections)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
     build raftnode
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, costs, sizes, workloads, distance, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
+    echo "there is no benchmark '$name': choose peers, costs, sizes, workloads, distance, core, store, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
     exit 64
     ;;
 esac
