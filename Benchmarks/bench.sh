@@ -27,10 +27,10 @@ case $name in
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
     Scripts/python.sh -m Benchmarks.costs "$@"
     ;;
-  sizes)
+  sizes | sweep)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools cc=gcc
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
-    Scripts/python.sh -m Benchmarks.sizes "$@"
+    Scripts/python.sh -m "Benchmarks.$name" "$@"
     ;;
   workloads)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools valgrind cc=gcc
@@ -69,7 +69,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, costs, sizes, workloads, distance, core, store, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
+    echo "there is no benchmark '$name': choose peers, costs, sizes, sweep, workloads, distance, core, store, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
     exit 64
     ;;
 esac
