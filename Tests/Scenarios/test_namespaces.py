@@ -16,6 +16,7 @@ import redis
 import rq
 from django.conf import settings as django_settings
 from django_redis.cache import RedisCache
+from harness.browser import Browser
 from harness.cluster import Cluster, eventually
 from harness.redis_server import RedisServer, insist_all
 from harness.shell import Shell
@@ -229,6 +230,10 @@ def test_operators_see_who_uses_what(raftnode, tmp_path):
         assert metrics.count(b"\nraftnode_namespace_keys{") == 100
         assert rb'raftnode_namespace_limit_bytes{name="a\"b\\\\c\\x0a<i>"} 1048576' in metrics
         subprocess.run(["promtool", "check", "metrics"], input=metrics, check=True)
+        with Browser() as browser:
+            browser.call("Page.navigate", url=f"http://{cluster.nodes[0].address}/")
+            browser.await_text("#namespaces tr", "1 MiBnoeviction20 %00")
+            assert not browser.faults and not browser.texts("#namespaces i")
 
 
 def test_a_provision_file_declares_settings_and_a_backup_keeps_them(raftnode, tmp_path):
