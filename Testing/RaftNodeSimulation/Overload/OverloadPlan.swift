@@ -38,6 +38,12 @@ package struct OverloadPlan: Sendable {
     intensity = random.draw(0...100)
   }
 
+  /// Whether all clients use one namespace, as in every other six seeds. With several, a namespace's share also limits large writes,
+  /// and hides mistakes in the other limits.
+  var hasOneNamespace: Bool {
+    shortage != .busyNeighbor && (seed / UInt64(Shortage.allCases.count)).isMultiple(of: 2)
+  }
+
   /// Returns the number in a range that belongs to the ``intensity``.
   func scaled(_ range: ClosedRange<Int>) -> Int { range.lowerBound + (range.count - 1) * intensity / 100 }
 }

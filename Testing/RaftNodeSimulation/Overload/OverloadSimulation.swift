@@ -101,9 +101,10 @@ package final class OverloadSimulation {
   ///
   /// - Parameter quitters: The clients of which one disconnects now and then.
   func work(forSeconds seconds: Int, quitters: [LoadClient] = []) {
+    let database = plan.hasOneNamespace ? 0 : 9
     let probes = [
-      add(1, "the small writer", database: 9) { _ in [.init("INCR", "small")] }[0],
-      add(1, "the remover", database: 9) { _ in [.init("DEL", "small")] }[0],
+      add(1, "the small writer", database: database) { _ in [.init("INCR", "small")] }[0],
+      add(1, "the remover", database: database) { _ in [.init("DEL", "small")] }[0],
     ]
     for probe in probes { probe.pause = 100 }
     addOrderProbe()
@@ -125,10 +126,13 @@ package final class OverloadSimulation {
 
   /// Pipelines writes that wait in different queues. Their versions show the order in which they have run.
   private func addOrderProbe() {
+    let namespace = plan.hasOneNamespace ? "default" : "order"
     let requests = [80_000, 1, 80_000, 1].map { size in
       let value = String(repeating: "v", count: size)
       return LoadClient.Request(
-        json: #"{"type":"put","keep":true,"namespace":"order","key":"k","value":"\#(value)","version":true}"#)
+        json:
+          #"{"type":"put","keep":true,"namespace":"\#(namespace)","key":"k","value":"\#(value)","version":true}"#
+      )
     }
     let probe = add(1, "the pipeline", isJSON: true) { _ in requests }[0]
     var latest: Int64 = 0
