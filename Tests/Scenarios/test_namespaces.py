@@ -1,5 +1,6 @@
 """Several applications in one cluster, as their clients and its operators see it."""
 
+import base64
 import json
 import os
 import re
@@ -234,6 +235,13 @@ def test_operators_see_who_uses_what(raftnode, tmp_path):
             browser.call("Page.navigate", url=f"http://{cluster.nodes[0].address}/")
             browser.await_text("#namespaces tr", "1 MiBnoeviction20 %00")
             assert not browser.faults and not browser.texts("#namespaces i")
+        # Clients choose the names without settings, which may tell about their data.
+        shell.run("echo sesame | raftnode user add prometheus --role monitor")
+        login = {"Authorization": "Basic " + base64.b64encode(b"prometheus:sesame").decode()}
+        request = urllib.request.Request(f"http://{cluster.nodes[0].address}/metrics", headers=login)
+        with urllib.request.urlopen(request, timeout=60) as answer:
+            names = re.findall(rb'(?m)^raftnode_namespace_keys\{name="(.)', answer.read())
+        assert sorted(names) == [b"1", b"a"]
 
 
 def test_a_provision_file_declares_settings_and_a_backup_keeps_them(raftnode, tmp_path):
