@@ -27,7 +27,7 @@ class Server:
     """A running server with one data set."""
 
     def __init__(self, client: RedisClient, pid: int, seconds: float) -> None:
-        """A case is repeated until it has taken `seconds`, including its preparation. With 0, it runs once."""
+        """A case is repeated until it has taken `seconds`, including its preparation, and some CPU time."""
         self.client = client
         self.pid = pid
         self.seconds = seconds
@@ -72,7 +72,8 @@ class Server:
         """Returns the CPU time of one run, in seconds."""
         depth = 1 if case.is_bulk else 4 if self.is_text and self.size > 100_000 else DEPTH
         start, runs, deadline = self.cpu_seconds(), 0, time.monotonic() + self.seconds
-        while not runs or time.monotonic() < deadline:
+        # The kernel charges a running thread only at its next tick, so a short run can seem to take no time at all.
+        while not runs or time.monotonic() < deadline or self.cpu_seconds(False) <= start:
             draws = [self.draw() for _ in range(depth)]
             if case.preparation:
                 before = self.cpu_seconds(case.is_bulk)
