@@ -35,8 +35,8 @@ NEIGHBOURS = (
     ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
 )
 LIBRARIES = re.findall(r'\.library\(\s*name: "(\w+)"', (ROOT / "Package.swift").read_text())
-# The dashboard's metrics of keys, clients and certificates, which the example doesn't have.
-ABSENT_METRICS = re.compile(r"raftnode_(\w*keys\w*|connections|client_\w+|login_\w+|certificate_\w+)")
+# The dashboard's metrics of keys, namespaces, clients and certificates, which the example doesn't have.
+ABSENT_METRICS = re.compile(r"raftnode_(\w*keys\w*|namespace_\w+|connections|client_\w+|login_\w+|certificate_\w+)")
 
 
 def expect(condition: object, problem: str) -> None:
