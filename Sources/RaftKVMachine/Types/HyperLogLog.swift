@@ -1,5 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteFiller
+
 /// An estimate of the number of distinct elements in a fixed amount of memory. It divides the hashes of the
 /// elements into groups, and stores the longest run of zeros in each group.
 ///
@@ -89,7 +91,26 @@ package struct HyperLogLog: Hashable, Sendable {
 
   /// Adds the elements of another count.
   mutating func merge(_ other: HyperLogLog) {
-    for index in 0..<Self.registerCount { _ = raise(index, to: other.register(index)) }
+    for group in 0..<Self.registerCount / 8 {
+      let (own, others) = (
+        bytes.lend { Self.group(group, in: $0) }, other.bytes.lend { Self.group(group, in: $0) }
+      )
+      var merged: UInt64 = 0
+      for place in 0..<8 as Range<UInt64> {
+        merged |= max(own & 0x3F << (6 * place), others & 0x3F << (6 * place))
+      }
+      guard merged != own else { continue }
+      _ = bytes.overwrite(from: Self.headerLength + 6 * group) {
+        $0.append(bigEndian: merged.byteSwapped >> 16, length: 6)
+      }
+      bytes[Self.headerLength - 1] |= 0x80
+    }
+  }
+
+  /// Returns eight registers, which take six bytes.
+  @inline(__always)
+  private static func group(_ number: Int, in bytes: BorrowedBytes) -> UInt64 {
+    bytes.littleEndian(at: headerLength &+ 6 &* number &- 2) >> 16
   }
 
   private func register(_ index: Int) -> UInt8 {
@@ -120,8 +141,7 @@ extension HyperLogLog {
   /// estimation algorithms for HyperLogLog sketches", algorithm 6), which needs no corrections for small or
   /// large counts.
   package var estimate: Int64 {
-    var histogram = [Int](repeating: 0, count: 64)
-    for index in 0..<Self.registerCount { histogram[Int(register(index))] += 1 }
+    let histogram = histogram
     let count = Double(Self.registerCount)
     var sum = count * Self.tau((count - Double(histogram[Self.longestRun + 1])) / count)
     for run in stride(from: Self.longestRun, through: 1, by: -1) {
@@ -132,6 +152,21 @@ extension HyperLogLog {
     let estimate = 0.721347520444481703680 * count * count / sum
     // A string set by a client can have the longest run in every register, which stands for infinity.
     return estimate < 0x1p63 ? Int64(estimate.rounded(.toNearestOrAwayFromZero)) : .max
+  }
+
+  /// The number of registers with each value.
+  private var histogram: [Int] {
+    // Neighbors are often equal, and each would wait for the increment of the one before. So they count in eight tables.
+    var tables = [UInt16](repeating: 0, count: 8 * 64)
+    tables.withUnsafeMutableBufferPointer { tables in
+      bytes.lend { bytes in
+        for number in 0..<Self.registerCount / 8 {
+          let group = Self.group(number, in: bytes)
+          for place in 0..<8 { tables[64 &* place &+ Int(group &>> (6 &* place) & 0x3F)] &+= 1 }
+        }
+      }
+    }
+    return (0..<64).map { value in (0..<8).reduce(0) { $0 + Int(tables[64 * $1 + value]) } }
   }
 
   private static func sigma(_ start: Double) -> Double {
