@@ -1,10 +1,10 @@
 import RaftCore
 import RaftStore
 
-/// The removed collections whose members still exist.
+/// The removed collections whose members still exist, and the parts that were cut off trees.
 ///
 /// A key in ``StoredTable/garbage`` has the number of the collection (8 bytes, big-endian) and the namespace. The value
-/// is empty, or has one byte if it applies to all collections of the namespace up to that number.
+/// is empty, has one byte if it applies to all collections of the namespace up to that number, or has ``DetachedPages``.
 struct CollectionGarbage: Sendable {
   /// Whether there may be any. It only avoids scans.
   private var mayExist = true
@@ -26,9 +26,9 @@ struct CollectionGarbage: Sendable {
     return (key.bigEndian(at: start), Bytes(key[(start + 8)...]))
   }
 
-  /// Marks the members of a collection for removal.
-  mutating func add(_ id: UInt64, of namespace: Bytes, in backend: inout NodeBackend) {
-    backend.put([], for: Self.key(of: id, in: namespace))
+  /// Marks the members of a collection for removal, or else some detached pages.
+  mutating func add(_ id: UInt64, of namespace: Bytes, detached: Bytes = [], in backend: inout NodeBackend) {
+    backend.put(detached, for: Self.key(of: id, in: namespace))
     note(id, of: namespace)
   }
 
@@ -42,10 +42,10 @@ struct CollectionGarbage: Sendable {
   }
 
   /// Returns the first records of the table.
-  private func marks(limit: Int, in backend: NodeBackend) -> [(key: Bytes, isAllBefore: Bool)] {
-    var found: [(key: Bytes, isAllBefore: Bool)] = []
+  private func marks(limit: Int, in backend: NodeBackend) -> [(key: Bytes, value: Bytes)] {
+    var found: [(key: Bytes, value: Bytes)] = []
     backend.scan(from: StoredTable.garbage.prefix, to: StoredTable.garbage.end) { key, value in
-      found.append((key, !value.isEmpty))
+      found.append((key, value))
       return found.count < limit
     }
     return found
@@ -87,7 +87,7 @@ struct CollectionGarbage: Sendable {
     let key = Self.key(of: id, in: namespace)
     guard let value = backend.get(key) else { return (0, true) }
     var work = Work(left: limit)
-    reclaim((key, !value.isEmpty), &work, in: &backend, &counts, &namespaces)
+    reclaim((key, value), &work, in: &backend, &counts, &namespaces)
     return (work.members, work.left > 0)
   }
 
@@ -96,22 +96,30 @@ struct CollectionGarbage: Sendable {
     var left: Int
     var members = 0
     var bytes = 0
+
+    /// A database loads each value that it passes, so a long one counts as many members.
+    mutating func spend(onRecordOf size: Int) { left -= 1 + size / 4_096 }
   }
 
   private mutating func reclaim(
-    _ mark: (key: Bytes, isAllBefore: Bool), _ work: inout Work, in backend: inout NodeBackend,
+    _ mark: (key: Bytes, value: Bytes), _ work: inout Work, in backend: inout NodeBackend,
     _ counts: inout KeyspaceCounts, _ namespaces: inout NamespaceTable
   ) {
     guard let (id, namespace) = Self.split(mark.key) else { return }
-    let lower = StoredCollection.prefix(of: mark.isAllBefore ? 0 : id, in: namespace)
+    if var detached = DetachedPages(encoded: mark.value) {
+      let bytes = reclaim(&detached, in: namespace, &work, in: &backend, &namespaces)
+      counts.change(bytes: -bytes)
+      guard detached.pages.isEmpty else { return backend.put(detached.encoded, for: mark.key) }
+      return finish(id, of: namespace, in: &backend)
+    }
+    let lower = StoredCollection.prefix(of: mark.value.isEmpty ? id : 0, in: namespace)
     let upper = StoredCollection.prefix(of: id, in: namespace).afterAllWithPrefix
     var (keys, bytes) = ([Bytes](), 0)
     backend.scan(from: lower, to: upper, upTo: 0) { key, value in
       keys.append(key)
       bytes += key.count + value.total
       namespaces.count(NamespaceUsage(memberBytes: -key.count - value.total), at: key)
-      // A database loads each value that the scan passes, so a long one counts as many members.
-      work.left -= 1 + (key.count + value.total) / 4_096
+      work.spend(onRecordOf: key.count + value.total)
       return work.left > 0
     }
     counts.change(bytes: -bytes)
@@ -119,7 +127,36 @@ struct CollectionGarbage: Sendable {
     // Only an unfinished collection is scanned again.
     guard work.left > 0 else { return backend.delete(first: keys, from: lower) }
     for key in keys { backend.delete(key) }
-    backend.delete(mark.key)
+    finish(id, of: namespace, in: &backend)
+  }
+
+  /// Removes pages from the top down, and returns their size. Any may be gone already, together with its collection.
+  private func reclaim(
+    _ detached: inout DetachedPages, in namespace: Bytes, _ work: inout Work, in backend: inout NodeBackend,
+    _ namespaces: inout NamespaceTable
+  ) -> Int {
+    let (owner, before) = (
+      StoredCollection(.list, id: detached.owner, namespace: namespace, key: Bytes()), work.bytes
+    )
+    while work.left > 0, let page = detached.pages.popLast() {
+      owner.lendStored(page: page.number) { key in
+        var size = 0
+        backend.lend(key, upTo: page.height == nil ? 0 : TreeRoot.pageBytesMax) { content, total in
+          page.addChildren(in: content, to: &detached.pages)
+          size = key.count + total
+        }
+        work.spend(onRecordOf: size)
+        guard size > 0 else { return }
+        backend.delete(borrowed: key)
+        namespaces.count(NamespaceUsage(memberBytes: -size), at: key)
+        (work.members, work.bytes) = (work.members + 1, work.bytes + size)
+      }
+    }
+    return work.bytes - before
+  }
+
+  private mutating func finish(_ id: UInt64, of namespace: Bytes, in backend: inout NodeBackend) {
+    backend.delete(Self.key(of: id, in: namespace))
     owners.removeAll { $0.id == id && $0.namespace == namespace }
   }
 

@@ -13,12 +13,14 @@ struct FormerPages: Sendable {
     let moment: Moment
     let id: UInt64
     let number: Int
-    let content: Bytes
+    /// The pages of a removed string share its array.
+    let content: ArraySlice<UInt8>
   }
 
   /// A string with an event that needs its stored pages.
   private struct Source {
-    let id: UInt64
+    let value: PagedValue
+    var id: UInt64 { value.id }
     let namespace: Bytes
     /// The moment of its latest event.
     let moment: Moment
@@ -37,16 +39,16 @@ struct FormerPages: Sendable {
   private var removed: (revision: UInt64, count: Int) = (0, 0)
 
   /// Notes that the history has got the head of a string.
-  mutating func noteEvent(of id: UInt64, in namespace: Bytes, at moment: Moment) {
-    if let place = sources.lastIndex(where: { $0.id == id && $0.namespace == namespace }) {
+  mutating func noteEvent(of value: PagedValue, in namespace: Bytes, at moment: Moment) {
+    if let place = sources.lastIndex(where: { $0.id == value.id && $0.namespace == namespace }) {
       sources.remove(at: place)
     }
     if sources.count == Self.sourcesMax { forget(through: sources.removeFirst().moment) }
-    sources.append(Source(id: id, namespace: namespace, moment: moment))
+    sources.append(Source(value: value, namespace: namespace, moment: moment))
   }
 
   /// Notes the content of a page before a change.
-  mutating func add(_ content: Bytes, ofPage number: Int, of id: UInt64, at moment: Moment) {
+  mutating func add(_ content: ArraySlice<UInt8>, ofPage number: Int, of id: UInt64, at moment: Moment) {
     if pages.count == Self.countMax {
       forget(through: pages[Self.countMax / 16 - 1].moment)
       pages.removeFirst(Self.countMax / 16)
@@ -63,13 +65,17 @@ struct FormerPages: Sendable {
     let leaving = sources.filter { isRemoved($0.id, $0.namespace) }
     sources.removeAll { isRemoved($0.id, $0.namespace) }
     for source in leaving where source.moment > forgottenThrough && source.moment.revision > revision {
-      let prefix = PagedValue.prefix(of: source.id, in: source.namespace)
-      backend.scan(from: prefix, to: prefix.afterAllWithPrefix) { stored, content in
-        add(content, ofPage: PagedValue.page(at: stored[...]), of: source.id, at: moment)
-        removed.count += 1
-        return removed.count <= Self.countMax
+      let numbers = PagedValue.pages(of: 0..<source.value.count)
+      removed.count += numbers.count
+      if removed.count <= Self.countMax {
+        let bytes = source.value.allBytes(in: source.namespace, backend)
+        for number in numbers {
+          let content = bytes.dropFirst(number * PagedValue.pageBytes).prefix(PagedValue.pageBytes)
+          add(content, ofPage: number, of: source.id, at: moment)
+        }
+      } else {
+        (pages, forgottenThrough) = ([], moment)
       }
-      if removed.count > Self.countMax { (pages, forgottenThrough) = ([], moment) }
     }
   }
 

@@ -83,7 +83,10 @@ extension Keyspace {
     erase((found, total), at: stored, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
     backend.store.state?.cache?.forget(stored.memory)
     let indexBytes = rules.countsIndexes && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
-    return (stored.count + total + max(indexBytes, Eviction.overheadBytes), found.collection)
+    return (
+      stored.count + total + Int(found.singlePageBytes) + max(indexBytes, Eviction.overheadBytes),
+      found.collection
+    )
   }
 }
 

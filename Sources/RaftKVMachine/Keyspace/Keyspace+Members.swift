@@ -57,9 +57,14 @@ extension Keyspace {
   mutating func nextCollectionID() throws(CommandError) -> UInt64 {
     try meter.charge(WorkMeter.lookupUnits + WorkMeter.memberUnits)
     beginUndo()
+    return takeCollectionID()
+  }
+
+  /// Does the same without a charge, for a change that can no longer fail.
+  mutating func takeCollectionID() -> UInt64 {
     let id = backend.number(at: StoredTable.latestCollection.prefix) + 1
     backend.put(number: id, for: StoredTable.latestCollection.prefix)
-    if id == 1, rules.storesTrees { ConversionCursor.move(to: nil, in: &backend) }
+    if id == 1, rules.storesTrees { ConversionCursor.move(to: nil, in: &self) }
     return id
   }
 
@@ -169,6 +174,29 @@ extension Keyspace {
     return former
   }
 
+  /// Removes all records of a section whose keys start with a prefix. Many go as one range, of which undoing needs no copy.
+  mutating func removeMembers(
+    in section: StoredCollection.Section, of collection: StoredCollection, prefix: Bytes
+  )
+    throws(CommandError)
+  {
+    var (first, bytes) = ([Bytes](), 0)
+    try visitStored(section, of: collection, from: prefix, to: prefix.afterAllWithPrefix) { stored, value in
+      if first.count < Self.removedSingly { first.append(stored) }
+      bytes += stored.count + value.count
+      return true
+    }
+    let start = collection.stored(section, prefix).array
+    guard first.count == Self.removedSingly, let end = start.afterAllWithPrefix else {
+      for stored in first { try removeMember(stored) }
+      return
+    }
+    try meter.charge(WorkMeter.clearUnits)
+    beginUndo()
+    backend.delete(from: start, to: end)
+    count(memberBytes: -bytes, at: start)
+  }
+
   /// Counts a change in the size of a member's record.
   @inline(__always)
   mutating func count(memberBytes change: Int, at stored: some ByteString) {
@@ -193,7 +221,7 @@ extension Keyspace {
     to upper: Bytes? = nil, valueBytes: Int = .max,
     _ visit: (ArraySlice<UInt8>, Bytes) throws(CommandError) -> Bool
   ) throws(CommandError) {
-    guard !collection.treeHolds(section) else {
+    guard !collection.pagesHold(section) else {
       return try lendItems(section, of: collection, from: lower, to: upper, valueBytes: valueBytes) {
         rest, value throws(CommandError) in try visit(rest.slice, value.array)
       }
@@ -209,6 +237,10 @@ extension Keyspace {
     _ section: StoredCollection.Section, of collection: StoredCollection, from lower: Bytes = [],
     to upper: Bytes? = nil, valueBytes: Int = .max, _ visit: TreeReader.Visitor
   ) throws(CommandError) {
+    if section == .members, collection.buckets.count > 0 {
+      assert(upper == nil, "no command reads a range of hashes")
+      return try MemberRecords.visit(collection, from: lower, valueBytes: valueBytes, &self, visit)
+    }
     let isBounded = upper != nil
     let hasRecords = try lower.borrow(with: upper ?? []) { start, end throws(CommandError) in
       try TreeReader.visit(
@@ -261,47 +293,6 @@ extension Keyspace {
     self.meter = meter
     if let failure { throw failure }
     if !isWanted { try self.meter.charge(.max) }
-  }
-
-  // MARK: - Copying
-
-  /// Copies the collection of a key to another key.
-  ///
-  /// - Returns: Whether there was anything to copy.
-  mutating func copy(
-    _ key: some ByteString, in namespace: Bytes, to target: some ByteString, in other: Bytes
-  ) throws(CommandError) -> Bool {
-    guard let value = try value(namespace: namespace, key: key) else { return false }
-    guard let source = StoredCollection(value, namespace: namespace, key: key), source.id != 0 else {
-      try set(value, namespace: other, key: target)
-      return true
-    }
-    var copy = StoredCollection(source.kind, id: try nextCollectionID(), namespace: other, key: target)
-    (copy.recordCount, copy.first, copy.expiry, copy.isNew) = (
-      source.recordCount, source.first, source.expiry, true
-    )
-    (copy.tree, copy.hasTree, copy.lacksScoreRecords) = (
-      source.tree, source.hasTree, source.lacksScoreRecords
-    )
-    copy.details = source.details
-    (copy.isLarge, copy.isOfIntegers, copy.hasBlocks) = (
-      source.isLarge, source.isOfIntegers, source.hasBlocks
-    )
-    for section in source.sections {
-      var (records, bytes) = ([(rest: Bytes, value: Bytes)](), 0)
-      let (limit, offset) = (meter.memoryLimit, source.restOffset)
-      try visitStored(section, of: source) { stored, value throws(CommandError) in
-        let rest = stored[offset...]
-        bytes += WorkMeter.recordBytes + rest.count + value.count
-        try limit.check(bytes)
-        records.append((Bytes(rest), value))
-        return true
-      }
-      for record in records { try setMember(copy.stored(section, record.rest), to: record.value) }
-    }
-    ConversionCursor.include(copy, &self)
-    try save(copy)
-    return true
   }
 
   // MARK: - Members of removed collections

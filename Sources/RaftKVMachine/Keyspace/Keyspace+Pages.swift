@@ -3,8 +3,7 @@ import RaftStore
 
 extension Keyspace {
   /// Returns the head of a key whose header the command has found to be paged.
-  private mutating func paged(_ key: some ByteString, in namespace: Bytes) throws(CommandError) -> PagedValue
-  {
+  mutating func paged(_ key: some ByteString, in namespace: Bytes) throws(CommandError) -> PagedValue {
     var paged: PagedValue?
     seek(namespace, key, upTo: StoredValue.headRange.count) { record, _ in
       paged = PagedValue(record: record.array)
@@ -13,20 +12,80 @@ extension Keyspace {
     return paged
   }
 
-  /// Returns the bytes in `range` of a paged value, as far as it reaches, and its length.
+  /// Returns the bytes in `range` of a paged value, as far as it reaches.
   @inline(never)
-  mutating func readPages(_ range: Range<Int>, of key: Bytes, in namespace: Bytes) throws(CommandError) -> (
-    bytes: Bytes, count: Int
-  ) {
-    let paged = try paged(key, in: namespace)
+  mutating func read(_ range: Range<Int>, of paged: PagedValue, in namespace: Bytes) throws(CommandError)
+    -> Bytes
+  {
     let range = range.clamped(to: 0..<paged.count)
-    guard !range.isEmpty else { return ([], paged.count) }
-    try meter.charge(
-      WorkMeter.lookupUnits + PagedValue.pages(of: range).count * WorkMeter.visitUnits + range.count)
+    guard !range.isEmpty else { return [] }
+    try charge(reading: range, of: paged, in: namespace)
+    return paged.bytes(range, in: namespace, backend)
+  }
+
+  /// Lends the first `length` bytes of a paged value.
+  mutating func lend(
+    _ paged: PagedValue, in namespace: Bytes, upTo length: Int, _ body: (BorrowedBytes) -> Void
+  )
+    throws(CommandError)
+  {
+    let count = min(length, paged.count)
+    guard paged.hasSinglePage, count > 0 else {
+      return try read(0..<count, of: paged, in: namespace).lend(body)
+    }
+    try charge(reading: 0..<count, of: paged, in: namespace)
+    backend.lend(paged.singlePageKey(in: namespace), upTo: paged.offset + count) { page, _ in
+      body(page.part(from: paged.offset))
+    }
+  }
+
+  /// Returns the single page of a value without copying it.
+  mutating func singlePage(of paged: PagedValue, in namespace: Bytes) throws(CommandError) -> Bytes {
+    try charge(reading: 0..<paged.count, of: paged, in: namespace)
+    guard let page = backend.get(paged.singlePageKey(in: namespace)), page.count == paged.offset + paged.count
+    else {
+      throw .damagedCollection
+    }
+    return page
+  }
+
+  private mutating func charge(reading range: Range<Int>, of paged: PagedValue, in namespace: Bytes)
+    throws(CommandError)
+  {
+    if paged.hasSinglePage { try meter.note(loaded: paged.count, at: paged.singlePageKey(in: namespace)) }
+    let scanUnits = WorkMeter.lookupUnits + PagedValue.pages(of: range).count * WorkMeter.visitUnits
+    try meter.charge((paged.hasSinglePage ? WorkMeter.pageUnits : scanUnits) + range.count)
     try meter.gather(range.count)
-    return (
-      PagedValue.bytes(range, after: PagedValue.prefix(of: paged.id, in: namespace), in: backend), paged.count
-    )
+  }
+
+  /// Stores the record of a long string as a single page, and returns the head for its key; nil for any other record.
+  mutating func addSinglePage(_ record: some ByteString, in namespace: Bytes) -> Bytes? {
+    guard record.count > PagedValue.recordBytesMax, rules.worksByPages,
+      let header = record.lend({ StoredValue.Header(borrowed: $0) }), header.kind == .string,
+      !header.isExpired(at: time)
+    else { return nil }
+    let paged = PagedValue(
+      .string, expiry: header.expiry, version: header.version, id: takeCollectionID(),
+      count: record.count - header.length, offset: header.length)
+    let key = paged.singlePageKey(in: namespace)
+    backend.put(record, for: key, isAbsent: true)
+    count(memberBytes: key.count + record.count, at: key)
+    return paged.header.record(with: paged.head).array
+  }
+
+  /// Gives up the further records of a value that is removed or replaced. A single page goes at once, so that overwriting a long
+  /// string needs no room for both.
+  @inline(never)
+  mutating func discardRecords(of old: RecordSummary, in namespace: Bytes) {
+    guard let id = old.collection else { return }
+    if old.header?.kind == .string {
+      // A watch may still ask for the value.
+      formerPages.addAll(after: history.forgottenThrough, at: moment, in: backend) { other, _ in other == id }
+    }
+    guard old.singlePageBytes > 0 else { return garbage.add(id, of: namespace, in: &backend) }
+    let key = PagedValue.stored(page: 0, after: PagedValue.prefix(of: id, in: namespace)).array
+    backend.delete(key)
+    count(memberBytes: -key.count - Int(old.singlePageBytes), at: key)
   }
 
   /// Stores the head of a paged value under a key of the same namespace, or with another expiry. The pages stay.
@@ -34,8 +93,11 @@ extension Keyspace {
     of key: some ByteString, to target: some ByteString, expiry: UInt64?, in namespace: Bytes
   ) throws(CommandError) {
     let old = try paged(key, in: namespace)
-    let new = PagedValue(old.header.kind, expiry: expiry, version: revision, id: old.id, count: old.count)
-    try set(new, isUpdate: false, namespace: namespace, key: target)
+    let new = PagedValue(
+      old.header.kind, expiry: expiry, version: revision, id: old.id, count: old.count, offset: old.offset)
+    // A new expiry of the same key frees no pages, which undoing would have to keep.
+    let isUpdate = rules.worksByPages && expiry ?? .max > time && key.lend { key in target.lend(key.equals) }
+    try set(new, isUpdate: isUpdate, namespace: namespace, key: target)
   }
 
   // MARK: - Watches
@@ -47,20 +109,13 @@ extension Keyspace {
   mutating func eventRecord(ofPaged record: Bytes, in namespace: Bytes) -> Bytes {
     guard let paged = PagedValue(record: record) else { return record }
     guard paged.header.kind == .string else { return paged.value(with: []).encoded }
-    formerPages.noteEvent(of: paged.id, in: namespace, at: moment)
+    formerPages.noteEvent(of: paged, in: namespace, at: moment)
     var record = record
     record.append(littleEndian: UInt64(moment.changes))
     return record
   }
 
-  /// Keeps the pages of a value that is being removed, if a watch may still ask for them.
-  @inline(never)
-  mutating func keepPages(of old: RecordSummary?) {
-    guard let id = old?.collection, old?.header?.kind == .string else { return }
-    formerPages.addAll(after: history.forgottenThrough, at: moment, in: backend) { other, _ in other == id }
-  }
-
-  /// Does the same for the values of a namespace, or of all if it's nil.
+  /// Keeps the pages of the values in a namespace, or of all if it's nil, if a watch may still ask for them.
   mutating func keepPages(in namespace: Bytes?) {
     formerPages.addAll(after: history.forgottenThrough, at: moment, in: backend) { namespace ?? $1 == $1 }
   }

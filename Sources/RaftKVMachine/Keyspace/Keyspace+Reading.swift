@@ -64,7 +64,7 @@ extension Keyspace {
   mutating func payload(
     _ range: Range<Int>, behind header: StoredValue.Header, namespace: Bytes, key: some ByteString
   ) throws(CommandError) -> Bytes {
-    if header.isPaged { return try readPages(range, of: key.array, in: namespace).bytes }
+    if header.isPaged { return try read(range, of: try paged(key, in: namespace), in: namespace) }
     try meter.charge(copying: WorkMeter.lookupUnits + key.count + range.count)
     let place = range.lowerBound + header.length..<range.upperBound + header.length
     return backend.part(place, of: KeyLayout.storedKey(namespace: namespace, key: key.array))?.bytes ?? []
@@ -112,9 +112,9 @@ extension Keyspace {
       }
       return size - header.length
     }
-    let (bytes, count) = try readPages(0..<length, of: key, in: namespace)
-    bytes.lend { read(header, $0) }
-    return count
+    let paged = try paged(key, in: namespace)
+    try lend(paged, in: namespace, upTo: length) { read(header, $0) }
+    return paged.count
   }
 
   /// Lends the first `length` bytes of a key's record and its whole size, even if the key has expired.

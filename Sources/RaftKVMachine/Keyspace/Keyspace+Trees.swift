@@ -3,13 +3,13 @@ import RaftStateMachine
 
 import struct RaftSystem.ByteFiller
 
-// The pages and overflow records of trees. Like members, they change immediately.
+// The buckets, and the pages and overflow records of trees. Like members, they change immediately.
 
 extension Keyspace: PageSource {
-  mutating func lendRecord(
+  mutating func lendIfStored(
     _ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void
   )
-    throws(CommandError)
+    throws(CommandError) -> Bool
   {
     var size: Int?
     collection.lendStored(page: number) { key in
@@ -18,11 +18,12 @@ extension Keyspace: PageSource {
         if total <= Self.eagerBytesMax { read(record) }
       }
     }
-    guard let size else { throw .damagedCollection }
+    guard let size else { return false }
     try meter.charge(WorkMeter.pageUnits + size / (size > TreeRoot.pageBytesMax ? 2 : 4))
-    guard size > Self.eagerBytesMax else { return }
+    guard size > Self.eagerBytesMax else { return true }
     try meter.makeRoom(for: size)
     collection.lendStored(page: number) { key in backend.seek(key) { record, _ in read(record) } }
+    return true
   }
 
   mutating func noteVisits(units: Int, keptBytes: Int) throws(CommandError) {
@@ -40,12 +41,30 @@ extension Keyspace {
     -> UInt64
   {
     guard collection.tree.lastNumber < TreeRoot.numberMax else { throw .damagedCollection }
-    try assignID(to: &collection)
     collection.tree.lastNumber += 1
     let number = collection.tree.lastNumber
+    try addRecord(content, as: number, to: &collection)
+    return number
+  }
+
+  mutating func addRecord(
+    _ content: some ByteString, as number: UInt64, to collection: inout StoredCollection
+  )
+    throws(CommandError)
+  {
+    try assignID(to: &collection)
     try addMember(collection.stored(page: number), content)
     _ = changedPages.insert(number, of: collection.id, at: revision, changes: tally.members)
-    return number
+  }
+
+  /// Hands records that a tree no longer uses to the garbage collection, with all that are below them.
+  mutating func detach(_ pages: [PageReference], from collection: StoredCollection) throws(CommandError) {
+    let mark = DetachedPages(owner: collection.id, pages: pages).encoded
+    try meter.hold(WorkMeter.recordBytes + collection.namespace.count + mark.count)
+    // The mark has a number of its own, because the collection may get further ones before this one is done.
+    let id = try nextCollectionID()
+    garbage.add(id, of: collection.namespace, detached: mark, in: &backend)
+    tally.members += pages.count
   }
 
   /// Replaces a part of a page with the `size` bytes that `fill` writes. The copy of the root is empty afterwards.

@@ -76,11 +76,15 @@ extension Keyspace {
   }
 
   /// Charges for the old value of a key, which is kept in case the change is undone.
-  mutating func chargeForUndo(_ namespace: Bytes, _ key: some ByteString) throws(CommandError) {
+  mutating func chargeForUndo(_ namespace: Bytes, _ key: some ByteString, keepsMembers: Bool = false)
+    throws(CommandError)
+  {
     guard backend.undoLog.isOpen else { return }
     if !rules.undoesCheaply { try meter.charge(WorkMeter.lookupUnits) }
     var count: Int?
-    seek(namespace, key, upTo: 0) { count = $1 }
+    seek(namespace, key, upTo: keepsMembers || !rules.worksByPages ? 0 : StoredValue.headRange.count) {
+      count = $1 + Int(RecordSummary($0).singlePageBytes)
+    }
     guard let count else { return }
     try meter.charge(count)
     try meter.hold(count)

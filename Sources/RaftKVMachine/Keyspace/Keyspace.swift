@@ -216,7 +216,7 @@ extension Keyspace {
   /// Removes a key whose members are already removed, or now belong to another key.
   mutating func removeRecord(namespace: Bytes, key: some ByteString) throws(CommandError) {
     try meter.charge(WorkMeter.changeUnits + key.count)
-    try chargeForUndo(namespace, key)
+    try chargeForUndo(namespace, key, keepsMembers: true)
     pending.add(.remove(key: key.slice, keepsMembers: true), in: namespace, by: command)
   }
 
@@ -289,12 +289,20 @@ extension Keyspace {
 
   @inline(never)
   private mutating func store(_ record: some ByteString, for key: ArraySlice<UInt8>, in namespace: Bytes) {
-    KeyLayout.lend(key, in: namespace) { store(record, at: $0, keyBytes: key.count, in: namespace) }
+    KeyLayout.lend(key, in: namespace) { stored in
+      guard let head = addSinglePage(record, in: namespace) else {
+        return store(record, at: stored, keyBytes: key.count, in: namespace)
+      }
+      store(head, at: stored, keyBytes: key.count, in: namespace, shownAs: record.array)
+    }
   }
 
   /// Stores a record immediately. The stored key ends with the client's key, which has `keyBytes`.
+  ///
+  /// - Parameter whole: The record with all of a paged value, if the command has it.
   private mutating func store(
-    _ record: some ByteString, at stored: BorrowedBytes, keyBytes: Int, in namespace: Bytes
+    _ record: some ByteString, at stored: BorrowedBytes, keyBytes: Int, in namespace: Bytes,
+    shownAs whole: Bytes? = nil
   ) {
     let new = record.lend { RecordSummary($0) }
     if new.header?.isExpired(at: time) == true {
@@ -308,9 +316,8 @@ extension Keyspace {
     counts.change(
       namespace, keys: old == nil ? 1 : 0, bytes: record.count - oldBytes,
       expiring: (new.header?.expiry == nil ? 0 : 1) - (old?.header?.expiry == nil ? 0 : 1))
-    if let id = old?.collection, id != new.collection {
-      keepPages(of: old)
-      garbage.add(id, of: namespace, in: &backend)
+    if let old, old.collection != nil, old.collection != new.collection {
+      discardRecords(of: old, in: namespace)
     }
     let (wasExpired, oldDue) = (old?.header?.isExpired(at: time), old?.due)
     if wasExpired == true { note(.expired, of: stored, nameBytes: nameBytes) }
@@ -331,7 +338,7 @@ extension Keyspace {
     }
     let isNew = wasExpired ?? true
     if new.header?.isPaged == true {
-      let record = eventRecord(ofPaged: record.array, in: namespace)
+      let record = whole ?? eventRecord(ofPaged: record.array, in: namespace)
       return note(.put, of: stored, nameBytes: nameBytes, record: record, isNew: isNew)
     }
     guard new.holdsMembers else {
@@ -368,10 +375,7 @@ extension Keyspace {
       counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored)
     }
     if rules.notesRemovals { RemovedKeys.note(stored, version: old.header?.version ?? 0, in: &backend) }
-    if !keepsMembers, let id = old.collection {
-      keepPages(of: old)
-      garbage.add(id, of: namespace, in: &backend)
-    }
+    if !keepsMembers, old.collection != nil { discardRecords(of: old, in: namespace) }
     counts.remove(stored, total, expires: old.header?.expiry != nil, in: namespace)
     namespaces.count(NamespaceUsage() - .of(stored, old, recordBytes: total), at: stored)
     NamespaceCounts.add(-1, to: namespace, in: &backend, &counts)

@@ -2,8 +2,8 @@ import RaftCore
 
 /// The members of a hash, a set or a sorted set that isn't packed, by name.
 ///
-/// A hash or a set is in its tree, from which it is quickly read whole. With thousands of members, or a very long one, each
-/// gets a record instead. Changes are then scattered, so that nearly each would write a page of its own to the disk.
+/// A hash or a set is in its tree, from which it is quickly read whole. With thousands of members, or a very long one, it
+/// has ``MemberRecords`` instead. Changes are then scattered, so that nearly each would write a leaf and its branches to the disk.
 enum MemberMap {
   /// Lends the value of a member to `read`, unless it's absent.
   static func lend(
@@ -11,9 +11,7 @@ enum MemberMap {
     to read: (BorrowedBytes) -> Void
   ) throws(CommandError) {
     guard collection.treeHolds(.members) else {
-      return try collection.withStored(member: member) { key throws(CommandError) in
-        try store.lendMember(key, to: read)
-      }
+      return try MemberRecords.lend(member, in: collection, &store, to: read)
     }
     try store.meter.charge(WorkMeter.visitUnits + member.count)
     guard collection.kind != .sortedSet else {
@@ -75,7 +73,7 @@ enum MemberMap {
       }
       try moveToRecords(&collection, &store)
     }
-    let isNew = try store.setMember(collection.stored(member: member), to: value, isAbsent: isAbsent) == nil
+    let isNew = try MemberRecords.set(member, to: value, isAbsent: isAbsent, in: &collection, &store)
     if isNew { collection.count += 1 }
     return isNew
   }
@@ -99,15 +97,22 @@ enum MemberMap {
   private static func moveToRecords(_ collection: inout StoredCollection, _ store: inout Keyspace)
     throws(CommandError)
   {
-    var members: [(key: Bytes, value: Bytes)] = []
+    var members = MemberBatch()
     try TreeReader.visit(0..<collection.tree.count, in: collection, units: WorkMeter.wordUnits, &store) {
-      members.append(($0.array, $1.array))
+      members.add($0.part(from: StoredCollection.hashBytes), value: $1)
       return true
     }
     try TreeEditor.remove(0..<members.count, from: &collection, &store)
     try store.assignID(to: &collection)
     (collection.tree, collection.hasTree, collection.recordCount) = (TreeRoot(), false, members.count)
-    for (key, value) in members { try store.addMember(collection.stored(.members, key), value) }
+    guard store.rules.worksByPages else {
+      return try members.visit(0..<members.count) { _, key, value throws(CommandError) in
+        try store.addMember(collection.stored(.members, key), value)
+      }
+    }
+    // Only a damaged tree isn't in order.
+    members.sortByHash()
+    try MemberRecords.fill(&collection, with: members, &store)
   }
 
   /// Removes a member of a hash or a set, and returns the size of its value; nil if it was absent.
@@ -117,9 +122,9 @@ enum MemberMap {
     throws(CommandError) -> Int?
   {
     guard collection.hasTree else {
-      let value = try store.removeMember(collection.stored(member: member))
-      if value != nil { collection.count -= 1 }
-      return value?.count
+      let size = try MemberRecords.remove(member, from: &collection, &store)
+      if size != nil { collection.count -= 1 }
+      return size
     }
     try store.meter.charge(member.count)
     var cursor = try find(member, in: collection, &store)

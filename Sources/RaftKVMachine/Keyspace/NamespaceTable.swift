@@ -50,12 +50,7 @@ struct NamespaceTable: Sendable {
 
   /// Returns the position of the first record whose name isn't before a namespace.
   private func position(of namespace: Bytes) -> Int {
-    var (low, high) = (0, records.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if compare(records[middle].name, namespace) < 0 { low = middle + 1 } else { high = middle }
-    }
-    return low
+    records.indices.partitionPoint { compare(records[$0].name, namespace) >= 0 }
   }
 
   func slot(of namespace: Bytes) -> Int? {

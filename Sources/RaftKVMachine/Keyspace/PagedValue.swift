@@ -1,46 +1,62 @@
 import RaftCore
 import RaftStateMachine
+import RaftStore
 
 import struct RaftSystem.ByteFiller
 
-/// The head of a long string or Bloom filter whose bytes are in pages, so that changing a part doesn't rewrite the rest.
+/// The head of a long string or Bloom filter whose bytes are in pages, so that changing its key, its expiry or a part doesn't
+/// rewrite the rest.
 ///
-/// The head is the payload in the key's record: a number from the series of the collections, and the length of the
-/// value (8 bytes each, little-endian). The pages are stored and removed like the members of a collection. Zeros fill
-/// the last one.
+/// The head is the payload in the key's record: a number from the series of the collections (8 bytes), the length of the
+/// value (7 bytes, both little-endian), and the ``offset``. The pages are stored and removed like the members of a collection.
+/// Zeros fill the last one.
+///
+/// A string that was set as a whole has a single page of any length, until a part of it changes.
 package struct PagedValue: Sendable {
   /// The size of a page. With its key, it is short enough for the stores to overwrite it in place.
   static var pageBytes: Int { 960 }
   /// The length up to which a value stays in the record of its key.
   static var wholeBytesMax: Int { 16 << 10 }
+  /// The length beyond which a record gets a single page. Rewriting a shorter one costs little more than the page would.
+  static var recordBytesMax: Int { 64 << 10 }
   static var headBytes: Int { 16 }
 
   let header: StoredValue.Header
   let id: UInt64
   /// The length of the value.
   let count: Int
+  /// The position of the value in its single page; 0 if it has short pages. That page is the record that the key would have had,
+  /// so that the store and the history share one array.
+  let offset: Int
 
-  init(_ kind: StoredValue.Kind, expiry: UInt64?, version: UInt64, id: UInt64, count: Int) {
+  var hasSinglePage: Bool { offset > 0 }
+
+  init(_ kind: StoredValue.Kind, expiry: UInt64?, version: UInt64, id: UInt64, count: Int, offset: Int = 0) {
     var header = StoredValue.Header(kind, expiry: expiry, version: version)
     header.isPaged = true
-    (self.header, self.id, self.count) = (header, id, count)
+    (self.header, self.id, self.count, self.offset) = (header, id, count, offset)
   }
 
   /// Reads the start of a key's record. Returns nil unless it has a valid head.
   package init?(record: Bytes) {
-    guard let header = StoredValue.Header(record), header.isPaged,
+    guard let paged = record.lend({ PagedValue(borrowed: $0) }) else { return nil }
+    self = paged
+  }
+
+  init?(borrowed record: BorrowedBytes) {
+    guard let header = StoredValue.Header(borrowed: record), header.isPaged,
       header.kind == .string || header.kind == .bloomFilter, record.count >= header.length + Self.headBytes
     else { return nil }
-    let id: UInt64 = record.littleEndian(at: header.length)
-    let count: UInt64 = record.littleEndian(at: header.length + 8)
-    guard id < 1 << 62, count <= 1 << 30 else { return nil }
-    (self.header, self.id, self.count) = (header, id, Int(count))
+    let (id, word) = (record.littleEndian(at: header.length), record.littleEndian(at: header.length + 8))
+    let (count, offset) = ((word << 8) >> 8, word >> 56)
+    guard id < 1 << 62, count <= 1 << 30, offset == 0 || header.kind == .string else { return nil }
+    (self.header, self.id, self.count, self.offset) = (header, id, Int(count), Int(offset))
   }
 
   var head: Bytes {
     Bytes(upTo: Self.headBytes) {
       $0.append(littleEndian: id)
-      $0.append(littleEndian: UInt64(count))
+      $0.append(littleEndian: UInt64(count) | UInt64(offset) << 56)
     }
   }
 
@@ -62,6 +78,11 @@ package struct PagedValue: Sendable {
     }
   }
 
+  /// Returns the stored key of the single page.
+  func singlePageKey(in namespace: Bytes) -> Bytes {
+    Self.stored(page: 0, after: Self.prefix(of: id, in: namespace)).array
+  }
+
   /// Returns the number at the end of a page's stored key.
   static func page(at stored: ArraySlice<UInt8>) -> Int { stored.suffix(4).reduce(0) { $0 << 8 | Int($1) } }
 
@@ -76,9 +97,25 @@ package struct PagedValue: Sendable {
     }
   }
 
-  /// Returns a range of the bytes in the pages after a prefix. If a damaged snapshot lacks a page, or the read is abandoned,
-  /// it has zeros.
-  static func bytes(_ range: Range<Int>, after prefix: Bytes, in backend: borrowing NodeBackend) -> Bytes {
+  /// Returns a range of the value. If a damaged snapshot lacks a page, or the read is abandoned, it has zeros.
+  func bytes(_ range: Range<Int>, in namespace: Bytes, _ backend: borrowing NodeBackend) -> Bytes {
+    guard hasSinglePage else {
+      return Self.bytes(range, after: Self.prefix(of: id, in: namespace), in: backend)
+    }
+    let part = backend.part(
+      range.lowerBound + offset..<range.upperBound + offset, of: singlePageKey(in: namespace))
+    return part?.total == offset + count ? part?.bytes ?? [] : Bytes(repeating: 0, count: range.count)
+  }
+
+  /// Returns the value without a charge, and without copying a single page.
+  func allBytes(in namespace: Bytes, _ backend: borrowing NodeBackend) -> ArraySlice<UInt8> {
+    guard hasSinglePage else { return bytes(0..<count, in: namespace, backend)[...] }
+    return (backend.get(singlePageKey(in: namespace)) ?? []).dropFirst(offset)
+  }
+
+  private static func bytes(_ range: Range<Int>, after prefix: Bytes, in backend: borrowing NodeBackend)
+    -> Bytes
+  {
     var bytes = Bytes(repeating: 0, count: range.count)
     let pages = pages(of: range)
     // In a database, starting a scan takes as long as several lookups.
@@ -101,15 +138,18 @@ package struct PagedValue: Sendable {
 
   /// Returns the whole value, without a charge.
   func value(in namespace: Bytes, _ backend: borrowing NodeBackend) -> StoredValue {
-    value(with: Self.bytes(0..<count, after: Self.prefix(of: id, in: namespace), in: backend))
+    value(with: bytes(0..<count, in: namespace, backend))
   }
 
   /// Returns the whole value from the records of a snapshot. `scan` visits those whose keys start with a prefix.
   package func value(in namespace: Bytes, scan: (Bytes, (ArraySlice<UInt8>, Bytes) -> Void) throws -> Void)
     rethrows -> StoredValue
   {
-    var bytes = Bytes(repeating: 0, count: count)
-    try scan(Self.prefix(of: id, in: namespace)) { Self.copy($1, ofPage: Self.page(at: $0), to: &bytes) }
+    var bytes = Bytes(repeating: 0, count: hasSinglePage ? 0 : count)
+    try scan(Self.prefix(of: id, in: namespace)) { rest, content in
+      guard hasSinglePage else { return Self.copy(content, ofPage: Self.page(at: rest), to: &bytes) }
+      bytes = content.dropFirst(offset).array
+    }
     return value(with: bytes)
   }
 

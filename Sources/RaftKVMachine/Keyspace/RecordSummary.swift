@@ -8,6 +8,8 @@ struct RecordSummary {
   private(set) var collection: UInt64?
   /// Whether the record has packed members, or the root of a tree.
   private(set) var holdsMembers = false
+  /// The size of the single page of a ``PagedValue``; 0 if there is none.
+  private(set) var singlePageBytes: UInt32 = 0
   /// The time under which the ``ExpiryIndex`` lists the key; nil if it isn't listed.
   private(set) var due: UInt64?
 
@@ -25,11 +27,18 @@ struct RecordSummary {
       }
       return
     }
+    if header.isPaged { singlePageBytes = Self.singlePageBytes(of: record) }
     holdsMembers = !header.isPaged && StoredCollection.hasTree(record.part(from: header.length))
     let id = record.littleEndian(at: header.length)
     if id != 0 || !holdsMembers { collection = id }
     guard header.kind == .hash, record.count >= header.length + 24 else { return }
     let fieldExpiry = record.littleEndian(at: header.length + 16)
     if Int64(bitPattern: fieldExpiry) > 0 { due = min(fieldExpiry, header.expiry ?? .max) }
+  }
+
+  @inline(never)
+  private static func singlePageBytes(of record: BorrowedBytes) -> UInt32 {
+    guard let paged = PagedValue(borrowed: record), paged.hasSinglePage else { return 0 }
+    return UInt32(paged.offset + paged.count)
   }
 }

@@ -29,11 +29,7 @@ struct RevisionTimes: Sendable {
   /// Returns the seconds from a revision to a time. What happened before the first sample counts from there.
   func seconds(since revision: UInt64, at time: UInt64) -> UInt64 {
     guard !samples.isEmpty else { return 0 }
-    var (low, high) = (0, samples.count - 1)
-    while low < high {
-      let middle = (low + high + 1) / 2
-      if samples[middle].revision <= revision { low = middle } else { high = middle - 1 }
-    }
-    return time - min(samples[low].seconds, time)
+    let later = (1..<samples.count).partitionPoint { samples[$0].revision > revision }
+    return time - min(samples[later - 1].seconds, time)
   }
 }

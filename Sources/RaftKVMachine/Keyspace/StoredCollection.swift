@@ -6,8 +6,8 @@ import struct RaftSystem.ByteFiller
 ///
 /// A small collection has its members in this record, as ``PackedMembers``.
 ///
-/// Any other has the root of a tree there, which holds its ``mainSection``. Other sections have a record for each item, and
-/// so do the largest hashes and sets, and collections from before feature level 9.
+/// Any other has the root of a tree there, which holds its ``mainSection``. The largest hashes and sets have a ``BucketTable``
+/// instead, and large sorted sets have both. Other sections have a record for each item, and so do older collections.
 ///
 /// The keys of all those records contain the number of the collection. So removing or renaming it changes only the record of
 /// its key. The records of removed collections are deleted gradually.
@@ -22,12 +22,16 @@ struct StoredCollection: Hashable, Sendable {
     get { isPacked ? packed.count : tree.count + recordCount }
     set { if !hasTree { recordCount = newValue } }
   }
-  /// The number of records in the ``mainSection``. While a collection is being converted, they follow the tree's entries.
+  /// The number of items in the ``mainSection`` outside the tree. While a collection is being converted, they follow the tree's entries.
   var recordCount = 0
   var tree = TreeRoot()
   var hasTree = false
   /// Whether the members of a sorted set have no records with their scores, because its root is its only leaf.
   var lacksScoreRecords = false
+  var buckets = BucketTable()
+  var hasBuckets = false
+  /// Whether members outside the tree may have records of their own.
+  var mayHaveLooseMembers: Bool { !hasBuckets || buckets.looseCount > 0 }
   /// The members, if the collection ``isPacked``.
   var packed = PackedMembers()
   var isPacked: Bool { packed.isInUse }
@@ -81,10 +85,28 @@ struct StoredCollection: Hashable, Sendable {
     hasTree && (section == mainSection || section == .members && lacksScoreRecords)
   }
 
-  /// Whether the ``ConversionCursor`` must stop at it. A large hash or set keeps its records.
-  var needsConversion: Bool {
+  /// Whether the items of a section may be in pages, so that a scan of its records would miss some.
+  func pagesHold(_ section: Section) -> Bool {
+    treeHolds(section) || section == .members && buckets.count > 0
+  }
+
+  /// Whether its whole ``mainSection`` is in a tree that may be appended to and pruned by pages.
+  func changesByPages(by rules: Rules) -> Bool { hasTree && recordCount == 0 && rules.worksByPages }
+
+  /// Whether the ``ConversionCursor`` must stop at it.
+  func needsConversion(by rules: Rules) -> Bool { needsTree || rules.worksByPages && needsBuckets }
+
+  /// Whether it has records that belong in a tree. Those of a large hash or set don't.
+  var needsTree: Bool {
     guard !isPacked else { return false }
-    return kind == .hash || kind == .set ? !hasTree && count <= 2_048 : !hasTree || recordCount > 0
+    return kind == .hash || kind == .set
+      ? !hasTree && !hasBuckets && count <= 2_048 : !hasTree || recordCount > 0
+  }
+
+  /// Whether it may have records that belong in buckets.
+  var needsBuckets: Bool {
+    guard !isPacked, kind != .list, kind != .stream, !treeHolds(.members) else { return false }
+    return !hasBuckets || buckets.unconvertedPlace != 0
   }
 
   /// The members outside the tree, as a collection from before feature level 9.
@@ -106,7 +128,7 @@ struct StoredCollection: Hashable, Sendable {
   // MARK: - Record
 
   /// Returns the length of the payload. It has the number, the count, and the first position (8 bytes each,
-  /// little-endian), the flags, and the state of a stream. A ``TreeRoot`` may follow.
+  /// little-endian), the flags, and the state of a stream. A ``BucketTable`` and a ``TreeRoot`` may follow.
   private static func payloadBytes(of kind: StoredValue.Kind) -> Int { kind == .stream ? payloadBytes : 25 }
   /// The maximum length of a payload without members or a root.
   static let payloadBytes = 25 + detailsBytes
@@ -143,10 +165,12 @@ struct StoredCollection: Hashable, Sendable {
     let flags = bytes[24]
     (isLarge, isOfIntegers, hasBlocks) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
     if kind == .stream { details = bytes.part(from: Self.fixedBytes, upTo: Self.detailsBytes).array }
+    hasBuckets = flags & 32 != 0
+    if hasBuckets { buckets.read(bytes.part(from: Self.fixedBytes)) }
     guard Self.hasTree(bytes) else { return true }
     let hasSpare = spare != nil
     tree.page = spare.take() ?? []
-    tree.read(bytes.part(from: Self.payloadBytes(of: kind)))
+    tree.read(bytes.part(from: Self.payloadBytes(of: kind) + (hasBuckets ? BucketTable.fieldBytes : 0)))
     if hasSpare { spare = tree.page }
     (hasTree, lacksScoreRecords) = (true, flags & 16 != 0)
     recordCount -= tree.count
@@ -162,18 +186,21 @@ struct StoredCollection: Hashable, Sendable {
   var payload: InlineBytes { InlineBytes(upTo: payloadSize) { writePayload(to: &$0) } }
 
   var payloadSize: Int {
-    Self.fixedBytes + details.count + (hasTree ? TreeRoot.fieldBytes + tree.page.count : 0)
+    Self.fixedBytes + details.count + (hasBuckets ? BucketTable.fieldBytes : 0)
+      + (hasTree ? TreeRoot.fieldBytes + tree.page.count : 0)
   }
 
   func writePayload(to payload: inout ByteFiller) {
     var flags: UInt8 = (isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0)
     if hasTree { flags |= lacksScoreRecords ? 24 : 8 }
+    if hasBuckets { flags |= 32 }
     payload.append(littleEndian: id)
     // A damaged snapshot can have uncounted members, and removing them makes the count negative.
     payload.append(littleEndian: UInt64(tree.count + max(recordCount, 0)))
     payload.append(littleEndian: first)
     payload.append(flags)
     if !details.isEmpty { payload.append(details) }
+    if hasBuckets { buckets.write(to: &payload) }
     if hasTree { tree.write(to: &payload) }
   }
 
@@ -186,13 +213,20 @@ struct StoredCollection: Hashable, Sendable {
   }
 
   private static func isReadable(_ bytes: BorrowedBytes, _ kind: StoredValue.Kind) -> Bool {
-    let fixed = payloadBytes(of: kind)
+    guard bytes.count >= fixedBytes else { return false }
+    var (fixed, flags) = (payloadBytes(of: kind), bytes[24])
+    if flags & 32 != 0 {
+      guard kind == .sortedSet ? flags & 16 == 0 : (kind == .hash || kind == .set) && !hasTree(bytes),
+        BucketTable.isReadable(bytes.part(from: fixed))
+      else { return false }
+      (fixed, flags) = (fixed + BucketTable.fieldBytes, flags - 32)
+    }
     if hasTree(bytes) {
-      guard bytes[24] < (kind == .sortedSet ? 32 : 16),
+      guard flags < (kind == .sortedSet ? 32 : 16),
         TreeRoot.isReadable(bytes.part(from: fixed), total: bytes.littleEndian(at: 8))
       else { return false }
     } else {
-      guard bytes.count == fixed, bytes[24] < 8 else { return false }
+      guard bytes.count == fixed, flags < 8 else { return false }
     }
     let first = Int64(bitPattern: bytes.littleEndian(at: 16))
     return bytes.littleEndian(at: 0) < numberMax && bytes.littleEndian(at: 8) < numberMax / 2
@@ -220,7 +254,7 @@ struct StoredCollection: Hashable, Sendable {
     case fieldExpiries = 7
     /// The same fields, each after its expiry. The values are empty.
     case expiringFields = 8
-    /// The pages and overflow records of the tree, by number (6 bytes, big-endian).
+    /// The pages and overflow records of the tree, and the buckets, by number (6 bytes, big-endian).
     case pages = 9
   }
 
@@ -229,6 +263,19 @@ struct StoredCollection: Hashable, Sendable {
   var sections: [Section] {
     Section.allCases.filter {
       $0 == .pages ? hasTree : fieldExpiry != nil || $0 != .fieldExpiries && $0 != .expiringFields
+    }
+  }
+
+  /// The same without the pages, and without the sections that are surely empty.
+  var sectionsWithRecords: [Section] {
+    sections.filter {
+      switch $0 {
+      case .members: kind != .stream && mayHaveLooseMembers && (!treeHolds(.members) || recordCount > 0)
+      case .order, .blocks: mainSection == .order && (!hasTree || recordCount > 0 || hasBlocks)
+      case .groups, .consumers, .pending: kind == .stream
+      case .fieldExpiries, .expiringFields: true
+      case .pages: false
+      }
     }
   }
 
@@ -292,6 +339,16 @@ struct StoredCollection: Hashable, Sendable {
     InlineBytes(upTo: hashBytes + member.count) { write(member: member, to: &$0) }
   }
 
+  /// Lends the same key.
+  @inline(__always)
+  static func withKey<Value>(
+    ofMember member: some ByteString, _ body: (BorrowedBytes) throws(CommandError) -> Value
+  )
+    throws(CommandError) -> Value
+  {
+    try BorrowedBytes.borrow(upTo: hashBytes + member.count, { write(member: member, to: &$0) }, to: body)
+  }
+
   private static func write(member: some ByteString, to key: inout ByteFiller) {
     key.append(bigEndian: member.lend { place(of: $0) }, length: hashBytes)
     key.append(string: member)
@@ -324,6 +381,12 @@ struct StoredCollection: Hashable, Sendable {
   /// same order.
   static func place(of member: BorrowedBytes) -> UInt64 {
     max(1, ByteHash.hash(borrowed: member, seed: 0) >> 16)
+  }
+
+  /// Returns the place with which the key of a member starts. Zeros complete a shorter key.
+  static func place(atStartOf key: BorrowedBytes) -> UInt64 {
+    guard key.count < 8 else { return key.littleEndian(at: 0).byteSwapped >> 16 }
+    return (0..<hashBytes).reduce(0) { $0 << 8 | UInt64($1 < key.count ? key[$1] : 0) }
   }
 
   static func bytes(ofPlace place: UInt64) -> Bytes {

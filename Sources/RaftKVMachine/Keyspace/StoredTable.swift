@@ -28,7 +28,7 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case members = 8
   /// The collections whose members must be removed. See ``CollectionGarbage``.
   case garbage = 9
-  /// One record with the number of the newest collection (8 bytes, little-endian), and one with the ``ConversionCursor``.
+  /// One record with the number of the newest collection (8 bytes, little-endian), and those of the ``ConversionCursor``.
   case latestCollection = 10
   /// The texts of libraries by name.
   case libraries = 11

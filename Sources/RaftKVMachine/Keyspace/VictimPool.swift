@@ -101,9 +101,10 @@ struct VictimPool {
       let key = names[candidate.name].dropFirst(ranking.prefix.count)
       victims.append(VictimList.Victim(namespace: ranking.namespace, key: key, version: header.version))
       // Only a packed record tells the size of a collection's members.
+      let extra = total - header.length - StoredCollection.fixedBytes
       let hasMore =
         header.kind == .stream || header.isPaged
-        || header.kind.isCollection && total - header.length == StoredCollection.fixedBytes
+        || header.kind.isCollection && (extra == 0 || extra == BucketTable.fieldBytes)
       freed += max(stored.count + total + Eviction.overheadBytes, hasMore ? average : 0)
       nameBytes += stored.count
       offered = place - candidates.startIndex + 1

@@ -16,12 +16,8 @@ enum VictimScope: Equatable, Sendable {
 
   func contains(_ namespace: Bytes) -> Bool {
     guard case .all(let excluded) = self else { return namespace == name }
-    var (low, high) = (0, excluded.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if MemberOrder.precedes(excluded[middle], namespace) { low = middle + 1 } else { high = middle }
-    }
-    return low == excluded.count || excluded[low] != namespace
+    let place = excluded.indices.partitionPoint { !MemberOrder.precedes(excluded[$0], namespace) }
+    return place == excluded.count || excluded[place] != namespace
   }
 
   /// Returns the number of its keys, and of those that are known to have an expiry.

@@ -76,7 +76,7 @@ private struct RestoredPairs {
     // No content makes a command trap. Whether the records fit together isn't checked.
     case .members: isKnown = StoredCollection.isReadable(member: key)
     case .garbage: isKnown = CollectionGarbage.split(key) != nil
-    case .latestCollection where key == ConversionCursor.key: isKnown = true
+    case .latestCollection where ConversionCursor.keys.contains(key): isKnown = true
     // New collections get higher numbers.
     case .latestCollection:
       isKnown = key == StoredTable.latestCollection.prefix && Self.isNumber(value, upTo: 1 << 62 - 1)

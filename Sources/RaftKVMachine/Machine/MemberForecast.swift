@@ -105,9 +105,9 @@ enum MemberForecast: Sendable {
     case .entries(let entries): return entries.flatMap { $0.pages(of: head) }
     case .named(let names) where head.treeHolds(.members):
       return names.flatMap { PageForecast.key(StoredCollection.key(ofMember: $0).array).pages(of: head) }
-    case .named(let names): return names.map { WantedRecord(head.stored(member: $0).array) }
+    case .named(let names): return names.flatMap { Self.records(ofMember: $0, in: head) }
     case .moved(let names, let scores, let areIncrements):
-      let members = names.map { Self.member($0, adding: areIncrements ? scores.first : nil, in: head) }
+      let members = names.flatMap { Self.member($0, adding: areIncrements ? scores.first : nil, in: head) }
       guard !areIncrements else { return members }
       return members
         + zip(names, scores).flatMap { PageForecast.key(ScoredMember($0, $1).place).pages(of: head) }
@@ -119,15 +119,48 @@ enum MemberForecast: Sendable {
   }
 
   private static func member(_ name: Bytes, adding increment: Double?, in set: StoredCollection)
-    -> WantedRecord
+    -> [WantedRecord]
   {
-    WantedRecord(set.stored(member: name).array) { value in
+    records(ofMember: name, in: set) { value in
       guard value.count == 8 else { return [] }
       let member = ScoredMember(name, Double(bitPattern: value.littleEndian(at: 0)))
       guard set.hasTree else { return [WantedRecord(set.stored(.order, member.place).array)] }
       let moved = increment.map { [ScoredMember(name, member.score + $0)] } ?? []
       return ([member] + moved).flatMap { PageForecast.key($0.place).pages(of: set) }
     }
+  }
+
+  /// Returns the records that may have a member. `follow` gets its value.
+  private static func records(
+    ofMember name: Bytes, in collection: StoredCollection,
+    follow: (@Sendable (Bytes) -> [WantedRecord])? = nil
+  ) -> [WantedRecord] {
+    var records: [WantedRecord] = []
+    if collection.mayHaveLooseMembers {
+      let key = collection.stored(member: name).array
+      records.append(WantedRecord(key, further: follow))
+    }
+    guard collection.buckets.mayHold(memberBytes: name.count) else { return records }
+    let search = BucketSearch(for: name.lend(StoredCollection.place(of:)), in: collection.buckets)
+    return records + buckets(search, for: StoredCollection.key(ofMember: name).array, in: collection, follow)
+  }
+
+  /// An absent page leads nowhere, which only costs the command a read of its own.
+  private static func buckets(
+    _ search: BucketSearch, for key: Bytes, in collection: StoredCollection,
+    _ follow: (@Sendable (Bytes) -> [WantedRecord])?
+  ) -> [WantedRecord] {
+    guard let number = search.number else { return [] }
+    let wanted = WantedRecord(collection.stored(page: number)) { page in
+      var search = search
+      guard let span = page.lend({ search.take($0) }) else {
+        return buckets(search, for: key, in: collection, follow)
+      }
+      let bucket = Bucket(span: span, page: PageCopy(number: number, count: 0, bytes: page))
+      let range = key.lend(bucket.range)
+      return range.isEmpty ? [] : follow?(bucket.withEntry(at: range.lowerBound) { $0.value.array }) ?? []
+    }
+    return [wanted]
   }
 
   private func rehearsal(for key: Bytes, in namespace: Bytes) -> [WantedRecord] {

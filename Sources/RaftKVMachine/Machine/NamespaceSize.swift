@@ -83,6 +83,10 @@ package struct NamespaceSize: Hashable, Sendable {
         if summary.due != nil { index.bytes += Double(ExpiryIndex.recordBytes(of: stored)) }
         guard summary.collection != nil, let start = summary.header?.length, record.count >= start + 16
         else { return }
+        guard summary.singlePageBytes == 0 else {
+          memberCount += 1
+          return
+        }
         let count: UInt64 = record.littleEndian(at: start + 8)
         memberCount += Double(count) / Double(summary.header?.isPaged == true ? PagedValue.pageBytes : 1)
       }

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStore
 
+import struct RaftSystem.ByteBuffer
 import struct RaftSystem.ByteFiller
 
 /// Bytes in one piece of memory: an array, a word of a request, or ``InlineBytes``.
@@ -200,6 +201,14 @@ struct InlineBytes: ByteString, Sendable {
     if let long { return long.lend(body) }
     let count = count
     return withUnsafeBytes(of: room) { body(BorrowedBytes($0).part(upTo: count)) }
+  }
+}
+
+extension ByteBuffer {
+  /// Lends the bytes to a `body` that may fail.
+  @inline(__always)
+  func borrow(_ body: (BorrowedBytes) throws(CommandError) -> Void) throws(CommandError) {
+    try withMemory { memory in Result { () throws(CommandError) in try body(BorrowedBytes(memory)) } }.get()
   }
 }
 

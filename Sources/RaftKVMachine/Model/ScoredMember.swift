@@ -12,20 +12,23 @@ struct ScoredMember: Hashable {
   static func place(of score: Double) -> Bytes { ScoredMember([], score).place }
 
   /// The place among all members, which are ordered by score, and then by their bytes.
-  var place: Bytes {
+  var place: Bytes { Bytes(upTo: 8 + member.count) { Self.write(placeOf: member, score: score, to: &$0) } }
+
+  @inline(__always)
+  static func write(placeOf member: some ByteString, score: Double, to place: inout ByteFiller) {
     // Both zeros have the same place.
     let bits = (score == 0 ? 0 : score).bitPattern
-    return Bytes(upTo: 8 + member.count) {
-      $0.append(bigEndian: bits >> 63 == 0 ? bits | 1 << 63 : ~bits)
-      $0.append(member)
-    }
+    place.append(bigEndian: bits >> 63 == 0 ? bits | 1 << 63 : ~bits)
+    place.append(string: member)
   }
 
   init(_ member: Bytes, _ score: Double) { (self.member, self.score) = (member, score) }
 
   /// The value stored at the member's place. It marks a score of negative zero, which has the same place as
   /// zero.
-  var mark: Bytes { score == 0 && score.sign == .minus ? [1] : [] }
+  var mark: Bytes { Self.needsMark(score) ? [1] : [] }
+
+  static func needsMark(_ score: Double) -> Bool { score == 0 && score.sign == .minus }
 
   /// Creates a member from its ``place`` and ``mark``.
   init(at place: BorrowedBytes, _ mark: Bytes) {

@@ -19,6 +19,9 @@ struct ConsumerIndex {
     }
   }
 
+  /// The start of all its keys.
+  var prefix: Bytes { progress.array.dropLast() }
+
   /// The key of ``StreamGroup/indexed``.
   var progress: InlineBytes { key(0, upTo: 0) { _ in } }
 

@@ -107,7 +107,7 @@ final class LoadedPages {
     try charge(&store)
     for (place, page) in pages.enumerated() where page.number < storedCount && isChanged(at: place) {
       if isString {
-        let content = former.page(at: place).array
+        let content = former.page(at: place).array[...]
         store.formerPages.add(content, ofPage: page.number, of: value.id, at: store.moment)
       }
       try store.setMember(PagedValue.stored(page: page.number, after: prefix), to: contents.page(at: place))

@@ -21,6 +21,13 @@ struct MemberSieve {
     (self.keys, self.candidates) = (keys, candidates)
   }
 
+  /// Starts with the members that all sets have in common. A sorted set may stand in for a set.
+  init(common sets: [StoredSet], smallest: StoredSet, _ store: inout Keyspace) throws(CommandError) {
+    try self.init(smallest, &store)
+    for set in sets where set.record.key != smallest.record.key { try keep(true, in: set, &store) }
+  }
+
+  var count: Int { candidates.count }
   var members: [Bytes] { candidates.map(member) }
 
   private func member(at range: Range<Int>) -> Bytes {

@@ -1,12 +1,15 @@
 import RaftCore
 
 extension MemberTable {
-  /// Counts the members that all of some sets or sorted sets have, and stops at a limit. Nil is an absent key.
+  /// Counts the members that all of some sets or sorted sets have, and stops at a limit unless that is 0. Nil is an absent key.
   static func countCommon(in inputs: [StoredCollection?], upTo limit: Int, _ store: inout Keyspace)
     throws(CommandError) -> Int
   {
     let sets: [StoredCollection] = inputs.compactMap { $0 }
     guard sets.count == inputs.count, let smallest = sets.min(by: { $0.count < $1.count }) else { return 0 }
+    if limit == 0, !sets.contains(where: \.isPacked) {
+      return try MemberSieve(common: sets.map(StoredSet.init), smallest: StoredSet(smallest), &store).count
+    }
     let others = sets.filter { $0.key != smallest.key }
     var (count, cursor) = (0, UInt64(0))
     repeat {

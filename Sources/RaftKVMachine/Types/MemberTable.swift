@@ -27,7 +27,7 @@ struct MemberTable {
       return isFound
     }
     return try record.isPacked
-      ? record.packed.find(member, &store.meter) != nil : store.hasMember(record.stored(member: member))
+      ? record.packed.find(member, &store.meter) != nil : MemberRecords.contains(member, in: record, &store)
   }
 
   /// Reads the value after a packed member, in the form that the member's record would have.
@@ -179,14 +179,34 @@ struct MemberTable {
       // Popping leaves wide gaps, and most draws then hit the few members behind them. The last draw takes
       // all missing members in a row.
       let isFinalDraw = misses > 8 + count / 4
-      try visitMembers(from: random.next() >> 16, &store) { field, value in
-        if mayRepeat || seen.insert(field).inserted { found.append((field, value)) }
+      func take(_ field: Bytes, _ value: Bytes) -> Bool {
+        if mayRepeat || count == 1 || seen.insert(field).inserted { found.append((field, value)) }
         return isFinalDraw && found.count < count
+      }
+      let place = random.next() >> 16
+      if !isFinalDraw, let (field, value) = try chosenInBucket(around: place, &random, &store) {
+        _ = take(field, value)
+      } else {
+        try visitMembers(from: place, &store, take)
       }
       if isFinalDraw { break }
       if found.count == before { misses += 1 }
     }
     return try store.unexpired(found, of: record) { $0.field }
+  }
+
+  /// Returns a random member of the bucket that covers a place; nil if that is empty, or if some members are in none.
+  private func chosenInBucket(around place: UInt64, _ random: inout Draws, _ store: inout Keyspace)
+    throws(CommandError) -> (field: Bytes, value: Bytes)?
+  {
+    guard !record.mayHaveLooseMembers, record.buckets.count > 0 else { return nil }
+    try store.noteVisits(units: WorkMeter.lookupUnits, keptBytes: BucketTable.entryBytesMax)
+    let bucket = try BucketReader.bucket(BucketSearch(for: place, in: record.buckets), in: record, &store)
+    let offsets = bucket.offsets
+    guard !offsets.isEmpty else { return nil }
+    return bucket.withEntry(at: offsets[random.below(offsets.count)]) {
+      ($0.key.part(from: StoredCollection.hashBytes).array, $0.value.array)
+    }
   }
 
   /// Visits the members from a position on, until `visit` returns false. After the last member, it continues with

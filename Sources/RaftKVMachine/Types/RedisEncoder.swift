@@ -7,6 +7,9 @@ package enum RedisEncoder {
   package typealias Visitor = (_ rest: ArraySlice<UInt8>, _ value: Bytes) -> Void
   /// Visits the records whose stored keys start with a prefix, in order. The visitor gets the rest of each key.
   package typealias Scan = (_ prefix: Bytes, Visitor) throws(CommandError) -> Void
+  /// Does the same without copies, and also visits the entries of pages, as if they had records.
+  typealias Items = (_ prefix: Bytes, (_ rest: BorrowedBytes, _ value: BorrowedBytes) -> Void)
+    throws(CommandError) -> Void
 
   /// The byte after the string in the dump of a JSON value. Redis restores such a dump as a string.
   static let jsonMark = UInt8(ascii: "J")
@@ -34,13 +37,13 @@ package enum RedisEncoder {
     let scan: Scan
     var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
 
-    func lendRecord(_ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void)
-      throws(CommandError)
+    func lendIfStored(_ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void)
+      throws(CommandError) -> Bool
     {
       var found: Bytes?
       try scan(collection.stored(page: number)) { _, record in found = record }
-      guard let found else { throw .damagedCollection }
-      found.lend(read)
+      found?.lend(read)
+      return found != nil
     }
 
     func noteVisits(units: Int, keptBytes: Int) {}
@@ -57,20 +60,21 @@ package enum RedisEncoder {
       guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1]) else {
         return
       }
-      let hasRecords = try TreeReader.visit(section, of: record, from: .empty, &pages) { key, value in
-        visit(key.slice, value.array)
+      func pass(_ key: BorrowedBytes, _ value: BorrowedBytes) -> Bool {
+        visit(key, value)
         return true
       }
-      if hasRecords { try scan(prefix, visit) }
+      if section == .members { try BucketReader.visit(from: .empty, in: record, &pages, pass) }
+      if try TreeReader.visit(section, of: record, from: .empty, &pages, pass) {
+        try scan(prefix) { rest, value in rest.lend { rest in value.lend { visit(rest, $0) } } }
+      }
     }
   }
 
   /// Writes what follows the type and the key. It leaves out the fields that have expired by `time`.
-  ///
-  /// - Parameter scan: Also visits the entries of a tree, as if they had records.
   static func write(
     _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
-    scan: Scan
+    scan: Items
   )
     throws(CommandError)
   {
@@ -78,29 +82,31 @@ package enum RedisEncoder {
       return writer.write(value.payload)
     }
     guard record.kind != .stream else { return try write(stream: record, offset, to: writer, scan: scan) }
-    func put(_ member: Bytes, _ value: Bytes) {
-      if record.kind != .list { writer.write(member) }
-      if record.kind == .list || record.kind == .hash { writer.write(value) }
-      if record.kind == .sortedSet { writer.write(score: StoredSortedSet.score(value)) }
+    let kind = record.kind
+    func put(_ member: BorrowedBytes, _ value: BorrowedBytes) {
+      if kind != .list { writer.write(member.memory) }
+      if kind == .list || kind == .hash { writer.write(value.memory) }
+      if kind == .sortedSet { writer.write(score: StoredSortedSet.score(value)) }
     }
     if record.isPacked {
       let members = MemberTable(record).packedMembers(at: time)
       writer.write(length: UInt64(members.count))
-      for (member, value) in members { put(member, value) }
+      for (member, value) in members { member.lend { member in value.lend { put(member, $0) } } }
       return
     }
-    var expired = Set<ArraySlice<UInt8>>()
+    var expired = Set<Bytes>()
     if record.fieldExpiry ?? .max <= time {
       try scan(record.stored(.fieldExpiries).array) { field, expiry in
-        if expiry.count == 8, expiry.bigEndian(at: 0) <= time { expired.insert(Bytes(field)[...]) }
+        if expiry.count == 8, expiry.littleEndian(at: 0).byteSwapped <= time { expired.insert(field.array) }
       }
     }
     writer.write(length: UInt64(clamping: record.count - expired.count))
     var count = expired.count
     try scan(record.stored(.members).array) { rest, value in
-      guard !expired.contains(rest.dropFirst(StoredCollection.hashBytes)) else { return }
+      let member = rest.part(from: StoredCollection.hashBytes)
+      guard expired.isEmpty || !expired.contains(member.array) else { return }
       count += 1
-      put(Bytes(rest.dropFirst(StoredCollection.hashBytes)), value)
+      put(member, value)
     }
     guard count == record.count else {
       throw CommandError("ERR a collection has \(count) members, but its key counts \(record.count)")
@@ -108,26 +114,30 @@ package enum RedisEncoder {
   }
 
   private static func write(
-    stream record: StoredCollection, _ offset: TimeOffset, to writer: RDBWriter, scan: Scan
+    stream record: StoredCollection, _ offset: TimeOffset, to writer: RDBWriter, scan: Items
   )
     throws(CommandError)
   {
     var stream = RDBStreamWriter(writer)
     try scan(record.stored(.order).array) { _, entry in stream.plan(bytes: entry.count) }
     try scan(record.stored(.order).array) { place, entry in
-      stream.add(StreamID(Bytes(place)).inRedis, StreamEntry.words(entry), bytes: entry.count)
+      stream.add(StreamID(place.array).inRedis, StreamEntry.words(entry), bytes: entry.count)
     }
     var (stored, groups) = ([StreamGroup](), [RDBStreamWriter.Group]())
-    try scan(record.stored(.groups).array) { name, value in stored.append(StreamGroup(Bytes(name), value)) }
+    try scan(record.stored(.groups).array) { name, value in
+      stored.append(StreamGroup(name.array, value.array))
+    }
     for group in stored {
       var (pending, consumers) = ([PendingEntry](), [RDBStreamWriter.Group.Consumer]())
-      try scan(record.stored(.pending, group.prefix).array) { pending.append(PendingEntry(Bytes($0), $1)) }
+      try scan(record.stored(.pending, group.prefix).array) {
+        pending.append(PendingEntry($0.array, $1.array))
+      }
       let owned = PendingEntry.byConsumer(pending)
       try scan(record.stored(.consumers, group.prefix).array) { name, seen in
-        let own = (owned[Bytes(name)] ?? []).map {
+        let own = (owned[name.array] ?? []).map {
           (id: $0.id.inRedis, time: offset.date(of: $0.time), count: $0.count)
         }
-        consumers.append((Bytes(name), seen.count == 8 ? offset.date(of: seen.littleEndian(at: 0)) : 0, own))
+        consumers.append((name.array, seen.count == 8 ? offset.date(of: seen.littleEndian(at: 0)) : 0, own))
       }
       groups.append(.init(group.name, last: group.last.inRedis, read: group.read, consumers: consumers))
     }

@@ -75,6 +75,23 @@ struct StoredList: PackableType {
     }
   }
 
+  /// Adds elements at the right end. Many go into a tree leaf by leaf.
+  mutating func append(count: Int, _ store: inout Keyspace, _ element: (Int) -> some ByteString)
+    throws(CommandError)
+  {
+    var (rest, appender) = (0..<count, TreeAppender())
+    while let index = rest.first, rest.count < 8 || !record.changesByPages(by: store.rules) {
+      try push(element(index), .right, &store)
+      rest = rest.dropFirst()
+    }
+    for index in rest {
+      try element(index).borrow { value throws(CommandError) in
+        try appender.add(.empty, value, to: &record, &store)
+      }
+    }
+    try appender.finish(&record, &store)
+  }
+
   /// Removes elements from an end, outermost first.
   mutating func pop(_ count: Int, _ end: End, _ store: inout Keyspace) throws(CommandError) -> [Bytes] {
     guard record.isPacked || record.hasTree else { return try positions.pop(count, end, &store) }
@@ -234,13 +251,16 @@ struct StoredList: PackableType {
     guard range.count < record.count else { return }
     var trimmed = self
     if record.isPacked { try store.meter.charge(record.packed.passUnits) }
-    if record.isPacked || record.count - range.count <= 2 * range.count {
+    // A copy pays only if it may be packed.
+    let isPruned = record.changesByPages(by: store.rules) && range.count > PackedMembers.listBytesMax / 2
+    if record.isPacked || isPruned || record.count - range.count <= 2 * range.count {
       try trimmed.drop(range.upperBound..<count, at: .right, &store)
       try trimmed.drop(0..<range.lowerBound, at: .left, &store)
     } else {
       trimmed = try Self.create(record.key, in: record.namespace, &store)
       trimmed.record.expiry = record.expiry
-      for element in try elements(range, &store) { try trimmed.push(element, .right, &store) }
+      let kept = try elements(range, &store)
+      try trimmed.append(count: kept.count, &store) { kept[$0] }
     }
     try trimmed.save(&store)
   }

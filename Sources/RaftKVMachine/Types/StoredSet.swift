@@ -81,6 +81,13 @@ struct StoredSet: PackableType {
 
   /// Removes members that were just read from the set.
   mutating func remove(found members: [Bytes], _ store: inout Keyspace) throws(CommandError) {
-    for member in members { try remove(member[...], &store) }
+    guard record.hasBuckets, members.count > 1 else {
+      for member in members { try remove(member[...], &store) }
+      return
+    }
+    var batch = MemberBatch()
+    for member in members { batch.add(member) }
+    try MemberRecords.remove(found: batch, from: &record, &store)
+    record.count -= members.count
   }
 }

@@ -1,8 +1,8 @@
 import RaftCore
 import RaftStore
 
-/// Members ordered by score. They are packed in that order, or in an ``OrderIndex``. Unless that is a single leaf, each
-/// member also has a record with its score.
+/// Members ordered by score. They are packed in that order, or in an ``OrderIndex``. Unless that is a single leaf,
+/// ``MemberRecords`` also have their scores.
 struct StoredSortedSet: PackableType {
   static var kind: StoredValue.Kind { .sortedSet }
   private(set) var record: StoredCollection
@@ -62,26 +62,34 @@ struct StoredSortedSet: PackableType {
     let place = member.place
     try OrderIndex.add(member.mark, at: place, isLast: isLast, to: &record, &store)
     if record.lacksScoreRecords, record.tree.height > 0 || place.count >= LeafEntry.keyBytesMax {
-      record.lacksScoreRecords = false
-      var members: [ScoredMember] = []
-      try store.lendItems(.order, of: record) {
-        members.append(ScoredMember(at: $0, $1.array))
-        return true
-      }
-      for each in members { try storeScore(of: each, isAbsent: true, &store) }
+      try storeAllScores(&store)
     }
     if member.member.count > PackedMembers.itemBytesMax || record.count > PackedMembers.membersMax {
       record.isLarge = true
     }
   }
 
-  private func storeScore(of member: ScoredMember, isAbsent: Bool, _ store: inout Keyspace)
+  private mutating func storeScore(of member: ScoredMember, isAbsent: Bool, _ store: inout Keyspace)
     throws(CommandError)
   {
     let value = InlineBytes(littleEndian: member.score.bitPattern)
-    _ = try record.withStored(member: member.member) { key throws(CommandError) in
-      try store.setMember(key, to: value, isAbsent: isAbsent)
+    try MemberRecords.set(member.member, to: value, isAbsent: isAbsent, in: &record, &store)
+  }
+
+  @inline(never)
+  private mutating func storeAllScores(_ store: inout Keyspace) throws(CommandError) {
+    record.lacksScoreRecords = false
+    var members = MemberBatch()
+    try store.lendItems(.order, of: record) {
+      members.add($0.part(from: 8), score: ScoredMember.score(at: $0, $1))
+      return true
     }
+    guard store.rules.worksByPages else {
+      for each in members.scoredMembers { try storeScore(of: each, isAbsent: true, &store) }
+      return
+    }
+    members.sortByHash()
+    try MemberRecords.fill(&record, with: members, &store)
   }
 
   /// Turns each -0 into 0, if the set has stayed packed.
@@ -104,9 +112,7 @@ struct StoredSortedSet: PackableType {
       return
     }
     for member in members where !record.lacksScoreRecords {
-      _ = try record.withStored(member: member.member) { key throws(CommandError) in
-        try store.removeMember(key)
-      }
+      try MemberRecords.remove(member.member, from: &record, &store)
     }
     record.count -= members.count
     try OrderIndex.remove(at: members.map(\.place), from: &record, &store)
@@ -147,9 +153,13 @@ struct StoredSortedSet: PackableType {
     let count = min(count, record.count)
     let range = isHighest ? record.count - count..<record.count : 0..<count
     let found = try members(ranked: range, &store)
-    var rest = self
-    try rest.remove(found, &store)
-    if !found.isEmpty { try rest.save(&store) }
+    if removesByPages(count, by: store.rules) {
+      try remove(ranked: range, &store)
+    } else if !found.isEmpty {
+      var rest = self
+      try rest.remove(found, &store)
+      try rest.save(&store)
+    }
     return isHighest ? found.reversed() : found
   }
 
@@ -260,9 +270,14 @@ struct StoredSortedSet: PackableType {
     }
     var found: [ScoredMember] = []
     let places = try self.places(range, &store)
-    if let places { found = try order.records(at: places, limit: Self.scannedMax, &store) }
-    if places == nil || found.count == Self.scannedMax {
+    let scannedMax = removesByPages(.max, by: store.rules) ? Self.pagedCountMin : Self.scannedMax
+    if let places { found = try order.records(at: places, limit: scannedMax, &store) }
+    if places == nil || found.count == scannedMax {
       let ranks = try self.ranks(range, &store)
+      if removesByPages(ranks.count, by: store.rules) {
+        try remove(ranked: ranks, &store)
+        return ranks.count
+      }
       // The other members may be long, so copying them is the last resort. Removing a member changes
       // two records, and the third share covers reading it.
       let units = store.rules.unitsOnlyReject ? WorkMeter.unitsMax : store.meter.unitsLeft
@@ -278,6 +293,38 @@ struct StoredSortedSet: PackableType {
     try rest.remove(found, &store)
     try rest.save(&store)
     return found.count
+  }
+
+  /// The number of members from which a removal goes by pages.
+  private static var pagedCountMin: Int { 32 }
+
+  private func removesByPages(_ count: Int, by rules: Rules) -> Bool {
+    count >= Self.pagedCountMin && record.changesByPages(by: rules)
+  }
+
+  /// Removes many members of a tree, and saves the set. If those are most of it, it builds a new set from the others.
+  private func remove(ranked ranks: Range<Int>, _ store: inout Keyspace) throws(CommandError) {
+    let keptCount = count - ranks.count
+    guard keptCount > 0 else { return try rebuild(without: ranks, &store) }
+    // A few long members could take more memory than many short ones, so only a set with a bucket for each is copied early.
+    let isCopied =
+      keptCount < ranks.count && ranks.count > TreePruner.keptCountMax
+      && (!record.mayHaveLooseMembers || ranks.count >= WorkMeter.unitsMax / (3 * WorkMeter.memberUnits))
+    var (batch, rest) = (MemberBatch(), record)
+    for part in isCopied ? [0..<ranks.lowerBound, ranks.upperBound..<count] : [ranks] {
+      try TreeReader.visit(part, in: record, units: WorkMeter.wordUnits, &store) { place, mark in
+        batch.add(place.part(from: 8), score: ScoredMember.score(at: place, mark))
+        return true
+      }
+    }
+    if isCopied {
+      rest = try CollectionBuilder.build(record, from: batch, &store)
+      rest.isNew = true
+    } else {
+      if !rest.lacksScoreRecords { try MemberRecords.remove(found: batch, from: &rest, &store) }
+      try TreeEditor.remove(ranks, from: &rest, &store)
+    }
+    try Self(rest).save(&store)
   }
 
   /// Replaces a sorted set with a copy that lacks a range of ranks.

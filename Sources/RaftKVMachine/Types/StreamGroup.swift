@@ -117,6 +117,13 @@ extension StoredStream {
 
   /// Removes a group with its consumers and pending entries.
   func remove(_ group: StreamGroup, _ store: inout Keyspace) throws(CommandError) {
+    if store.rules.worksByPages {
+      try store.removeMembers(in: .pending, of: record, prefix: group.prefix)
+      try store.removeMembers(in: .pending, of: record, prefix: ConsumerIndex(of: group).prefix)
+      try store.removeMembers(in: .consumers, of: record, prefix: group.prefix)
+      try store.removeMember(record.stored(.groups, group.name))
+      return
+    }
     var pending = PendingList(of: group, in: self)
     for entry in try pending.entries(&store) { try pending.remove(entry.id, &store) }
     try pending.save(&store)

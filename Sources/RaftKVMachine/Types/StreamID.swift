@@ -148,7 +148,7 @@ enum StreamEntry {
     }
   }
 
-  static func words(_ value: Bytes) -> [Bytes] {
+  static func words(_ value: some ByteString) -> [Bytes] {
     var words: [Bytes] = []
     visitWords(in: value) { words.append($0.array) }
     return words

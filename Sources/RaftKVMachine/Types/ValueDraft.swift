@@ -22,16 +22,16 @@ extension Array: EditableBytes where Element == UInt8 {
   }
 }
 
-/// A string or Bloom filter of which a command reads or changes some parts. If the value is paged, the draft loads only
-/// the pages that are used.
+/// A string or Bloom filter of which a command reads or changes some parts. If the value has short pages, the draft loads
+/// only those that are used.
 ///
-/// A long value gets its pages with its first change. One that clients only set and get therefore stays in one record.
+/// A long value gets them with its first change. One that clients only set and get therefore stays in one record.
 final class ValueDraft: EditableBytes {
   /// The header of the stored value; nil if the key is absent.
   let header: StoredValue.Header?
   private(set) var count: Int
   private let formerCount: Int
-  /// The key's record, and its changed form unless the value is paged. The payload begins at ``start``.
+  /// The record with the value or its head, and its changed form unless there are pages. The payload begins at ``start``.
   private let record: Bytes
   private var whole: Bytes
   private let start: Int
@@ -40,8 +40,11 @@ final class ValueDraft: EditableBytes {
   /// Reads the record of a key. An absent key has no bytes.
   init(_ key: some ByteString, in namespace: Bytes, _ store: inout Keyspace) throws(CommandError) {
     let found = try store.record(namespace: namespace, key: key)
-    let (bytes, headerBytes) = (found?.bytes ?? [], found?.header.length ?? 0)
-    let paged = PagedValue(record: bytes)
+    var (bytes, headerBytes) = (found?.bytes ?? [], found?.header.length ?? 0)
+    var paged = PagedValue(record: bytes)
+    if let single = paged, single.hasSinglePage {
+      (bytes, headerBytes, paged) = (try store.singlePage(of: single, in: namespace), single.offset, nil)
+    }
     let length = paged?.count ?? bytes.count - headerBytes
     (header, record, whole, start) = (found?.header, bytes, bytes, headerBytes)
     (count, formerCount) = (length, length)

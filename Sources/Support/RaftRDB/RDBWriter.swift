@@ -103,7 +103,9 @@ package final class RDBWriter {
     }
   }
 
-  package func write(_ string: Bytes) {
+  package func write(_ string: Bytes) { string.withUnsafeBytes(write) }
+
+  package func write(_ string: UnsafeRawBufferPointer) {
     write(length: UInt64(string.count))
     // Without room for the end of a dump, those few bytes would double the buffer of a long string.
     if string.count > 2 * bytes.capacity { bytes.reserveCapacity(bytes.count + string.count + 16) }

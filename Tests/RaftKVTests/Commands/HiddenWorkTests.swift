@@ -22,6 +22,12 @@ struct HiddenWorkTests {
   @Test("an entry may return to long values often only if they fit into a cache")
   func longValues() throws {
     for key in ["a", "b"] { try store(.string, Bytes(repeating: 1, count: 16 << 20), at: key) }
+    #expect(bench.run("EXISTS" + String(repeating: " a b", count: 50)) == .integer(100))
+    #expect(
+      run("EVAL", "for i = 1, 50 do redis.call('getbit', 'a', i) redis.call('getbit', 'b', i) end", "0")
+        .isOverBudget)
+    // Unlike a string, a JSON text is in the record of its key.
+    for key in ["a", "b"] { try store(.json, Bytes(repeating: 0x31, count: 16 << 20), at: key) }
     #expect(bench.run("EXISTS" + String(repeating: " a", count: 100)) == .integer(100))
     #expect(bench.run("EXISTS a b a b") == .integer(4))
     #expect(bench.run("EXISTS" + String(repeating: " a b", count: 50)).isOverBudget)

@@ -221,11 +221,11 @@ struct ClusterSettingTests {
     #expect(heads.part(0..<64, of: [1]) == nil)
   }
 
-  @Test("forty TTLs of a long value don't load it forty times")
-  func headersOfLongValues() throws {
+  @Test("forty TTLs of a long value don't load it forty times", arguments: [9, 10] as [UInt8])
+  func headersOfLongValues(level: UInt8) throws {
     let device = MemoryDevice()
     let state = MachineState(device, generation: 1)
-    var log = MachineLog()
+    var log = MachineLog(level: level)
     log.machine.keep(in: state)
     log.run(["SETRANGE long 1000000 x", "EXPIRE long 100"])
     try state.flush()
@@ -233,6 +233,6 @@ struct ClusterSettingTests {
     device.loadedBytes.store(0, ordering: .relaxed)
     for _ in 0..<40 { #expect(log.run("TTL long") == .integer(100)) }
     let loaded = device.loadedBytes.load(ordering: .relaxed)
-    #expect((1_000_000..<3_000_000).contains(loaded))
+    #expect((level == 9 ? 1_000_000..<3_000_000 : 1..<10_000).contains(loaded))
   }
 }

@@ -83,7 +83,9 @@ struct FetchingTests {
     var log = MachineLog()
     log.machine.keep(in: state)
     log.run([
-      "set a 1", "hset h f \(long)", "sadd s f \(long)", "zadd z 1 f 2 \(long)", "rpush l a \(long) b",
+      "set a 1", "hset h f \(long) e 1",
+      "zadd many " + (0..<900).map { "\($0) m\($0)" }.joined(separator: " "), "setrange whole 100000 x",
+      "sadd s f \(long)", "zadd z 1 f 2 \(long)", "rpush l a \(long) b",
       "xadd x 1-1 f v", "xadd x 2-1 f v", "setbit bits 800000 1", "setbit bits 1 1",
       "bf.reserve bloom 0.01 50000",
       "bf.add bloom e",
@@ -100,7 +102,8 @@ struct FetchingTests {
       "hgetall h", "lrange l 0 -1", "zrange z 0 -1", "zrank z f", "zrem z f", "xrange x - +",
       "xread streams x 1-1",
       "xdel x 1-1", "get bits", "setbit bits 400000 1", "setrange bits 5000 x", "append bits x",
-      "bf.exists bloom e", "xdelex x ids 1 1-1", "bf.card bloom",
+      "bf.exists bloom e", "xdelex x ids 1 1-1", "bf.card bloom", "zrank many m5", "zincrby many 300 m7",
+      "get whole",
     ])
   func forecast(line: String) throws {
     let device = ColdDevice()

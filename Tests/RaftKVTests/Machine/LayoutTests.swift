@@ -7,7 +7,7 @@ import Testing
 @testable import RaftKVMachine
 
 /// Two machines that get the same commands. One of them stays at level 8, where each member has a record.
-private struct LayoutPair {
+struct LayoutPair {
   var old = MachineLog(level: 8)
   var new: MachineLog
   var random: RandomSource
@@ -74,13 +74,7 @@ private struct LayoutPair {
     (0..<count).map { _ in line(patterns[random.index(below: patterns.count)]) }
   }
 
-  var collection: StoredCollection? {
-    var store = new.machine.keyspace
-    let key = Bytes("k".utf8)
-    return (try? store.value(namespace: MachineLog.namespace, key: key)).flatMap {
-      StoredCollection($0, namespace: MachineLog.namespace, key: key)
-    }
-  }
+  var collection: StoredCollection? { new.collection("k") }
 
   var isConverting: Bool { ConversionCursor.position(in: new.machine.keyspace) != nil }
 
@@ -137,7 +131,7 @@ struct LayoutTests {
       #expect(pair.new.events.count == events)
       #expect(pair.new.machine.savedHead(of: [0x6B], in: MachineLog.namespace) == head)
       let seam = try #require(pair.collection).tree.count
-      if pair.collection?.needsConversion == true { partialRounds += 1 }
+      if pair.collection?.needsTree == true { partialRounds += 1 }
       let around = "k \(seam - 2) \(seam + 2)"
       try pair.run([
         "LRANGE " + around, "ZRANGE " + around, "ZREMRANGEBYRANK " + around,

@@ -17,7 +17,11 @@ struct MemoryGuardTests {
       let words = [Bytes(command.utf8), Bytes(key.utf8), Bytes(repeating: 1, count: bytes)]
       log.apply(.run([KeyValueCall(namespace: MachineLog.namespace, arguments: words)]))
     }
-    for key in ["a", "b"] { store("SET", key, bytes: 3 << 19) }
+    // This one is in the record of its key.
+    log.level = 9
+    store("SET", "a", bytes: 3 << 19)
+    log.level = FeatureLevel.highest
+    store("SET", "b", bytes: 3 << 19)
     for _ in 0..<12 { store("RPUSH", "list", bytes: 1 << 19) }
     log.apply(.run([ReservedCall.limitMemory(4 << 20).call]))
     return log
@@ -109,7 +113,8 @@ struct MemoryGuardTests {
   @Test(
     "a trial runs everyday commands while others are postponed, and stops before one that needs more",
     arguments: [
-      "SETBIT c 50000000 1", "SETRANGE c 300000 x", "COPY a c", "COPY list c", "LPOP list 12",
+      "SETBIT c 50000000 1", "SETRANGE c 300000 x", "COPY a c", "COPY b c", "SETBIT b 1 1", "COPY list c",
+      "LPOP list 12",
       "SRANDMEMBER set -1000",
       "EVAL redis.call('incr','n')_pcall(string.rep,'x',1e6) 0",
       "EVAL redis.call('incr','n')_redis.pcall('copy','a','c') 0",

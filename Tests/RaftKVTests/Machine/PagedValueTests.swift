@@ -10,7 +10,7 @@ import Testing
 /// The model is a replica at level 7, which keeps each value in one record.
 @Suite("Long values in pages")
 struct PagedValueTests {
-  /// `#` is a key, `%` an offset near the end of a page, `^` the same in bits, and `~` a text.
+  /// `#` is a key, `%` an offset near the end of a page, `^` the same in bits, `~` a text, and `=` a long one.
   private static let changes = [
     "SETBIT # ^ 1", "SETBIT # ^ 0", "SETRANGE # % ~", "APPEND # ~", "BITFIELD # INCRBY i37 ^ % GET u9 ^",
     "BF.MADD f % ^ ~",
@@ -25,6 +25,9 @@ struct PagedValueTests {
     "SORT none STORE #", "BF.MEXISTS f % % ^", "BF.INFO f", "DUMP f", "EXPIRE f %", "APPEND f x",
     "FLUSHDB", "@1 FLUSHDB", "FLUSHALL", "GETDEL #", "GETEX # PXAT 1", "BITOP NOT # #", "MSET # ~ # ~",
     "EVAL redis.call('APPEND','#','~')_return_redis.call('GETRANGE','#',-9,-1) 0",
+    // These store a single page.
+    "SET # =", "SET # = EX %", "MSET # = # =", "SET # = PXAT 1", "BITFIELD_RO # GET i37 ^", "DELIFEQ # =",
+    "EVAL redis.call('SET','#','=')_redis.call('RENAME','#','#') 0",
     // This exceeds a limit, which undoes its transaction.
     "SETRANGE # 2000000 x", "SETRANGE # 2000000 x",
   ]
@@ -39,6 +42,7 @@ struct PagedValueTests {
       case "%": "\(offset)"
       case "^": "\(8 * offset + number(0..<8))"
       case "~": String(repeating: "\(offset)", count: number(0..<4) == 0 ? 400 : 1)
+      case "=": String(repeating: "\(offset)", count: 14_000)
       default: "\(character)"
       }
     }.joined()
@@ -103,7 +107,7 @@ struct PagedValueTests {
     try restored.machine.restore(from: &reader)
     let isRestored = restored.snapshot == log.snapshot && restored.run("GET k0") == model.run("GET k0")
     #expect(isRestored)
-    log.run(["DEL k0 k1 f"])
+    log.run(["DEL k0 k1 f", "@1 DEL k0 k1"])
     log.apply(.tick)
     #expect(Self.pageCount(log) == 0)
   }
@@ -125,6 +129,34 @@ struct PagedValueTests {
       }
     }
     for place in lines.indices { #expect(units[1][place] < units[0][place] * 3 / 2, "\(lines[place])") }
+  }
+
+  @Test("keep a string that was set whole apart from its key", arguments: [false, true])
+  func single(hasDatabase: Bool) {
+    var log = Self.log(hasDatabase: hasDatabase)
+    let value = String(repeating: "v", count: 300_000)
+    log.run(["SET k \(value)", "SET k \(value)"])
+    #expect(Self.pageCount(log) == 1 && !log.machine.keyspace.hasGarbage)
+    for line in [
+      "EXPIRE k 9", "PERSIST k", "RENAME k l", "BITPOS l 1 9", "BITFIELD_RO l GET u8 9", "DELIFEQ l v",
+    ] {
+      log.run([line], marks: .transaction)
+      #expect(
+        log.machine.keyspace.meter.units < 50_000 && log.machine.keyspace.meter.heldBytes < 1_000, "\(line)")
+    }
+    let isKept = log.run("GETDEL l") == .bulk(value)
+    #expect(isKept && Self.pageCount(log) == 0 && log.machine.keyspace.countedBytes == 0)
+  }
+
+  @Test("count a single page that undoing keeps, or that an eviction frees")
+  func singleSize() {
+    var log = MachineLog()
+    for key in 0..<8 { log.run("SETRANGE k\(key) 300000 x") }
+    log.set(.workMemoryLimit, 1 << 20)
+    #expect(log.run(["DEL k0 k1 k2 k3 k4"], marks: .transaction).first?.isOver(.workMemoryLimit) == true)
+    log.set(.evictionPolicy, EvictionPolicy.allKeysLRU.rawValue)
+    log.evict(below: 2_000_000)
+    #expect(log.run("DBSIZE") == .integer(6))
   }
 
   @Test("let a filter grow by further parts")
@@ -158,7 +190,8 @@ struct PagedValueTests {
     let paged = PagedValue(.string, expiry: nil, version: 1, id: 1, count: 1)
     for number in 1...UInt64(hasManyStrings ? FormerPages.sourcesMax : FormerPages.countMax) + 1 {
       former.add([7], ofPage: 0, of: 1, at: (number, 0))
-      former.noteEvent(of: hasManyStrings ? number : 1, in: [], at: (number, 1))
+      let other = PagedValue(.string, expiry: nil, version: 1, id: number, count: 1)
+      former.noteEvent(of: hasManyStrings ? other : paged, in: [], at: (number, 1))
     }
     #expect(former.value(of: paged, in: [], at: (1, 1), NodeBackend()) == nil)
     #expect(former.value(of: paged, in: [], at: (1_024, 1), NodeBackend())?.payload == [7])

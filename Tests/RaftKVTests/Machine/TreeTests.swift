@@ -23,6 +23,7 @@ private struct ModeledTree {
   var random: RandomSource
   /// The number of bytes that most keys share; nil for a list.
   let sharedBytes: Int?
+  private var serial: UInt64 = 0
 
   init(seed: UInt64, sharedBytes: Int?) {
     (random, self.sharedBytes) = (RandomSource(seed: seed), sharedBytes)
@@ -30,6 +31,7 @@ private struct ModeledTree {
       sharedBytes == nil ? .list : .stream, id: 1, namespace: [1], key: [2] as Bytes)
     collection.beginTree()
     store.meter = .unlimited
+    store.backend.put(number: 1, for: StoredTable.latestCollection.prefix)
   }
 
   private mutating func position(upTo last: Int) -> Int {
@@ -69,6 +71,33 @@ private struct ModeledTree {
     model.removeSubrange(start..<start + count)
   }
 
+  /// Appends many short entries. Some values need overflow records.
+  mutating func append(_ count: Int) throws {
+    var appender = TreeAppender()
+    for _ in 0..<count {
+      serial += 1
+      var entry = Entry(
+        key: [],
+        value: Bytes(repeating: UInt8(serial % 256), count: random.index(below: 40) == 0 ? 2_000 : 200))
+      if let sharedBytes {
+        entry.key = Bytes(repeating: 7, count: sharedBytes)
+        entry.key.append(bigEndian: serial)
+      }
+      try entry.key.borrow(with: entry.value) { key, value throws(CommandError) in
+        try appender.add(key, value, to: &collection, &store)
+      }
+      model.append(entry)
+    }
+    try appender.finish(&collection, &store)
+  }
+
+  mutating func prune() throws {
+    let count = min(TreePruner.keptCountMax + 1 + random.index(below: model.count / 2), model.count)
+    let start = position(upTo: model.count - count)
+    try TreeEditor.remove(start..<start + count, from: &collection, &store)
+    model.removeSubrange(start..<start + count)
+  }
+
   mutating func entries(_ ranks: Range<Int>) throws -> [Entry] {
     var found: [Entry] = []
     try TreeReader.visit(ranks, in: collection, &store) {
@@ -94,10 +123,25 @@ private struct ModeledTree {
     return found
   }
 
+  mutating func expectNoRecords() {
+    while store.hasGarbage { store.reclaimMembers(limit: 1_000) }
+    // One record has the number of the latest collection.
+    let isEmpty = records.count == 1 && store.counts.bytes == 0 && collection.tree.height == 0
+    #expect(isEmpty)
+  }
+
   /// Makes some changes, and keeps or undoes them.
   mutating func round(isGrowing: Bool) throws {
+    try round { tree in
+      for _ in 0..<40 {
+        if (tree.random.index(below: 12) == 0) == isGrowing { try tree.remove() } else { try tree.put() }
+      }
+    }
+  }
+
+  mutating func round(_ change: (inout Self) throws -> Void) throws {
     let before = self
-    for _ in 0..<40 { if (random.index(below: 12) == 0) == isGrowing { try remove() } else { try put() } }
+    try change(&self)
     if random.index(below: 5) == 0 {
       store.rollBack()
       (collection, model) = (before.collection, before.model)
@@ -109,6 +153,8 @@ private struct ModeledTree {
       compare($0.key, $1.key) == 0 && compare($0.value, $1.value) == 0
     }
     try #require(isEqual)
+    store.reclaimMembers(limit: 200)
+    try PageInvariants.check(collection, in: store.backend, hasGarbage: store.hasGarbage)
   }
 }
 
@@ -125,13 +171,30 @@ struct TreeTests {
     }
     #expect(tree.collection.tree.height >= height)
     while !tree.model.isEmpty { try tree.round(isGrowing: false) }
-    #expect(tree.records.isEmpty && tree.store.counts.bytes == 0 && tree.collection.tree.height == 0)
+    tree.expectNoRecords()
+  }
+
+  @Test(
+    "appending and removing whole pages keeps a tree sound, and leaves no record", .long,
+    arguments: [nil, 0, 1_020] as [Int?], 1...2 as ClosedRange<UInt64>)
+  func bulk(sharedBytes: Int?, seed: UInt64) throws {
+    var (tree, height) = (ModeledTree(seed: seed, sharedBytes: sharedBytes), 0)
+    for _ in 0..<6 {
+      try tree.round { try $0.append(1 + $0.random.index(below: 4_000)) }
+      height = max(height, tree.collection.tree.height)
+      try tree.round { try $0.prune() }
+    }
+    #expect(height >= 2)
+    while !tree.model.isEmpty { try tree.round { try $0.prune() } }
+    tree.expectNoRecords()
   }
 
   @Test("damaged pages give errors, and never trap", arguments: [nil, 300] as [Int?])
   func damage(sharedBytes: Int?) throws {
     var whole = ModeledTree(seed: 3, sharedBytes: sharedBytes)
     while whole.model.count < 150 { try whole.round(isGrowing: true) }
+    try whole.append(200)
+    whole.store.commit()
     var (random, errors) = (RandomSource(seed: 4), 0)
     for _ in 0..<200 {
       var tree = whole
@@ -143,9 +206,13 @@ struct TreeTests {
         random.index(below: 256))
       if random.index(below: 8) == 0 { page.removeLast(random.index(below: page.count)) }
       if stored == nil { tree.collection.tree.page = page } else { tree.store.backend.put(page, for: key) }
-      if (try? tree.entries(0..<150)) == nil { errors += 1 }
+      if (try? tree.entries(0..<350)) == nil { errors += 1 }
       try? TreeEditor.insert(.empty, .empty, at: random.index(below: 150), in: &tree.collection, &tree.store)
-      try? TreeEditor.remove(random.index(below: 50)..<140, from: &tree.collection, &tree.store)
+      let end = random.index(below: 2) == 0 ? 140 : 340
+      try? TreeEditor.remove(random.index(below: 50)..<end, from: &tree.collection, &tree.store)
+      try? tree.append(10)
+      tree.store.commit()
+      tree.store.reclaimMembers(limit: 1_000)
     }
     #expect(errors > 20)
   }

@@ -139,7 +139,7 @@ struct VictimChoiceTests {
     log.machine.keep(in: state)
     log.set(.evictionPolicy, EvictionPolicy.allKeysLRU.rawValue)
     log.machine.victims = VictimChooser(sampledFrom: sampledFrom)
-    let noise: Bytes = (0..<8_192).map { _ in random.next() }.withUnsafeBytes { Bytes($0) }
+    let noise: Bytes = (0..<8_000).map { _ in random.next() }.withUnsafeBytes { Bytes($0) }
     for half in UInt8(0)...1 {
       for byte in UInt8(0)..<100 {
         log.apply(

@@ -49,10 +49,12 @@ enum ListCommands {
         else {
           return .integer(0)
         }
+        let isInBulk = call.count > 16 && end == .right && call.rules.worksByPages
         for index in 2..<call.count {
           try store.meter.checkLength(call.arguments.length(of: index))
-          try list.push(call.arguments.slice(index), end, &store)
+          if !isInBulk { try list.push(call.arguments.slice(index), end, &store) }
         }
+        if isInBulk { try list.append(count: call.count - 2, &store) { call.arguments.slice($0 + 2) } }
         try list.save(&store)
         return .integer(Int64(list.count))
       })

@@ -172,9 +172,7 @@ enum SetCommands {
     guard !isEmpty, let smallest = sets.min(by: { ($0.count, $0.record.id) < ($1.count, $1.record.id) })
     else { return [] }
     if call.rules.storesTrees, !sets.contains(where: \.record.isPacked) {
-      var sieve = try MemberSieve(smallest, &store)
-      for set in sets where set.record.key != smallest.record.key { try sieve.keep(true, in: set, &store) }
-      return sieve.members
+      return try MemberSieve(common: sets, smallest: smallest, &store).members
     }
     var found = try smallest.members(&store)
     for set in sets where set.record.key != smallest.record.key {
@@ -233,8 +231,14 @@ enum SetCommands {
       return .integer(0)
     }
     var set = try StoredSet.create(call.key, in: call.namespace, &store)
-    let hasTexts = members.contains { NumberText.integer($0) == nil }
-    for member in members { try set.add(member[...], keepsOrder: hasTexts, &store) }
+    if CollectionBuilder.takes(members.count, of: .set, by: call.rules) {
+      var batch = MemberBatch()
+      for member in members { batch.add(member) }
+      set = StoredSet(try CollectionBuilder.build(set.record, from: batch, &store))
+    } else {
+      let hasTexts = members.contains { NumberText.integer($0) == nil }
+      for member in members { try set.add(member[...], keepsOrder: hasTexts, &store) }
+    }
     try set.save(&store)
     return .integer(Int64(set.count))
   }
@@ -243,7 +247,7 @@ enum SetCommands {
   {
     let keys = try call.countedKeys(1)
     let limit = try call.limit(keys.count + 2)
-    if limit > 0, call.rules.stopsCountingAtLimit {
+    if limit > 0 ? call.rules.stopsCountingAtLimit : call.rules.worksByPages {
       var sets: [StoredCollection?] = []
       for key in keys { sets.append(try set(key, call, &store)?.record) }
       return .integer(Int64(try MemberTable.countCommon(in: sets, upTo: limit, &store)))

@@ -109,9 +109,8 @@ enum SortCommands {
       return .integer(0)
     }
     var list = try StoredList.create(target, in: call.namespace, &store)
-    for item in items.items {
-      let element = if case .bulk(let bytes) = item { bytes } else { Bytes() }
-      try list.push(element, .right, &store)
+    try list.append(count: items.items.count, &store) { [items = items.items] index -> Bytes in
+      if case .bulk(let bytes) = items[index] { bytes } else { [] }
     }
     try list.save(&store)
     return .integer(Int64(list.count))
@@ -139,7 +138,7 @@ enum SortCommands {
     _ members: [Bytes], _ request: SortRequest, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> [Bytes] {
     func isWhiteSpace(_ byte: UInt8) -> Bool { byte == 0x20 || (0x09...0x0D).contains(byte) }
-    var items: [(member: Bytes, weight: Bytes?, number: Double)] = []
+    var items = SortItems()
     for member in members {
       var weight = request.by == nil ? member : try request.by?.value(for: member, call, &store)
       // Redis reads a number as C does, up to a zero byte.
@@ -154,18 +153,10 @@ enum SortCommands {
         }
         number = parsed
       }
-      items.append((member, weight, number))
+      items.add(
+        member, weight: weight, isWeightCompared: request.isAlphabetic && request.by != nil, number: number)
     }
-    try store.meter.charge(items.reduce(0) { $0 + $1.member.count + ($1.weight?.count ?? 0) + 512 } * 8)
-    items.sort { one, other in
-      let (one, other) = request.isDescending ? (other, one) : (one, other)
-      if one.number != other.number { return one.number < other.number }
-      if request.isAlphabetic, one.weight != other.weight {
-        guard let weight = one.weight, let otherWeight = other.weight else { return one.weight == nil }
-        return MemberOrder.precedes(weight, otherWeight)
-      }
-      return MemberOrder.precedes(one.member, other.member)
-    }
-    return items.map(\.member)
+    try store.meter.charge(items.units)
+    return items.order(isDescending: request.isDescending).map { members[$0] }
   }
 }

@@ -144,10 +144,37 @@ enum SortedRangeCommands {
       try store.remove(namespace: call.namespace, key: key)
       return .integer(0)
     }
+    if CollectionBuilder.takes(members.count, of: .sortedSet, by: call.rules) {
+      // Redis then fills a packed set first, which has no -0.
+      let packed = members.prefix(isInBulk ? 0 : PackedMembers.membersMax)
+      let unsigned = packed.prefix { $0.member.count <= PackedMembers.itemBytesMax }.count
+      var batch = MemberBatch()
+      for (index, each) in members.enumerated() {
+        batch.add(each.member, score: index < unsigned && each.score == 0 ? 0 : each.score)
+      }
+      return try replace(key, with: batch, call, &store)
+    }
     var set = try StoredSortedSet.create(key, in: call.namespace, &store)
     for member in members { try set.set(member, formerly: nil, isInBulk: isInBulk, &store) }
     if isInBulk { try set.endBulk(&store) }
     try set.save(&store)
+    return .integer(Int64(set.count))
+  }
+
+  /// Does the same with distinct members in any order.
+  static func replace(
+    _ key: some ByteString, with batch: MemberBatch, _ call: CommandCall, _ store: inout Keyspace
+  )
+    throws(CommandError) -> Reply
+  {
+    guard CollectionBuilder.takes(batch.count, of: .sortedSet, by: call.rules) else {
+      var sorted = batch
+      sorted.sortByScore()
+      return try replace(key, with: sorted.scoredMembers, call, &store)
+    }
+    let empty = try store.newCollection(.sortedSet, key, in: call.namespace)
+    let set = try CollectionBuilder.build(empty, from: batch, &store)
+    try store.save(set)
     return .integer(Int64(set.count))
   }
 }

@@ -126,9 +126,10 @@ enum SortedUnionCommands {
     return found
   }
 
+  /// Returns the result in the order of hashes.
   private static func joined(
     _ joining: Joining, _ request: JoinRequest, _ call: CommandCall, _ store: inout Keyspace
-  ) throws(CommandError) -> [ScoredMember] {
+  ) throws(CommandError) -> MemberBatch {
     var sets: [StoredCollection?] = []
     for key in request.keys { sets.append(try input(key, call, &store)) }
     // The result is a part of this set, so looking up its members can replace reading a larger one.
@@ -138,11 +139,10 @@ enum SortedUnionCommands {
       case .intersection: sets.min { $0?.count ?? 0 < $1?.count ?? 0 } ?? nil
       case .difference: sets[0]
       }
-    guard joining == .union || superset != nil else { return [] }
+    guard joining == .union || superset != nil else { return MemberBatch() }
     let candidates = try scoredMembers(of: superset, &store)
     let lookupUnits: Int = candidates.reduce(0) { $0 + WorkMeter.lookupUnits + $1.member.count }
-    var (result, places) = ([ScoredMember](), [Bytes: Int]())
-    var seenIn: [Int] = []
+    var (result, firstEnd) = (MemberBatch(), 0)
     var inputs: [(set: StoredCollection?, weight: Double)] = zip(sets, request.weights).map { ($0, $1) }
     if joining != .difference, call.rules.joinsSmallestFirst {
       inputs.sort { ($0.set?.count ?? 0) < ($1.set?.count ?? 0) }
@@ -157,35 +157,27 @@ enum SortedUnionCommands {
       for member in members {
         try store.meter.charge(WorkMeter.visitUnits + MemberOrder.units(toSort: member.member))
         let weighted = member.score * weight
-        let score = weighted.isNaN && !keepsNaN ? 0 : weighted
-        if let place = places[member.member] {
-          // The same key may appear twice.
-          if joining == .intersection, seenIn[place] != number { continue }
-          result[place].score = request.rule.joined(result[place].score, score, by: call.rules)
-          seenIn[place] = number + 1
-        } else if number == 0 || joining == .union {
-          places[member.member] = result.count
-          result.append(ScoredMember(member.member, score))
-          seenIn.append(number + 1)
-        }
+        result.add(member.member, score: weighted.isNaN && !keepsNaN ? 0 : weighted)
       }
+      if number == 0 { firstEnd = result.size }
     }
-    switch joining {
-    case .union: break
-    case .intersection: result = zip(result, seenIn).filter { $0.1 == request.keys.count }.map(\.0)
-    case .difference: result = zip(result, seenIn).filter { $0.1 == 1 }.map(\.0)
+    result.joinScores { [rules = call.rules] in
+      request.rule.joined($0, $1, by: rules)
+    } keeping: { count, offset in
+      joining == .union
+        || (joining == .intersection ? count == inputs.count : count == 1 && offset < firstEnd)
     }
     try store.meter.charge(result.count * WorkMeter.visitUnits)
-    return result.sorted { one, other in
-      one.score == other.score ? MemberOrder.precedes(one.member, other.member) : one.score < other.score
-    }
+    return result
   }
 
   private static func join(
     _ joining: Joining, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let request = try request(call, from: 1, joining, &store)
-    let members = try joined(joining, request, call, &store)
+    var result = try joined(joining, request, call, &store)
+    result.sortByScore()
+    let members = result.scoredMembers
     for member in members where request.hasScores { try store.meter.charge(score: member.score) }
     return request.hasScores
       ? .pairs(members.map { $0.pair(by: call.rules) }) : .array(members.map { .bulk($0.member) })
@@ -203,7 +195,9 @@ enum SortedUnionCommands {
   {
     let keys = try call.keysToJoin(1)
     // An invalid limit is reported below, after a key of the wrong kind.
-    if call.rules.stopsCountingAtLimit, let limit = try? call.limit(keys.count + 2), limit > 0 {
+    if let limit = try? call.limit(keys.count + 2),
+      limit > 0 ? call.rules.stopsCountingAtLimit : call.rules.worksByPages
+    {
       var sets: [StoredCollection?] = []
       for key in keys { sets.append(try input(key, call, &store)) }
       return .integer(Int64(try MemberTable.countCommon(in: sets, upTo: limit, &store)))

@@ -71,17 +71,16 @@ enum StreamCommands {
     }
   }
 
-  /// The maximum number of entries to remove if a few more may remain.
-  private static let loosePortion = 1_000
-
   private static func trim(
     _ stream: inout StoredStream, _ trimming: Trimming, _ store: inout Keyspace
   ) throws(CommandError) -> Int {
     var excess = trimming.countMax.map { max(0, stream.count - $0) } ?? 0
     if let lowest = trimming.lowest { excess = try stream.entries.rank(of: lowest.place, &store) }
     if trimming.isLoose {
-      let limit = trimming.limit ?? loosePortion
-      excess = min(excess, limit == 0 ? .max : limit, loosePortion)
+      // The default is that of Redis. Entries that can't go by pages are too slow for it.
+      let limit = trimming.limit ?? 10_000
+      excess = min(
+        excess, limit == 0 ? .max : limit, stream.record.changesByPages(by: store.rules) ? .max : 1_000)
       // Redis removes whole nodes of its tree. Each node but the last initially has 100 entries.
       let gone = Int(clamping: stream.state.added) - stream.count
       if excess < stream.count { excess = max(0, (gone + excess) / 100 * 100 - gone) }

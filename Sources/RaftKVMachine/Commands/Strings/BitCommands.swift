@@ -107,11 +107,16 @@ enum BitCommands {
     let first = max(start < 0 ? start + length : start, 0)
     let last = min(max(end < 0 ? end + length : end, 0), length - 1)
     guard first <= last else { return .integer(-1) }
-    let range = Int(first) * unit..<(Int(last) + 1) * unit
-    let skipped = 8 * (range.lowerBound / 8)
-    let bytes = try bytes(with: range, behind: header, call, &store)
-    if let found = bytes.firstBit(number == 1, in: range.moved(by: -skipped)) {
-      return .integer(Int64(found + skipped))
+    var rest = Int(first) * unit..<(Int(last) + 1) * unit
+    // The bit is usually near, so the search reads growing portions.
+    var portion = store.rules.worksByPages ? 8 << 10 : rest.count
+    while !rest.isEmpty {
+      let (range, skipped) = (rest.prefix(portion), 8 * (rest.lowerBound / 8))
+      let bytes = try bytes(with: range, behind: header, call, &store)
+      if let found = bytes.firstBit(number == 1, in: range.moved(by: -skipped)) {
+        return .integer(Int64(found + skipped))
+      }
+      (rest, portion) = (rest.dropFirst(range.count), 32 * portion)
     }
     // If the request has no end position, the string is followed by zeros.
     return .integer(number == 0 && call.count <= 4 ? Int64(bytesInAll * 8) : -1)
@@ -148,9 +153,12 @@ extension Bytes {
     var count = 0
     var index = range.lowerBound
     while index < range.upperBound {
-      if index % 8 == 0, index + 8 <= range.upperBound {
-        count += self[index / 8].nonzeroBitCount
-        index += 8
+      if index % 8 == 0, index + 64 <= range.upperBound {
+        let words = (range.upperBound - index) / 64
+        lend {
+          for word in 0..<words { count &+= $0.littleEndian(at: index / 8 &+ 8 &* word).nonzeroBitCount }
+        }
+        index += 64 * words
       } else {
         count += bit(index) ? 1 : 0
         index += 1

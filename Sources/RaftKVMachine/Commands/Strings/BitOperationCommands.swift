@@ -19,7 +19,9 @@ enum BitOperationCommands {
       throw CommandError("ERR BITOP NOT must be called with a single source key.")
     }
     var result = try StoredString.find(call[3], in: call.namespace, &store)?.payload ?? []
-    if word == "NOT" { for place in 0..<result.count { result[place] ^= 0xFF } }
+    if word == "NOT" {
+      result.withUnsafeMutableBufferPointer { for place in $0.indices { $0[place] ^= 0xFF } }
+    }
     for index in 4..<max(call.count, 4) {
       let other = try StoredString.find(call[index], in: call.namespace, &store)?.payload ?? []
       let length = max(result.count, other.count)
@@ -29,10 +31,10 @@ enum BitOperationCommands {
       // Comparing the word for each byte would take far longer than the operation itself.
       switch word {
       case "AND":
-        for place in 0..<other.count { result[place] &= other[place] }
-        for place in other.count..<length { result[place] = 0 }
-      case "OR": for place in 0..<other.count { result[place] |= other[place] }
-      default: for place in 0..<other.count { result[place] ^= other[place] }
+        join(&result, with: other, by: &)
+        result.withUnsafeMutableBufferPointer { $0[other.count...].update(repeating: 0) }
+      case "OR": join(&result, with: other, by: |)
+      default: join(&result, with: other, by: ^)
       }
     }
     if result.isEmpty {
@@ -41,6 +43,17 @@ enum BitOperationCommands {
       try StoredString.set(result, call[2], in: call.namespace, &store)
     }
     return .integer(Int64(result.count))
+  }
+
+  /// Joins the start of `result` with bytes that are no longer. Without checks of bounds, the compiler uses vectors.
+  @inline(__always)
+  private static func join(_ result: inout Bytes, with other: Bytes, by operation: (UInt8, UInt8) -> UInt8) {
+    precondition(other.count <= result.count, "the result has room for the other bytes")
+    result.withUnsafeMutableBufferPointer { result in
+      other.withUnsafeBufferPointer {
+        for place in $0.indices { result[place] = operation(result[place], $0[place]) }
+      }
+    }
   }
 
   // MARK: - BITFIELD
@@ -74,11 +87,10 @@ enum BitOperationCommands {
       return (isSigned ? -high - 1 : 0)...high
     }
 
-    func read(_ bytes: ValueDraft) -> Int64 {
+    func read(_ byte: (Int) -> UInt8) -> Int64 {
       var value: UInt64 = 0
       for bit in offset..<offset + width {
-        let byte = bit / 8 < bytes.count ? bytes[bit / 8] : 0
-        value = value << 1 | UInt64(byte >> UInt8(7 - bit % 8) & 1)
+        value = value << 1 | UInt64(byte(bit / 8) >> UInt8(7 - bit % 8) & 1)
       }
       guard isSigned, width < 64, value >> UInt64(width - 1) == 1 else { return Int64(bitPattern: value) }
       return Int64(bitPattern: value | UInt64.max << UInt64(width))
@@ -171,12 +183,15 @@ enum BitOperationCommands {
       length = max(length, (field.offset + field.width + 7) / 8)
     }
     try store.meter.checkLength(length)
+    if length == 0, let values = try read(actions.map(\.0), ofLongString: call, &store) {
+      return .array(values)
+    }
     let draft = try StoredString.draft(call.key, in: call.namespace, &store)
     try store.meter.charge(copying: draft.copyUnits(upTo: length) + 256 * actions.count)
     draft.extend(to: length)
     var replies: [Reply] = []
     for (field, action) in actions {
-      let value = field.read(draft)
+      let value = field.read { $0 < draft.count ? draft[$0] : 0 }
       try draft.chargeForPages(&store)
       switch action {
       case .get: replies.append(.integer(value))
@@ -194,5 +209,21 @@ enum BitOperationCommands {
       try draft.save(as: .string, call.key, in: call.namespace, &store)
     }
     return .array(replies)
+  }
+
+  /// Reads a few fields of a long string, which a draft might load whole. Returns nil for other requests.
+  private static func read(_ fields: [BitField], ofLongString call: CommandCall, _ store: inout Keyspace)
+    throws(CommandError) -> [Reply]?
+  {
+    guard store.rules.worksByPages, fields.count <= 8,
+      let (header, count) = try StoredString.measure(call.key, in: call.namespace, &store),
+      count > PagedValue.wholeBytesMax
+    else { return nil }
+    return try fields.map { field throws(CommandError) in
+      let start = field.offset / 8
+      let bytes = try store.payload(
+        start..<start + 9, behind: header, namespace: call.namespace, key: call.key)
+      return .integer(field.read { $0 - start < bytes.count ? bytes[$0 - start] : 0 })
+    }
   }
 }

@@ -16,8 +16,13 @@ enum ValueCondition: String {
       throw CommandError(error.text)
     }
     let (word, wantsEqual) = (call.arguments.slice(index), self == .equal || self == .equalDigest)
-    guard let value = try StoredString.find(call.key, in: call.namespace, &store) else { return !wantsEqual }
-    if self == .equal || self == .unequal { return (value.payload[...] == word) == wantsEqual }
+    let comparesBytes = self == .equal || self == .unequal
+    // One more byte shows that a longer value differs.
+    let length = comparesBytes && store.rules.worksByPages ? word.count + 1 : .max
+    guard let value = try StoredString.find(call.key, upTo: length, in: call.namespace, &store)?.value else {
+      return !wantsEqual
+    }
+    if comparesBytes { return (value.payload[...] == word) == wantsEqual }
     guard word.count == 16 else { throw CommandError("ERR must be exactly 16 hexadecimal characters") }
     return (try ComparingCommands.digest(of: value.payload, &store) == word.keyword.lowercased())
       == wantsEqual

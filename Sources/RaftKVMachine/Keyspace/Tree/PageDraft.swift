@@ -99,7 +99,7 @@ struct PageDraft {
     return shared.count >= Self.prefixBytesMin ? shared : 0..<0
   }
 
-  private func isOverfull(_ part: Range<Int>) -> Bool {
+  func isOverfull(_ part: Range<Int>) -> Bool {
     Self.isOverfull(rows: part.count, bytes: size(of: part), isLeaf: isLeaf)
   }
 
@@ -118,6 +118,18 @@ struct PageDraft {
     case .back: return halve(0..<rows.count - 1) + [rows.count - 1..<rows.count]
     case nil: return halve(rows.indices)
     }
+  }
+
+  /// Divides the rows into full pages, and one with the rest.
+  var fullParts: [Range<Int>] {
+    var (parts, start) = ([Range<Int>](), 0)
+    while start < rows.count {
+      // No page has that many rows.
+      let end = (start + 1..<min(rows.count, start + 128)).partitionPoint { isOverfull(start..<$0 + 1) }
+      parts.append(start..<end)
+      start = end
+    }
+    return parts
   }
 
   private func halve(_ part: Range<Int>) -> [Range<Int>] {
@@ -145,6 +157,24 @@ struct PageDraft {
       rows.append(row)
     }
     if !isLeaf { rows[seam].range = keep(separator) }
+  }
+
+  /// Adds encoded entries to the end of a leaf.
+  mutating func append(entries: BorrowedBytes) {
+    var reader = LeafReader(bytes: entries)
+    while !reader.isAtEnd {
+      let start = bytes.count + reader.offset
+      reader.skip(1)
+      rows.append(Row(range: start..<bytes.count + reader.offset))
+    }
+    bytes += entries.elements
+  }
+
+  /// Removes some children of a branch, as far as it has them, and returns them.
+  mutating func remove(_ children: Range<Int>) -> [Row] {
+    let present = children.clamped(to: rows.indices)
+    defer { rows.removeSubrange(present) }
+    return Array(rows[present])
   }
 
   /// Replaces some children with the parts of a draft, which are stored under these numbers.

@@ -1,17 +1,31 @@
 import RaftCore
 
-/// Splits, merges and removes pages after a change of the leaf that the open children lead to.
+/// Splits, merges and removes pages after a change of a page that the open children lead to.
 struct TreeBalancer {
   /// Whether the leaf is the first or the last one. Its pages may then be nearly empty. Otherwise, each pop from a queue would
   /// merge pages that are about to go.
   let isAtEnd: Bool
   /// The end of the tree at which an entry was added, if any.
   var growth: PageDraft.End?
+  /// Whether the change has added many entries at the end, so that all new pages but the last should be full.
+  var fillsPages = false
 
+  /// Balances the tree after its leaf has changed.
   func run(on collection: inout StoredCollection, _ store: inout Keyspace) throws(CommandError) {
-    var path = try Self.openPath(in: collection, &store)
+    try change(atDepth: collection.tree.height, by: 0, in: &collection, &store) { _ in }
+  }
+
+  /// Edits a page so that the tree has `added` more entries, and balances it.
+  func change(
+    atDepth depth: Int, by added: Int, in collection: inout StoredCollection, _ store: inout Keyspace,
+    _ edit: (inout PageDraft) -> Void
+  ) throws(CommandError) {
+    var path = try Self.openPath(toDepth: depth, in: collection, &store)
     var page = path.removeLast()
-    var draft = try PageDraft(page, isLeaf: true)
+    var draft = try PageDraft(page, isLeaf: depth == collection.tree.height)
+    edit(&draft)
+    collection.tree.count += added
+    for level in path.indices { path[level].count += added }
     while let parent = path.popLast() {
       let merges = !isAtEnd && !draft.rows.isEmpty && draft.isUnderfull
       guard merges || draft.rows.isEmpty || draft.isOverfull else {
@@ -34,11 +48,12 @@ struct TreeBalancer {
     try replace(root: &page, with: draft, in: &collection, &store)
   }
 
-  private static func openPath(in collection: StoredCollection, _ store: inout Keyspace) throws(CommandError)
+  private static func openPath(toDepth end: Int, in collection: StoredCollection, _ store: inout Keyspace)
+    throws(CommandError)
     -> [PageCopy]
   {
     var path = [PageCopy(number: 0, count: collection.tree.count, bytes: collection.tree.page)]
-    for depth in 0..<collection.tree.height {
+    for depth in 0..<end {
       let row = path[depth].bytes.lend { bytes -> PageDraft.Row? in
         guard let branch = BranchPage(bytes, total: path[depth].count),
           let ranks = branch.ranks(ofChild: branch.open)
@@ -64,7 +79,10 @@ struct TreeBalancer {
     in collection: inout StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) {
     try store.meter.charge(WorkMeter.memberUnits)
-    let parts = draft.parts(growingAt: growth)
+    let parts = fillsPages ? draft.fullParts : draft.parts(growingAt: growth)
+    assert(
+      parts.map(\.lowerBound) + [draft.rows.count] == [0] + parts.map(\.upperBound), "each row gets one page")
+    assert(parts.allSatisfy { !$0.isEmpty && !draft.isOverfull($0) }, "no page is empty or overfull")
     var (unused, numbers) = (pages[...], [UInt64]())
     for part in parts {
       // The full page keeps its record, so that undoing needs little.

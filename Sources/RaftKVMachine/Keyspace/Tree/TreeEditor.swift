@@ -21,10 +21,22 @@ enum TreeEditor {
     _ key: BorrowedBytes, _ value: BorrowedBytes, at cursor: inout TreeCursor, replaces: Bool,
     in collection: inout StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) {
-    guard replaces || collection.tree.count < TreeRoot.countMax else {
-      throw CommandError("ERR a collection can have at most \(TreeRoot.countMax) members")
-    }
+    guard replaces || collection.tree.count < TreeRoot.countMax else { throw tooMany }
     try store.meter.charge(WorkMeter.newMemberUnits)
+    let entry = try entry(key, value, in: &collection, &store)
+    try splice(at: &cursor, removing: replaces ? 1 : 0, adding: entry, in: &collection, &store)
+  }
+
+  private static var tooMany: CommandError {
+    CommandError("ERR a collection can have at most \(TreeRoot.countMax) members")
+  }
+
+  /// Returns a new entry, and stores its overflow records.
+  @inline(__always)
+  static func entry(
+    _ key: BorrowedBytes, _ value: BorrowedBytes, in collection: inout StoredCollection,
+    _ store: inout Keyspace
+  ) throws(CommandError) -> LeafEntry {
     var entry = LeafEntry(key: key.part(upTo: LeafEntry.keyBytesMax), value: value)
     if key.count >= LeafEntry.keyBytesMax {
       entry.keyRecord = try store.addRecord(key.part(from: LeafEntry.keyBytesMax), to: &collection)
@@ -33,7 +45,45 @@ enum TreeEditor {
     if value.count > (staysInLeaf ? LeafEntry.valueBytesMax : elementBytesMax) {
       entry.valueRecord = try store.addRecord(value, to: &collection)
     }
-    try splice(at: &cursor, removing: replaces ? 1 : 0, adding: entry, in: &collection, &store)
+    return entry
+  }
+
+  /// Adds encoded entries at the end.
+  static func append(
+    _ entries: BorrowedBytes, count: Int, to collection: inout StoredCollection, _ store: inout Keyspace
+  )
+    throws(CommandError)
+  {
+    guard count <= TreeRoot.countMax - collection.tree.count else { throw tooMany }
+    try store.meter.charge(WorkMeter.newMemberUnits + entries.count)
+    var cursor = try TreeReader.seek(.rank(collection.tree.count), in: collection, &store)
+    try open(levels: cursor.closedLevels, toRank: cursor.firstRank, in: &collection, &store)
+    store.tally.members += 1
+    let end = cursor.leaf.bytes.count
+    guard isOverfull(rows: cursor.leaf.count + count, bytes: end + entries.count, in: collection) else {
+      collection.tree.count += count
+      return try store.splice(&cursor.leaf, of: &collection, end..<end, size: entries.count) {
+        $0.append(string: entries)
+      }
+    }
+    try TreeBalancer(isAtEnd: true, growth: .back, fillsPages: true)
+      .change(atDepth: collection.tree.height, by: count, in: &collection, &store) {
+        $0.append(entries: entries)
+      }
+  }
+
+  /// Whether the root is a leaf that may be larger than others. A capped stream changes at both ends with each entry, so undoing
+  /// would have to keep all of a large root.
+  @inline(__always)
+  private static func isLeafAlone(in collection: borrowing StoredCollection) -> Bool {
+    collection.tree.height == 0 && collection.kind != .stream
+  }
+
+  @inline(__always)
+  private static func isOverfull(rows: Int, bytes: Int, in collection: borrowing StoredCollection) -> Bool {
+    isLeafAlone(in: collection)
+      ? PageDraft.isOverfullAlone(rows: rows, bytes: bytes)
+      : PageDraft.isOverfull(rows: rows, bytes: bytes, isLeaf: true)
   }
 
   /// Removes the entries with some ranks, as far as the tree has them.
@@ -52,6 +102,9 @@ enum TreeEditor {
     _ store: inout Keyspace
   ) throws(CommandError) {
     var left = count
+    if count > TreePruner.keptCountMax, store.rules.worksByPages {
+      left = try TreePruner.prune(cursor.rank..<cursor.rank + count, from: &collection, &store).count
+    }
     while left > 0 {
       if left < count { cursor = try TreeReader.seek(.rank(cursor.rank), in: collection, &store) }
       let portion = min(left, cursor.endRank - cursor.rank)
@@ -74,12 +127,11 @@ enum TreeEditor {
     if change > 0 {
       balancer.growth = cursor.rank == 0 ? .front : cursor.rank == collection.tree.count ? .back : nil
     }
-    // A capped stream changes at both ends with each entry, so undoing would have to keep all of a large root.
+    let isUnderfull =
+      rows == 0
+      || change < 0 && !balancer.isAtEnd && PageDraft.isUnderfull(rows: rows, bytes: bytes, isLeaf: true)
     let needsBalance =
-      collection.tree.height == 0 && collection.kind != .stream
-      ? PageDraft.isOverfullAlone(rows: rows, bytes: bytes)
-      : rows == 0 || PageDraft.isOverfull(rows: rows, bytes: bytes, isLeaf: true)
-        || change < 0 && !balancer.isAtEnd && PageDraft.isUnderfull(rows: rows, bytes: bytes, isLeaf: true)
+      isOverfull(rows: rows, bytes: bytes, in: collection) || isUnderfull && !isLeafAlone(in: collection)
     if cursor.closedLevels > 0, change != 0 || needsBalance {
       try open(levels: cursor.closedLevels, toRank: cursor.firstRank, in: &collection, &store)
     }
@@ -99,15 +151,26 @@ enum TreeEditor {
       for _ in 0..<count {
         guard !reader.isAtEnd else { throw .damagedCollection }
         let entry = reader.next()
-        if entry.keyRecord != 0 { try store.removeMember(collection.stored(page: entry.keyRecord)) }
-        if entry.valueRecord != 0 { try store.removeMember(collection.stored(page: entry.valueRecord)) }
+        if entry.keyRecord != 0 { try release(entry.keyRecord, among: count, in: collection, &store) }
+        if entry.valueRecord != 0 { try release(entry.valueRecord, among: count, in: collection, &store) }
       }
       return reader.offset
     }
   }
 
+  /// Undoing keeps each removed record, so a range of long ones goes to the garbage collection instead.
+  private static func release(
+    _ record: UInt64, among count: Int, in collection: StoredCollection, _ store: inout Keyspace
+  ) throws(CommandError) {
+    if count > 1, store.tally.removedBytes > WorkMeter.drawBytes, store.rules.worksByPages {
+      try store.detach([PageReference(number: record, height: nil)], from: collection)
+    } else {
+      try store.removeMember(collection.stored(page: record))
+    }
+  }
+
   /// Makes each page on the way to a rank the open child of its parent. See ``BranchPage``.
-  private static func open(
+  static func open(
     levels: Int, toRank rank: Int, in collection: inout StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) {
     var (page, rank) = (PageCopy(number: 0, count: collection.tree.count, bytes: collection.tree.page), rank)

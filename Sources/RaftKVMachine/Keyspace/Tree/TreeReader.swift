@@ -1,17 +1,28 @@
 import RaftCore
 
-/// The records of trees: those of a node, or those of a snapshot file.
+/// The pages of collections: those of a node, or those of a snapshot file.
 protocol PageSource {
   /// The last leaf that was read. Only its memory is used again, because allocating a few KiB is slow.
   var spareLeaf: PageCopy { get set }
-  /// Lends a page or an overflow record to `read`.
-  ///
-  /// - Throws: ``CommandError/damagedCollection`` if it's absent.
-  mutating func lendRecord(
-    _ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void)
-    throws(CommandError)
+  /// Lends a page or an overflow record to `read`, and returns whether it exists.
+  mutating func lendIfStored(
+    _ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void
+  )
+    throws(CommandError) -> Bool
   /// Accounts for entries that were read, and ends a read that is too long.
   mutating func noteVisits(units: Int, keptBytes: Int) throws(CommandError)
+}
+
+extension PageSource {
+  /// Lends a record that must exist.
+  @inline(__always)
+  mutating func lendRecord(
+    _ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void
+  )
+    throws(CommandError)
+  {
+    guard try lendIfStored(number, of: collection, to: read) else { throw .damagedCollection }
+  }
 }
 
 /// A position before an entry of a leaf, or at the leaf's end. It is valid until the tree changes.

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStore
 
-/// Moves the members of collections from before feature level 9 into trees, a bounded part with each tick.
+/// Moves the members of collections from earlier feature levels into trees and buckets, a bounded part with each tick.
 ///
 /// It changes no version and no result, and causes no event. Like reclaiming, it has no charge.
 struct LayoutConverter {
@@ -18,7 +18,7 @@ struct LayoutConverter {
     let meter = exchange(&store.meter, with: .unlimited)
     var converter = LayoutConverter()
     let next = converter.sweep(from: start, &store)
-    ConversionCursor.move(to: next, in: &store.backend)
+    ConversionCursor.move(to: next, in: &store)
     store.meter = meter
   }
 
@@ -58,13 +58,32 @@ struct LayoutConverter {
   private mutating func convert(_ stored: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bool {
     guard let (namespace, key) = KeyLayout.split(stored), let former = store.backend.get(stored),
       var value = StoredValue(encoded: former), value.expiry ?? .max > store.time,
-      var collection = StoredCollection(value, namespace: namespace, key: key), collection.needsConversion
+      var collection = StoredCollection(value, namespace: namespace, key: key),
+      collection.needsConversion(by: store.rules)
     else { return true }
+    let hasGrownTree = collection.needsTree ? try fillTree(of: &collection, &store) : false
+    if !hasGrownTree {
+      guard store.rules.worksByPages, collection.needsBuckets else { return true }
+      try fillBuckets(of: &collection, &store)
+    }
+    value.payload = collection.payload.array
+    let record = value.encoded
+    store.backend.put(record, for: stored)
+    store.counts.change(namespace, keys: 0, bytes: record.count - former.count, expiring: 0)
+    store.namespaces.count(NamespaceUsage(valueBytes: record.count - former.count), at: stored)
+    return hasGrownTree ? !collection.needsConversion(by: store.rules) : !collection.needsBuckets
+  }
+
+  /// Moves records into the tree, and returns whether it could.
+  private mutating func fillTree(of collection: inout StoredCollection, _ store: inout Keyspace)
+    throws(CommandError)
+    -> Bool
+  {
     let isTable = collection.kind == .hash || collection.kind == .set
     let records = try isTable ? allRecords(of: collection, &store) : firstRecords(of: collection, &store)
     budget -= Self.scanCost
     guard isTable ? records.count == collection.count : !records.isEmpty || collection.recordCount == 0 else {
-      return true
+      return false
     }
     collection.hasTree = true
     try move(records, in: &collection, &store)
@@ -72,12 +91,42 @@ struct LayoutConverter {
     if isTable, collection.isLarge, collection.tree.height == 0, collection.fieldExpiry == nil {
       collection.id = 0
     }
-    value.payload = collection.payload.array
-    let record = value.encoded
-    store.backend.put(record, for: stored)
-    store.counts.change(namespace, keys: 0, bytes: record.count - former.count, expiring: 0)
-    store.namespaces.count(NamespaceUsage(valueBytes: record.count - former.count), at: stored)
-    return collection.recordCount == 0
+    return true
+  }
+
+  /// Moves the next short members into buckets.
+  private mutating func fillBuckets(of collection: inout StoredCollection, _ store: inout Keyspace)
+    throws(CommandError)
+  {
+    if !collection.hasBuckets {
+      (collection.hasBuckets, collection.buckets) = (
+        true, BucketTable(looseCount: collection.count, unconvertedPlace: 1)
+      )
+    }
+    let start = collection.stored(
+      .members, StoredCollection.bytes(ofPlace: collection.buckets.unconvertedPlace)
+    ).array
+    var (short, next) = (MemberBatch(), StoredCollection.placesEnd)
+    let (offset, end) = (collection.restOffset, collection.stored(.members).array.afterAllWithPrefix)
+    store.backend.scan(from: start, to: end, upTo: BucketTable.entryBytesMax + 1) { stored, value in
+      spend(onRecordOf: stored.count + value.total)
+      stored[offset...].lend { key in
+        if value.bytes.lend({ BucketTable.takes(key, $0) }) {
+          short.add(key.part(from: StoredCollection.hashBytes), value: value.bytes)
+        }
+        // Members with the same hash may stay loose. Otherwise, a million of them would take one tick.
+        if budget <= 0 {
+          next = max(StoredCollection.place(atStartOf: key), collection.buckets.unconvertedPlace) + 1
+        }
+      }
+      return budget > 0
+    }
+    budget -= Self.scanCost
+    try short.visit(0..<short.count) { _, key, value throws(CommandError) in
+      _ = try MemberRecords.set(
+        key.part(from: StoredCollection.hashBytes), to: value, isAbsent: false, in: &collection, &store)
+    }
+    collection.buckets.unconvertedPlace = next < StoredCollection.placesEnd ? next : 0
   }
 
   private mutating func firstRecords(of collection: StoredCollection, _ store: inout Keyspace)

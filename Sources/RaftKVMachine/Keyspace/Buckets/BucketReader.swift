@@ -1,0 +1,60 @@
+import RaftCore
+
+/// Finds and reads the buckets of a collection that has some.
+enum BucketReader {
+  /// Returns the bucket that covers the hash at the start of a key.
+  static func bucket(for key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource)
+    throws(CommandError) -> Bucket
+  {
+    try source.noteVisits(units: WorkMeter.lookupUnits / 2 + key.count, keptBytes: 0)
+    let search = BucketSearch(for: StoredCollection.place(atStartOf: key), in: collection.buckets)
+    return try bucket(search, in: collection, &source)
+  }
+
+  static func bucket(_ search: BucketSearch, in collection: StoredCollection, _ source: inout some PageSource)
+    throws(CommandError) -> Bucket
+  {
+    var (search, span) = (search, BucketSpan?.none)
+    var bytes = exchange(&source.spareLeaf.bytes, with: [])
+    bytes.removeAll(keepingCapacity: true)
+    while let number = search.number {
+      let isStored = try source.lendIfStored(number, of: collection) {
+        span = search.take($0.count <= TreeRoot.pageBytesMax ? $0 : .empty)
+        if span != nil { bytes.append(contentsOf: $0.elements) }
+      }
+      if !isStored { span = search.take(.empty) }
+      guard let span else { continue }
+      source.spareLeaf = PageCopy(number: number, count: 0, bytes: bytes)
+      return Bucket(span: span, page: source.spareLeaf)
+    }
+    throw .damagedCollection
+  }
+
+  /// Visits the entries of all buckets in order, from a key on. Returns false if `body` has.
+  @discardableResult
+  static func visit(
+    from lower: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource,
+    _ body: TreeReader.Visitor
+  ) throws(CommandError) -> Bool {
+    guard collection.buckets.count > 0 else { return true }
+    var search = BucketSearch(for: StoredCollection.place(atStartOf: lower), in: collection.buckets)
+    var (isFirst, isWanted) = (true, true)
+    while true {
+      let bucket = try bucket(search, in: collection, &source)
+      var count = 0
+      let bytes = try bucket.page.bytes.borrow { page throws(CommandError) -> Int in
+        var reader = LeafReader(bytes: page, offset: 1)
+        if isFirst { _ = reader.seek(lower) }
+        let start = reader.offset
+        while isWanted, !reader.isAtEnd {
+          let entry = reader.next()
+          (isWanted, count) = (try body(entry.key, entry.value), count + 1)
+        }
+        return reader.offset - start
+      }
+      try source.noteVisits(units: count * WorkMeter.visitUnits + bytes, keptBytes: bytes)
+      guard isWanted, bucket.span.end < StoredCollection.placesEnd else { return isWanted }
+      (search, isFirst) = (BucketSearch(startingAt: bucket.span.end), false)
+    }
+  }
+}

@@ -1,0 +1,233 @@
+import RaftCore
+import RaftKVSupport
+import RaftServer
+import RaftStore
+import RaftTestSupport
+import Testing
+
+@testable import RaftKVMachine
+
+extension LayoutPair {
+  /// Adds members to a key with one command. Each `#` and `%` is drawn anew.
+  mutating func fill(_ start: String, with pattern: String, count: Int) throws {
+    try run([start + " " + lines(count, of: [pattern]).joined(separator: " ")])
+  }
+
+  /// Restores each machine's own dump of a key under another one.
+  mutating func restore(_ key: String, as target: String) throws {
+    guard case .bulk(let dump) = old.run("DUMP \(key)") else { return }
+    let words = ["RESTORE", target, "0"].map { Bytes($0.utf8) } + [dump, Bytes("REPLACE".utf8)]
+    let command = KeyValueCommand.run([KeyValueCall(namespace: MachineLog.namespace, arguments: words)])
+    let outcomes = [old.apply(command), new.apply(command)]
+    try #require(outcomes == [.replies([.ok]), .replies([.ok])])
+  }
+}
+
+/// The model is a replica at level 8, where each member has a record.
+@Suite("Commands that work page by page")
+struct BulkTests {
+  /// A fifth of the members that `%` stands for have 100 more bytes. With a prefix, those are too long for a bucket.
+  private static let mixed = String(repeating: "y", count: 30) + "%"
+
+  private static let bulkCommands: [String: [String]] = [
+    "zset": [
+      "ZUNIONSTORE c 2 k o WEIGHTS ? 0", "ZINTERSTORE c 2 k o AGGREGATE MIN", "ZDIFFSTORE c 2 k o",
+      "ZRANGESTORE c k 0 #",
+      "ZRANGESTORE c k -inf # BYSCORE", "ZUNIONSTORE c 1 k WEIGHTS -0", "ZREMRANGEBYSCORE c # +inf",
+      "ZREMRANGEBYRANK c # #",
+      "ZREMRANGEBYRANK c ? #", "ZPOPMIN c #", "ZPOPMAX c #", "ZINTERCARD 2 c k", "ZSCAN c 0 COUNT 50",
+    ],
+    "set": [
+      "SUNIONSTORE c k o", "SINTERSTORE c k k", "SDIFFSTORE c k o", "SINTERCARD 2 c o", "SSCAN c 0 COUNT 50",
+    ],
+    "hash": ["HSCAN c 0 COUNT 50", "HDEL c f# f#", "HSET c f# \(mixed)"],
+    "list": [
+      "SORT k ALPHA STORE c", "LTRIM c # -1", "LTRIM c ? #", "LPOP c #", "RPOP c #", "LINSERT c AFTER % %",
+    ],
+    "stream": [
+      "XTRIM c MAXLEN #", "XTRIM c MINID 1-#", "XADD c MAXLEN # 1-* f %", "XGROUP DESTROY c g",
+      "XINFO GROUPS c",
+    ],
+  ]
+
+  private static func filled(_ kind: String, size: Int, level: UInt8, member: String) throws -> LayoutPair {
+    var pair = LayoutPair(size: size, level: level)
+    for key in ["k", "o"] {
+      switch kind {
+      case "zset": try pair.fill("ZADD \(key) -0 zero", with: "# \(member)", count: size)
+      case "set": try pair.fill("SADD \(key)", with: member, count: size)
+      case "hash": try pair.fill("HSET \(key)", with: "f# \(member)", count: size)
+      case "list": try pair.fill("RPUSH \(key)", with: member, count: size)
+      default: try pair.run(pair.lines(key == "k" ? size : 0, of: ["XADD k 1-* f \(member)"]))
+      }
+    }
+    if kind == "stream" { try pair.run(["XGROUP CREATE k g 0", "XREADGROUP GROUP g a STREAMS k >"]) }
+    return pair
+  }
+
+  @Test(
+    "give the results of single changes, and keep the pages sound", .long,
+    arguments: ["zset", "set", "hash", "list", "stream"], ["m#", mixed])
+  func model(kind: String, member: String) throws {
+    let size = kind == "set" || kind == "hash" ? member == "m#" ? 12_000 : 4_000 : 1_500
+    var pair = try Self.filled(kind, size: size, level: 10, member: member)
+    let (bulk, single) = (try #require(Self.bulkCommands[kind]), try #require(LayoutPair.commands[kind]))
+    #expect(pair.collection?.hasBuckets == (kind != "list" && kind != "stream"))
+    for (round, pattern) in bulk.enumerated() {
+      if round % 2 == 0 { try pair.run(["COPY k c REPLACE"]) } else { try pair.restore("k", as: "c") }
+      let line = pair.line(pattern)
+      while pair.new.machine.keyspace.hasGarbage { pair.new.apply(.tick) }
+      pair.rollBack([line])
+      try pair.run([line, "COPY c d REPLACE", "DUMP d", "OBJECT ENCODING c"] + pair.lines(20, of: single))
+      try pair.new.checkPages(of: "k", "c", "d")
+    }
+    try pair.run(["DUMP k", "DEL k o c d"])
+    try pair.new.checkPages()
+    #expect(pair.new.recordCount(in: .members) == 0)
+  }
+
+  @Test(
+    "buckets shrink with their members, in any order, and leave no record", .long, arguments: [false, true])
+  func emptying(isRandom: Bool) throws {
+    var log = MachineLog()
+    let names = (0..<15_000).map { "member:\($0)" }
+    log.run("SADD k " + names.joined(separator: " "))
+    guard case .set(let scanned) = log.run("SMEMBERS k") else { throw PageInvariants.Fault(text: "no set") }
+    let ordered = scanned.map {
+      if case .bulk(let name) = $0 { String(decoding: name, as: UTF8.self) } else { "" }
+    }
+    // The order of a scan fills one end of the table first.
+    log.run("SADD c " + ordered.joined(separator: " "))
+    let copy = try #require(log.collection("c"))
+    #expect(copy.hasBuckets && copy.buckets.looseCount == 0 && copy.buckets.count < 1_000)
+    var popped: Set<Reply> = []
+    for start in stride(from: 0, to: names.count, by: 1_500) {
+      if isRandom {
+        for reply in log.run(["SPOP c 1400"] + repeatElement("SPOP c", count: 100)) {
+          if case .set(let members) = reply { popped.formUnion(members) } else { popped.insert(reply) }
+        }
+      } else {
+        #expect(log.run("SREM c " + ordered[start..<start + 1_500].joined(separator: " ")) == .integer(1_500))
+      }
+      try log.checkPages(of: "c")
+    }
+    #expect(popped == (isRandom ? Set(scanned) : []))
+    log.run("DEL k")
+    try log.checkPages()
+    #expect(log.recordCount(in: .members) == 0)
+  }
+
+  @Test("members with the same hash stay loose once their bucket is full")
+  func collisions() throws {
+    var store = Keyspace(time: 1, revision: 1)
+    var set = StoredCollection(.set, id: 1, namespace: [1], key: [2] as Bytes)
+    set.hasBuckets = true
+    let keys = (0..<40).map { Bytes(repeating: 9, count: 30) + [UInt8($0)] }
+    let stored = try keys.filter { key in
+      try key.borrow { key throws(CommandError) in
+        try BucketEditor.put(key, .empty, in: &set, &store).isStored
+      }
+    }
+    #expect(stored.count == 24 && set.buckets.count == BucketSpan.depthMax + 1)
+    for key in keys {
+      let size = try key.borrow { key throws(CommandError) in try BucketEditor.remove(key, from: &set, &store)
+      }
+      #expect((size != nil) == stored.contains(key))
+    }
+    #expect(set.buckets.count == 0 && store.counts.bytes == 0)
+  }
+
+  @Test(
+    "ticks move the members of older levels into buckets, while they are used", .long,
+    arguments: ["zset", "set", "hash"], [8, 9] as [UInt8])
+  func conversion(kind: String, level: UInt8) throws {
+    var pair = try Self.filled(kind, size: 5_000, level: level, member: Self.mixed)
+    pair.new.settle()
+    #expect(pair.collection?.hasBuckets == false)
+    pair.new.level = 10
+    var partialRounds = 0
+    repeat {
+      pair.new.apply(.tick)
+      if pair.collection?.needsBuckets == true { partialRounds += 1 }
+      try pair.run(
+        pair.lines(40, of: try #require(LayoutPair.commands[kind])) + ["COPY k c REPLACE", "DUMP c", "DEL c"])
+      try PageInvariants.check(
+        try #require(pair.collection), in: pair.new.machine.keyspace.backend, hasGarbage: true)
+    } while pair.isConverting && partialRounds < 20
+    let converted = try #require(pair.collection)
+    #expect(partialRounds > 0 && !pair.isConverting && converted.buckets.looseCount < converted.count / 4)
+    try pair.new.checkPages(of: "k", "o")
+  }
+
+  @Test("damaged buckets give errors, and never trap")
+  func damage() throws {
+    var whole = MachineLog()
+    whole.run("ZADD k " + (0..<600).map { "\($0) member:\($0)" }.joined(separator: " "))
+    let (set, keys) = (try #require(whole.collection("k")), whole.machine.keyspace.backend)
+    var (numbers, random, errors) = ([Bytes](), RandomSource(seed: 1), 0)
+    keys.scan(from: set.stored(page: BucketSpan.all.number), to: StoredTable.members.end) { key, _ in
+      numbers.append(key)
+      return true
+    }
+    for _ in 0..<60 {
+      var log = whole
+      let key = numbers[random.index(below: numbers.count)]
+      var page = keys.get(key) ?? []
+      page[random.index(below: 1 << random.index(below: 7))] = UInt8(
+        random.index(below: 1 << random.index(below: 9)))
+      log.machine.keyspace.backend.put(random.index(below: 4) == 0 ? [] : page, for: key)
+      let replies = log.run([
+        "ZSCAN k 0 COUNT 999", "COPY k c", "ZRANDMEMBER k 9", "ZPOPMIN k 250", "ZADD k 1 a 2 b",
+      ])
+      if replies.contains(.error(CommandError.damagedCollection.text)) { errors += 1 }
+    }
+    #expect(errors > 10)
+  }
+
+  @Test("a stream larger than the memory of a command is trimmed", arguments: [(3_000, 600), (30, 100_000)])
+  func largeStream(count: Int, entryBytes: Int) throws {
+    var log = MachineLog()
+    log.run(Array(repeating: "XADD k 1-* f " + String(repeating: "x", count: entryBytes), count: count))
+    log.set(.workMemoryLimit, 3 << 19)
+    #expect(log.run(["XADD k MAXLEN 5 2-1 f v", "XLEN k"]) == [.bulk("2-1"), .integer(5)])
+    try log.checkPages(of: "k")
+    #expect(log.machine.keyspace.countedBytes < 5 * entryBytes + 5_000)
+  }
+
+  @Test("loose trimming keeps up with its producer, and heeds its limit")
+  func looseTrimming() {
+    var log = MachineLog()
+    log.run(Array(repeating: "XADD k 1-* f v", count: 5_000))
+    let lines = ["XTRIM k MAXLEN ~ 1000 LIMIT 200", "XTRIM k MAXLEN ~ 3000", "XTRIM k MAXLEN ~ 1000 LIMIT 0"]
+    #expect(log.run(lines) == [.integer(200), .integer(1_800), .integer(2_000)])
+  }
+
+  @Test("a result takes few records, and a long removal changes few")
+  func records() {
+    var log = MachineLog()
+    log.run("ZADD k " + (0..<3_000).map { "\($0) member:\($0)" }.joined(separator: " "))
+    log.run("RPUSH l " + (0..<12_000).map { "\($0)" }.joined(separator: " "))
+    for line in [
+      "ZUNIONSTORE c 1 k", "COPY k d", "ZREMRANGEBYRANK c 0 999", "ZREMRANGEBYRANK d 0 1999",
+      "LTRIM l 7000 -1",
+    ] {
+      log.run(line)
+      #expect((1..<400).contains(log.machine.keyspace.tally.members), "\(line)")
+    }
+  }
+
+  @Test("an export has the members of buckets, and the loose ones")
+  func export() throws {
+    let pair = try Self.filled("zset", size: 400, level: 10, member: Self.mixed)
+    let files = try [pair.old, pair.new].map { log in
+      // The level, the last entry, the time, and no sessions.
+      let snapshot: Bytes = [8] + Bytes(repeating: 0, count: 32) + log.snapshot
+      var file = Bytes()
+      _ = try RDBExport(try SnapshotRecords(next: { $0 == 0 ? snapshot : [] }), output: { file += $0 })
+      // The order differs, and with it the checksum.
+      return file.dropLast(8).sorted()
+    }
+    let isSame = files[0] == files[1]
+    #expect(isSame && pair.collection?.buckets.looseCount ?? 0 > 0)
+  }
+}
