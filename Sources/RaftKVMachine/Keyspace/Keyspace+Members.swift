@@ -193,8 +193,17 @@ extension Keyspace {
     }
     try meter.charge(WorkMeter.clearUnits)
     beginUndo()
+    counts.change(bytes: -bytes)
+    if namespaces.isMeasuring {
+      // The measuring may have reached only some of the records.
+      backend.scan(from: start, to: end, upTo: 0) { stored, value in
+        namespaces.count(NamespaceUsage(memberBytes: -stored.count - value.total), at: stored)
+        return true
+      }
+    } else {
+      namespaces.count(NamespaceUsage(memberBytes: -bytes), at: start)
+    }
     backend.delete(from: start, to: end)
-    count(memberBytes: -bytes, at: start)
   }
 
   /// Counts a change in the size of a member's record.

@@ -34,9 +34,12 @@ extension Keyspace {
       return try read(0..<count, of: paged, in: namespace).lend(body)
     }
     try charge(reading: 0..<count, of: paged, in: namespace)
-    backend.lend(paged.singlePageKey(in: namespace), upTo: paged.offset + count) { page, _ in
-      body(page.part(from: paged.offset))
+    var isIntact = false
+    backend.lend(paged.singlePageKey(in: namespace), upTo: paged.offset + count) { page, total in
+      isIntact = total == paged.offset + paged.count
+      if isIntact { body(page.part(from: paged.offset)) }
     }
+    guard isIntact else { throw .damagedCollection }
   }
 
   /// Returns the single page of a value without copying it.

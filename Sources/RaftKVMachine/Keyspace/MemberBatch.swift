@@ -9,10 +9,10 @@ struct MemberBatch {
   private struct Row {
     let place: UInt64
     /// The offset of the key, which has the hash and the member. The value follows it.
-    let start: Int
+    var start: Int
     let keyBytes: Int32
-    /// Negative if the member has a score instead.
-    let valueBytes: Int32
+    /// If the member has a score instead, the negative number of times that it was added.
+    var valueBytes: Int32
     var score: Double
 
     func key(in bytes: BorrowedBytes) -> BorrowedBytes { bytes.part(from: start, upTo: Int(keyBytes)) }
@@ -39,7 +39,9 @@ struct MemberBatch {
     if value.count > 0 { bytes.append(upTo: value.count) { $0.append(string: value) } }
   }
 
-  mutating func add(_ member: some ByteString, score: Double) { add(member, valueBytes: -1, score: score) }
+  mutating func add(_ member: some ByteString, score: Double, times: Int = 1) {
+    add(member, valueBytes: -times, score: score)
+  }
 
   private mutating func add(_ member: some ByteString, valueBytes: Int, score: Double) {
     let (place, keyBytes) = (
@@ -112,15 +114,30 @@ struct MemberBatch {
 
   /// Sorts the members by their hashes, and combines the scores of each in the order of their addition.
   ///
-  /// - Parameter isKept: Gets how often a member was added, and the ``size`` of the batch before the first time.
-  mutating func joinScores(
-    by join: (Double, Double) -> Double, keeping isKept: (_ count: Int, _ offset: Int) -> Bool
-  ) {
+  /// - Parameter times: How often a member must have been added to stay; nil for any number.
+  mutating func joinScores(by join: (Double, Double) -> Double, keepingAdded times: Int?) {
     reduceByMember { same in
-      guard var joined = same.first, isKept(same.count, joined.start) else { return nil }
-      for row in same.dropFirst() { joined.score = join(joined.score, row.score) }
-      return joined
+      guard var joined = same.first else { return nil }
+      for row in same.dropFirst() {
+        (joined.score, joined.valueBytes) = (
+          join(joined.score, row.score), joined.valueBytes &+ row.valueBytes
+        )
+      }
+      return times == nil || times == -Int(joined.valueBytes) ? joined : nil
     }
+  }
+
+  /// Frees the bytes of the members with scores that have gone.
+  mutating func compact() {
+    var kept = ByteBuffer(capacity: rows.reduce(0) { $0 + Int($1.keyBytes) })
+    exchange(&bytes, with: ByteBuffer()).withMemory { memory in
+      for index in rows.indices {
+        let key = rows[index].key(in: BorrowedBytes(memory))
+        rows[index].start = kept.count
+        kept.append(upTo: key.count) { $0.append(string: key) }
+      }
+    }
+    bytes = kept
   }
 
   @inline(__always)

@@ -129,33 +129,49 @@ enum MemberRecords {
     _ body: TreeReader.Visitor
   ) throws(CommandError) {
     var (lower, portion) = (lower, 2)
+    var width = StoredCollection.placesEnd / UInt64(max(collection.count / 16, 1)) + 1
     while true {
-      // A scan can't read pages on its way, so the loose members are read ahead, in growing portions.
-      var (loose, bytes, isLast) = (ArraySlice<(key: Bytes, value: Bytes)>(), 0, true)
-      if collection.mayHaveLooseMembers {
-        let offset = collection.restOffset
-        try store.visitStored(.members, of: collection, from: lower, valueBytes: valueBytes) {
-          stored, value in
-          loose.append((stored[offset...].array, value))
-          bytes += stored.count + value.count
-          isLast = loose.count < portion && bytes < 1 << 20
-          return isLast
-        }
-      }
-      var (next, isWanted) = (loose.last.map { $0.key + [0] } ?? [], true)
+      let end = lower.lend(StoredCollection.place(atStartOf:)) + width
+      var (loose, upper) = try readLoose(
+        collection, from: lower, before: end, count: portion, valueBytes, &store)
+      var isWanted = true
       try lower.borrow { start throws(CommandError) in
         _ = try BucketReader.visit(from: start, in: collection, &store) { key, value throws(CommandError) in
+          if upper?.lend({ key.order(against: $0) >= 0 }) == true { return false }
           while isWanted, let first = loose.first, first.key.lend({ $0.order(against: key) < 0 }) {
             isWanted = try first.key.borrow(with: loose.removeFirst().value, body)
           }
-          guard isWanted, isLast || !loose.isEmpty else { return false }
-          isWanted = try body(key, value.part(upTo: valueBytes))
+          if isWanted { isWanted = try body(key, value.part(upTo: valueBytes)) }
           return isWanted
         }
       }
       for (key, value) in loose where isWanted { isWanted = try key.borrow(with: value, body) }
-      guard isWanted, !isLast else { return }
-      (lower, portion) = (exchange(&next, with: []), min(2 * portion, 1_024))
+      guard isWanted, let next = upper.take() else { return }
+      (lower, portion, width) = (next, min(2 * portion, 1_024), min(2 * width, StoredCollection.placesEnd))
     }
+  }
+
+  /// Returns the next loose members, and the key up to which there are no others; nil for the end.
+  ///
+  /// A scan can't read pages on its way, so it reads ahead, but only up to a place. Otherwise, each step of HSCAN would load the one
+  /// long value of a hash.
+  private static func readLoose(
+    _ collection: StoredCollection, from lower: Bytes, before end: UInt64, count: Int, _ valueBytes: Int,
+    _ store: inout Keyspace
+  ) throws(CommandError) -> (members: ArraySlice<(key: Bytes, value: Bytes)>, upper: Bytes?) {
+    guard collection.mayHaveLooseMembers else { return ([], nil) }
+    let (offset, bound) = (
+      collection.restOffset, end < StoredCollection.placesEnd ? StoredCollection.bytes(ofPlace: end) : nil
+    )
+    var (members, bytes, upper) = ([(key: Bytes, value: Bytes)](), 0, bound)
+    try store.visitStored(.members, of: collection, from: lower, to: bound, valueBytes: valueBytes) {
+      stored, value in
+      members.append((stored[offset...].array, value))
+      bytes += stored.count + value.count
+      if members.count < count, bytes < 1 << 20 { return true }
+      upper = stored[offset...].array + [0]
+      return false
+    }
+    return (members[...], upper)
   }
 }

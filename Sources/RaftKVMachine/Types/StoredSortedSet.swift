@@ -154,7 +154,7 @@ struct StoredSortedSet: PackableType {
     let range = isHighest ? record.count - count..<record.count : 0..<count
     let found = try members(ranked: range, &store)
     if removesByPages(count, by: store.rules) {
-      try remove(ranked: range, &store)
+      try remove(ranked: range, mayCopyLong: false, &store)
     } else if !found.isEmpty {
       var rest = self
       try rest.remove(found, &store)
@@ -274,14 +274,14 @@ struct StoredSortedSet: PackableType {
     if let places { found = try order.records(at: places, limit: scannedMax, &store) }
     if places == nil || found.count == scannedMax {
       let ranks = try self.ranks(range, &store)
-      if removesByPages(ranks.count, by: store.rules) {
-        try remove(ranked: ranks, &store)
-        return ranks.count
-      }
       // The other members may be long, so copying them is the last resort. Removing a member changes
       // two records, and the third share covers reading it.
       let units = store.rules.unitsOnlyReject ? WorkMeter.unitsMax : store.meter.unitsLeft
       let fits = ranks.count < units / (3 * WorkMeter.memberUnits)
+      if removesByPages(ranks.count, by: store.rules) {
+        try remove(ranked: ranks, mayCopyLong: !fits, &store)
+        return ranks.count
+      }
       if ranks.count == record.count || !fits && ranks.count > record.count / 2 {
         try rebuild(without: ranks, &store)
         return ranks.count
@@ -303,13 +303,16 @@ struct StoredSortedSet: PackableType {
   }
 
   /// Removes many members of a tree, and saves the set. If those are most of it, it builds a new set from the others.
-  private func remove(ranked ranks: Range<Int>, _ store: inout Keyspace) throws(CommandError) {
+  ///
+  /// - Parameter mayCopyLong: Whether it may do so although some may be long, and take more memory than all that are removed.
+  private func remove(ranked ranks: Range<Int>, mayCopyLong: Bool, _ store: inout Keyspace)
+    throws(CommandError)
+  {
     let keptCount = count - ranks.count
     guard keptCount > 0 else { return try rebuild(without: ranks, &store) }
-    // A few long members could take more memory than many short ones, so only a set with a bucket for each is copied early.
     let isCopied =
       keptCount < ranks.count && ranks.count > TreePruner.keptCountMax
-      && (!record.mayHaveLooseMembers || ranks.count >= WorkMeter.unitsMax / (3 * WorkMeter.memberUnits))
+      && (mayCopyLong || !record.mayHaveLooseMembers)
     var (batch, rest) = (MemberBatch(), record)
     for part in isCopied ? [0..<ranks.lowerBound, ranks.upperBound..<count] : [ranks] {
       try TreeReader.visit(part, in: record, units: WorkMeter.wordUnits, &store) { place, mark in

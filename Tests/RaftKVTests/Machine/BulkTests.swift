@@ -216,6 +216,63 @@ struct BulkTests {
     }
   }
 
+  @Test("a join keeps each member once while it reads many sets, and gives the scores of all")
+  func manyInputs() throws {
+    var (batch, log) = (MemberBatch(), MachineLog())
+    for _ in 0..<50 { batch.add(Bytes(repeating: 1, count: 1_000), score: 2) }
+    batch.joinScores(by: +, keepingAdded: 50)
+    batch.compact()
+    #expect(batch.size < 1_100 && batch.scoredMembers.map(\.score) == [100])
+    let long = String(repeating: "x", count: 30_000)
+    log.run(["ZADD k 1 a\(long) 2 b\(long)", "ZADD o 5 b\(long) 7 c\(long)"])
+    let replies = log.run([
+      "ZUNIONSTORE u 9 k k k o k k k k o", "ZINTERSTORE i 9 k k k o k k k k o", "ZDIFFSTORE d 6 k o o o o o",
+      "ZSCORE u b\(long)", "ZSCORE i b\(long)", "ZSCORE d a\(long)",
+    ])
+    #expect(replies == [.integer(3), .integer(1), .integer(1), .double("24"), .double("24"), .double("1")])
+  }
+
+  @Test("a scan loads the one long value of a hash only near its place")
+  func looseValue() {
+    var log = MachineLog()
+    log.run("HSET h " + (0..<2_000).map { "f\($0) v" }.joined(separator: " "))
+    log.run("HSET h long " + String(repeating: "x", count: 500_000))
+    var (cursor, loads, fields) = ("0", 0, 0)
+    repeat {
+      guard case .array(let page) = log.run("HSCAN h \(cursor) COUNT 20"), case .bulk(let next) = page[0],
+        case .array(let items) = page[1]
+      else { break }
+      (cursor, fields) = (String(decoding: next, as: UTF8.self), fields + items.count / 2)
+      if log.machine.keyspace.meter.units > 500_000 { loads += 1 }
+    } while cursor != "0"
+    #expect(fields == 2_001 && (1...4).contains(loads))
+  }
+
+  @Test("popping many short members doesn't read the long ones that stay")
+  func longRest() {
+    var log = MachineLog()
+    log.run("ZADD z " + (0..<9_000).map { "0 \($0)" }.joined(separator: " "))
+    log.run(
+      "ZADD z " + (0..<40).map { "1 \($0)" + String(repeating: "x", count: 100_000) }.joined(separator: " "))
+    log.set(.workMemoryLimit, 2 << 20)
+    #expect(!log.run("ZPOPMIN z 9000").isOverBudget && log.run("ZCARD z") == .integer(40))
+  }
+
+  @Test("destroying a large group keeps the size of a namespace that is being measured")
+  func measuredGroup() {
+    var log = MachineLog()
+    log.run(
+      Array(repeating: "XADD k 1-* f v", count: 3_000) + [
+        "XGROUP CREATE k g 0", "XREADGROUP GROUP g a STREAMS k >",
+      ])
+    log.configure("default", "maxmemory=100000000")
+    log.apply(.tick)
+    #expect(log.machine.keyspace.namespaces.isMeasuring && log.run("XGROUP DESTROY k g") == .integer(1))
+    log.settle()
+    let counts = log.machine.keyspace.counts
+    #expect(log.record("default")?.usage.memberBytes == counts.bytes - counts.valueBytes)
+  }
+
   @Test("an export has the members of buckets, and the loose ones")
   func export() throws {
     let pair = try Self.filled("zset", size: 400, level: 10, member: Self.mixed)

@@ -148,6 +148,15 @@ struct PagedValueTests {
     #expect(isKept && Self.pageCount(log) == 0 && log.machine.keyspace.countedBytes == 0)
   }
 
+  @Test("give an error if a single page is missing")
+  func missingPage() {
+    var log = MachineLog()
+    log.run("SETRANGE k 300000 x")
+    log.machine.keyspace.backend.delete(from: StoredTable.members.prefix, to: StoredTable.members.end)
+    #expect(
+      log.run(["GET k", "APPEND k x"]).allSatisfy { $0 == .error(CommandError.damagedCollection.text) })
+  }
+
   @Test("count a single page that undoing keeps, or that an eviction frees")
   func singleSize() {
     var log = MachineLog()

@@ -142,7 +142,7 @@ enum SortedUnionCommands {
     guard joining == .union || superset != nil else { return MemberBatch() }
     let candidates = try scoredMembers(of: superset, &store)
     let lookupUnits: Int = candidates.reduce(0) { $0 + WorkMeter.lookupUnits + $1.member.count }
-    var (result, firstEnd) = (MemberBatch(), 0)
+    var (result, joinedSize) = (MemberBatch(), 0)
     var inputs: [(set: StoredCollection?, weight: Double)] = zip(sets, request.weights).map { ($0, $1) }
     if joining != .difference, call.rules.joinsSmallestFirst {
       inputs.sort { ($0.set?.count ?? 0) < ($1.set?.count ?? 0) }
@@ -157,15 +157,18 @@ enum SortedUnionCommands {
       for member in members {
         try store.meter.charge(WorkMeter.visitUnits + MemberOrder.units(toSort: member.member))
         let weighted = member.score * weight
-        result.add(member.member, score: weighted.isNaN && !keepsNaN ? 0 : weighted)
+        // A member that is subtracted counts twice, so that only those of the first set alone count once.
+        let times = joining == .difference && number > 0 ? 2 : 1
+        result.add(member.member, score: weighted.isNaN && !keepsNaN ? 0 : weighted, times: times)
       }
-      if number == 0 { firstEnd = result.size }
-    }
-    result.joinScores { [rules = call.rules] in
-      request.rule.joined($0, $1, by: rules)
-    } keeping: { count, offset in
-      joining == .union
-        || (joining == .intersection ? count == inputs.count : count == 1 && offset < firstEnd)
+      // Counter-example to joining only at the end: a request names one large set a thousand times.
+      let isLast = number == inputs.count - 1
+      guard isLast || number > 0 && result.size > 2 * joinedSize + (64 << 10) else { continue }
+      result.joinScores(
+        by: { [rules = call.rules] in request.rule.joined($0, $1, by: rules) },
+        keepingAdded: joining == .union ? nil : joining == .intersection ? number + 1 : 1)
+      if !isLast { result.compact() }
+      joinedSize = result.size
     }
     try store.meter.charge(result.count * WorkMeter.visitUnits)
     return result
