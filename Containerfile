@@ -11,7 +11,7 @@ ARG BASE=docker.io/library/debian:12-slim
 FROM ${BUILDER} AS build
 
 RUN apt-get update \
-  && apt-get install --yes --no-install-recommends dpkg-dev g++ librocksdb-dev libssl-dev zlib1g-dev
+  && apt-get install --yes --no-install-recommends dpkg-dev g++ libjemalloc-dev librocksdb-dev libssl-dev zlib1g-dev
 WORKDIR /source
 COPY . .
 RUN Scripts/build.sh --configuration release --product raftnode && Scripts/bundle.sh .build/release /bundle

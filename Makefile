@@ -50,7 +50,7 @@ install: release ## Install it in PREFIX (/usr/local), below DESTDIR if given
 
 .PHONY: bundle dist test-dist
 bundle: $(if $(BUILT),,release)
-	@Scripts/prerequisites.sh dpkg-shlibdeps=dpkg-dev
+	@Scripts/prerequisites.sh dpkg-shlibdeps=dpkg-dev libjemalloc-dev
 	@rm -rf .build/bundle
 	Scripts/bundle.sh .build/release .build/bundle
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Writes what the tarball, the package and the image share into a prefix: an executable that needs no Swift toolchain,
-# its manual page and other files, and the licenses. It compiles nothing, but links the objects of a build again.
+# its manual page and other files, and the licenses. It compiles no Swift, but links the objects of a build again.
 set -euo pipefail
 
 if [ $# -ne 2 ]; then echo "usage: Scripts/bundle.sh BUILD PREFIX, with a BUILD such as .build/release" >&2 && exit 64; fi
@@ -22,7 +22,11 @@ link() {
   # The linker searches this folder first, so it uses these libraries instead of shared ones with the same name.
   local name
   for name in "${libraries[@]}"; do ln -s "$(g++ -print-file-name="lib$name.a")" "$work"; done
-  swiftc -static-stdlib -emit-executable -o "$1" "@$objects" \
+  # With jemalloc, a node takes a tenth less CPU time. It is unpacked, because Swift hides the symbols of archives from shared
+  # libraries. The C library would then keep its own allocator, and jemalloc would crash on freeing its blocks.
+  (cd "$work" && ar x "$(g++ -print-file-name=libjemalloc_pic.a)")
+  clang -c -fPIC Packaging/jemalloc.c -o "$work/options.o"
+  swiftc -static-stdlib -emit-executable -o "$1" "@$objects" "$work"/*.o \
     -Xlinker --defsym=main=raftnode_main -Xlinker --gc-sections -Xlinker -s -Xlinker -z -Xlinker now \
     -l_FoundationCollections -l_FoundationCShims \
     -L "$work" -Xlinker --start-group "$work"/*.a -Xlinker --end-group -lz -lstdc++
@@ -42,7 +46,7 @@ licenses() {
     section "$name" "$build/../../checkouts/$name/LICENSE.txt"
     find "$build/../../checkouts/$name" -maxdepth 1 -name 'NOTICE*' -exec cat {} +
   done
-  for name in "${libraries[@]}"; do
+  for name in "${libraries[@]}" jemalloc; do
     section "$name" "/usr/share/doc/$(dpkg --search "/usr/lib/*/lib$name.a" | head -n 1 | cut -d: -f1)/copyright"
   done
 }

@@ -230,7 +230,8 @@ def soaks(tests: list[Test]) -> list[Check]:
     own = [test for test in tests if test.phase == "soaks"]
     first = suites(own, "database")
     second = suites(own, "memory", after=first[0].name)
-    last = pytest(MEMORY_LIMIT)
+    # A release has another allocator than a plain build, and its promises must hold with that one.
+    last = pytest(MEMORY_LIMIT, executable=".build/bundle/bin/raftnode")
     last.after = second[0].name
     return [*first, *second, last]
 

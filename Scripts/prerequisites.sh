@@ -14,6 +14,7 @@ for need in git pkg-config "$@"; do
     php-predis) php -r 'require "Predis/Autoloader.php";' >/dev/null 2>&1 ;;
     php-redis) php --ri redis >/dev/null 2>&1 ;;
     libsqlite3-dev) [ "$system" = Darwin ] || [ -e /usr/include/sqlite3.h ] ;;
+    libjemalloc-dev) [ -e /usr/include/jemalloc/jemalloc.h ] ;;
     *) command -v "${need%%=*}" >/dev/null ;;
   esac || missing+=("${need##*=}")
 done

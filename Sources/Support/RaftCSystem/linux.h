@@ -13,8 +13,21 @@
 // Names the calling thread for debuggers, by the first 15 bytes of the name.
 static inline void csystem_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
+// The controls of jemalloc, which a release's executable contains. Elsewhere, it's null unless jemalloc is preloaded.
+extern int mallctl(const char *name, void *value, size_t *size, void *new_value, size_t new_size) __attribute__((weak));
+
 // Reports the bytes in the allocator's used and free blocks. Returns 0 if the C library can't count beyond 2 GiB.
 static inline int csystem_measure_heap(size_t *used, size_t *unused) {
+  if (mallctl) {
+    // Its statistics change only with their epoch.
+    unsigned long long epoch = 1;
+    size_t active = 0, size = sizeof active;
+    if (mallctl("epoch", NULL, NULL, &epoch, sizeof epoch) || mallctl("stats.allocated", used, &size, NULL, 0) ||
+        mallctl("stats.active", &active, &size, NULL, 0))
+      return 0;
+    *unused = active > *used ? active - *used : 0;
+    return 1;
+  }
 #if defined(__GLIBC__) && (__GLIBC__ > 2 || __GLIBC_MINOR__ >= 33)
   struct mallinfo2 heap = mallinfo2();
   *used = heap.uordblks + heap.hblkhd;
@@ -22,6 +35,14 @@ static inline int csystem_measure_heap(size_t *used, size_t *unused) {
   return 1;
 #else
   return 0;
+#endif
+}
+
+// Returns the allocator's unused pages to the system. To jemalloc, the arena 4096 stands for all.
+static inline void csystem_return_freed(void) {
+  if (mallctl) mallctl("arena.4096.purge", NULL, NULL, NULL, 0);
+#if defined(__GLIBC__)
+  else malloc_trim(0);
 #endif
 }
 

@@ -51,7 +51,7 @@ package enum SystemMemory {
   package static var heap: (usedBytes: Int, freeBytes: Int)? {
     #if os(Linux)
     var (used, free) = (0, 0)
-    // A sanitizer or a preloaded allocator leaves the library's own heap empty.
+    // A sanitizer or an unknown allocator leaves the library's own heap empty.
     return csystem_measure_heap(&used, &free) == 0 || used == 0 ? nil : (used, free)
     #else
     return nil
@@ -60,8 +60,8 @@ package enum SystemMemory {
 
   /// Returns the pages that the allocator holds but doesn't use to the system.
   package static func returnFreed() {
-    #if canImport(Glibc)
-    malloc_trim(0)
+    #if os(Linux)
+    csystem_return_freed()
     #endif
   }
 }

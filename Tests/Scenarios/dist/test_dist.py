@@ -117,6 +117,11 @@ def test_tarball_needs_only_what_the_manual_says(machine):
     assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", headers))) <= floor
 
 
+def test_tarball_uses_jemalloc_with_its_options(machine):
+    report = inside(machine, "MALLOC_CONF=stats_print:true raftnode --version 2>&1")
+    assert "opt.retain: false" in report
+
+
 def test_monitoring_files_and_licenses_are_included(image, machine):
     """The image has its files from the Debian package."""
     for share in image / "usr/share", machine / "opt" / NAME / "share":
@@ -124,7 +129,7 @@ def test_monitoring_files_and_licenses_are_included(image, machine):
             assert (share / "raftnode" / name).read_bytes() == (ROOT / "Docs/operating" / name).read_bytes()
         licenses = (share / "doc/raftnode/copyright").read_text()
         assert (ROOT / "LICENSE").read_text() in licenses
-        assert {"Swift", "swift-log", "rocksdb"} <= set(re.findall(r"^=== (.*)", licenses, re.M))
+        assert {"Swift", "swift-log", "rocksdb", "jemalloc"} <= set(re.findall(r"^=== (.*)", licenses, re.M))
 
 
 def test_image_has_nothing_of_the_build_machine(image):
