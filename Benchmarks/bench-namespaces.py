@@ -136,8 +136,10 @@ def main() -> None:
         if rate < expected - 2:
             missed.append(f"{store}: the hit rate")
         wait, has_stayed = pauses(options.raftnode, store, options.keys)
-        if wait > 250 or not has_stayed:
-            missed.append(f"{store}: a pause or an election")
+        if wait > 250:
+            missed.append(f"{store}: a pause of {wait:.0f} ms")
+        if not has_stayed:
+            missed.append(f"{store}: an election")
     if missed:
         sys.exit("missed: " + "; ".join(missed))
 
