@@ -29,10 +29,7 @@ enum MemberRecords {
   ) throws(CommandError) -> Bool {
     guard collection.buckets.mayHold(memberBytes: member.count) else { return false }
     return try StoredCollection.withKey(ofMember: member) { key throws(CommandError) in
-      let bucket = try BucketReader.bucket(for: key, in: collection, &store)
-      let range = bucket.range(of: key)
-      if !range.isEmpty { bucket.withEntry(at: range.lowerBound) { read($0.value) } }
-      return !range.isEmpty
+      try BucketReader.lend(key, in: collection, &store, to: read)
     }
   }
 

@@ -141,11 +141,12 @@ enum MemberForecast: Sendable {
       records.append(WantedRecord(key, further: follow))
     }
     guard collection.buckets.mayHold(memberBytes: name.count) else { return records }
-    let search = BucketSearch(for: name.lend(StoredCollection.place(of:)), in: collection.buckets)
+    let search = BucketSearch(
+      for: name.lend(StoredCollection.place(of:)), in: collection.buckets, avoidsAbsent: true)
     return records + buckets(search, for: StoredCollection.key(ofMember: name).array, in: collection, follow)
   }
 
-  /// An absent page leads nowhere, which only costs the command a read of its own.
+  /// An absent page leads nowhere. The command then waits for its bucket itself.
   private static func buckets(
     _ search: BucketSearch, for key: Bytes, in collection: StoredCollection,
     _ follow: (@Sendable (Bytes) -> [WantedRecord])?

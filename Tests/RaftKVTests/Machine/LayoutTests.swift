@@ -76,7 +76,12 @@ struct LayoutPair {
 
   var collection: StoredCollection? { new.collection("k") }
 
-  var isConverting: Bool { ConversionCursor.position(in: new.machine.keyspace) != nil }
+  var isConverting: Bool {
+    // A restored machine learns its level only from its next entry.
+    var store = new.machine.keyspace
+    store.rules = Rules(ApplyContext(revision: 0, time: 0, level: new.level))
+    return ConversionCursor.position(in: store) != nil
+  }
 
   /// Runs commands in a transaction that exceeds a limit at its end.
   mutating func rollBack(_ lines: [String]) {

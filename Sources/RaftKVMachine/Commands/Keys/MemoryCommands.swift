@@ -42,8 +42,9 @@ enum MemoryCommands {
     // A sample of the members is used to estimate the total. With 0, all members count.
     var (seen, bytes) = (0, 0)
     let copies = header.kind == .sortedSet ? 2 : 1
-    // An entry of a page takes a few bytes beyond its content.
-    let paged = (collection.hasTree ? 1 : 0) + (collection.mayHaveLooseMembers ? 0 : 1)
+    // An entry of a page takes a few bytes beyond its content. One long member doesn't make the others loose.
+    let hasBuckets = collection.hasBuckets && collection.buckets.looseCount <= collection.count / 2
+    let paged = (collection.hasTree ? 1 : 0) + (hasBuckets ? 1 : 0)
     let overhead = (copies - paged) * (recordBytes + collection.restOffset) + 4 * paged
     try store.visit(collection.mainSection, of: collection) { rest, value in
       (seen, bytes) = (seen + 1, bytes + overhead + copies * (rest.count + value.count))

@@ -80,8 +80,12 @@ struct BucketSearch {
   /// The depths that are still possible.
   private var (low, high) = (0, BucketSpan.depthMax)
 
-  init(for place: UInt64, in table: BucketTable) {
-    (self.place, depth) = (place, min(63 - max(table.count, 1).leadingZeroBitCount, BucketSpan.depthMax))
+  /// Starts at the depth that most places have.
+  ///
+  /// - Parameter avoidsAbsent: Whether to start at the lower of the two usual depths instead, where there is nearly always a page.
+  init(for place: UInt64, in table: BucketTable, avoidsAbsent: Bool = false) {
+    let count = max(table.count + (avoidsAbsent ? 0 : table.count / 3), 1)
+    (self.place, depth) = (place, min(63 - count.leadingZeroBitCount, BucketSpan.depthMax))
   }
 
   /// Starts the search for a bucket whose start is known.

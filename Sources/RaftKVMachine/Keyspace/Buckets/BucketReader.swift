@@ -2,30 +2,61 @@ import RaftCore
 
 /// Finds and reads the buckets of a collection that has some.
 enum BucketReader {
+  /// Lends the value of a key to `read`, and returns whether a bucket has it.
+  static func lend(
+    _ key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource,
+    to read: (BorrowedBytes) -> Void
+  ) throws(CommandError) -> Bool {
+    var isFound = false
+    _ = try find(try search(for: key, in: collection, &source), in: collection, &source) { page in
+      var reader = LeafReader(bytes: page, offset: 1)
+      isFound = reader.seek(key).isFound
+      if isFound { read(reader.next().value) }
+    }
+    return isFound
+  }
+
   /// Returns the bucket that covers the hash at the start of a key.
   static func bucket(for key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource)
     throws(CommandError) -> Bucket
   {
-    try source.noteVisits(units: WorkMeter.lookupUnits / 2 + key.count, keptBytes: 0)
-    let search = BucketSearch(for: StoredCollection.place(atStartOf: key), in: collection.buckets)
-    return try bucket(search, in: collection, &source)
+    try bucket(try search(for: key, in: collection, &source), in: collection, &source)
   }
 
   static func bucket(_ search: BucketSearch, in collection: StoredCollection, _ source: inout some PageSource)
     throws(CommandError) -> Bucket
   {
-    var (search, span) = (search, BucketSpan?.none)
     var bytes = exchange(&source.spareLeaf.bytes, with: [])
     bytes.removeAll(keepingCapacity: true)
+    let span = try find(search, in: collection, &source) { bytes.append(contentsOf: $0.elements) }
+    source.spareLeaf = PageCopy(number: span.number, count: 0, bytes: bytes)
+    return Bucket(span: span, page: source.spareLeaf)
+  }
+
+  @inline(__always)
+  private static func search(
+    for key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource
+  )
+    throws(CommandError) -> BucketSearch
+  {
+    try source.noteVisits(units: WorkMeter.lookupUnits / 2 + key.count, keptBytes: 0)
+    return BucketSearch(for: StoredCollection.place(atStartOf: key), in: collection.buckets)
+  }
+
+  /// Lends the page at which a search ends, and returns its span.
+  @inline(__always)
+  private static func find(
+    _ start: BucketSearch, in collection: StoredCollection, _ source: inout some PageSource,
+    _ read: (BorrowedBytes) -> Void
+  ) throws(CommandError) -> BucketSpan {
+    var (search, span) = (start, BucketSpan?.none)
     while let number = search.number {
       let isStored = try source.lendIfStored(number, of: collection) {
         span = search.take($0.count <= TreeRoot.pageBytesMax ? $0 : .empty)
-        if span != nil { bytes.append(contentsOf: $0.elements) }
+        if span != nil { read($0) }
       }
-      if !isStored { span = search.take(.empty) }
-      guard let span else { continue }
-      source.spareLeaf = PageCopy(number: number, count: 0, bytes: bytes)
-      return Bucket(span: span, page: source.spareLeaf)
+      if let span { return span }
+      if !isStored { _ = search.take(.empty) }
     }
     throw .damagedCollection
   }

@@ -100,7 +100,8 @@ struct LeafReader {
   /// Moves to the first entry whose stored key isn't less than a key. Returns the number of skipped entries, and whether
   /// the keys are equal.
   mutating func seek(_ sought: BorrowedBytes) -> (skipped: Int, isFound: Bool) {
-    var (reader, skipped) = (self, 0)
+    var skipped = sought.count >= 8 ? skipShortEntries(below: sought.littleEndian(at: 0).byteSwapped) : 0
+    var reader = self
     while !reader.isAtEnd {
       let (start, length, _) = reader.pass()
       let order = reader.bytes.part(from: start, upTo: length).order(against: sought)
@@ -108,6 +109,21 @@ struct LeafReader {
       (offset, skipped) = (reader.offset, skipped &+ 1)
     }
     return (skipped, false)
+  }
+
+  /// Skips entries with lengths of one byte whose first eight bytes decide, as a hash or a score does. Returns their number.
+  @inline(__always)
+  private mutating func skipShortEntries(below word: UInt64) -> Int {
+    var (place, skipped) = (offset, 0)
+    while place >= 0, place <= bytes.count &- 10 {
+      let head = bytes.littleEndian(at: place)
+      guard head & 0x8080 == 0, head & 0xF8 != 0, bytes.littleEndian(at: place &+ 2).byteSwapped < word else {
+        break
+      }
+      (place, skipped) = (place &+ 2 &+ Int(head & 0xFF) &+ Int(head >> 8 & 0xFF), skipped &+ 1)
+    }
+    offset = min(place, bytes.count)
+    return skipped
   }
 }
 
