@@ -75,10 +75,15 @@ struct WorkMeterTests {
       "BITPOS a 0",
       "GETEX a EX 100", "EXPIRE a 100", "GETRANGE a 0 99999", "PFCOUNT a", "KEYS *",
     ])
-  func loops(command: String) {
+  func loops(command: String) throws {
     var log = Log()
     let value = Bytes(Self.long.dropLast(64))
     _ = log.run([[Bytes("SET".utf8), Bytes("a".utf8), value]])
+    // These copy only a JSON text, which is in the record of its key.
+    if command.hasPrefix("RENAME") || command.hasPrefix("EXPIRE") {
+      try log.machine.keyspace.set(.json, value, expiry: nil, namespace: Self.namespace, key: Bytes("a".utf8))
+      log.machine.keyspace.commit()
+    }
     // The keys for KEYS to visit.
     _ = log.run([[Bytes("MSET".utf8)] + (0..<9_000).flatMap { [Bytes("k\($0)".utf8), [1]] }])
     let line = command == "RENAME a a2" ? ["RENAME a c", "RENAME c a"] : [command]
