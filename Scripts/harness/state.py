@@ -31,10 +31,12 @@ def contents(snapshot: bytes) -> tuple[object, list[tuple[bytes, bytes]]]:
 
 
 def is_converting(snapshot: bytes) -> bool:
-    """Whether ticks have yet to convert collections from before feature level 9."""
+    """Whether ticks have yet to convert the collections of earlier feature levels."""
     pairs = dict(contents(snapshot)[1])
     latest, end_of_keys = bytes([0, 0, 0, 0, 10]), bytes([0, 0, 0, 0, 2])
-    return snapshot[0] & 0x3F >= 9 and latest in pairs and pairs.get(latest + b"\1") != end_of_keys
+    level = snapshot[0] & 0x3F
+    cursor = latest + bytes([1 if level == 9 else 2])
+    return level >= 9 and latest in pairs and pairs.get(cursor) != end_of_keys
 
 
 def data_digest(snapshot: bytes) -> str:
