@@ -139,8 +139,8 @@ struct LaunchPlan: Hashable, Sendable {
     listen = try NodeAddresses.endpoint(isEverywhere ? "0.0.0.0\(local)" : local, of: "--listen")
     peers = try Self.peers(options.peers, own: address)
     settings.security = try SecurityFiles(
-      key: options.key, certificate: options.certificate, authority: options.authority,
-      revoked: options.revoked)
+      key: options.key, certificate: options.certificate, certificateKey: options.certificateKey,
+      authority: options.authority, revoked: options.revoked)
     settings.admission = settings.security == nil || options.elastic ? .open : .ask
     settings.store = try Self.store(options)
     if let volume = options.volume { settings.volume.path = try TypedText.path(volume) }

@@ -59,9 +59,15 @@ struct Options: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Instead of --key: this node's certificate, for use as server and client, with its private key.",
+      "Instead of --key: this node's certificate, for use as server and client. The file may also hold its private key.",
       valueName: "file"), completion: .file())
   var certificate: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "With --certificate: its private key, if that has its own file, such as tls.key beside tls.crt.",
+      valueName: "file"), completion: .file())
+  var certificateKey: String?
 
   @Option(
     help: ArgumentHelp(

@@ -118,8 +118,24 @@ public final class TLSContext: @unchecked Sendable {
   ) throws(TLSError) {
     let own = try PEM.read(certificate)
     guard let key = own.key else { throw TLSError("the file of the certificate holds no private key") }
+    try self.init(own.certificates, key: key, authority: authority, revoked: revoked)
+  }
+
+  /// Does the same for a private key in its own file. A key in the file of the certificate is ignored.
+  package convenience init(certificate: Bytes, key: Bytes, authority: Bytes, revoked: RevokedCertificates)
+    throws(TLSError)
+  {
+    guard let key = try PEM.read(key).key else { throw TLSError("the file of the key holds no private key") }
+    let certificates = try PEM.read(certificate, withKey: false).certificates
+    guard !certificates.isEmpty else { throw TLSError("the file of the certificate holds no certificate") }
+    try self.init(certificates, key: key, authority: authority, revoked: revoked)
+  }
+
+  private convenience init(
+    _ certificates: [Certificate], key: PrivateKey, authority: Bytes, revoked: RevokedCertificates
+  ) throws(TLSError) {
     // The certificate that matches the key may come after the others.
-    let chain = own.certificates.filter { key.fits($0) } + own.certificates.filter { !key.fits($0) }
+    let chain = certificates.filter { key.fits($0) } + certificates.filter { !key.fits($0) }
     try self.init(
       showing: chain, key: key, trusting: try PEM.read(authority).certificates, revoked: revoked)
   }

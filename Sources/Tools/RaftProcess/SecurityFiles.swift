@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 import RaftTransport
 
 /// The files that protect a node's connections, as named on the command line.
@@ -7,8 +8,8 @@ package struct SecurityFiles: Hashable, Sendable {
   enum Proof: Hashable, Sendable {
     /// The key of the cluster, from which the node creates its own certificate.
     case key(String)
-    /// A certificate issued elsewhere, and the authorities that the node trusts.
-    case certificate(String, authority: String)
+    /// A certificate issued elsewhere, its private key if that has its own file, and the authorities that the node trusts.
+    case certificate(String, key: String?, authority: String)
   }
 
   let proof: Proof
@@ -16,9 +17,12 @@ package struct SecurityFiles: Hashable, Sendable {
   let revoked: String?
 
   /// Validates the files named on the command line; nil if there are none.
-  package init?(key: String?, certificate: String?, authority: String?, revoked: String? = nil)
-    throws(UsageError)
-  {
+  package init?(
+    key: String?, certificate: String?, certificateKey: String?, authority: String?, revoked: String? = nil
+  ) throws(UsageError) {
+    guard certificateKey == nil || certificate != nil else {
+      throw UsageError("--certificate-key requires --certificate")
+    }
     switch (key, certificate, authority) {
     case (nil, nil, nil):
       guard revoked == nil else {
@@ -27,10 +31,13 @@ package struct SecurityFiles: Hashable, Sendable {
       return nil
     case (let key?, nil, nil): proof = .key(try TypedText.path(key))
     case (nil, let certificate?, let authority?):
-      proof = .certificate(try TypedText.path(certificate), authority: try TypedText.path(authority))
+      proof = .certificate(
+        try TypedText.path(certificate), key: try certificateKey.map(TypedText.path),
+        authority: try TypedText.path(authority))
     case (.some, _, _):
       throw UsageError(
-        "--key replaces --certificate and --authority; use either --key or the other two")
+        "--key replaces --certificate and --authority; use either --key or the other two. The private key of a "
+          + "certificate belongs in --certificate-key")
     default: throw UsageError("--certificate and --authority belong together; use both, or --key")
     }
     self.revoked = try revoked.map(TypedText.path)
@@ -45,7 +52,7 @@ package struct SecurityFiles: Hashable, Sendable {
     let proofs: [String] =
       switch proof {
       case .key(let path): [path]
-      case .certificate(let path, let authority): [path, authority]
+      case .certificate(let path, let key, let authority): [path, authority] + [key].compactMap { $0 }
       }
     return proofs + [revoked].compactMap { $0 }
   }
@@ -55,21 +62,29 @@ package struct SecurityFiles: Hashable, Sendable {
     let revoked =
       revoked == nil
       ? RevokedCertificates()
-      : try named(paths.count - 1) { () throws(TLSError) in
+      : try named(paths[paths.count - 1]) { () throws(TLSError) in
         try RevokedCertificates(contents[paths.count - 1])
       }
-    if case .certificate = proof {
-      _ = try named(1) { () throws(TLSError) in try TLSContext(authority: contents[1]) }
-    }
-    return try named(0) { () throws(TLSError) in
-      switch proof {
-      case .key: try ClusterKey(contents[0]).context(hosts: hosts, revoked: revoked)
-      case .certificate: try TLSContext(certificate: contents[0], authority: contents[1], revoked: revoked)
+    guard case .certificate(let path, let key, let authority) = proof else {
+      return try named(paths[0]) { () throws(TLSError) in
+        try ClusterKey(contents[0]).context(hosts: hosts, revoked: revoked)
       }
+    }
+    _ = try named(authority) { () throws(TLSError) in try TLSContext(authority: contents[1]) }
+    if let key {
+      return try named("\(path) with \(key)") { () throws(TLSError) in
+        try TLSContext(certificate: contents[0], key: contents[2], authority: contents[1], revoked: revoked)
+      }
+    }
+    do { return try TLSContext(certificate: contents[0], authority: contents[1], revoked: revoked) } catch {
+      let hasKey = TextFile.lines(of: contents[0]).contains { $0.contains("PRIVATE KEY") }
+      throw UsageError(
+        "\(path): \(error)\(hasKey ? "" : "; if the key has its own file, add --certificate-key FILE")")
     }
   }
 
-  private func named<Value>(_ file: Int, _ body: () throws(TLSError) -> Value) throws(UsageError) -> Value {
-    do { return try body() } catch { throw UsageError("\(paths[file]): \(error)") }
+  private func named<Value>(_ path: String, _ body: () throws(TLSError) -> Value) throws(UsageError) -> Value
+  {
+    do { return try body() } catch { throw UsageError("\(path): \(error)") }
   }
 }

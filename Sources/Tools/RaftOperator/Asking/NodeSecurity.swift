@@ -38,17 +38,23 @@ package struct NodeSecurity: Sendable {
   }
 
   /// Uses the files named on the command line, or else in the environment.
-  static func use(key: String?, certificate: String?, authority: String?) throws {
-    var (key, certificate, authority) = (key, certificate, authority)
+  static func use(key: String?, certificate: String?, certificateKey: String?, authority: String?) throws {
+    var (key, certificate, certificateKey, authority) = (key, certificate, certificateKey, authority)
     if key == nil, certificate == nil, authority == nil {
       key = Environment.text(of: variable)
       certificate = key == nil ? Environment.text(of: "RAFTNODE_CERTIFICATE") : nil
+      if certificate != nil {
+        certificateKey = certificateKey ?? Environment.text(of: "RAFTNODE_CERTIFICATE_KEY")
+      }
       authority = key == nil ? Environment.text(of: "RAFTNODE_AUTHORITY") : nil
     }
-    if key == nil, certificate == nil, let authority {
+    if key == nil, certificate == nil, certificateKey == nil, let authority {
       return try NodeSecurity { try trusting(authority) }.use()
     }
-    guard let files = try SecurityFiles(key: key, certificate: certificate, authority: authority) else {
+    guard
+      let files = try SecurityFiles(
+        key: key, certificate: certificate, certificateKey: certificateKey, authority: authority)
+    else {
       return
     }
     try NodeSecurity { try files.context(of: try files.contents(), hosts: []) }.use()

@@ -75,9 +75,14 @@ struct SecurityOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Instead of --key: a node's certificate, with its private key.", valueName: "file"),
+      "Instead of --key: a node's certificate. The file may also hold its private key.", valueName: "file"),
     completion: .file())
   var certificate: String?
+
+  @Option(
+    help: ArgumentHelp("With --certificate: its private key, if that has its own file.", valueName: "file"),
+    completion: .file())
+  var certificateKey: String?
 
   @Option(
     help: ArgumentHelp(
@@ -87,7 +92,10 @@ struct SecurityOptions: ParsableArguments {
   var authority: String?
 
   func validate() throws {
-    do { try NodeSecurity.use(key: key, certificate: certificate, authority: authority) } catch {
+    do {
+      try NodeSecurity.use(
+        key: key, certificate: certificate, certificateKey: certificateKey, authority: authority)
+    } catch {
       throw ValidationError("\(error)")
     }
   }
