@@ -1,5 +1,6 @@
 import ArgumentParser
 import RaftKV
+import RaftKVSupport
 import RaftOperator
 import RaftProcess
 import RaftServer
@@ -36,7 +37,12 @@ struct Startup {
 
   private static func invocation(of sources: OptionSources) throws(UsageError) -> Invocation {
     switch Invocation(sources.arguments, of: RaftNodeCommand.self) {
-    case .refuse(let line): return .refuse(([line] + sources.origins(namedIn: line)).joined(separator: "; "))
+    case .refuse(let line):
+      if let refusal = sources.refusalOfRedisOptions { throw UsageError(refusal) }
+      // That is the default of Redis's `timeout`, which means something else.
+      let advice = line.contains("--timeout is '0'") ? RedisDirective.advice(for: "timeout") : nil
+      return .refuse(
+        ([line] + sources.origins(namedIn: line) + [advice].compactMap { $0 }).joined(separator: "; "))
     case .run(let options as Options) where options.checkConfig:
       let plan = try LaunchPlan(options)
       try Launcher(plan).checkFiles()

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVSupport
 
 /// The settings that CONFIG SET can change. They apply to one node until it stops, except those of ``cluster``.
 ///
@@ -107,7 +108,8 @@ package final class RedisSettings: @unchecked Sendable {
         ? nil : "argument must be in range"
     default:
       guard remembered.contains(where: { $0.0 == name }) else {
-        return "it cannot be changed here: options are given to raftnode"
+        return
+          "it cannot be changed here: \(RedisDirective.advice(for: name) ?? "options are given to raftnode")"
       }
       return value.count <= 64 ? nil : "argument is too long"
     }

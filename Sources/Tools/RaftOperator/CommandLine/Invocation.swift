@@ -29,6 +29,9 @@ package enum Invocation {
       try Self.refuseRepetitions(arguments)
       let names = program.configuration.subcommands.map { $0._commandName }
       if let first = arguments.first, !first.hasPrefix("-"), !(names + ["help"]).contains(first) {
+        guard !first.hasSuffix(".conf") else {
+          throw UsageError("to read options from a file, use --config FILE")
+        }
         throw UsageError("there is no command '\(first)'; the commands are \(names.joined(separator: ", "))")
       }
       var parsed = try Self.parseAsDefault(arguments, of: program) ?? program.parseAsRoot(arguments)

@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftKVSupport
 import RaftProcess
 import RaftSystem
 
@@ -28,7 +29,8 @@ package struct OptionSources {
   /// Options that replace each other. A shell may have `RAFTNODE_KEY` for its commands, and start a node
   /// with `--certificate`.
   private static let rivals = [
-    "key": ["certificate", "authority"], "certificate": ["key"], "store": ["database"], "database": ["store"],
+    "key": ["certificate", "certificate-key", "authority"], "certificate": ["key"], "store": ["database"],
+    "database": ["store"],
   ]
 
   /// Collects the options that `type` declares.
@@ -57,6 +59,12 @@ package struct OptionSources {
     let words = message.split { !$0.isLetter && $0 != "-" }
     return given.filter { $0.origin != Self.commandLine && words.contains("--\($0.name)") }
       .map { "--\($0.name) is from \($0.origin)" }
+  }
+
+  /// Returns the error for the Redis directives on the command line, after the parser has refused it; nil if there are none.
+  package var refusalOfRedisOptions: String? {
+    let options = arguments.filter { $0.hasPrefix("--") }.map { String($0.dropFirst(2).prefix { $0 != "=" }) }
+    return RedisDirective.refusal(ofAll: options.filter { !names.contains($0) })
   }
 
   /// Adds the options that no earlier source has decided.
@@ -104,7 +112,10 @@ package struct OptionSources {
         return Given(name: name, value: Self.content(of: value), origin: variable)
       }
       if !Self.hasOtherUse(variable, value) {
-        let advice = similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
+        let directive = variable.dropFirst(Self.prefix.count).lowercased().replacing("_", with: "-")
+        let advice =
+          RedisDirective.refusal(of: directive).map { "; \($0)" }
+          ?? similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
         warnings.append("\(variable) is not an option, and has no effect\(advice)")
       }
       return nil
@@ -138,6 +149,9 @@ package struct OptionSources {
     for entry in file.entries {
       guard let name = names.first(where: { Self.letters($0) == Self.letters(entry.name) }), name != "config"
       else {
+        if RedisDirective.advice(for: entry.name) != nil, let refusal = refusalOfRedisDirectives(in: file) {
+          throw UsageError("\(entry.place): \(refusal)")
+        }
         let advice = similar(to: entry.name).map { "; did you mean \($0)?" } ?? ""
         throw UsageError("\(entry.place): '\(entry.name)' is not a configuration file option\(advice)")
       }
@@ -150,6 +164,13 @@ package struct OptionSources {
       options.append(Given(name: name, value: TextFile.trimmed(value), origin: entry.place))
     }
     return options
+  }
+
+  /// In a `redis.conf`, `timeout` has Redis's meaning, although an option has that name too.
+  private func refusalOfRedisDirectives(in file: ConfigurationFile) -> String? {
+    let options = names.filter { $0 != "timeout" }.map(Self.letters)
+    return RedisDirective.refusal(
+      ofAll: file.entries.map(\.name).filter { !options.contains(Self.letters($0)) })
   }
 
   /// Returns what `--log-level`, `logLevel` and `RAFTNODE_LOG_LEVEL` have in common.

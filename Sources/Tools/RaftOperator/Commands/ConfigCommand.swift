@@ -2,6 +2,7 @@ import ArgumentParser
 import RaftCore
 import RaftJSON
 import RaftKVMachine
+import RaftKVSupport
 import RaftProcess
 import RaftServer
 import RaftSystem
@@ -42,6 +43,7 @@ struct ConfigCommand: ParsableCommand {
 
     func setting(named name: String) throws(ValidationError) -> ClusterSetting {
       guard let setting = ClusterSetting(named: name.lowercased()) else {
+        if let refusal = RedisDirective.refusal(of: name) { throw ValidationError(refusal) }
         throw ValidationError(
           "there is no setting '\(name)'; the settings are \(settings.map(\.name).joined(separator: ", "))")
       }

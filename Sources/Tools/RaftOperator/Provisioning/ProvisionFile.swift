@@ -109,6 +109,11 @@ package struct ProvisionFile: Sendable {
     case ("config reset", 0...3): try add(reset: try ConfigLine.parse(arguments))
     case ("backup schedule", _): try add(try BackupCommand.Timetable.parse(arguments))
     default:
+      if let refusal = RedisDirective.refusal(of: words[0]),
+        words[0] != "user" || ["on", "off"].contains(arguments.first)
+      {
+        throw UsageError(refusal)
+      }
       throw UsageError(
         "expected user add NAME OPTIONS, user remove NAME, acl setuser NAME RULES, config set NAME VALUE, "
           + "config set NAME VALUE --namespace NAME, config reset --namespace NAME, or backup schedule DESTINATION OPTIONS"
