@@ -73,6 +73,7 @@ struct RESPTarget: FuzzTarget {
     case .namespaces:
       guard case .namespaces(let names) = machine.read(.namespaces) else { return }
       connection.answer(namespaces: .success(names))
+    case .backup: connection.answer(backup: .ok)
     case .access(let step):
       switch step {
       case .confirm: connection.answer(access: .confirmed)

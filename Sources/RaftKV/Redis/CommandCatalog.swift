@@ -124,7 +124,7 @@ enum CommandCatalog {
     case "randomkey", "hrandfield", "srandmember", "zrandmember", "spop", "scan", "hscan", "sscan", "zscan",
       "dump",
       "ttl", "pttl", "httl", "hpttl", "xadd", "xtrim", "xclaim", "xautoclaim", "xpending", "xinfo|consumers",
-      "object|encoding", "object|freq", "object|idletime", "object|refcount", "time", "info":
+      "object|encoding", "object|freq", "object|idletime", "object|refcount", "time", "info", "lastsave":
       [.bulk("nondeterministic_output")]
     case "keys", "hkeys", "hvals", "hgetall", "smembers", "sunion", "sinter", "sdiff":
       [.bulk("nondeterministic_output_order")]

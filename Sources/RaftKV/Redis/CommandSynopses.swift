@@ -262,12 +262,14 @@ package enum CommandSynopses {
     sentinel: Describes the leader as a master
     server
     acl: Manages the users of the cluster
+    bgsave [SCHEDULE]: Starts a backup of the cluster
     command: Describes commands
     config: Reads and changes settings
     dbsize: Counts the keys of the database
     flushall [ASYNC|SYNC]: Empties all databases
     flushdb [ASYNC|SYNC]: Empties the database
     info [section+]: Describes this node
+    lastsave: Reads the time of the last backup
     latency: Reports no events; see SLOWLOG
     memory: Measures a value
     monitor: Shows the commands that this node receives
@@ -275,6 +277,7 @@ package enum CommandSynopses {
     replconf [argument+]: Does nothing
     replicaof,slaveof host port: Fails, because nodes join with --peers
     role: Says whether this node counts as a master
+    save: Makes a backup of the cluster, and waits for it
     slowlog: Shows the slow requests of this node
     sync: Sends all data as an RDB file
     time: Reads the clock of this node

@@ -14,7 +14,7 @@ struct ConfigChange: Hashable, Sendable {
   let request: Words
 
   /// Returns nil if the request is another one, or invalid.
-  init?(_ request: Words, _ settings: RedisSettings) {
+  init?(_ request: Words, _ server: ServerCommands, _ facts: () -> ServerInfo) {
     guard (4..<131).contains(request.count), request.count % 2 == 0, request[0].lowered == "config",
       request[1].lowered == "set"
     else { return nil }
@@ -23,8 +23,12 @@ struct ConfigChange: Hashable, Sendable {
     for place in stride(from: 2, to: request.count, by: 2) {
       let (name, value) = (request[place].lowered, request[place + 1])
       guard let setting = ClusterSetting(named: name), setting.isOfRedis else {
-        guard settings.fault(in: value, of: name) == nil else { return nil }
-        own += [request[place], value]
+        if server.settings.fault(in: value, of: name) == nil {
+          own += [request[place], value]
+        } else if !server.allSettings(facts()).contains(where: { $0.0 == name && Bytes($0.1.utf8) == value })
+        {
+          return nil
+        }
         continue
       }
       guard let number = try? setting.number(of: value) else { return nil }

@@ -16,7 +16,7 @@ extension RESPClientState {
       return refuse("ERR wrong number of arguments for '\(part.name)' command")
     }
     if info.isConnection,
-      ["namespaces", "acl", "monitor"].contains(info.name)
+      ["namespaces", "acl", "monitor", "save", "bgsave", "lastsave"].contains(info.name)
         || gate.needsPassword(request, info.name, session)
     {
       return refuse("ERR \(info.name.uppercased()) is not allowed in transactions")
@@ -66,7 +66,7 @@ extension RESPClientState {
             ? .bundle(count: bundleCounts.removeFirst()) : .call(channel: call.publishedChannel))
         continue
       }
-      if let change = ConfigChange(call.arguments, server.settings), level >= change.level {
+      if let change = ConfigChange(call.arguments, server, facts), level >= change.level {
         if let rest = change.rest { _ = server.reply(to: rest, info.name, facts) }
         calls.append(change.call(selecting: session.namespace))
         items.append(.call(channel: nil))

@@ -49,6 +49,8 @@ final class RESPClientState {
   private(set) var dropReason: DropReason?
   /// Whether an ``RDBTransfer`` takes over once all earlier requests are answered.
   private(set) var wantsFile = false
+  /// Whether the client has announced a port, as a Redis does before it replicates. Tools that only want the file don't.
+  private var isRedisReplica = false
   /// The memory use of the connection's other parts while a request runs, for CLIENT LIST.
   var pipelineBytes = 0
   /// Whether the current request has got an error.
@@ -178,6 +180,11 @@ final class RESPClientState {
     _ facts: () -> ServerInfo
   ) -> Begun? {
     lastCommand = part
+    if role == .independent, info.name == "replconf", request.count > 1,
+      request[1].lowered == "listening-port"
+    {
+      isRedisReplica = true
+    }
     if let fault {
       if needsConfirmation(request, info) { return (.access(.confirm), .access(request)) }
       noteDenial(of: request, info, facts)
@@ -254,10 +261,11 @@ final class RESPClientState {
   private func operation(for request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
     switch name {
     case "config":
-      return ConfigChange(request, server.settings).map {
+      return ConfigChange(request, server, facts).map {
         (.write([$0.call(selecting: session.namespace)]), .config($0))
       }
     case "namespaces": return (.namespaces, .namespaces)
+    case "save", "bgsave", "lastsave": return (.backup(request), .backup)
     case "auth", "hello", "acl":
       guard let operation = gate.operation(for: request, name) else { return nil }
       if case .logIn = operation {
@@ -287,9 +295,16 @@ final class RESPClientState {
   }
 
   func refuseUnknown(_ request: Words) {
+    switch request[0].lowered {
     // A browser may have been tricked into sending a request to this port.
-    ["post", "host:"].contains(request[0].lowered)
-      ? close(because: .protocolError) : refuse(CommandTable.unknownCommand(request))
+    case "post", "host:": close(because: .protocolError)
+    case "psync" where isRedisReplica:
+      // With this code, Redis logs the text, keeps its data, and waits a second. After any other, it sends SYNC, and
+      // reconnects without a pause.
+      refuse("NOMASTERLINK \(DropReason.redisReplica.explanation)")
+      close(because: .redisReplica)
+    default: refuse(AbsentCommand.refusal(of: request))
+    }
   }
 
   func refuse(_ text: String) {
@@ -352,8 +367,7 @@ final class RESPClientState {
     case "replconf": return .ok
     case "sync": return .error("ERR Command not allowed inside a transaction")
     case "hello":
-      let topology = server.settings.cluster().redisMode.hasReplicas ? facts().topology() : Topology()
-      return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn, topology: topology)
+      return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn, topology: facts().topology())
     // If a password is needed, AUTH is an operation of its own.
     case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")
     case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)

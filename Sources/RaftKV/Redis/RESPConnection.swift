@@ -336,7 +336,7 @@ package final class RESPConnection {
     case .config(let change)?:
       tally.note(isWrite: true)
       state.take(result, of: change)
-    case .watch?, .namespaces?, .access?: state.writer.write(.unreadable)
+    case .watch?, .namespaces?, .backup?, .access?: state.writer.write(.unreadable)
     }
     statistics.count(tally)
   }
@@ -368,6 +368,11 @@ package final class RESPConnection {
     case .success(let names?): state.writer.write(.array(names.map { .bulk($0) }))
     case .failure(let error): state.writer.write(.failure(error))
     }
+  }
+
+  /// Handles the result of a ``RESPOperation/backup(_:)``.
+  package func answer(backup reply: Reply) {
+    if case .backup? = endOperation() { state.writer.write(reply) }
   }
 
   /// Handles the result of a ``RESPOperation/access(_:)``.

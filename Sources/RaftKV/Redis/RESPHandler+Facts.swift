@@ -76,13 +76,12 @@ extension RESPHandler {
     let metrics = replica.currentMetrics
     details.sentSnapshots = metrics.sentSnapshots
     details.bytesToPeers = metrics.peers.reduce(0) { $0 &+ $1.sentBytes }
-    let backups = try? replica.appliedBackups.get()
+    clients.noteBackups(of: replica)
+    let backups = clients.backups
     details.savedAt =
       (backups?.success).map { replica.timeOffset.date(of: $0.time) / 1_000 } ?? context.startSeconds
     details.isSaveFailing = backups?.schedule != nil && backups?.isFailing == true
-    if let run = backups?.run, !run.hasFailed {
-      details.savingSeconds = (max(replica.proposalTime, run.begin) - run.begin) / 1_000
-    }
+    details.savingSeconds = backups?.savingSeconds(at: replica.proposalTime)
     return details
   }
 

@@ -385,6 +385,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         client.answer(namespaces: answer.map { if case .namespaces(let names) = $0 { names } else { nil } })
         pump()
       }
+    case .backup(let request): carryOut(backup: request)
     case .access(let operation):
       access.carryOut(operation, as: login, from: connection) { [self] answer in
         claimOutcome()

@@ -14,6 +14,8 @@ package enum RESPOperation: Hashable, Sendable {
   case watch([WatchedKey])
   /// Gets the names of all namespaces.
   case namespaces
+  /// SAVE, BGSAVE or LASTSAVE.
+  indirect case backup(Words)
   /// An operation that needs the list of users.
   indirect case access(AccessOperation)
 }
@@ -24,6 +26,7 @@ enum PendingOperation {
   case slots
   case watch
   case namespaces
+  case backup
   /// An operation on behalf of this request, which is then answered or checked again.
   indirect case access(Words)
   indirect case config(ConfigChange)

@@ -24,6 +24,8 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// An empty buffer that has already grown, for the next client with many answers.
   var spareOutput = ByteBuffer()
   var masterName = Topology.defaultMasterName
+  /// The backups as last seen. They stand in while a long command holds the state machine.
+  private(set) var backups: BackupState?
   private var leaders = LeaderMemory()
   private var isWatchingLeader = false
   private var deliveries: OwnDeliveries?
@@ -144,6 +146,8 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
     let lines = channels.monitors.takeEntries().flatMap { $0.line(at: time, from: address) }
     for client in channels.monitors.clients { handlers[client]?.show(commands: lines) }
   }
+
+  func noteBackups(of replica: KeyValueReplica) { backups = replica.latestBackups ?? backups }
 
   // MARK: - The leader
 

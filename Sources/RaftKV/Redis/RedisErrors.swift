@@ -42,7 +42,7 @@ extension Reply {
   static func otherSubcommand(_ request: Words) -> Reply {
     guard let info = CommandTable.command(of: request) else { return .error("ERR syntax error") }
     let part = info.part(for: request)
-    guard part !== info else { return .error(CommandTable.unknownSubcommand(request[1], of: info)) }
+    guard part !== info else { return .error(AbsentCommand.refusal(of: request[1], in: info)) }
     return part.isHelp && request.count == 2
       ? SubcommandHelp.reply(for: info) : wrongArity(ofSubcommand: request)
   }

@@ -7,9 +7,15 @@ struct ReplicationRole {
   var silenceSeconds: UInt64?
 
   /// Whether the node calls itself a master. Without a list of replicas, clients ask this only to learn whether a node
-  /// accepts writes, and every node does.
-  var isMaster: Bool { !topology.mode.hasReplicas || topology.master?.id == topology.ownID }
+  /// accepts writes, and every member does.
+  ///
+  /// Any other node is a replica without a link. Otherwise, a proxy that checks for `role:master` would send clients to a
+  /// node that has lost its volume.
+  var isMaster: Bool {
+    topology.isMember && (!topology.mode.hasReplicas || topology.master?.id == topology.ownID)
+  }
 
+  private var isLinked: Bool { topology.isMember && topology.master != nil }
   private var connected: [Topology.Node] { topology.replicas.filter(\.isReachable) }
   private var master: (host: String, port: UInt16) { topology.master.map { ($0.host, $0.port) } ?? ("?", 0) }
 
@@ -17,7 +23,7 @@ struct ReplicationRole {
   var reply: Reply {
     let offset = Reply.integer(Int64(clamping: topology.offset))
     guard isMaster else {
-      let state = topology.master == nil ? "connect" : "connected"
+      let state = isLinked ? "connected" : "connect"
       return .array([.bulk("slave"), .bulk(master.host), .integer(Int64(master.port)), .bulk(state), offset])
     }
     let replicas = connected.map {
@@ -32,7 +38,7 @@ struct ReplicationRole {
     guard isMaster else {
       return [
         ("role", "slave"), ("master_host", master.host), ("master_port", "\(master.port)"),
-        ("master_link_status", topology.master == nil ? "down" : "up"), ("master_sync_in_progress", "0"),
+        ("master_link_status", isLinked ? "up" : "down"), ("master_sync_in_progress", "0"),
         ("slave_repl_offset", offset), ("slave_read_only", "0"), ("connected_slaves", "0"),
         ("master_last_io_seconds_ago", silenceSeconds?.description ?? "-1"),
         ("master_replid", topology.shardID), ("master_repl_offset", offset),

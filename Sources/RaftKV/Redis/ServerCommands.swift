@@ -65,7 +65,7 @@ struct ServerCommands: Sendable {
 
   /// Returns the settings that programs query at startup, based on the node's options, and the ones that can
   /// be changed.
-  private func allSettings(_ facts: ServerInfo) -> [(String, String)] {
+  func allSettings(_ facts: ServerInfo) -> [(String, String)] {
     let cluster = settings.cluster()
     let mode = cluster.redisMode
     let kind = mode == .mixed ? [] : [("cluster-enabled", mode == .cluster ? "yes" : "no")]
@@ -96,7 +96,10 @@ struct ServerCommands: Sendable {
       }
       .filter { name, value in !now.contains { $0.0 == name && Bytes($0.1.utf8) == value } }
       return settings.set(pairs).map { .error($0) } ?? .ok
-    case ("rewrite", 2): return .error("ERR The server is running without a config file")
+    case ("rewrite", 2):
+      return .error(
+        "ERR The server is running without a config file: settings of the cluster are stored already, and the others last "
+          + "until the node stops")
     default: return .otherSubcommand(request)
     }
   }

@@ -28,6 +28,8 @@ struct Topology: Sendable {
   var mode = RedisMode.mixed
   /// The id of the node that answers.
   var ownID = ""
+  /// Whether that node belongs to a cluster.
+  var isMember = true
   var shardID = ""
   /// The leader; nil if clients should ask another node.
   var master: Node?
@@ -64,6 +66,7 @@ extension Topology {
       nodes.append(node)
       if member.address == leader, master == nil || member.isVoter { master = node }
     }
+    isMember = status.members.contains { $0.id == status.id }
     quorum = status.members.count { $0.isVoter } / 2 + 1
     (epoch, offset) = (status.term.rawValue, status.appliedIndex.rawValue)
   }

@@ -12,8 +12,9 @@ package enum DropReason: String, CaseIterable, Sendable {
   case killed
   case unavailable
   case missedMessages = "missed_messages"
+  case redisReplica = "redis_replica"
 
-  var explanation: String {
+  package var explanation: String {
     switch self {
     case .maxClients: "the node has reached its limit of connections"
     case .maxWatches: "its address has the most watches, and other clients need some"
@@ -27,6 +28,8 @@ package enum DropReason: String, CaseIterable, Sendable {
     case .killed: "another client sent CLIENT KILL"
     case .unavailable: "the node can't serve current data"
     case .missedMessages: "it may have missed messages or invalidations"
+    case .redisReplica:
+      "a Redis can't replicate from a node; send it REPLICAOF NO ONE, and copy the data with raftnode export"
     }
   }
 }

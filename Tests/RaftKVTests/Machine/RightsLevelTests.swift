@@ -49,6 +49,7 @@ struct RightsLevelTests {
     "a rule that 0.5 can't read waits for level 8",
     arguments: [
       "-debug", "-client|pause", "-cluster|meet", "+select|1", "+cluster|help", "+command|getkeysandflags",
+      "+bgsave", "+lastsave", "+save",
     ])
   func newRules(rule: String) throws {
     #expect(KeyValueMachine.level(of: try adding(rule)) == 8)

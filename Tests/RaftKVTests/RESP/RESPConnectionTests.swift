@@ -86,6 +86,7 @@ struct RESPConnectionTests {
       case .namespaces:
         guard case .namespaces(let names) = machine.read(.namespaces) else { return }
         connection.answer(namespaces: .success(names))
+      case .backup: connection.answer(backup: .ok)
       case .access(let step): connection.answer(access: carryOut(step, at: context))
       }
     }

@@ -36,6 +36,8 @@ package enum RuleTarget {
     return CommandTable.commands(named: name) == nil ? max(level, FeatureLevel.ofKeyEffects) : level
   }
 
+  /// The names that version 0.6 accepts in rules without having the command. One stays here after its command is added, so
+  /// that its rules need no higher level.
   private static let absentNames: Set<String> = {
     let groups: [(prefix: String, names: String)] = [
       ("", "save bgsave bgrewriteaof lastsave shutdown failover psync migrate restore-asking swapdb"),
