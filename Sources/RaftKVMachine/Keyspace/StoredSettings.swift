@@ -9,6 +9,8 @@ enum StoredSettings {
   static let commandMemoryKey = StoredTable.settings.prefix + [0xFE]
   static let createdKey = StoredTable.settings.prefix + [0xFD]
   static let grownKey = StoredTable.settings.prefix + [0xFB]
+  /// The key of the record of provision files, which is the only one here that isn't a number.
+  static let provisionKey = StoredTable.settings.prefix + [0xF0]
 
   static func key(of setting: ClusterSetting) -> Bytes { StoredTable.settings.prefix + [setting.rawValue] }
 
@@ -24,6 +26,7 @@ enum StoredSettings {
 
   /// Whether a pair of a snapshot is a known setting within its range.
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
+    if key == provisionKey { return true }
     if [evictionKey, commandMemoryKey, createdKey, grownKey].contains(key) || RenewableKeys.isRecord(key) {
       return value.count == 8
     }

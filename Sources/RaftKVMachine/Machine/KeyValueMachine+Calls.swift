@@ -31,6 +31,8 @@ extension KeyValueMachine {
     case .reserved(.limitMemory(let bytes)) where keyspace.rules.hasBackpressure:
       memory.limitCommands(to: bytes, in: &keyspace.backend)
       return .done
+    case .reserved(.storeProvision(let record)) where keyspace.rules.recordsProvisioning && rights == nil:
+      return store(record)
     case .reserved: return perform(calls, from: 0, watched: watched, [], with: rights)
     case .commands(let first, let marks):
       if marks.contains([.trial, .resumable]), keyspace.rules.hasBackpressure {

@@ -105,6 +105,7 @@ extension KeyValueMachine {
     // Nodes evict by themselves, without a user.
     case .reserved(.victims(let bytesMax)): return .replies([eviction(below: bytesMax)])
     case .reserved(.namespaceVictims): return .replies([namespaceEviction()])
+    case .reserved(.provision) where rights == nil: return .replies([.bulk(provisionRecord.encoded())])
     case .reserved(.reads(let keys)): watched = keys
     default: break
     }

@@ -6,7 +6,7 @@ import RaftStateMachine
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
 /// 5 victims, 7 start, 9 reads, 10 query, 11 limit memory, 12 configure, 13 evict from namespaces, 14 namespace victims,
-/// 15 counted), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
+/// 15 counted, 20 store provision, 21 provision), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
 /// and kind 8 is ``KeyValueCall/transaction(of:)``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
@@ -38,6 +38,11 @@ package enum ReservedCall: Hashable, Sendable {
   case namespaceVictims
   /// Says how often keys were read: their count (4 bytes), and a ``CountedUse`` for each (8 bytes).
   case counted([UInt64])
+  /// Replaces the ``ProvisionRecord``, whose fields follow, if the stored one has its revision. This and the next need feature
+  /// level 10.
+  case storeProvision(ProvisionRecord)
+  /// A query for that record. The reply is its encoding.
+  case provision
 
   /// The reply to a query for victims whose search continues with the next such query.
   package static var undecided: Reply { .integer(1) }
@@ -46,6 +51,7 @@ package enum ReservedCall: Hashable, Sendable {
   private static var queryKind: UInt8 { 10 }
   private static var memoryKind: UInt8 { 11 }
   private static var namespaceKinds: ClosedRange<UInt8> { 12...15 }
+  private static var provisionKinds: ClosedRange<UInt8> { 20...21 }
 
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
@@ -60,6 +66,7 @@ package enum ReservedCall: Hashable, Sendable {
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
     }
     if namespaceKinds.contains(kind) { return FeatureLevel.ofNamespaceSettings }
+    if provisionKinds.contains(kind) { return ProvisionRecord.level }
     let least = kind == startKind ? FeatureLevel.ofFirstSettings : FeatureLevel.ofReservedCalls
     guard kind == 2 || kind == startKind else { return least }
     return switch Self(call) {
@@ -121,6 +128,10 @@ package enum ReservedCall: Hashable, Sendable {
       writer.write(13 as UInt8)
       eviction.victims.encode(into: &writer)
     case .namespaceVictims: writer.write(14 as UInt8)
+    case .storeProvision(let record):
+      writer.write(20 as UInt8)
+      record.encode(into: &writer)
+    case .provision: writer.write(21 as UInt8)
     }
     return writer.bytes
   }
@@ -166,6 +177,8 @@ package enum ReservedCall: Hashable, Sendable {
       return changes.count <= NamespaceChange.countMax ? .configure(changes) : nil
     case 13: return .evictFromNamespaces(NamespaceEviction(victims: try VictimList(from: &reader)))
     case 14: return .namespaceVictims
+    case 20: return .storeProvision(try ProvisionRecord(from: &reader))
+    case 21: return .provision
     default: return nil
     }
   }

@@ -179,6 +179,8 @@ struct Rules: Hashable, Sendable {
   /// Whether namespaces can have settings and a ``NamespaceRecord``, and the cluster LFU policies and more databases. Flushing a
   /// large namespace then leaves its expiries to ticks, and aborts no WATCH in another one.
   var isolatesNamespaces: Bool { level >= 10 }
+  /// Whether a call can store what the nodes' provision files declare. Before, it was an unknown command.
+  var recordsProvisioning: Bool { level >= 10 }
   /// Whether commands touch only the pages that they must. Short members are in a ``BucketTable``, results are built and ranges
   /// removed by whole pages, a long string is apart from its key, and trimming a stream with `~` keeps up. Reads follow the log
   /// in this, as in ``storesTrees``.
