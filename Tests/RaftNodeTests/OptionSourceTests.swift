@@ -124,6 +124,12 @@ struct OptionSourceTests {
     for file in savedForms(of: text) { #expect(try node(file: file) == expected) }
   }
 
+  @Test("a value that is taken for a comment causes a warning")
+  func valueAsComment() throws {
+    let warnings = try startup(file: Bytes("ip = h:1 #own\nmaster-name = #1\nlisten = # none".utf8)).warnings
+    #expect(warnings.count == 1 && warnings[0].contains(".conf:2: master-name is not set"))
+  }
+
   @Test("an error names the line or the variable")
   func errors() throws {
     for (text, part) in [
@@ -134,6 +140,9 @@ struct OptionSourceTests {
       ("ip=h:1\nip=h:2", ".conf:2: ip is already set at"), ("key", ".conf:1: key has no value"),
       ("ip=h:1\n\ntimeout=0", ".conf:3"), ("no-sync=maybe", "it must be true or false"),
       ("[cluster]", ".conf:1: the line is not an option"), ("peers=[a:1", "no closing ]"),
+      ("volume = /none --key a", "more than a directory follows volume"),
+      ("volume = /none ; the disk", "more than a directory follows volume"),
+      ("volume: /none\n- key: a", ".conf:2: '- ' begins an item of a list"),
       ("ip=\"h:1", "no closing quote"), ("{\"ip\":", "not one JSON object"),
     ] {
       let invocation = try startup(file: Bytes(text.utf8)).invocation

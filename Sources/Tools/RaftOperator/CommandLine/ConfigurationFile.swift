@@ -16,6 +16,8 @@ struct ConfigurationFile {
   }
 
   private(set) var entries: [Entry] = []
+  /// Remarks on comments that may have been meant as values.
+  private(set) var warnings: [String] = []
 
   init(at path: String) throws(UsageError) { try self.init(try FileContent.smallFile(at: path), named: path) }
 
@@ -30,9 +32,19 @@ struct ConfigurationFile {
       let line = Self.withoutComment(whole)
       if line.isEmpty || ["---", "[raftnode]"].contains(line) { continue }
       if isListOpen || line.hasPrefix("- "), let last = entries.indices.last {
+        // An option here would become part of the previous value, such as the name of a directory.
+        guard isListOpen || !(line.contains("=") || line.contains(": ")) else {
+          throw UsageError(
+            "\(path):\(number + 1): '- ' begins an item of a list; write an option as NAME = VALUE")
+        }
         entries[last].value = "\(entries[last].value ?? "") \(isListOpen ? line[...] : line.dropFirst(2))"
       } else {
         entries.append(try Self.entry(line, at: "\(path):\(number + 1)"))
+        if let entry = entries.last, entry.value == "", line.hasSuffix("="), Self.hasAttachedComment(whole) {
+          warnings.append(
+            "\(entry.place): \(entry.name) is not set, because # starts a comment; if that is its value, quote it"
+          )
+        }
       }
       let value = entries.last?.value ?? ""
       isListOpen = value.hasPrefix("[") && value.count { $0 == "[" } > value.count { $0 == "]" }
@@ -57,7 +69,27 @@ struct ConfigurationFile {
     if let quote = value.first, "\"'".contains(quote), value.count(where: { $0 == quote }) % 2 == 1 {
       throw UsageError("\(place): the value of \(name) has no closing quote")
     }
+    if name.lowercased().hasSuffix("volume"), hasTrailingText(value) {
+      throw UsageError(
+        "\(place): more than a directory follows \(name); write one option on each line, begin a comment with #, or quote the path"
+      )
+    }
     return Entry(name: String(name), value: TypedText.unquoted(value), place: place)
+  }
+
+  /// Returns whether a path is followed by what looks like another option or a comment. Any text is a valid name for a new
+  /// directory, so a node would otherwise start empty there, and without that option. A directory that exists may hold its data.
+  private static func hasTrailingText(_ path: String) -> Bool {
+    guard TypedText.unquoted(path) == path, access((try? TypedText.path(path)) ?? path, F_OK) != 0 else {
+      return false
+    }
+    return path.split(whereSeparator: \.isWhitespace).dropFirst().contains {
+      $0.contains("=") || $0.hasPrefix("--") || $0.hasPrefix(";") || $0.hasPrefix("//")
+    }
+  }
+
+  private static func hasAttachedComment(_ line: String) -> Bool {
+    line.drop { $0 != "#" }.dropFirst().first?.isWhitespace == false
   }
 
   /// Removes a comment, which begins with `#` at the start of a word and outside of quotes.

@@ -45,7 +45,9 @@ package struct OptionSources {
     given = options(in: arguments)
     try add(options(in: environment))
     if let path = given.first(where: { $0.name == "config" })?.value {
-      try add(try options(in: try ConfigurationFile(at: try TypedText.path(path))))
+      let file = try ConfigurationFile(at: try TypedText.path(path))
+      warnings += file.warnings
+      try add(try options(in: file))
     }
   }
 
