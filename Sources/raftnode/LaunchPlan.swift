@@ -52,6 +52,21 @@ struct NodeSettings: Settings, Hashable {
     set { (replica.stateBytes, volume.writeBufferBytes) = (newValue, newValue) }
   }
 
+  /// The options that `raftnode status` compares between the nodes. None of them is a secret.
+  var sharedOptions: [String] {
+    let options: KeyValuePairs<String, Any> = [
+      "admission": admission.rawValue, "auto-replace": replica.automation.replacesMembers,
+      "elastic": !replica.automation.permanentMembers.isEmpty,
+      "election-timeout": "\(replica.electionMilliseconds)ms",
+      "remove-dead-after": replica.removeAbsentMilliseconds.map { "\($0)ms" } ?? "never",
+      "voters-min": replica.votersMin,
+      "master-name": masterName, "verify": verification.rawValue, "key-bytes-max": clients.keyBytesMax,
+      "value-bytes-max": clients.valueBytesMax, "request-bytes-max": clients.requestBytesMax,
+      "plain-clients": plainClients, "plain-peers": allowsPlainPeers, "browse-keys": showsKeysToAll,
+    ]
+    return options.map { "\($0.key)=\($0.value)" }
+  }
+
   /// The memory beyond the first GiB, which clients and long commands may need.
   private static func spare(of memory: Int) -> Int { max(memory - 1 << 30, 0) }
 

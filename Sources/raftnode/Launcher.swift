@@ -61,6 +61,7 @@ struct Launcher {
         Task { if let restore { await restore.follow(replica) } },
         Task { if isRestored { await FirstRestore.admit(plan.peers, to: replica, staging) } },
         Task { if let provision { await Provisioner(provision, replica, port, logger).follow() } },
+        Task { if provision == nil { await Provisioner.withdrawCopy(from: replica) } },
       ]
       defer { for task in tasks { task.cancel() } }
       let clock = ExpiryClock(of: replica)
@@ -90,7 +91,9 @@ struct Launcher {
   /// Checks the files that the options name, without changing any.
   func checkFiles() throws(UsageError) {
     if let refusal { throw UsageError(refusal) }
-    _ = try settings.provision.map(ProvisionFile.read)
+    for warning in try settings.provision.map(ProvisionFile.read)?.warnings ?? [] {
+      StandardError.write("raftnode: \(warning)")
+    }
     guard let files = settings.security else { return }
     _ = try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
       TransportSecurity($0)
@@ -135,6 +138,7 @@ struct Launcher {
     -> KeyValueReplica
   {
     var options = settings.replica
+    options.sharedOptions = settings.sharedOptions
     if isRestored { options.readinessHolds.append(FirstRestore.hold) }
     if settings.provision != nil { options.readinessHolds.append(Provisioner.hold) }
     return try await Replica.start(

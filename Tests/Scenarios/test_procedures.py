@@ -173,6 +173,27 @@ def test_declaring_users(operator: Operator) -> None:
         operator.follow(2)
     operator.check()
 
+    def copy_files(*names: str) -> None:
+        for node in operator.members[1:]:
+            for name in names:
+                shutil.copy(operator.shell.folder / name, node.folder)
+
+    def logs_in(name: str) -> list[bool]:
+        login = f"REDISCLI_AUTH=$(cat {name}) redis-cli --tls --cacert ca.pem -h 127.0.0.1 --user root"
+        return ["WRONGPASS" not in operator.run(f"{login} -p {node.port} PING") for node in operator.members]
+
+    operator.read("security.md", "Rotating a declared password")
+    operator.follow(1)
+    copy_files("new.password")
+    operator.follow(2)
+    copy_files("cluster.conf")
+    operator.check()
+    assert logs_in("root.password") + logs_in("new.password") == [True] * 6
+    operator.follow(4)
+    copy_files("cluster.conf")
+    eventually("the old password is revoked", lambda: not any(logs_in("root.password")))
+    assert all(logs_in("new.password"))
+
 
 def test_enabling_tls_and_rotating_the_key(operator: Operator) -> None:
     def distribute_key() -> None:

@@ -1,5 +1,6 @@
 """Clusters that get their users, settings, backups and first data from options, without a command."""
 
+import hashlib
 import http.client
 import json
 import os
@@ -247,6 +248,76 @@ def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> Non
             assert problem["do"]
             declare(cluster, SECURE)
             eventually("the problem ends", lambda code=code: code not in problems())
+
+
+def troubles(shell: Shell, node: Node, password: str = "secret") -> list[tuple[str, str]]:
+    """Returns the node and text of each `provision_differs` in `raftnode status`."""
+    command = f"RAFTNODE_PASSWORD={password} raftnode status --json --ip {node.address} --user root || true"
+    found = json.loads(shell.run(command))["troubles"]
+    return [(each["node"], each["what"]) for each in found if each["code"] == "provision_differs"]
+
+
+def test_the_rules_after_a_hash_apply(raftnode: Path) -> None:
+    digest = hashlib.sha256(b"other").hexdigest()
+    user = "user add reports --role write --password-file ../password #nightly\n"
+    rules = f"acl setuser reports on #{digest} resetkeys ~report:* -@all +@read # read-only\n"
+    with Cluster(raftnode, 1, starts=False) as cluster:
+        (node,) = cluster.nodes
+        # This is what version 0.7 has made of the line.
+        declare(cluster, f"{SECURE}{user}acl setuser reports on")
+        start([node])
+        assert call(node, "DEL a", "reports") == b":0\r\n"
+        assert node.stop() == 0
+        declare(cluster, SECURE + user + rules)
+        start([node])
+        for password in ("secret", "other"):
+            assert b"NOPERM" in call(node, "DEL a", "reports", password)
+            assert call(node, "GET report:1", "reports", password) == b"$-1\r\n"
+        assert "changed user reports and the password of reports" in node.log
+        assert digest not in node.log
+
+
+def test_a_stale_password_is_reported_and_a_rollback_works(raftnode: Path) -> None:
+    def accepted() -> list[str]:
+        passwords = ("former", "newer")
+        return [each for node in cluster.nodes for each in passwords if b"PONG" in call(node, "PING", password=each)]
+
+    with Cluster(raftnode, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
+        *updated, stale = cluster.nodes
+        declare(cluster, SECURE.replace("../", ""))
+        for node in cluster.nodes:
+            save(node.folder / "password", "former")
+        start(cluster.nodes)
+        assert stale.stop() == 0
+        for node in updated:
+            save(node.folder / "password", "newer")
+        eventually("both apply it", lambda: all(node.log.count("the cluster matches") == 2 for node in updated))
+        start([stale])
+        assert accepted() == ["newer"] * 3
+        ((address, what),) = troubles(shell, updated[0], "newer")
+        assert address == stale.address
+        assert what.endswith("in the password of root.")
+        assert all(node.address in what for node in updated)
+
+        for node, expected in zip(updated, ["newer", "former"], strict=True):
+            assert node.stop() == 0
+            save(node.folder / "password", "former")
+            start([node])
+            eventually(f"only {expected} works", lambda expected=expected: accepted() == [expected] * 3)
+        eventually("the problem ends", lambda: not troubles(shell, stale, "former"))
+
+
+def test_status_reports_manual_changes_and_different_options(raftnode: Path) -> None:
+    with Cluster(raftnode, 2, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
+        node, other = cluster.nodes
+        declare(cluster, f"{SECURE}config set maxmemory 1gb")
+        other.environment = {"RAFTNODE_MASTER_NAME": "cache"}
+        start(cluster.nodes)
+        output = shell.run(f"RAFTNODE_PASSWORD=secret raftnode status --ip {node.address} --user root || true")
+        assert f"--master-name should be the same on all nodes, but is cache at {other.address}; mymaster at" in output
+        assert call(node, "CONFIG SET maxmemory 2gb") == b"+OK\r\n"
+        ((_, what),) = eventually("status reports the change", lambda: troubles(shell, node), 20)
+        assert what.endswith("differs from the cluster in maxmemory.")
 
 
 @pytest.mark.parametrize(

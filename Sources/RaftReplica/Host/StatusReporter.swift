@@ -41,6 +41,7 @@ final class StatusReporter {
     status.clusterID = context.running == nil ? nil : context.identity.cluster
     status.store = context.identity.store
     status.version = context.options.version
+    status.sharedOptions = context.options.sharedOptions
     status.isSynced = context.identity.store == .durable ? disk.isLogSynced : nil
     status.isEncrypted = context.transport.isProtected
     status.needsLogin = measurements.needsLogin?()

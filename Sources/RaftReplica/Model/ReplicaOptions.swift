@@ -86,6 +86,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   package var defersFounding = false
   /// The program's reasons why the node isn't ready after its start. It ends each with `Replica.releaseReadiness`.
   package var readinessHolds: [String] = []
+  /// The options that `raftnode status` compares between the nodes, each as `name=value`.
+  package var sharedOptions: [String] = []
   /// Whether this node, as leader, lets new nodes join only after ``Replica/permitJoining(at:)``. Must be the
   /// same on all nodes. Default false.
   public var joiningNeedsPermission = false

@@ -79,6 +79,8 @@ public struct NodeStatus: Hashable, Sendable {
   package var needsLogin: Bool?
   /// True if the node was started without peers, and has other members now; nil otherwise.
   package var lacksPeers: Bool?
+  /// The options on which all nodes should agree, each as `name=value`; empty before version 0.8, and for an embedded replica.
+  package var sharedOptions: [String] = []
   /// The problems that the node has found, and that no other field shows.
   package var problems: [Problem] = []
   /// All members sorted by ID, including this node; empty until the cluster is bootstrapped.
@@ -127,6 +129,7 @@ extension NodeStatus: JSONRecord {
     fields.pass("encrypted", ifAny: &isEncrypted)
     fields.pass("needs_login", ifAny: &needsLogin)
     fields.pass("lacks_peers", ifAny: &lacksPeers)
+    fields.pass("shared_options", ifAny: &sharedOptions)
     fields.pass("problems", ifAny: &problems)
     fields.pass("members", &members)
   }

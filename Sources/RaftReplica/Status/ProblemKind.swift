@@ -69,6 +69,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   // The file of --provision
   case provisionInvalid = "provision_invalid"
   case provisionPending = "provision_pending"
+  case provisionDiffers = "provision_differs"
 
   // Backups
   case backupFailed = "backup_failed"

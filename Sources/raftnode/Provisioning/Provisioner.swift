@@ -8,19 +8,20 @@ import RaftProcess
 import RaftServer
 import RaftTransport
 
-/// Makes the cluster match the file of `--provision`, at startup and whenever the file changes.
-///
-/// It doesn't undo later changes by others. Otherwise, while a new file reaches one node after the other, they would
-/// overwrite each other's values.
+/// Follows the file of `--provision`, has a ``ProvisionReconciler`` apply it, and reports what goes wrong.
 actor Provisioner {
   static let hold = "the node has not applied the file of --provision yet"
+  /// The seconds for which a difference goes unreported, because a new file reaches one node after the other.
+  private static let graceSeconds = 3
 
   private var file: ProvisionFile
+  private let reconciler: ProvisionReconciler
   private let replica: KeyValueReplica
   private let port: ClientPort
   private let logger: Logger
-  /// The cluster that has got the file. In-memory nodes can bootstrap another one while this process runs.
-  private var appliedTo: ClusterID?
+  /// Whether the cluster is open by a newer file, so that this node admits anonymous clients against its own.
+  private var admitsAnonymous = false
+  private var differingSeconds = 0
   /// Whether logins no longer have to satisfy the file too.
   private var acceptsStoredUsers = false
   /// The reason for each kind of problem, as it was last logged.
@@ -28,6 +29,7 @@ actor Provisioner {
 
   init(_ file: ProvisionFile, _ replica: KeyValueReplica, _ port: ClientPort, _ logger: Logger) {
     self.file = file
+    reconciler = ProvisionReconciler(file, replica)
     self.replica = replica
     self.port = port
     self.logger = logger
@@ -35,6 +37,7 @@ actor Provisioner {
 
   /// Runs until the task is cancelled.
   func follow() async {
+    logWarnings()
     while !Task.isCancelled {
       do {
         try await reload()
@@ -52,7 +55,7 @@ actor Provisioner {
         if error.reason == .deadline { continue }
       }
       do {
-        try await applyIfDue()
+        try await reconcile()
         await clear(.provisionPending)
       } catch let error as ReplicaError where error.reason == .stopping {
         // The next start applies the file.
@@ -91,32 +94,30 @@ actor Provisioner {
     replica.raise(Problem(kind, at: address, ""), for: 0)
   }
 
+  private func logWarnings() { for warning in file.warnings { logger.warning("--provision: \(warning)") } }
+
   private func reload() async throws {
     let changed = try await BlockingWork.run { [file] in
       file.isOutdated ? try ProvisionFile.read(file.path) : nil
     }
     guard let changed else { return }
+    // A file that is being written may end within a password, or before the rules that restrict a user.
+    try await Task.sleep(for: .milliseconds(200))
+    guard try await BlockingWork.run({ !changed.isOutdated }) else { return }
     file = changed
-    appliedTo = nil
+    admitsAnonymous = false
+    logWarnings()
+    await reconciler.replaceFile(with: changed)
     replica.loop.async { [port, acceptsStoredUsers] in
       port.expectsUsers = changed.restrictsDefault
       if !acceptsStoredUsers { port.pendingUsers = changed.users }
     }
   }
 
-  private func applyIfDue() async throws {
-    let cluster = await replica.status().clusterID
-    if appliedTo != nil, cluster == appliedTo {
-      // The node admits no client while the cluster is open against its file, so that change is undone.
-      guard file.restrictsDefault, (try? await users(.stale))?.isOpen == true else { return }
-    }
+  private func reconcile() async throws {
+    let outcome: ProvisionReconciler.Outcome?
     do {
-      while try await !applyUsers() {}
-      acceptStoredUsers()
-      try await applySettings()
-      for change in file.backups?.changes(in: try await replica.backups()) ?? [] {
-        try await propose(.backup(change))
-      }
+      outcome = try await reconciler.run(afterUsers: { await self.acceptStoredUsers() })
     } catch let error as ReplicaError where error.reason == .notSupportedYet {
       // The feature level rises only after a rolling upgrade, which waits for this node. Meanwhile, the stored credentials
       // must work. Otherwise, the upgrade would lock each changed user out of all nodes.
@@ -124,62 +125,67 @@ actor Provisioner {
       replica.releaseReadiness(from: Self.hold)
       throw error
     }
-    appliedTo = cluster
-    replica.releaseReadiness(from: Self.hold)
-    logger.info("the cluster matches \(file.path)")
-    // A misspelled `user remove default` is valid, and removes nobody.
-    if !file.users.isEmpty, (try? await users(.stale))?.isOpen == true {
-      logger.warning(
-        "--provision: anonymous clients still have all permissions; to require a login, declare 'user remove default'"
-      )
+    guard let outcome else { return }
+    if admitsAnonymous != (outcome.isHeld && outcome.isOpen) {
+      admitsAnonymous.toggle()
+      replica.loop.async { [port, expects = file.restrictsDefault && !admitsAnonymous] in
+        port.expectsUsers = expects
+      }
     }
+    await report(outcome)
+    // A rollback restarts one node after the other, and takes effect at the last. So a node with an older copy must serve too.
+    acceptStoredUsers()
+    replica.releaseReadiness(from: Self.hold)
+  }
+
+  private func report(_ outcome: ProvisionReconciler.Outcome) async {
+    if let changed = outcome.changed {
+      if !changed.isEmpty { logger.notice("--provision: changed \(ProvisionSubject.text(of: changed))") }
+      logger.info("the cluster matches \(file.path)")
+      // A misspelled `user remove default` is valid, and removes nobody.
+      if !file.users.isEmpty, outcome.isOpen {
+        logger.warning(
+          "--provision: anonymous clients still have all permissions; to require a login, declare 'user remove default'"
+        )
+      }
+    }
+    guard !outcome.differing.isEmpty else {
+      differingSeconds = 0
+      return await clear(.provisionDiffers)
+    }
+    differingSeconds += 1
+    guard outcome.isHeld || differingSeconds > Self.graceSeconds else { return }
+    let other = outcome.otherNodes.isEmpty ? "the cluster" : "the copy at \(Prose.list(outcome.otherNodes))"
+    await report(
+      .provisionDiffers,
+      "its copy \(outcome.isHeld ? "is not applied, because it may be stale. It " : "")differs from \(other) in "
+        + ProvisionSubject.text(of: outcome.differing),
+      advice: Self.advice(on: outcome))
+  }
+
+  private static func advice(on outcome: ProvisionReconciler.Outcome) -> String {
+    guard outcome.otherNodes.isEmpty else {
+      return
+        "Give all nodes the same file and password files. A return to an earlier value takes effect once all members have it; "
+        + "if one of them is down, make that change with a command."
+    }
+    return outcome.isHeld
+      ? "A former member had a newer copy. Put its values into the files of all nodes, or undo them with a command."
+      : "A command or another node has changed the cluster. Put that change into the files of all nodes, or undo it. "
+        + "Otherwise, this node overwrites it when it restarts or its file changes."
   }
 
   private func acceptStoredUsers() {
+    guard !acceptsStoredUsers else { return }
     acceptsStoredUsers = true
     replica.loop.async { [port] in port.pendingUsers = [] }
   }
 
-  private func users(_ consistency: ReadConsistency) async throws(ReplicaError) -> UserTable {
-    guard case .users(let users) = try await replica.read(.users, consistency) else {
-      throw .unknown(.unreadable)
+  /// Tells the cluster that this node has no file. Otherwise, the copy that it once had would block every rollback.
+  static func withdrawCopy(from replica: KeyValueReplica) async {
+    while !Task.isCancelled {
+      if (try? await replica.ready()) != nil, (try? await replica.withdrawProvisionCopy()) == true { return }
+      try? await Task.sleep(for: .seconds(1))
     }
-    return users
-  }
-
-  /// Changes all users in one entry. Returns false if another node has changed one of them first.
-  private func applyUsers() async throws -> Bool {
-    let current = try await users(.linearizable)
-    let changes = try await BlockingWork.run { [file] in
-      try file.users.compactMap { try $0.change(in: current) }
-    }
-    if !changes.isEmpty, case .changed = try await propose(.users(changes)) { return false }
-    return true
-  }
-
-  private func applySettings() async throws {
-    guard case .figures(let figures) = try await replica.read(.figures, .linearizable) else {
-      throw ReplicaError.unknown(.unreadable)
-    }
-    let changes = file.settings.filter {
-      !figures.settings.isSet($0.setting) || figures.settings[$0.setting] != $0.number
-    }
-    let own = file.namespaceSettings.filter {
-      figures.record(of: $0.namespace)?.settings[$0.setting] != $0.number
-    }
-    // Protections begin before the cluster's settings change, and end after that. Otherwise, keys could be evicted in between.
-    let (added, removed) = (own.filter { $0.number != nil }, own.filter { $0.number == nil })
-    if !added.isEmpty { try await propose(.configure(changes.isEmpty ? own : added)) }
-    if !changes.isEmpty { try await propose(.set(changes)) }
-    if !removed.isEmpty, added.isEmpty || !changes.isEmpty { try await propose(.configure(removed)) }
-  }
-
-  @discardableResult
-  private func propose(_ command: KeyValueCommand) async throws -> KeyValueOutcome {
-    let outcome = try await replica.propose(.by(.keyHolder, command))
-    if case .replies(let replies) = outcome, case .error(let text)? = replies.first {
-      throw CommandError(text)
-    }
-    return outcome
   }
 }

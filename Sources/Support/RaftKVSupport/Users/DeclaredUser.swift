@@ -1,13 +1,17 @@
 import RaftCore
 import RaftDigest
 import RaftKVMachine
+import RaftText
 
 /// A user as an operator wants it to be, whatever it is now.
 package struct DeclaredUser: Sendable {
   package let name: Bytes
-  /// The user without its password; nil if it must not exist.
+  /// The user, with only those passwords that were given as salted hashes; nil if it must not exist.
   private var user: User?
-  private var passwordDigest: Bytes?
+  /// The SHA-256 digests of the passwords from files, which no rule removes.
+  private var fileDigests: [Bytes] = []
+  /// Those from rules.
+  private var ruleDigests: [Bytes] = []
 
   /// Declares that a user doesn't exist. `default` is switched off instead.
   package init(removing name: String) {
@@ -18,32 +22,77 @@ package struct DeclaredUser: Sendable {
   }
 
   /// Declares a user that is on, and has no permissions yet.
-  package init(_ name: String, password: String?) throws(CommandError) {
+  package init(_ name: String, passwords: [String]) throws(CommandError) {
     self.name = Bytes(name.utf8)
     guard User.isName(self.name) else {
       throw CommandError("a user's name must have 1 to 256 bytes, and no spaces")
     }
     user = User(name: self.name)
-    passwordDigest = password.map { SHA256Digest.of(Bytes($0.utf8)) }
+    fileDigests = passwords.map { SHA256Digest.of(Bytes($0.utf8)) }
     try add(["reset", "on"])
+  }
+
+  /// Returns whether a rule is `#` and the SHA-256 digest of a password, or a salted hash from `ACL LIST`.
+  package static func isHash(_ rule: String) -> Bool {
+    rule.hasPrefix("#") && [65, 97].contains(rule.utf8.count) && rule.dropFirst().allSatisfy(\.isHexDigit)
+  }
+
+  /// Returns whether a word is a valid rule without a password.
+  package static func isRule(_ word: String) -> Bool {
+    var user = User(name: [])
+    guard let first = word.first, !"><#!".contains(first) else { return false }
+    return (try? user.apply([Bytes(word.utf8)])) != nil
   }
 
   /// Adds rules of `ACL SETUSER`.
   package mutating func add(_ rules: [String]) throws(CommandError) {
     guard user != nil else { throw CommandError("a removed user takes no rules") }
     // The message must not repeat the password.
-    guard !rules.contains(where: { $0.first.map { "><#!".contains($0) } == true }) else {
-      throw CommandError("rules take no password; use --password-file of user add")
+    guard !rules.contains(where: { $0.first.map { "><#!".contains($0) } == true && !Self.isHash($0) }) else {
+      throw CommandError(
+        "rules take no password, except as # and the 64 digits of its SHA-256 digest; use --password-file of user add"
+      )
     }
-    try user?.apply(rules.map { Bytes($0.utf8) })
-    if passwordDigest != nil { user?.flags.remove(.noPassword) }
+    for rule in rules.map({ Self.isHash($0) ? $0.lowercased() : $0 }) {
+      if Self.isHash(rule), rule.utf8.count == 65,
+        let digest = Bytes(hexadecimal: Bytes(rule.utf8).dropFirst())
+      {
+        ruleDigests.append(digest)
+        continue
+      }
+      if ["reset", "resetpass", "nopass"].contains(rule.lowercased()) { ruleDigests = [] }
+      try user?.apply([Bytes(rule.utf8)])
+    }
+    if !digests.isEmpty { user?.flags.remove(.noPassword) }
+    guard digests.count + (user?.passwords.count ?? 0) <= User.passwordsMax else {
+      throw CommandError(RuleError.tooManyPasswords.text)
+    }
+  }
+
+  /// The SHA-256 digests of all passwords, in an order that doesn't depend on the file's.
+  private var digests: [Bytes] { Set(fileDigests + ruleDigests).sorted { $0.lexicographicallyPrecedes($1) } }
+
+  package var isOn: Bool { user?.isOn == true }
+  package var hasPasswordFile: Bool { !fileDigests.isEmpty }
+  package var hasPassword: Bool { !digests.isEmpty || user?.passwords.isEmpty == false }
+
+  /// The flags and rules as bytes; empty if the user must not exist.
+  package var rulesContent: Bytes {
+    var rules = user
+    rules?.passwords = []
+    return rules?.encoded() ?? []
+  }
+
+  /// The passwords as bytes, and whether those contain a digest that is quick to crack.
+  package var passwordsContent: (bytes: Bytes, isSecret: Bool) {
+    (Bytes((digests + (user?.passwords ?? []).map(\.bytes)).joined()), !digests.isEmpty)
   }
 
   /// Whether this is `default`, and anonymous clients don't have all permissions.
   package var restrictsDefault: Bool { user.map { !UserTable(only: $0).isOpen } ?? false }
 
   package var isAdministrator: Bool {
-    guard let user, user.isOn, passwordDigest != nil else { return false }
+    guard let user, user.isOn, hasPassword else { return false }
     return UserTable(only: user)[name]?.rights.isAdministrator == true
   }
 
@@ -58,22 +107,29 @@ package struct DeclaredUser: Sendable {
 
   /// Returns whether a login that a stored user accepts would be the same after the declared change.
   package func accepts(_ password: Bytes, for current: User) -> Bool {
-    hasSameRules(as: current) && (current.hasNoPassword || passwordDigest == SHA256Digest.of(password))
+    guard hasSameRules(as: current) else { return false }
+    return current.hasNoPassword || digests.contains(SHA256Digest.of(password))
+      || current.passwords.allSatisfy { user?.passwords.contains($0) == true }
   }
 
-  /// Returns the change that the users need; nil if they need none. Each hash of the password takes a tenth of a second.
+  /// Returns the change that the users need; nil if they need none. Each hash of a password takes a tenth of a second.
   package func change(in users: UserTable) throws(CommandError) -> UserChange? {
     let current = users[name]?.user
     var wanted = user
     wanted?.generation = current?.generation ?? 0
     wanted?.firstValidGeneration = current?.firstValidGeneration ?? 0
-    if let passwordDigest {
-      // An unchanged password keeps its salt. Otherwise, every restart of a node would change the user.
-      let hash =
-        current?.password(sha256: passwordDigest)
-        ?? PasswordHash(sha256: passwordDigest, salt: Digests.random(PasswordHash.saltBytes))
-      guard let hash else { throw CommandError(RuleError.noMemory.text) }
-      wanted?.passwords = [hash]
+    // An unchanged password keeps its salt. Otherwise, every restart of a node would change the user.
+    let known = digests.map { current?.password(sha256: $0) }
+    // A login takes one hash for each salt.
+    let salt = known.compactMap { $0?.salt }.first ?? Digests.random(PasswordHash.saltBytes)
+    for (digest, stored) in zip(digests, known) {
+      guard let hash = stored ?? PasswordHash(sha256: digest, salt: salt) else {
+        throw CommandError(RuleError.noMemory.text)
+      }
+      if wanted?.passwords.contains(hash) == false { wanted?.passwords.append(hash) }
+    }
+    if let current, Set(current.passwords) == Set(wanted?.passwords ?? []) {
+      wanted?.passwords = current.passwords
     }
     return wanted == current ? nil : UserChange(name: name, expected: current?.generation ?? 0, user: wanted)
   }

@@ -423,6 +423,7 @@ extension ClusterReport {
       notes.append("A membership change is in progress, in entry \(change).")
     }
     notes += notesOfPeers + notesOfPriorities + notesOfReach
+    notes += notesOfOptions
     return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel
   }
 }

@@ -18,7 +18,7 @@ package struct ProvisionFile: Sendable {
 
   private struct UserLine: ParsableArguments {
     @OptionGroup var account: UserCommand.Account
-    @Option(transform: TypedText.path) var passwordFile: String
+    @Option(transform: TypedText.path) var passwordFile: [String]
   }
 
   private struct ConfigLine: ParsableArguments {
@@ -33,6 +33,9 @@ package struct ProvisionFile: Sendable {
   package private(set) var backups: Backups?
   /// Whether anonymous clients lack any permission.
   package private(set) var restrictsDefault = false
+  /// The parts of the file that may not do what their author meant, each with its line.
+  package private(set) var warnings: [String] = []
+  private var removesDefault = false
   private var limitedNamespaces: Set<Bytes> = []
   /// This file and those of the passwords, as they were read.
   private var sources: [(path: String, bytes: Bytes)] = []
@@ -45,14 +48,17 @@ package struct ProvisionFile: Sendable {
     let lines = TextFile.lines(of: try file.load(path))
     // Rules come last, so that they may stand before their user.
     for takesRules in [false, true] {
-      for (index, line) in lines.enumerated() {
+      for (index, text) in lines.enumerated() {
+        let (origin, warningCount) = ("\(path), line \(index + 1)", file.warnings.count)
         do {
-          let words = try words(in: line)
-          if let first = words.first, (first.lowercased() == "acl") == takesRules { try file.declare(words) }
+          let line = try ProvisionLine(text)
+          guard !line.words.isEmpty, line.hasRules == takesRules else { continue }
+          try file.declare(line.words)
+          if let warning = line.warning { file.warnings.append(warning) }
         } catch {
-          let reason = (error as? CommandError)?.text ?? UserLine.message(for: error)
-          throw UsageError("\(path), line \(index + 1): \(reason)")
+          throw UsageError("\(origin): \((error as? CommandError)?.text ?? UserLine.message(for: error))")
         }
+        file.warnings[warningCount...] = file.warnings[warningCount...].map { "\(origin): \($0)" }[...]
       }
     }
     file.restrictsDefault = file.users.contains(where: \.restrictsDefault)
@@ -73,35 +79,13 @@ package struct ProvisionFile: Sendable {
     return bytes
   }
 
-  /// Splits a line at white space outside of quotes, up to its comment.
-  private static func words(in line: Substring) throws(UsageError) -> [String] {
-    var words: [String] = []
-    var word: String?
-    var quote: Character?
-    for character in line {
-      if character == quote {
-        quote = nil
-      } else if quote == nil, character.isWhitespace {
-        if let ended = word.take() { words.append(ended) }
-      } else if quote == nil, character == "\"" || character == "'" {
-        quote = character
-        word = word ?? ""
-      } else if word == nil, character == "#" {
-        break
-      } else {
-        word = (word.take() ?? "") + String(character)
-      }
-    }
-    guard quote == nil else { throw UsageError("a quote is not closed") }
-    if let word { words.append(word) }
-    return words.first == "raftnode" ? Array(words.dropFirst()) : words
-  }
-
   private mutating func declare(_ words: [String]) throws {
     let arguments = Array(words.dropFirst(2))
     switch (words.prefix(2).joined(separator: " ").lowercased(), arguments.count) {
     case ("user add", _): try add(try UserLine.parse(arguments))
-    case ("user remove", 1): try add(DeclaredUser(removing: arguments[0]))
+    case ("user remove", 1):
+      try add(DeclaredUser(removing: arguments[0]))
+      if arguments[0] == "default" { removesDefault = true }
     case ("acl setuser", 1...): try add(rules: Array(arguments.dropFirst()), to: arguments[0])
     // A negative value would look like an option.
     case ("config set", 2): try add(setting: try ConfigLine.parse(["--"] + arguments))
@@ -126,6 +110,11 @@ package struct ProvisionFile: Sendable {
       throw UsageError("expected config set NAME VALUE, and optionally --namespace NAME")
     }
     let change = try line.scope.change(of: line.words[0], to: line.words[1])
+    if change.setting == .dataLimit, (1..<1 << 20).contains(change.number),
+      line.words[1].allSatisfy(\.isNumber)
+    {
+      warnings.append("maxmemory is only \(change.number) bytes; if you meant more, add a unit, as in 256mb")
+    }
     if let name = line.scope.name {
       return try add(NamespaceChange(change.setting, of: Bytes(name.utf8), to: change.number))
     }
@@ -161,11 +150,18 @@ package struct ProvisionFile: Sendable {
   }
 
   private mutating func add(_ line: UserLine) throws {
-    let password = Password.firstLine(of: try load(line.passwordFile))
-    guard !password.isEmpty else {
-      throw UsageError("the first line of \(line.passwordFile) has no password")
+    var passwords: [String] = []
+    for path in line.passwordFile {
+      let bytes = try load(path)
+      let password = Password.firstLine(of: bytes)
+      guard !password.isEmpty else { throw UsageError("the first line of \(path) has no password") }
+      if TextFile.lines(of: bytes).dropFirst().contains(where: { !TextFile.trimmed($0).isEmpty }) {
+        warnings.append(
+          "only the first line of \(path) is a password; for a second password, repeat --password-file")
+      }
+      passwords.append(password)
     }
-    var user = try DeclaredUser(line.account.name, password: password)
+    var user = try DeclaredUser(line.account.name, passwords: passwords)
     try user.add(line.account.rules)
     try add(user)
   }
@@ -181,9 +177,21 @@ package struct ProvisionFile: Sendable {
     let index = users.firstIndex { $0.name == Bytes(name.utf8) } ?? users.count
     if index == users.count {
       guard name == "default" else { throw UsageError("the user also needs a line with user add") }
-      users.append(try DeclaredUser(name, password: nil))
+      users.append(try DeclaredUser(name, passwords: []))
     }
     try users[index].add(rules)
+    if users[index].hasPasswordFile,
+      let rule = rules.first(where: { ["nopass", "resetpass"].contains($0.lowercased()) })
+    {
+      warnings.append("\(rule) doesn't remove the password of --password-file")
+    }
+    if name == "default", removesDefault, users[index].isOn,
+      rules.contains(where: { $0.lowercased() == "on" })
+    {
+      warnings.append(
+        "'on' undoes 'user remove default', and the other rules add to full permissions; remove one of the lines"
+      )
+    }
   }
 
   private mutating func add(_ line: BackupCommand.Timetable) throws {

@@ -1,0 +1,127 @@
+import Foundation
+import RaftCore
+import RaftKV
+import RaftKVMachine
+import RaftServer
+import Synchronization
+
+@testable import RaftOperator
+@testable import raftnode
+
+/// Reads a provision file. In its text, `@secret` stands for the path of a file with that content.
+func provisionFile(_ text: String) throws -> ProvisionFile {
+  let directory = FileManager.default.temporaryDirectory.appending(path: "raftnode-\(UUID().uuidString)")
+  try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
+  defer { try? FileManager.default.removeItem(at: directory) }
+  var text = text
+  for (number, part) in text.components(separatedBy: "--password-file @").dropFirst().enumerated() {
+    let (content, url) = (part.prefix { !$0.isWhitespace }, directory.appending(path: "\(number)"))
+    try Data(content.replacing("|", with: "\n").utf8).write(to: url)
+    text = text.replacing(
+      "--password-file @\(content)", with: "--password-file \(url.path)", maxReplacements: 1)
+  }
+  try Data(text.utf8).write(to: directory.appending(path: "file"))
+  return try ProvisionFile.read(directory.appending(path: "file").path)
+}
+
+/// The real state machine and reconcilers of a cluster, without a log or a network.
+final class ProvisionBench {
+  fileprivate struct State {
+    var machine = KeyValueMachine()
+    var revision: UInt64 = 0
+    var members: [String] = []
+    var level = FeatureLevel.highest
+    var cluster = "c1"
+  }
+
+  fileprivate final class Shared: Sendable { let state = Mutex(State()) }
+
+  private struct Node: ProvisionedCluster {
+    let address: String
+    let shared: Shared
+    var level: UInt8?
+
+    func provisionedNode() -> ProvisionedNode {
+      shared.state.withLock {
+        ProvisionedNode(address: address, cluster: $0.cluster, members: $0.members, level: level ?? $0.level)
+      }
+    }
+
+    func answer(_ query: KeyValueQuery, _ consistency: ReadConsistency) -> KeyValueAnswer {
+      shared.state.withLock { $0.machine.read(query) }
+    }
+
+    func outcome(of command: KeyValueCommand) throws -> KeyValueOutcome {
+      let decoded = try KeyValueCommand(decoding: command.encoded())
+      return shared.state.withLock {
+        $0.revision += 1
+        return $0.machine.apply(
+          decoded, at: ApplyContext(revision: $0.revision, time: 1_000, level: $0.level))
+      }
+    }
+  }
+
+  private let shared = Shared()
+  private var reconcilers: [String: ProvisionReconciler] = [:]
+  /// What each node with a file has found last.
+  private(set) var outcomes: [String: ProvisionReconciler.Outcome] = [:]
+
+  var revision: UInt64 { shared.state.withLock { $0.revision } }
+  var level: UInt8 {
+    get { shared.state.withLock { $0.level } }
+    set { shared.state.withLock { $0.level = newValue } }
+  }
+
+  func read(_ query: KeyValueQuery) -> KeyValueAnswer { shared.state.withLock { $0.machine.read(query) } }
+
+  func user(_ name: String) -> User? {
+    if case .users(let users) = read(.users) { users[Bytes(name.utf8)]?.user } else { nil }
+  }
+
+  /// Starts a node, as a new member if it is none. It has no `--provision` if the text is nil.
+  func start(_ address: String, _ text: String?) async throws {
+    shared.state.withLock { if !$0.members.contains(address) { $0.members.append(address) } }
+    let node = Node(address: address, shared: shared)
+    reconcilers[address] = try text.map { ProvisionReconciler(try provisionFile($0), node) }
+    outcomes[address] = try await reconcilers[address]?.run()
+    if text == nil { _ = try await node.withdrawProvisionCopy() }
+    try await settle()
+  }
+
+  func edit(_ address: String, _ text: String) async throws {
+    await reconcilers[address]?.replaceFile(with: try provisionFile(text))
+    outcomes[address] = try await reconcilers[address]?.run()
+    try await settle()
+  }
+
+  func remove(_ address: String) async throws {
+    shared.state.withLock { $0.members.removeAll { $0 == address } }
+    (reconcilers[address], outcomes[address]) = (nil, nil)
+    try await settle()
+  }
+
+  /// Stops all nodes, and gives the data to a new cluster with the same addresses.
+  func restore() {
+    shared.state.withLock { $0.cluster += "1" }
+    (reconcilers, outcomes) = ([:], [:])
+  }
+
+  /// Makes changes as commands do, which leave no trace in the history.
+  func command(_ text: String) async throws {
+    _ = try await ProvisionReconciler(try provisionFile(text), Node(address: "", shared: shared, level: 9))
+      .run()
+    try await settle()
+  }
+
+  /// Lets each node run, up to a few times, until none has anything to write.
+  func settle() async throws {
+    for _ in 0..<4 {
+      let before = revision
+      for (address, reconciler) in reconcilers.sorted(by: { $0.key < $1.key }) {
+        outcomes[address] = try await reconciler.run()
+      }
+      if revision == before { return }
+    }
+    throw Refusal(line: "the nodes keep overwriting each other")
+  }
+}

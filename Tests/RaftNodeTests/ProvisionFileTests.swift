@@ -1,0 +1,79 @@
+import RaftCore
+import RaftKVMachine
+import Testing
+
+@testable import RaftOperator
+@testable import raftnode
+
+@Suite("A provision file works as written, is refused, or warns")
+struct ProvisionFileTests {
+  private static let user = "user add app --role write --password-file @secret"
+  private static let hash = String(repeating: "a1", count: 32)
+
+  private func rules(_ text: String) throws -> Bytes? {
+    try provisionFile(text).contents[.user(Bytes("app".utf8))]?.bytes
+  }
+
+  @Test("the rules after a hash count", arguments: [hash, hash.uppercased(), hash + hash.prefix(32)])
+  func hashes(_ hash: String) async throws {
+    let bench = ProvisionBench()
+    try await bench.start(
+      "a", "\(Self.user)\nacl setuser app on #\(hash) resetkeys ~report:* -@all +@read # why")
+    let user = try #require(bench.user("app"))
+    #expect(user.commands == ["-@all", "+@read"] && user.keys.map(\.pattern) == [Bytes("report:*".utf8)])
+    #expect(user.passwords.count == 2)
+    #expect(bench.outcomes["a"]?.differing == [])
+  }
+
+  @Test(
+    "a comment stays one",
+    arguments: [
+      "# why", "#why", "#", "#see ticket 7", "#1234", "## it's on", "#+set", "# \(hash)",
+      "#\(hash.prefix(40))",
+      "#deadbeef is the commit", "#turned on", "#$5 a month",
+    ])
+  func comments(_ comment: String) throws {
+    let text = "\(Self.user) \(comment)\n#\(Self.hash) +@all\nacl setuser app +keys \(comment)"
+    #expect(try rules(text) == rules("\(Self.user)\nacl setuser app +keys"))
+    #expect(try provisionFile(text).warnings == [])
+  }
+
+  @Test(
+    "a line that can't work as written is refused",
+    arguments: [
+      ("\nacl setuser app #\(hash.dropLast()) -@all", "64 hexadecimal digits"),
+      ("\nacl setuser app #\(hash)0", "64 hexadecimal digits"),
+      ("\nacl setuser app #\(hash),", "64 hexadecimal digits"),
+      ("\nacl setuser app #\(hash.prefix(32)) resetkeys", "64 hexadecimal digits"),
+      ("\nacl setuser app #abc123 -@all", "64 hexadecimal digits"),
+      ("\nacl setuser app #<sha256> -@all", "64 hexadecimal digits"),
+      ("\nacl setuser app #${HASH} '-@all' # why", "64 hexadecimal digits"),
+      (" #\(hash) -@all", "in a line with acl setuser"),
+      ("\nacl setuser app '#a1a1'", "rules take no password"),
+      (" --role read", "--role is given twice"), (" -n a --namespace=b", "--namespace is given twice"),
+      ("\nconfig set maxmemory 1gb -n=a -n=b", "--namespace is given twice"),
+      ("\nbackup schedule file:///a --keep 5 --keep 50", "--keep is given twice"),
+      ("\nacl setuser app" + (0..<8).map { " #\(hash.dropLast())\($0)" }.joined(), "at most 8 passwords"),
+    ])
+  func refused(_ text: String, _ reason: String) {
+    let error = #expect(throws: (any Error).self) { try provisionFile(Self.user + text) }
+    #expect("\(error as Any)".contains(reason) && !"\(error as Any)".contains("a1a1"))
+  }
+
+  @Test(
+    "a part that may not be meant so causes a warning",
+    arguments: [
+      ("acl setuser app on # resetkeys -@all", "the rules after # are a comment"),
+      ("acl setuser app +keys #was +@all", "the rules after # are a comment"),
+      ("acl setuser app # \(hash) -@all", "the rules after # are a comment"),
+      ("acl setuser app nopass", "nopass doesn't remove"),
+      ("acl setuser app resetpass", "resetpass doesn't remove"),
+      ("user add two --role read --password-file @old|new", "only the first line"),
+      ("config set maxmemory 256", "maxmemory is only 256 bytes"),
+      ("acl setuser default on +@read\nuser remove default", "'on' undoes"),
+    ])
+  func warnings(_ text: String, _ warning: String) throws {
+    let warnings = try provisionFile("\(Self.user)\n\(text)").warnings
+    #expect(warnings.count == 1 && warnings[0].contains("line 2: \(warning)"), "\(warnings)")
+  }
+}
