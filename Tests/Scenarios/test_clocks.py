@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from harness.calendars import Calendar
 from harness.cluster import Cluster, Node, eventually
+from harness.place import Place
 
 DAY = 86_400
 
@@ -175,3 +176,43 @@ def test_status_warns_before_a_certificate_ends(raftnode: Path, key: Path, days:
         calendar.set(day * DAY)
         with Cluster(raftnode, 1, arguments=arguments, environment=calendar.environment) as cluster:
             await_status(cluster.nodes[0], text)
+
+
+@pytest.mark.parametrize("error", [-7_200, 7_200])
+@pytest.mark.parametrize("way", ["--undo", "--before", "backup"])
+def test_imported_keys_keep_their_lifetimes_across_a_correction(
+    raftnode: Path, tmp_path: Path, error: int, way: str
+) -> None:
+    calendar = Calendar(tmp_path, error)
+    with Cluster(raftnode, 1, environment=calendar.environment) as cluster:
+        node, place = cluster.nodes[0], Place(cluster)
+        with node.redis() as client, node.json() as other:
+
+            def send(lines: str) -> list[bytes]:
+                return [client.insist(*line.split()).raw for line in lines.split(";")]
+
+            send("SET key wanted EX 600; HSET hash field wanted; HEXPIRE hash 600 FIELDS 1 field")
+            send("XADD stream 1-1 a b; XGROUP CREATE stream group 0; XREADGROUP GROUP group reader STREAMS stream >")
+            dates = "PEXPIRETIME key; HPEXPIRETIME hash FIELDS 1 field"
+            before = send(dates)
+            place.schedule("--log-lag", "1s")
+            (backup,) = place.folder.glob("*/*.snapshot")
+            other.insist({"type": "put", "key": "key", "value": "accident"})
+            revision = other.insist({"type": "get", "key": "key", "version": True})["data"]["version"]
+            send("HSET hash field accident; XADD stream 2-1 a b")
+            calendar.set(0)
+            await_status(node, "raftnode clock correct")
+            place.run("clock", "correct")
+            words = {
+                "--undo": [place.address, "--undo", f"{revision}-latest", "--strict"],
+                "--before": [place.address, "--before", revision],
+                "backup": [backup.as_uri()],
+            }
+            if way != "--undo":
+                eventually("there is a second backup", lambda: len(list(place.folder.glob("*/*.snapshot"))) == 2)
+            place.run("import", *words[way])
+            assert send("GET key; HGET hash field; XLEN stream") == [b"$6\r\nwanted\r\n"] * 2 + [b":1\r\n"]
+            for old, new in zip(before, send(dates), strict=True):
+                assert int(new.split(b":")[1]) - int(old.split(b":")[1]) == pytest.approx(-error * 1_000, abs=60_000)
+            (pending,) = client.insist("XPENDING", "stream", "group", "-", "+", 1).items
+            assert 0 < int(pending.items[2].text) < 600_000

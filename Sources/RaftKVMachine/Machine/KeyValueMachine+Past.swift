@@ -39,6 +39,13 @@ extension SavedKey: ByteCodable {
 }
 
 extension KeyValueMachine {
+  /// Returns a view for reading, whose expiries and dumps have their dates as after a later clock correction.
+  package func dated(by offset: TimeOffset) -> KeyValueMachine {
+    var view = self
+    view.keyspace.timeOffset = offset
+    return view
+  }
+
   /// Returns a key's value without its payload, and with its expiry as a time of day; nil if it is absent.
   package func savedHead(of key: Bytes, in namespace: Bytes) -> StoredValue? {
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)

@@ -81,6 +81,7 @@ struct BackupImport: ParsableArguments {
     defer { past.copy.remove() }
     try past.examine(observe: nil) { machine in
       past.tellMoment()
+      let machine = past.corrected(machine)
       let intent =
         "This returns \(keys.isGiven ? "the chosen" : "ALL") keys to \(Self.age(past.time, by: clock)). Later writes to them are lost; "
         + "--undo would revert only an accident."

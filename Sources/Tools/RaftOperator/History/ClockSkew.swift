@@ -30,8 +30,7 @@ package struct ClockSkew {
   /// Finds the skew at a moment from the corrections that `raftnode clock correct` has made since.
   init(at time: UInt64, reachedBy replay: LogReplay, in log: StoredLog) throws(BackupError) {
     let base = replay.base
-    let newest = try log.newestBackup { _, _ in true } ?? base
-    let latest = LaterChanges(in: log, after: newest).corrections.last?.offset ?? newest.timeOffset
+    let latest = try log.latestTimeOffset().milliseconds
     var offset = base.timeOffset
     if latest != offset {
       let passed = LaterChanges(in: log, after: base, through: replay.reached.index).corrections

@@ -52,6 +52,13 @@ extension BackupPosition {
 }
 
 extension StoredLog {
+  /// Returns the offset that the latest clock correction has left.
+  func latestTimeOffset() throws(BackupError) -> TimeOffset {
+    guard let newest = try newestBackup(where: { _, _ in true }) else { return .zero }
+    let corrections = LaterChanges(in: self, after: newest).corrections
+    return TimeOffset(milliseconds: corrections.last?.offset ?? newest.timeOffset)
+  }
+
   /// Returns the newest backup if a replay has reached the end of the log before it.
   func backup(beyond replay: LogReplay) throws(BackupError) -> BackupPosition? {
     guard replay.isAtEndOfLog, let newest = try newestBackup(where: { _, _ in true }) else { return nil }

@@ -142,6 +142,23 @@ package struct PastState {
     }
   }
 
+  /// Returns the loaded machine with the dates that its keys have after the latest clock correction in the destination.
+  /// A file has no destination, so its dates stay.
+  package func corrected(_ machine: KeyValueMachine) -> KeyValueMachine {
+    guard source.contains("://") else { return machine }
+    do throws(BackupError) {
+      let address = try BackupAddress(source)
+      // A snapshot that was merely copied there may be of another cluster.
+      if let name = address.splitName?.name, BackupName("c/\(name)") == nil { return machine }
+      let log = try StoredLog(at: address.splitName?.place ?? address)
+      return machine.dated(by: try log.latestTimeOffset())
+    } catch {
+      // A user may be permitted to read one backup, but not to list the others.
+      StandardError.write("raftnode: warning: expiries ignore any later clock correction: \(error)")
+      return machine
+    }
+  }
+
   /// The time of day of the data, once it is loaded.
   package var time: UInt64 { replay?.reached.time ?? (try? SnapshotFileReader(copy.file).head.takenAt) ?? 0 }
 

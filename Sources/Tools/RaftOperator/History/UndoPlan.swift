@@ -69,7 +69,7 @@ package final class UndoPlan {
     let stops = stops
     if let end = stops.last?.revision {
       past.replay = try LogReplay(log, from: base, to: .before(revision: end))
-      try read(stops[...], in: past)
+      try read(stops[...], in: past, datedBy: try PastState.reading(place) { try log.latestTimeOffset() })
     }
     accident.influence.resolve(existing: existing)
     uncertain = Set(
@@ -180,11 +180,15 @@ package final class UndoPlan {
     return stops.sorted { $0.revision < $1.revision }
   }
 
-  private func read(_ stops: ArraySlice<(revision: UInt64, stop: Stop)>, in past: PastState) throws {
+  /// Reads all dates with the cluster's current offset. With that of their own moment, a key would seem to have expired
+  /// if the clock was behind then, and would live too long if it was ahead.
+  private func read(
+    _ stops: ArraySlice<(revision: UInt64, stop: Stop)>, in past: PastState, datedBy offset: TimeOffset
+  ) throws {
     var stops = stops
     let preview: SavedSnapshot.Preview<KeyValueMachine> = { [self] machine, next in
       while let first = stops.first, first.revision <= next {
-        try read(stops.removeFirst().stop, in: machine)
+        try read(stops.removeFirst().stop, in: machine.dated(by: offset))
       }
     }
     try past.examine(observe: nil, preview: preview) { try preview($0, .max) }
