@@ -3,9 +3,11 @@
 import json
 import os
 import re
+import select
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -165,11 +167,16 @@ def test_the_advice_works_in_a_pod_that_lost_its_volume(pods: Pods, source: str)
 
 
 def test_the_advice_works_in_a_pod_that_needs_admission(pods: Pods) -> None:
-    pods.deploy(3, "--admission", "ask")
-    node = pods.nodes[3]
-    pods.start(node)
-    pods.await_problem(node, "not_admitted", f"raftnode member add {node.address}")
+    members = pods.deploy(3, "--admission", "ask")
+    node, abandoned = pods.nodes[3:]
+    pods.start(node, abandoned)
+    for asked in [*members, node]:
+        for waiting in node, abandoned:
+            problem = pods.await_problem(asked, "not_admitted", f"raftnode member add {waiting.address}")
+            assert problem["node"] == waiting.address
+    pods.delete(abandoned)
     pods.run(node, f"member add {node.address}", check=True)
+    assert "not_admitted" not in [each["code"] for each in pods.report(members[0])["troubles"]]
     pods.expect_data(node)
 
 
@@ -247,6 +254,29 @@ def test_the_timeout_or_a_second_signal_ends_the_wait(pods: Pods, limit: str, st
         terminate(second)
     assert second.await_end() == status
     assert third.stop() == 0
+
+
+def test_a_safe_stop_extends_the_timeout_of_systemd(pods: Pods) -> None:
+    path = str(pods.names / "notify")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(path)
+        systemd.settimeout(30)
+        pods.nodes[1].environment["NOTIFY_SOCKET"] = path
+        first, second, third = pods.deploy(3, "--safe-stop", "1h")
+        pods.delete(first)
+        # The socket holds only a few datagrams.
+        while select.select([systemd], [], [], 0)[0]:
+            assert b"EXTEND" not in systemd.recv(4_096)
+        terminate(second)
+        extensions = 0
+        while extensions < 3:
+            fields = dict(line.split("=", 1) for line in systemd.recv(4_096).decode().splitlines())
+            if f"{first.address} is not reachable" in fields.get("STATUS", ""):
+                assert fields["EXTEND_TIMEOUT_USEC"] == "30000000"
+                extensions += 1
+        pods.expect_data(second, third)
+        pods.start(first)
+        assert second.await_end() == 0
 
 
 def test_scaling_down_and_up_again_with_the_old_volumes(pods: Pods) -> None:

@@ -159,6 +159,7 @@ extension Cluster {
 
   private mutating func refuse(_ newcomer: Member, _ reason: String) -> JoinReply {
     report(.newcomerRefused(address: newcomer.address, reason: reason))
+    around.newcomers.noteRefusal(of: newcomer.id, reason)
     return .refused(reason: reason)
   }
 

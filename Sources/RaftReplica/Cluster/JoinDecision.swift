@@ -101,6 +101,8 @@ struct Newcomers: Sendable {
     var hasAsked: Bool
     /// The time at which the node is forgotten unless it asks again, in milliseconds.
     var expiresAt: UInt64
+    /// The reason why this node, as the leader, has refused the latest request.
+    var refusal: String?
   }
 
   /// The time after which a joining node is forgotten if it doesn't ask again.
@@ -129,9 +131,35 @@ struct Newcomers: Sendable {
     return asking
   }
 
+  mutating func noteRefusal(of node: NodeID, _ reason: String) {
+    if let index = all.firstIndex(where: { $0.member.id == node }) { all[index].refusal = reason }
+  }
+
+  /// Returns a problem for each refused node that still asks. A member's address is skipped, because the report on
+  /// that member has better advice.
+  func problems(besides members: [String], now: UInt64) -> [Problem] {
+    var problems: [Problem] = []
+    for newcomer in all where now < newcomer.expiresAt && !members.contains(newcomer.member.address) {
+      guard let reason = newcomer.refusal else { continue }
+      problems.merge([.notAdmitted(newcomer.member.address, reason: reason)])
+    }
+    return problems.sorted { $0.what < $1.what }
+  }
+
   /// Returns the addresses of the remembered nodes.
   mutating func addresses(now: UInt64) -> [String] {
     all.removeAll { $0.expiresAt <= now }
     return all.map(\.member.address)
+  }
+}
+
+extension Problem {
+  /// Returns the problem of a node that asks to join, with the leader's reason if it has refused.
+  package static func notAdmitted(_ address: String, reason: String?) -> Problem {
+    Problem(
+      .notAdmitted, at: address,
+      "\(address) is not in a cluster yet. It is trying to join"
+        + (reason.map { ", but was not admitted: \($0)" } ?? "."),
+      advice: "It keeps trying. If the reason does not go away by itself, resolve it, or stop that node.")
   }
 }

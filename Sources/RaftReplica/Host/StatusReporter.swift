@@ -59,6 +59,8 @@ final class StatusReporter {
         of: status.members[position].id, now: context.loop.milliseconds)
     }
     status.problems = ownProblems(status)
+    status.problems += cluster.around.newcomers.problems(
+      besides: status.members.map(\.address), now: context.loop.milliseconds)
     return status
   }
 

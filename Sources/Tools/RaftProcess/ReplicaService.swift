@@ -58,11 +58,22 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
       guard !isStopping else { _exit(128 + number) }
       isStopping = true
       Supervisor.tell([("STOPPING", "1")])
+      let extending = Task { await extendStopTimeout() }
       replica.whenSafeToStop {
+        extending.cancel()
         Task {
           if leavesOnStop { await replica.leave() } else { await replica.stop() }
         }
       }
+    }
+  }
+
+  /// Postpones the service manager's SIGKILL during a safe stop, until the task is cancelled. Each extension is short,
+  /// and follows an answer of the event loop, so a node that hangs is still killed.
+  private func extendStopTimeout() async {
+    while (try? await Task.sleep(for: .milliseconds(500))) != nil {
+      let wait = await replica.status().problems.first { $0.kind == .stopWaits }
+      Supervisor.tell([Supervisor.timeoutExtension, ("STATUS", wait?.what ?? "stopping")])
     }
   }
 

@@ -6,6 +6,8 @@ import RaftSystem
 enum Supervisor {
   /// The environment variable that names the socket.
   static let variable = "NOTIFY_SOCKET"
+  /// The field that moves the current timeout to 30 s from now, which is `TimeoutStopSec` of the Debian unit.
+  static let timeoutExtension = (name: "EXTEND_TIMEOUT_USEC", value: "30000000")
 
   /// Sends one datagram without waiting. A service manager that doesn't listen must not hold up the node.
   static func tell(

@@ -45,14 +45,6 @@ extension ClusterReport {
   /// The problem of a queried node that is in no cluster, and isn't at a member's address either.
   var troublesOfOutsider: [Problem] {
     guard let outsider, newest.member(at: outsider.address) == nil else { return [] }
-    return [Self.notAdmitted(outsider)]
-  }
-
-  static func notAdmitted(_ view: NodeStatus) -> Problem {
-    Problem(
-      .notAdmitted, at: view.address,
-      "\(view.address) is not in a cluster yet. It is trying to join"
-        + (view.joinObstacle.map { ", but was not admitted: \($0)" } ?? "."),
-      advice: "It keeps trying. If the reason does not go away by itself, resolve it there.")
+    return [.notAdmitted(outsider.address, reason: outsider.joinObstacle)]
   }
 }

@@ -79,7 +79,7 @@ extension ClusterReport {
 
   private var troublesWithoutCluster: [Problem] {
     guard !asked.awaited.isEmpty || asked.joinObstacle == nil else {
-      return [Self.notAdmitted(asked)]
+      return [.notAdmitted(asked.address, reason: asked.joinObstacle)]
     }
     let others = findings.filter { $0.address != asked.address && $0.view == nil }
     let running = asked.awaited.filter { address in !others.contains { $0.address == address } }
