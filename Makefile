@@ -1,6 +1,6 @@
 # `make help` lists the usual targets, and `make help-all` all. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help help-all build release optimized install package test-package test-fresh test-kubernetes test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help help-all build release optimized install package test-package test-fresh test-workflow test-kubernetes test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -125,6 +125,10 @@ test-dist: dist ## Run clusters from the tarball and the image where Swift isn't
 	@Scripts/install-python.sh python
 	@Scripts/install-conda.sh actionlint
 	Scripts/python.sh -m pytest Tests/Scenarios/dist
+
+test-workflow: $(if $(BUILT),,release) ## Run the release workflow's packaging steps in a minimal Debian with the packages of Swift's image (needs root and micromamba)
+	@Scripts/prerequisites.sh mmdebstrap
+	@Scripts/test-workflow.sh
 
 test-kubernetes: $(if $(RAFTNODE),,release) ## Operate the chart on Kubernetes's control plane (needs root and micromamba); ONLY=TEXT selects tests; RAFTNODE and OLD (0.6) name executables
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2 openssl

@@ -14,31 +14,13 @@ done
 
 mkdir -p .build
 log=$PWD/.build/fresh.log
-# The folder for temporary files may be in memory, and too small.
-system=$(mktemp -d /var/tmp/raftnode-fresh-XXXXXX)
-trap 'rm -rf --one-file-system "$system"' EXIT
-chmod 755 "$system"
-toolchain=$(swiftc -print-target-info | sed -n 's|.*"runtimeResourcePath": "\(.*\)/lib/swift".*|\1|p')
-if [ "$toolchain" = /usr ]; then echo "the toolchain needs a folder of its own, to be shared with the container" >&2 && exit 1; fi
+. Scripts/minimal-debian.sh
 options=(--bind-ro="$toolchain" --setenv=PATH="$toolchain/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 
 # The packages with the libraries that the toolchain can't start without.
 libraries() {
   ldd "$toolchain"/bin/{swift-driver,swift-frontend,swift-package,clang} | sed -n 's|.* => \(/.*\) (.*|\1|p' |
     grep -v "^$toolchain/" | sed 's|^\(/usr\)\?|*|' | sort -u | xargs dpkg --search | cut -d: -f1 | sort -u | paste -sd,
-}
-
-install_debian() {
-  local release setting settings=()
-  release=$(. /etc/os-release && echo "$VERSION_CODENAME")
-  while read -r setting; do settings+=(--aptopt="$setting"); done < <(apt-config dump --no-empty | grep -E '^Acquire::(http|Check)')
-  # shellcheck disable=SC2016
-  apt-get indextargets --no-release-info --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Identifier: Packages' |
-    grep -E " $release(-updates|-security)? main$" | sort -u |
-    mmdebstrap --quiet --variant=minbase --include="git,ca-certificates,make,$(libraries)" "${settings[@]}" "$release" "$system" -
-  cp /etc/ssl/certs/ca-certificates.crt "$system/etc/ssl/certs"
-  # An installer or a container's engine writes this file, and no package does.
-  printf '127.0.0.1 localhost\n::1 localhost\n' >"$system/etc/hosts"
 }
 
 share_settings() {
@@ -73,11 +55,9 @@ expect() {
   if [ "$(grep -cE "$2" "$log")" -ne "$1" ]; then echo "FAILED: $log doesn't have $1 lines like $2" >&2 && exit 1; fi
 }
 
-install_debian
+install_debian "git,ca-certificates,make,$(libraries)"
 share_settings
-mkdir "$system/srv/raftnode"
-git ls-files -z --cached --others --exclude-standard | tar --create --null --ignore-failed-read --files-from - |
-  tar --extract --directory "$system/srv/raftnode"
+copy_sources /srv/raftnode
 write_steps >"$system/srv/steps.sh"
 # Without --register and --keep-unit, it would also need systemd on this machine. The demo's nodes end with the container.
 systemd-nspawn --quiet --register=no --keep-unit --as-pid2 --console=pipe --resolv-conf=copy-host --directory="$system" \
