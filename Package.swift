@@ -254,6 +254,7 @@ let package = Package(
     program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
 
+    program("Examples/DurableDriver", "RaftCore"),
     program("Examples/BringYourOwnTransport", "RaftCore"),
     program("Examples/BringYourOwnStore", "RaftCore RaftStore RaftReplica RaftStoreConformance"),
     program("Examples/CustomStateMachine", "RaftCore RaftReplica"),

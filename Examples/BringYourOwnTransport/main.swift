@@ -32,25 +32,12 @@ func ticks() -> Ticks {
   return Ticks(UInt64(time.tv_sec) * 100 + UInt64(time.tv_nsec) / 10_000_000)
 }
 
-/// A frame is its length, a message, and the entries that it names. Gives the next one that is there as a whole.
-func nextFrame(from reader: inout ByteReader) throws(MalformedBytes) -> (Message, [Entry<String>])? {
-  var ahead = reader
-  guard ahead.remaining >= 4 else { return nil }
-  let length = Int(try ahead.readUInt32())
-  guard length <= 1 << 20 else { throw MalformedBytes("a frame of \(length) bytes", offset: reader.offset) }
-  guard ahead.remaining >= length else { return nil }
-  var (frame, entries) = (ByteReader(try ahead.readRaw(length)), [Entry<String>]())
-  reader = ahead
-  let message = try Message(from: &frame)
-  while frame.remaining > 0 { entries.append(try Entry(from: &frame)) }
-  return (message, entries)
-}
-
 /// A node sends on the connections that it has dialed, and receives on those that it has accepted.
 struct Node {
   var raft: RaftNode<String>
   let ports: [NodeID: UInt16]
   let listener: Int32
+  let boot = UInt64.random(in: 1 ... .max)
   var outputs = Outputs()
   var dialed: [NodeID: Int32] = [:]
   var accepted: [(socket: Int32, bytes: Bytes)] = []
@@ -71,15 +58,15 @@ struct Node {
     carryOut()
   }
 
-  /// Steps every frame that is complete. A connection that ends, or brings something else, is closed.
+  /// Processes every record that is complete. A connection that ends, or brings something else, is closed.
   mutating func receive(_ position: Int) {
     var buffer = Bytes(repeating: 0, count: 1 << 16)
     let count = recv(accepted[position].socket, &buffer, buffer.count, 0)
     var rest = ByteReader(accepted[position].bytes + buffer.prefix(max(count, 0)))
     do {
       guard count > 0 else { throw MalformedBytes("the end", offset: 0) }
-      while let (message, entries) = try nextFrame(from: &rest) {
-        if message.to == raft.id { raft.step(message, entries: entries, into: &outputs) }
+      while let envelope = try rest.readRecord(MessageEnvelope<String>.self, bytesMax: 2 << 20) {
+        raft.receive(envelope, into: &outputs)
         carryOut()
       }
       accepted[position].bytes = try rest.readRaw(rest.remaining)
@@ -108,14 +95,11 @@ struct Node {
 
   /// Any message may be lost, but no part of one: a connection that does not take all of it is given up.
   mutating func send(_ message: Message) {
-    let (peer, entries) = (message.to, raft.entries(for: message))
-    // The log has changed since the message was made: another one follows.
-    if case .appendEntries = message.body, entries == nil { return }
+    // These nodes take no snapshots.
+    guard let envelope = raft.envelope(for: message, boot: boot, chunk: { _ in nil }) else { return }
+    let peer = message.to
     var frame = ByteWriter()
-    frame.write(UInt32(0))
-    message.encode(into: &frame)
-    for entry in entries ?? [] { entry.encode(into: &frame) }
-    frame.overwrite(UInt32(frame.count - 4), at: 0)
+    frame.writeRecord(envelope)
     if dialed[peer] == nil, let port = ports[peer] { dialed[peer] = tcpSocket(port, connect) }
     guard let socket = dialed[peer] else { return }
     let sent = sendto(socket, frame.bytes, frame.count, Int32(MSG_DONTWAIT | MSG_NOSIGNAL), nil, 0)

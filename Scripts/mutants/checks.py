@@ -124,6 +124,7 @@ class CoreTests(Check):
         for source, target in (
             ("Sources/RaftCore", "Sources/RaftCore"),
             ("Tests/RaftCoreTests", "Tests/RaftCoreTests"),
+            ("Examples/DurableDriver", "Examples/DurableDriver"),
             ("Tests/TestSupport", "Tests/RaftTestSupport"),
             ("Benchmarks/Sources/AllocationCounter", "Counter"),
         ):

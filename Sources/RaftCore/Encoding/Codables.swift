@@ -45,6 +45,17 @@ extension EntryID: ByteCodable {
   }
 }
 
+extension HardState: ByteCodable {
+  /// Encodes the term, whether there is a vote, and the vote. Store it in a record: see ``ByteWriter/writeRecord(_:)``.
+  public func encode(into writer: inout ByteWriter) {
+    writer.write(term.rawValue)
+    (votedFor?.rawValue).encode(into: &writer)
+  }
+  public init(from reader: inout ByteReader) throws(MalformedBytes) {
+    self.init(term: Term(try reader.readUInt64()), votedFor: try UInt64?(from: &reader).map { NodeID($0) })
+  }
+}
+
 extension Member: ByteCodable {
   public func encode(into writer: inout ByteWriter) {
     writer.write(id.rawValue)

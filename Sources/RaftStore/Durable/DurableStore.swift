@@ -305,17 +305,14 @@ struct StateRecord: ByteCodable {
   }
 
   func encode(into writer: inout ByteWriter) {
-    writer.write(hardState.term.rawValue)
-    (hardState.votedFor?.rawValue).encode(into: &writer)
+    hardState.encode(into: &writer)
     writer.write(lastIndex.rawValue)
     writer.write(commitIndex.rawValue)
     writer.write(writes)
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
-    let term = Term(try reader.readUInt64())
-    let vote = try UInt64?(from: &reader)
-    hardState = HardState(term: term, votedFor: vote.map { NodeID($0) })
+    hardState = try HardState(from: &reader)
     lastIndex = LogIndex(try reader.readUInt64())
     commitIndex = LogIndex(try reader.readUInt64())
     writes = try reader.readUInt64()
