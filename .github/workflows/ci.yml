@@ -28,3 +28,22 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/prepare
       - run: .ci/run
+
+  # This job has never run. A release has no files for macOS, so a tag doesn't wait for it.
+  macos:
+    if: github.ref_type != 'tag'
+    runs-on: macos-26
+    timeout-minutes: 90
+    env:
+      # It has Swift 6.3.1.
+      DEVELOPER_DIR: /Applications/Xcode_26.4.1.app/Contents/Developer
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install the README's packages
+        run: brew install pkgconf openssl@3 rocksdb
+      - name: Build the libraries, these and all that they import
+        run: for target in RaftService RaftTesting RaftBench; do Scripts/build.sh --target "$target"; done
+      - name: Run the quick tests
+        run: make test

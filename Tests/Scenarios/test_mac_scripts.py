@@ -111,3 +111,11 @@ def test_old_bash(name: str) -> None:
     """A later bash takes this syntax even when it imitates 3.2."""
     later = r"(?<!\$)\{\w+\}[<>]|mapfile|readarray|(declare|local) -[Ang]|\$\{\w+(,|\^|@|\[-)|\|&|&>>|;&|wait -n"
     assert not re.search(later, (SCRIPTS / name).read_text())
+
+
+def test_readme_and_workflow_name_the_packages_of_a_build(mac: Mac) -> None:
+    mac.add(brew='echo brew "$@"')
+    needed = mac.run(PREREQUISITES[0]).splitlines()[-1].split()
+    for name in "README.md", ".github/workflows/ci.yml":
+        (command,) = re.findall(r"brew install [\w @]+", (SCRIPTS.parent / name).read_text())
+        assert sorted(command.split()) == sorted(needed)
