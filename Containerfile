@@ -5,15 +5,16 @@
 #     --ip 203.0.113.7:5000 --listen 0.0.0.0:5000 --store database
 #
 # Both images must have the same release of Debian, because the package needs the libraries that it was built with.
-ARG BUILDER=docker.io/library/swift:6.3-bookworm
+ARG BUILDER=docker.io/library/swift:6.3.1-bookworm
 ARG BASE=docker.io/library/debian:12-slim
 
 FROM ${BUILDER} AS build
 
 RUN apt-get update \
-  && apt-get install --yes --no-install-recommends dpkg-dev g++ libjemalloc-dev librocksdb-dev libssl-dev zlib1g-dev
+  && apt-get install --yes --no-install-recommends dpkg-dev libjemalloc-dev librocksdb-dev libssl-dev zlib1g-dev
 WORKDIR /source
 COPY . .
+ENV RAFTNODE_PINNED=1
 RUN Scripts/build.sh --configuration release --product raftnode && Scripts/bundle.sh .build/release /bundle
 # Git's history isn't copied, so the package can't take its date from the last commit.
 ARG SOURCE_DATE_EPOCH

@@ -116,6 +116,12 @@ let runner: [Target] =
   Context.environment["RAFTNODE_RUNNER"] == nil
   ? [] : [.testTarget(name: "RaftTestRunner", path: "Tests/Runner/Module")]
 
+/// Programs that use us may choose a later version. Our releases use exactly this one, so that a tag builds what was tested.
+func dependency(_ url: String, _ version: Version) -> Package.Dependency {
+  Context.environment["RAFTNODE_PINNED"] == nil
+    ? .package(url: url, from: version) : .package(url: url, exact: version)
+}
+
 let package = Package(
   name: "raftnode",
   // `Mutex` and `UInt128` need macOS 15.
@@ -143,11 +149,11 @@ let package = Package(
     .trait(name: "RocksDB", description: "Keep data on disk. Needs librocksdb."),
   ],
   dependencies: [
-    .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-    .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
-    .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
-    .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
-    .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
+    dependency("https://github.com/apple/swift-argument-parser", "1.8.2"),
+    dependency("https://github.com/apple/swift-collections", "1.6.0"),
+    dependency("https://github.com/apple/swift-log", "1.16.2"),
+    dependency("https://github.com/apple/swift-metrics", "2.13.0"),
+    dependency("https://github.com/swift-server/swift-service-lifecycle", "2.13.0"),
   ],
   targets: [
     // Each target names all modules that it may import, which `ModuleTests` checks. It also names those whose

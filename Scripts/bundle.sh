@@ -21,10 +21,10 @@ trap 'rm -rf "$work"' EXIT
 link() {
   # The linker searches this folder first, so it uses these libraries instead of shared ones with the same name.
   local name
-  for name in "${libraries[@]}"; do ln -s "$(g++ -print-file-name="lib$name.a")" "$work"; done
+  for name in "${libraries[@]}"; do ln -s "$(clang -print-file-name="lib$name.a")" "$work"; done
   # With jemalloc, a node takes a tenth less CPU time. It is unpacked, because Swift hides the symbols of archives from shared
   # libraries. The C library would then keep its own allocator, and jemalloc would crash on freeing its blocks.
-  (cd "$work" && ar x "$(g++ -print-file-name=libjemalloc_pic.a)")
+  (cd "$work" && ar x "$(clang -print-file-name=libjemalloc_pic.a)")
   clang -c -fPIC Packaging/jemalloc.c -o "$work/options.o"
   swiftc -static-stdlib -emit-executable -o "$1" "@$objects" "$work"/*.o \
     -Xlinker --defsym=main=raftnode_main -Xlinker --gc-sections -Xlinker -s -Xlinker -z -Xlinker now \

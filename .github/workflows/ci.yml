@@ -9,6 +9,10 @@ on:
 permissions:
   contents: read
 
+env:
+  # Package.swift then asks for exact versions.
+  RAFTNODE_PINNED: 1
+
 jobs:
   test:
     strategy:
@@ -17,7 +21,7 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     container:
-      image: swift:6.3-bookworm
+      image: swift:6.3.1-bookworm
       # Tests create network namespaces and mounts, and wait for orphaned processes to be reaped.
       options: --privileged --init
     steps:

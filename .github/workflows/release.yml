@@ -7,6 +7,10 @@ on:
 permissions:
   contents: read
 
+env:
+  # Package.swift then asks for exact versions.
+  RAFTNODE_PINNED: 1
+
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
@@ -18,7 +22,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     container:
       # This release of Debian decides which glibc the tarball needs.
-      image: swift:6.3-bookworm
+      image: swift:6.3.1-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

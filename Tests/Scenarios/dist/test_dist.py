@@ -164,3 +164,13 @@ def test_checksums_cover_the_files_that_the_manual_lists():
 
 def test_workflows_pass_actionlint():
     assert run(ROOT / ".build/actionlint/bin/actionlint", cwd=ROOT) == ""
+
+
+def test_a_tag_pins_its_toolchain_and_dependencies(tmp_path: Path) -> None:
+    texts = [path.read_text() for path in [*ROOT.glob(".github/workflows/*"), ROOT / "Containerfile"]]
+    (image,) = {name for text in texts for name in re.findall(r"\bswift:(\S+)", text)}
+    assert re.match(r"\d+\.\d+\.\d+-", image)
+    assert all(re.search("RAFTNODE_PINNED(: |=)1", text) for text in texts)
+    manifest = run("env", "RAFTNODE_PINNED=1", "swift", "package", "--scratch-path", tmp_path, "dump-package", cwd=ROOT)
+    requirements = [each["sourceControl"][0]["requirement"] for each in json.loads(manifest)["dependencies"]]
+    assert requirements and all("exact" in requirement for requirement in requirements)
