@@ -118,7 +118,9 @@ def test_tarball_needs_only_what_the_manual_says(machine):
 
 
 def test_tarball_uses_jemalloc_with_its_options(machine):
-    report = inside(machine, "MALLOC_CONF=stats_print:true raftnode --version 2>&1")
+    # Not in the chroot: without /proc, the executable finds none of its arguments.
+    program = machine / "opt" / NAME / "bin/raftnode"
+    report = run("env", "MALLOC_CONF=stats_print:true", program, "--version", stderr=subprocess.STDOUT)
     assert "opt.retain: false" in report
 
 
