@@ -46,7 +46,7 @@ enum MemberMap {
   )
     throws(CommandError) -> TreeCursor
   {
-    try StoredCollection.key(ofMember: member).borrow { key throws(CommandError) in
+    try StoredCollection.withKey(ofMember: member) { key throws(CommandError) in
       try TreeReader.seek(.key(key), in: collection, &store)
     }
   }
@@ -66,9 +66,8 @@ enum MemberMap {
   ) throws(CommandError) -> Bool {
     if collection.hasTree {
       if fitsTree(keyBytes: StoredCollection.hashBytes + member.count, valueBytes: value.count) {
-        return try StoredCollection.key(ofMember: member).borrow(with: value) {
-          key, value throws(CommandError) in
-          try put(key, value, in: &collection, &store)
+        return try StoredCollection.withKey(ofMember: member) { key throws(CommandError) in
+          try value.borrow { value throws(CommandError) in try put(key, value, in: &collection, &store) }
         }
       }
       try moveToRecords(&collection, &store)

@@ -8,10 +8,7 @@ enum ScoreText {
 
   /// Parses a score, or returns nil if the text is invalid.
   static func parse(_ text: ArraySlice<UInt8>) -> Double? {
-    // Most scores are small integers, which convert exactly.
-    if (1...15).contains(text.count), text.allSatisfy({ $0 &- 0x30 < 10 }) {
-      return Double(text.reduce(0) { 10 * $0 + Int($1 - 0x30) })
-    }
+    if let score = text.lend(smallInteger) { return score }
     if text.count == 4, text.lend({ $0.part(from: 1).spells("INF") }) {
       if text.first == UInt8(ascii: "-") { return -.infinity }
       if text.first == UInt8(ascii: "+") { return .infinity }
@@ -22,6 +19,18 @@ enum ScoreText {
     // Only a word stands for infinity. A number that is too large is an error.
     let hasWord = text.contains { $0 | 0x20 == UInt8(ascii: "i") }
     return score.isInfinite == hasWord ? score : nil
+  }
+
+  /// Reads up to 15 digits, which convert exactly. Most scores have this form.
+  @inline(__always)
+  static func smallInteger(_ text: BorrowedBytes) -> Double? {
+    guard (1...15).contains(text.count) else { return nil }
+    var number = 0
+    for byte in text.elements {
+      guard byte &- 0x30 < 10 else { return nil }
+      number = 10 &* number &+ Int(byte &- 0x30)
+    }
+    return Double(number)
   }
 
   /// Whether a valid number has only zeros before its exponent.

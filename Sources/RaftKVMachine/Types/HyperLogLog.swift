@@ -69,9 +69,9 @@ package struct HyperLogLog: Hashable, Sendable {
   /// Whether any register is above 51. Checks eight registers at a time, which take six bytes.
   private static func hasTooLongRun(_ bytes: Bytes) -> Bool {
     let lowest: UInt64 = 0b000001_000001_000001_000001_000001_000001_000001_000001
-    return bytes.withUnsafeBytes { bytes in
-      for end in stride(from: headerLength + 6, through: length, by: 6) {
-        let eight = UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: end - 8, as: UInt64.self)) >> 16
+    return bytes.lend { bytes in
+      for number in 0..<registerCount / 8 {
+        let eight = group(number, in: bytes)
         // The numbers from 52 to 63 have bits 5 and 4, and bit 3 or 2.
         if (eight >> 5) & (eight >> 4) & (eight >> 3 | eight >> 2) & lowest != 0 { return true }
       }

@@ -43,9 +43,7 @@ struct MemberSieve {
       }
     } else {
       try store.meter.charge(32 * candidates.count)
-      kept = try keys.withMemory { memory in
-        Result { () throws(CommandError) in try merge(BorrowedBytes(memory), with: set, isWanted, &store) }
-      }.get()
+      try keys.borrow { keys throws(CommandError) in kept = try merge(keys, with: set, isWanted, &store) }
     }
     candidates = kept
   }

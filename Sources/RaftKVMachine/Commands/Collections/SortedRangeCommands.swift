@@ -140,25 +140,17 @@ enum SortedRangeCommands {
     _ key: some ByteString, with members: [ScoredMember], isInBulk: Bool = true, _ call: CommandCall,
     _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    guard !members.isEmpty else {
-      try store.remove(namespace: call.namespace, key: key)
-      return .integer(0)
+    guard CollectionBuilder.takes(members.count, of: .sortedSet, by: call.rules) else {
+      return try insert(members, into: key, isInBulk: isInBulk, call, &store)
     }
-    if CollectionBuilder.takes(members.count, of: .sortedSet, by: call.rules) {
-      // Redis then fills a packed set first, which has no -0.
-      let packed = members.prefix(isInBulk ? 0 : PackedMembers.membersMax)
-      let unsigned = packed.prefix { $0.member.count <= PackedMembers.itemBytesMax }.count
-      var batch = MemberBatch()
-      for (index, each) in members.enumerated() {
-        batch.add(each.member, score: index < unsigned && each.score == 0 ? 0 : each.score)
-      }
-      return try replace(key, with: batch, call, &store)
+    // Redis fills a packed set first, which has no -0.
+    let packed = members.prefix(isInBulk ? 0 : PackedMembers.membersMax)
+    let unsigned = packed.prefix { $0.member.count <= PackedMembers.itemBytesMax }.count
+    var batch = MemberBatch()
+    for (index, each) in members.enumerated() {
+      batch.add(each.member, score: index < unsigned && each.score == 0 ? 0 : each.score)
     }
-    var set = try StoredSortedSet.create(key, in: call.namespace, &store)
-    for member in members { try set.set(member, formerly: nil, isInBulk: isInBulk, &store) }
-    if isInBulk { try set.endBulk(&store) }
-    try set.save(&store)
-    return .integer(Int64(set.count))
+    return try replace(key, with: batch, call, &store)
   }
 
   /// Does the same with distinct members in any order.
@@ -170,11 +162,27 @@ enum SortedRangeCommands {
     guard CollectionBuilder.takes(batch.count, of: .sortedSet, by: call.rules) else {
       var sorted = batch
       sorted.sortByScore()
-      return try replace(key, with: sorted.scoredMembers, call, &store)
+      return try insert(sorted.scoredMembers, into: key, isInBulk: true, call, &store)
     }
     let empty = try store.newCollection(.sortedSet, key, in: call.namespace)
     let set = try CollectionBuilder.build(empty, from: batch, &store)
     try store.save(set)
+    return .integer(Int64(set.count))
+  }
+
+  /// Replaces the key member by member.
+  private static func insert(
+    _ members: [ScoredMember], into key: some ByteString, isInBulk: Bool, _ call: CommandCall,
+    _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    guard !members.isEmpty else {
+      try store.remove(namespace: call.namespace, key: key)
+      return .integer(0)
+    }
+    var set = try StoredSortedSet.create(key, in: call.namespace, &store)
+    for member in members { try set.set(member, formerly: nil, isInBulk: isInBulk, &store) }
+    if isInBulk { try set.endBulk(&store) }
+    try set.save(&store)
     return .integer(Int64(set.count))
   }
 }

@@ -56,7 +56,8 @@ enum SortedSetCommands {
 
     init(_ call: borrowing CommandCall) throws(CommandError) {
       // Options begin with a letter.
-      words: while first < call.count, call.arguments.slice(first).first ?? 0 >= UInt8(ascii: "A") {
+      words: while first < call.count, call.arguments.withWord(first, { $0.first ?? 0 >= UInt8(ascii: "A") })
+      {
         switch call.option(first) {
         case "NX": onlyNew = true
         case "XX": onlyPresent = true
@@ -216,6 +217,7 @@ extension ScoredMember {
 extension CommandCall {
   /// Parses an argument as a score or a weight. Returns nil if it's invalid.
   func score(_ index: Int) -> Double? {
+    if let score = arguments.withWord(index, { ScoreText.smallInteger(BorrowedBytes($0)) }) { return score }
     let score = ScoreText.parse(arguments.slice(index))
     return score == 0 && rules.rejectsUnderflow && !ScoreText.isExactlyZero(arguments.slice(index))
       ? nil : score

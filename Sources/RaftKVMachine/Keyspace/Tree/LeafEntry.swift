@@ -114,13 +114,16 @@ struct LeafReader {
   /// Skips entries with lengths of one byte whose first eight bytes decide, as a hash or a score does. Returns their number.
   @inline(__always)
   private mutating func skipShortEntries(below word: UInt64) -> Int {
+    guard offset >= 0 else { return 0 }
+    // The loop's condition covers all ten bytes that it reads. A check for each read would nearly double its cost.
+    let (memory, last) = (bytes.memory, bytes.count &- 10)
     var (place, skipped) = (offset, 0)
-    while place >= 0, place <= bytes.count &- 10 {
-      let head = bytes.littleEndian(at: place)
-      guard head & 0x8080 == 0, head & 0xF8 != 0, bytes.littleEndian(at: place &+ 2).byteSwapped < word else {
-        break
-      }
-      (place, skipped) = (place &+ 2 &+ Int(head & 0xFF) &+ Int(head >> 8 & 0xFF), skipped &+ 1)
+    while place <= last {
+      let (key, value) = (memory[place], memory[place &+ 1])
+      guard (8..<0x80).contains(key), value < 0x80,
+        memory.loadUnaligned(fromByteOffset: place &+ 2, as: UInt64.self).bigEndian < word
+      else { break }
+      (place, skipped) = (place &+ 2 &+ Int(key) &+ Int(value), skipped &+ 1)
     }
     offset = min(place, bytes.count)
     return skipped
