@@ -98,7 +98,7 @@ extension LogHeader: ByteCodable {
 
 extension LogRecord: ByteCodable {
   func encode(into writer: inout ByteWriter) {
-    hardState.encode(into: &writer)
+    writer.write(hardState: hardState)
     writer.write(commitIndex.rawValue)
     writer.write(after.rawValue)
     writer.write(UInt32(entries.count))
@@ -106,7 +106,7 @@ extension LogRecord: ByteCodable {
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
-    hardState = try HardState(from: &reader)
+    hardState = try reader.readHardState()
     (commitIndex, after) = (try reader.readLogIndex(), try reader.readLogIndex())
     var entries: [Entry<String>] = []
     for _ in 0..<(try reader.readUInt32()) { entries.append(try Entry(from: &reader)) }

@@ -1,6 +1,12 @@
 import RaftCore
 import Testing
 
+// Drivers of earlier releases declare this conformance, so it must stay theirs to declare.
+extension HardState: ByteCodable {
+  public func encode(into writer: inout ByteWriter) { writer.write(hardState: self) }
+  public init(from reader: inout ByteReader) throws(MalformedBytes) { self = try reader.readHardState() }
+}
+
 @Suite("Records, hard states and envelopes")
 struct RecordTests {
   private static let voted = HardState(term: Term(0x0102), votedFor: NodeID(7))

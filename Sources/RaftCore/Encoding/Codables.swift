@@ -45,14 +45,21 @@ extension EntryID: ByteCodable {
   }
 }
 
-extension HardState: ByteCodable {
-  /// Encodes the term, whether there is a vote, and the vote. Store it in a record: see ``ByteWriter/writeRecord(_:)``.
-  public func encode(into writer: inout ByteWriter) {
-    writer.write(term.rawValue)
-    (votedFor?.rawValue).encode(into: &writer)
+// `HardState` isn't `ByteCodable`, because drivers have declared that themselves. Swift would prefer a conformance of
+// this module to theirs, and read their files with another layout.
+
+extension ByteWriter {
+  /// Appends the term, whether there is a vote, and the vote. Store them in a record: see ``writeRecord(_:)``.
+  public mutating func write(hardState: HardState) {
+    write(hardState.term.rawValue)
+    (hardState.votedFor?.rawValue).encode(into: &self)
   }
-  public init(from reader: inout ByteReader) throws(MalformedBytes) {
-    self.init(term: Term(try reader.readUInt64()), votedFor: try UInt64?(from: &reader).map { NodeID($0) })
+}
+
+extension ByteReader {
+  /// Reads the bytes of ``ByteWriter/write(hardState:)``.
+  public mutating func readHardState() throws(MalformedBytes) -> HardState {
+    HardState(term: Term(try readUInt64()), votedFor: try UInt64?(from: &self).map { NodeID($0) })
   }
 }
 

@@ -305,14 +305,14 @@ struct StateRecord: ByteCodable {
   }
 
   func encode(into writer: inout ByteWriter) {
-    hardState.encode(into: &writer)
+    writer.write(hardState: hardState)
     writer.write(lastIndex.rawValue)
     writer.write(commitIndex.rawValue)
     writer.write(writes)
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
-    hardState = try HardState(from: &reader)
+    hardState = try reader.readHardState()
     lastIndex = LogIndex(try reader.readUInt64())
     commitIndex = LogIndex(try reader.readUInt64())
     writes = try reader.readUInt64()
