@@ -30,6 +30,8 @@ struct Strangers: Sendable {
     return !isKnown
   }
 
+  func foreignCount(now: UInt64) -> Int { foreign.count { now < $0.until } }
+
   /// Records that a handshake with the node at an address has succeeded.
   mutating func noteFriend(at address: String) { foreign.removeAll { $0.address == address } }
 

@@ -34,6 +34,13 @@ final class DuplicateDetector {
   /// Records that a node of this cluster answers at an address.
   func noteLink(to address: String) { strangers.noteFriend(at: address) }
 
+  /// Whether this node is the only member of its cluster, while several of its peers are in another one. Clients of a shared
+  /// load balancer must then stay with those. Otherwise, a recovery that ran again by mistake would split their writes.
+  var isOutnumbered: Bool {
+    strangers.foreignCount(now: context.loop.milliseconds) > 1
+      && context.running?.driver.configuration.members.count == 1
+  }
+
   func problems(of status: NodeStatus) -> [Problem] {
     strangers.problems(of: status, now: context.loop.milliseconds)
   }

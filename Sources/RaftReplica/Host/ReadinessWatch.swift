@@ -12,6 +12,7 @@ final class ReadinessWatch {
     let isReplaying: Bool
     let isRemoved: Bool
     let isStopping: Bool
+    let isOutnumbered: Bool
   }
 
   /// The maximum number of committed entries that a replica may lack and still count as up to date. An entry
@@ -74,6 +75,7 @@ final class ReadinessWatch {
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
     if lifecycle.isReplaying { return "the node is replaying its log after a restart" }
     if let reason = leaderlessReason { return reason }
+    if lifecycle.isOutnumbered { return "the node is alone in its cluster, and its peers are in another one" }
     if let hold = context.options.readinessHolds.first(where: { !releasedHolds.contains($0) }) {
       return hold
     }

@@ -14,7 +14,8 @@ struct RecoverCommand: OperatorCommand {
     discussion: """
       Use --force-new-cluster only if a majority of the voters is lost for good. Data that only the lost voters held is \
       gone, including acknowledged writes. Use --before only if one command crashes every node that applies it. If no node \
-      could apply it, no acknowledged write is lost. Run either on one node only. Stop the node first, and keep a copy of its directory.
+      could apply it, no acknowledged write is lost. Run either on one node only. Stop the node first, and keep a copy of its directory. \
+      The command asks the other members, with the key and login of the environment, and refuses while a majority is running.
       """)
 
   @Flag(help: "The node leaves its cluster, and forms a new one with itself as the only voter.")
@@ -41,6 +42,12 @@ struct RecoverCommand: OperatorCommand {
     help: ArgumentHelp("The new address of the node. (default: as before)", valueName: "host:port"))
   var ip: String?
 
+  @Option(
+    help: ArgumentHelp(
+      "A name for this recovery, so that it runs only once on this directory. (default: RAFTNODE_RECOVERY_ID)",
+      valueName: "name"), transform: RecoveryRecord.id)
+  var id: String?
+
   @Flag(help: "Do not ask for confirmation.")
   var yes = false
 
@@ -60,17 +67,30 @@ struct RecoverCommand: OperatorCommand {
         "--force-new-cluster is missing; it makes the node the only voter of a new cluster")
     }
     let endpoint = try ip.map { try NodeAddresses.endpoint($0, of: "--ip").description }
+    let id = try id ?? Environment.text(of: "RAFTNODE_RECOVERY_ID").map(RecoveryRecord.id)
+    // This reads the key of the environment, which the directory's owner may be unable to. A recovery also works without one.
+    _ = try? SecurityOptions.parse([])
     try FolderOwner.become(of: volume)
     let report = try VolumeReport.looking(at: volume)
-    guard report.isSound, let known = report.identity, let last = report.last else {
+    guard report.isSound, let known = report.identity, let cluster = known.cluster, let last = report.last
+    else {
       StandardError.write(
         report.isSound
           ? "raftnode: the node is not in a cluster, so there is nothing to recover"
           : "raftnode: \(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; "))")
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
+    let members = report.configuration?.configuration.members.map(\.address) ?? []
+    let record = try id.map { try RecoveryRecord(of: $0, in: volume) }
+    if let id, record?.isDone(nowIn: cluster) == true {
+      return try skip(id, as: known, isAlone: members.count == 1)
+    }
     let new = NodeIdentity(foundingAt: endpoint ?? known.address)
     let cut = try before.map { try self.cut(before: UInt64(clamping: $0), in: report) }
+    // At an address of its own, a copy of the directory may become a separate cluster.
+    if (members + [known.address]).contains(new.address) {
+      try Self.checkMajorityIsLost(among: members.filter { $0 != known.address })
+    }
     if !json {
       print(report.text)
       print(Self.warning(report, known))
@@ -80,6 +100,7 @@ struct RecoverCommand: OperatorCommand {
       StandardError.write("raftnode: nothing was changed")
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
+    try record?.begin(leaving: cluster)
     if let cut { try RemovedCommands.save(cut, as: savedPath(cut.mark.revision)) }
     let entry = try cut?.form(at: volume, new) ?? ForcedCluster.form(at: volume, new)
     guard !json else {
@@ -96,6 +117,47 @@ struct RecoverCommand: OperatorCommand {
       the node:         \(new.address) has that new id, keeps its data, and is not running yet
       \(StartAdvice.text(address: new.address, for: report))
       """)
+  }
+
+  /// Answers a recovery that has run before. Until other nodes join, its result still holds, so that is no failure.
+  private func skip(_ id: String, as known: NodeIdentity, isAlone: Bool) throws(VolumeRefusal) {
+    let text = "the recovery '\(id)' has already run on \(volume); nothing was changed"
+    guard isAlone else {
+      throw .unfit("\(text). Start the node as it is. If the majority is lost again, use another ID")
+    }
+    let fields: [String: any JSONConvertible] = [
+      "volume": volume, "addr": known.address, "id": "\(known.node)",
+      "cluster": known.cluster.map { "\($0)" } ?? "", "repeated": true,
+    ]
+    print(json ? JSONLine.text(fields) : "done: \(text)")
+  }
+
+  /// Refuses if the other members serve clients, even as a cluster that an earlier recovery has made.
+  private static func checkMajorityIsLost(among others: [String]) throws(VolumeRefusal) {
+    var asked: [ClusterID] = []
+    let findings = ClusterProbe.views(of: others, seconds: ClusterProbe.secondsMax)
+    for finding in findings.sorted(by: { $0.address < $1.address }) {
+      switch finding.result {
+      case .success(let view):
+        guard let cluster = view.clusterID, !asked.contains(cluster),
+          let report = try? ClusterProbe.report(
+            askingAnyOf: [finding.address], seconds: ClusterProbe.secondsMax)
+        else { continue }
+        asked.append(cluster)
+        guard report.aliveVoters.count >= report.quorum else { continue }
+        throw .unfit(
+          "a majority of the cluster \(cluster) is running, on \(Words.list(report.aliveVoters.map(\.address).sorted())), "
+            + "so a recovery would make a second cluster beside it; nothing was changed. Start this node as it is, or "
+            + "replace it. To discard that cluster, stop its nodes first")
+      case .failure(let error):
+        if case .unreachable(_, let obstacle) = error, obstacle == .refused || obstacle.isOfNetwork {
+          continue
+        }
+        StandardError.write(
+          "raftnode: warning: \(finding.address) doesn't say whether it belongs to a running majority: \(error)"
+        )
+      }
+    }
   }
 
   private func cut(before revision: UInt64, in report: VolumeReport) throws -> LogCut {
