@@ -43,6 +43,8 @@ struct NodeSettings: Settings, Hashable {
   /// The path of the file that declares users, settings and backups.
   var provision: String?
   var restoreSource: RestoreSource?
+  /// The ID of a lost cluster whose backups don't hold up the bootstrap of a new one.
+  var ignoredCluster: String?
   var leavesOnStop = false
   var logLevel = Logger.Level.info
 
@@ -203,9 +205,12 @@ struct LaunchPlan: Hashable, Sendable {
   /// Reads the options that say what the cluster contains.
   private mutating func readContents(_ options: Options) throws(UsageError) {
     settings.provision = try options.provision.map(TypedText.path)
+    settings.replica.backupName = options.backupName ?? options.clusterName
+    settings.ignoredCluster = options.ignoreBackupsOf
     if let source = options.restoreFrom {
       try OptionNeed.database.check("--restore-from", settings)
-      settings.restoreSource = try RestoreSource(source, at: options.restoreAt)
+      settings.restoreSource = try RestoreSource(
+        source, at: options.restoreAt, named: settings.replica.backupName)
       settings.replica.defersFounding = true
     } else if options.restoreAt != nil {
       throw UsageError("--restore-at requires --restore-from")

@@ -56,9 +56,12 @@ struct Launcher {
       let provision = try settings.provision.map(ProvisionFile.read)
       let port = try clientPort(expecting: provision)
       let isRestored = try staging.install()
-      let replica = try await start(security?.first, port, isRestored: isRestored)
+      let bootstrap = BootstrapGuard(settings, backups: provision?.backups, logger)
+      let replica = try await start(security?.first, port, isRestored: isRestored, bootstrap)
       let tasks = [
-        Task { if let restore { await restore.follow(replica) } },
+        Task { if let restore { await restore.follow(replica, bootstrap) } },
+        Task { await bootstrap.follow(replica) },
+        Task { await RestoreRecord(settings, logger).follow(replica) },
         Task { if isRestored { await FirstRestore.admit(plan.peers, to: replica, staging) } },
         Task { if let provision { await Provisioner(provision, replica, port, logger).follow() } },
         Task { if provision == nil { await Provisioner.withdrawCopy(from: replica) } },
@@ -134,11 +137,14 @@ struct Launcher {
     return port
   }
 
-  private func start(_ security: TransportSecurity?, _ port: ClientPort, isRestored: Bool) async throws
+  private func start(
+    _ security: TransportSecurity?, _ port: ClientPort, isRestored: Bool, _ bootstrap: BootstrapGuard
+  ) async throws
     -> KeyValueReplica
   {
     var options = settings.replica
     options.sharedOptions = settings.sharedOptions
+    if bootstrap.mayWait { options.defersFounding = true }
     if isRestored { options.readinessHolds.append(FirstRestore.hold) }
     if settings.provision != nil { options.readinessHolds.append(Provisioner.hold) }
     return try await Replica.start(

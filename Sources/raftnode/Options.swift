@@ -301,6 +301,18 @@ struct Options: ParsableArguments {
   var restoreAt: String?
 
   @Option(
+    help: ArgumentHelp(
+      "The cluster name that backups record, and that --restore-from follows among several clusters. (default: --cluster-name)",
+      valueName: "name"), transform: EarlierBackups.name)
+  var backupName: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "Bootstrap a cluster although the destination of --provision has backups of this predecessor.",
+      valueName: "cluster-id"), transform: EarlierBackups.cluster)
+  var ignoreBackupsOf: String?
+
+  @Option(
     \.replica.snapshotBytesPerSecond, .bytes(64 << 10...1 << 40), default: "no limit",
     "The maximum rate at which this node sends snapshots, in bytes per second.")
   var snapshotBandwidth: Setting?

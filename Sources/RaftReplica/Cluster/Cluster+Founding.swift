@@ -30,7 +30,7 @@ extension Cluster {
         report(.joining(through: members.map(\.address)))
         askToJoin()
       }
-    case .found where options.defersFounding: break
+    case .found where options.defersFounding && !isFoundingResumed: break
     case .found where bootstrapAt != nil: break
     case .found(let members):
       do {
@@ -54,6 +54,11 @@ extension Cluster {
   var isFoundingDeferred: Bool {
     guard beginning == nil, bootstrapAt == nil, case .found? = founding?.decide() else { return false }
     return true
+  }
+
+  mutating func resumeFounding() {
+    isFoundingResumed = true
+    proceedWithFounding()
   }
 
   /// Dials the survivors, and withdraws this node's offer to bootstrap. Otherwise, an initial member that the survivors

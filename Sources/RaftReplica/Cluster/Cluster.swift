@@ -104,6 +104,8 @@ package struct Cluster: Sendable {
 
   /// The cluster as it was bootstrapped, for founders that haven't learned of it.
   var founded: Founded?
+  /// Whether the program has ended the wait of ``ReplicaOptions/defersFounding``.
+  var isFoundingResumed = false
   /// The state of this node's departure; nil if it isn't leaving.
   var departure: Departure?
   /// Whether the node is being stopped.

@@ -80,6 +80,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// a cluster only with replicas of the same name. The default, nil, matches only replicas without a name. See
   /// <doc:RunningForMonths#Name-the-cluster>.
   public var clusterName: String?
+  /// The name that backups record instead of ``clusterName``.
+  package var backupName: String?
   /// The address that the node announces for clients; nil if they use the same one as its peers.
   package var clientAddress: String?
   /// Whether the node waits where it would bootstrap an empty cluster, so that the program can restore one instead.

@@ -3,6 +3,8 @@ import RaftCore
 /// A replica as its backups see it: the source of snapshots and entries, and the keeper of the schedule. Use it on its loop.
 package protocol BackupSource: FollowedReplica {
   var currentStatus: NodeStatus { get }
+  /// The cluster name that backups record.
+  var backupName: String? { get }
   var proposalTime: UInt64 { get }
   var timeOffset: TimeOffset { get }
   var isLeader: Bool { get }

@@ -68,6 +68,14 @@ extension Replica {
     }
   }
 
+  /// Bootstraps the empty cluster after all, if ``isFoundingDeferred``.
+  package func resumeFounding() {
+    onLoop { if isFoundingDeferred { host.withCluster { $0.resumeFounding() } } }
+  }
+
+  /// Whether this replica, which was empty at its start, has bootstrapped its cluster rather than joined it.
+  package var isInitialMember: Bool { onLoop { host.cluster.founded != nil } }
+
   private func call(
     _ begin: @escaping @Sendable (@escaping LoopCall<Void, MembershipError>.Done) -> (() -> Void)?
   ) async throws(MembershipError) {

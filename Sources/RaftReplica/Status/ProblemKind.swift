@@ -77,6 +77,9 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case logNotStored = "log_not_stored"
   case notRestorable = "not_restorable"
   case dataShrunk = "data_shrunk"
+  case bootstrapWaits = "bootstrap_waits"
+  case startedEmpty = "started_empty"
+  case restoreIgnored = "restore_ignored"
 
   package enum Severity: String, CaseIterable, Sendable {
     /// Clients get errors or wrong answers.

@@ -19,6 +19,7 @@ final class BackupWork: @unchecked Sendable {
   let worker: BackupWorker
   private let schedule: BackupState.Schedule
   private let address: String
+  private let clusterName: String?
   /// The time of day at which the run began.
   private let date: UInt64
 
@@ -31,7 +32,7 @@ final class BackupWork: @unchecked Sendable {
     _ name: BackupName,
     _ address: String
   ) {
-    (self.replica, loop) = (replica, replica.loop)
+    (self.replica, loop, clusterName) = (replica, replica.loop, replica.backupName)
     worker = BackupWorker(label: "raftnode.backup", beside: loop, isInBackground: true)
     date = replica.timeOffset.date(of: run.begin)
     (self.run, self.schedule, self.name, self.address) = (run, schedule, name, address)
@@ -66,10 +67,13 @@ final class BackupWork: @unchecked Sendable {
     return piece
   }
 
-  /// Deletes what is no longer needed. If that fails, it returns the reason, and the new backup is still valid.
+  /// Records the cluster's name, and deletes what is no longer needed. If that fails, it returns the reason, and the new backup
+  /// is still valid.
   private func tidy(_ store: any BackupStore) -> String {
-    var complaint = "old backups were not deleted"
+    var complaint = "the cluster's name was not recorded, and old backups were not deleted"
     do throws(BackupError) {
+      if let clusterName { try ClusterLabel.record(clusterName, for: name, in: store) }
+      complaint = "old backups were not deleted"
       let rotation = try BackupRotation(in: store, after: name)
       let state = try confirm()
       let surplus = try rotation.surplus(under: promise(of: state))

@@ -38,11 +38,11 @@ actor FirstRestore {
   }
 
   /// Restores if the replica's turn to bootstrap comes, and then stops it. Meanwhile, it answers probes.
-  func follow(_ replica: KeyValueReplica) async {
+  func follow(_ replica: KeyValueReplica, _ bootstrap: BootstrapGuard) async {
     guard await replica.status().clusterID == nil else { return staging.discard() }
     var hasDraft = false
     while await replica.status().clusterID == nil {
-      if !hasDraft, replica.isFoundingDeferred {
+      if !hasDraft, await bootstrap.isDue(at: replica) {
         do { try await makeDraft() } catch {
           staging.discard()
           outcome = .failed(error)

@@ -13,6 +13,7 @@ package struct BackupPosition: Hashable, Sendable {
   package let index: UInt64
   package let time: UInt64
   package let revision: UInt64
+  package let term: Term
   /// The time of the log at that command, which differs once the cluster's time has been corrected.
   package let logTime: UInt64
   /// The length that the whole object should have.
@@ -48,6 +49,7 @@ package struct BackupPosition: Hashable, Sendable {
         throw MalformedBytes("it names two last entries", offset: reader.offset)
       }
       (index, logTime, revision) = (last.index.rawValue, head.time, head.revision)
+      term = last.term
       time = head.time &+ UInt64(bitPattern: head.timeOffset ?? 0)
     } catch {
       throw BackupError("\(name) is damaged: \(error)", code: Self.damageCode)

@@ -75,12 +75,8 @@ package struct BackupName: Hashable, Sendable, CustomStringConvertible {
   {
     let found = listed(in: names)
     guard !found.isEmpty else { throw BackupError("there is no backup") }
-    var clusters = Set<String>()
-    let newest = found.reversed().map(\.backup).filter { clusters.insert($0.cluster).inserted }
-    guard newest.count == 1 else {
-      let lines = newest.reversed().map {
-        "\n  \(prefix)\($0.cluster)  last backup \(CalendarTime(seconds: $0.seconds).text())"
-      }
+    guard found.allSatisfy({ $0.backup.cluster == found[0].backup.cluster }) else {
+      let lines = StoredCluster.listed(in: names).map { "\n  " + $0.line(at: prefix) }
       throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
     }
     return found

@@ -107,15 +107,19 @@ struct BackupCommand: ParsableCommand {
         let (found, store) = (try address.backups(), try address.open())
         let (addresses, dates) = (found.map { "\(address)/\($0.name)" }, found.map(\.backup.time))
         // Scripts read one address from each line.
-        let hasSizes = sizes || json || isatty(STDOUT_FILENO) == 1
+        let isTerminal = isatty(STDOUT_FILENO) == 1
+        let hasSizes = sizes || json || isTerminal
         var bytes: [UInt64] = []
         for backup in found where hasSizes { bytes.append(try store.length(of: backup.name) ?? 0) }
+        let clusters = json || isTerminal ? StoredCluster.listed(in: try store.names(below: "")) : []
+        let names = found.map { entry in clusters.first { $0.id == entry.backup.cluster }?.name ?? "" }
         guard !json else {
-          return print(JSONLine.text(["backups": addresses, "times": dates, "bytes": bytes]))
+          return print(JSONLine.text(["backups": addresses, "times": dates, "bytes": bytes, "names": names]))
         }
         for place in found.indices {
           let size = hasSizes ? Words.bytes(bytes[place]).padded(to: 11) : ""
-          print("\(times ? dates[place] + "  " : "")\(size)\(addresses[place])")
+          let name = names[place].isEmpty ? "" : "  " + names[place]
+          print("\(times ? dates[place] + "  " : "")\(size)\(addresses[place])\(name)")
         }
       } catch {
         throw NodeError(error, at: place)

@@ -11,11 +11,21 @@ import RaftText
 package struct RestoreSource: Hashable, Sendable {
   package let source: String
   private var moment: String?
+  /// The cluster name to follow if the source has backups of several clusters.
+  private let name: String?
+
+  /// The source and the time in one line.
+  package var text: String { "\(source) \(moment ?? "")" }
+  /// Whether the source is a destination, with whatever is newest there, and not one backup or point in time.
+  package var isOpenEnded: Bool {
+    source.contains("://") && !source.hasSuffix(BackupName.suffix)
+      && TypedText.word(moment ?? "latest") == "latest"
+  }
 
   /// Checks only the spelling, because a member must still start after the backup is gone.
-  package init(_ source: String, at moment: String?) throws(UsageError) {
+  package init(_ source: String, at moment: String?, named name: String?) throws(UsageError) {
     self.source = try TypedText.path(source)
-    self.moment = moment
+    (self.moment, self.name) = (moment, name)
     if source.contains("://") {
       do { _ = try BackupAddress(source) } catch { throw UsageError("--restore-from: \(error)") }
     }
@@ -28,6 +38,13 @@ package struct RestoreSource: Hashable, Sendable {
   /// Creates the data directory of the only voter of a new cluster. A download goes next to it.
   package func restore(into volume: String, at address: String) throws {
     Leftovers.leaveSignalsAlone()
+    // Without a choice, the next step lists the candidates.
+    let source = try PastState.reading(self.source) {
+      guard let catalog = try catalog(), let chosen = try catalog.choice(for: name) else {
+        return self.source
+      }
+      return "\(catalog.destination)/\(chosen.id)"
+    }
     let past = try PastState(
       source, at: MomentOptions.parse(moment.map { ["--at=\($0)"] } ?? []), beside: volume)
     defer { past.copy.remove() }
@@ -41,6 +58,28 @@ package struct RestoreSource: Hashable, Sendable {
     }
     past.tellMoment()
     _ = try SnapshotCommand.verified(volume: volume)
+  }
+
+  /// Returns the ID of the cluster whose data a restore would take; nil if that isn't clear. It blocks.
+  package func cluster() throws -> String? {
+    guard source.contains("://") else { return try? "\(SnapshotFileReader(source).head.cluster)" }
+    guard let catalog = try catalog() else { return Self.cluster(in: source) }
+    return try catalog.choice(for: name)?.id
+  }
+
+  /// Returns the ID of the cluster in the address of a backup, or of a cluster's directory.
+  static func cluster(in address: String) -> String? {
+    let last = address.split(separator: "/").last { !$0.hasSuffix(BackupName.suffix) }
+    return last.flatMap { ClusterID(String($0)) }?.description
+  }
+
+  /// Lists the source if it is a destination. Returns nil for a file, a single backup, or one cluster's directory.
+  private func catalog() throws(BackupError) -> BackupCatalog? {
+    guard source.contains("://"), case let address = try BackupAddress(source), address.splitName == nil
+    else { return nil }
+    let catalog = try BackupCatalog(address)
+    // The backups in a cluster's own directory are listed without its ID.
+    return catalog.clusters.contains { ClusterID($0.id) == nil } ? nil : catalog
   }
 
   /// Returns the exit status for a failed restore.

@@ -1,0 +1,285 @@
+"""A recovery, a restore and an empty start happen once, although their options stay or come back."""
+
+import json
+import random
+import shutil
+import socket
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from http.client import HTTPConnection
+from pathlib import Path
+
+import pytest
+from harness.cluster import Cluster, Node, eventually
+from harness.place import Place
+
+
+def run(node: Node, *words: object, **variables: str) -> subprocess.CompletedProcess[str]:
+    environment = {"RAFTNODE_ADDRS": node.address, "AWS_EC2_METADATA_DISABLED": "true"} | node.environment | variables
+    command = [str(node.executable), *map(str, words)]
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+
+
+def recover(node: Node, *words: str, **variables: str) -> subprocess.CompletedProcess[str]:
+    """The command of a pod in maintenance. The chart of 0.7 sets no ID."""
+    return run(node, "recover", "--force-new-cluster", "--volume", node.volume, "--yes", *words, **variables)
+
+
+def is_ready(node: Node) -> bool:
+    with closing(HTTPConnection(node.address, timeout=30)) as connection:
+        connection.request("GET", "/readyz")
+        return connection.getresponse().status == 200
+
+
+def problems(node: Node) -> dict[str, str]:
+    report = json.loads(run(node, "status", "--json").stdout or "{}")
+    return {each["code"]: f"{each['what']} {each['do']}" for each in report.get("troubles", [])}
+
+
+def await_problem(node: Node, code: str) -> str:
+    return eventually(f"status reports {code}", lambda: problems(node).get(code), 40)
+
+
+def lose(*nodes: Node) -> None:
+    for node in nodes:
+        node.kill()
+    for node in nodes:
+        shutil.rmtree(node.volume, ignore_errors=True)
+
+
+def test_no_recovery_beside_a_running_majority(raftnode: Path, tmp_path: Path) -> None:
+    key = tmp_path / "cluster.key"
+    subprocess.run([raftnode, "key", "new", key], check=True, capture_output=True)
+    variables = {"RAFTNODE_KEY": str(key), "RAFTNODE_PLAIN_CLIENTS": "all"}
+    with Cluster(raftnode, environment=variables) as cluster:
+        first, _, last = cluster.nodes
+        add = [raftnode, "user", "add", "root", "--role", "admin", "--ip", first.address, "--key", key]
+        subprocess.run(add, input=b"secret\n", check=True, capture_output=True)
+        assert last.stop() == 0
+        before = run(last, "check", last.volume).stdout
+        refused = recover(last)
+        assert (refused.returncode, "a majority of the cluster" in refused.stderr) == (1, True)
+        assert run(last, "check", last.volume).stdout == before
+        # A copy at another address is a cluster of its own.
+        assert recover(last, "--ip", "127.0.0.1:1").returncode == 0
+
+
+def test_a_recovery_runs_once_and_a_second_cluster_is_not_ready(raftnode: Path) -> None:
+    with Cluster(raftnode) as cluster:
+        survivor, *others = cluster.nodes
+        cluster.kill()
+        lose(*others)
+        assert recover(survivor, RAFTNODE_RECOVERY_ID="3").returncode == 0
+        recovered = run(survivor, "check", survivor.volume).stdout
+        # The pod restarts in maintenance.
+        assert recover(survivor, RAFTNODE_RECOVERY_ID="3").returncode == 0
+        assert run(survivor, "check", survivor.volume).stdout == recovered
+        survivor.start()
+        survivor.await_ready()
+        for node in others:
+            node.start()
+        eventually("all vote", cluster.is_settled)
+
+        # A rollback stops all nodes, so none can object.
+        cluster.kill()
+        again = recover(survivor, RAFTNODE_RECOVERY_ID="3")
+        assert (again.returncode, "has already run" in again.stderr) == (1, True)
+
+        assert recover(survivor).returncode == 0
+        cluster.start()
+        await_problem(survivor, "second_cluster")
+        eventually("only the majority is ready", lambda: [*map(is_ready, cluster.nodes)] == [False, True, True], 20)
+        lose(*others)
+        eventually("the survivor is ready", lambda: is_ready(survivor))
+
+
+class Site:
+    """Nodes that declare backups to a directory. Each start takes the options of the moment, as variables."""
+
+    def __init__(self, cluster: Cluster, destination: str, name: str) -> None:
+        self.cluster = cluster
+        self.first = min(cluster.nodes, key=lambda node: node.address)
+        self.place = Place(cluster)
+        self.place.address = destination
+        provision = cluster.folder / "provision"
+        provision.write_text(f"backup schedule {destination} --log-lag 1s\n")
+        self.fixed = {"RAFTNODE_PROVISION": str(provision), "RAFTNODE_CLUSTER_NAME": name}
+
+    def start(self, **options: str) -> None:
+        self.cluster.kill()
+        for node in self.cluster.nodes:
+            node.environment = self.fixed | {f"RAFTNODE_{name.upper()}": value for name, value in options.items()}
+            node.start()
+
+    def lose(self) -> None:
+        lose(*self.cluster.nodes)
+
+    def color(self) -> str:
+        self.first.await_ready()
+        eventually("the node is ready", lambda: is_ready(self.first))
+        return json.loads(run(self.first, "get", "color").stdout) or ""
+
+    def store(self, color: str) -> str:
+        """Sets the color, waits until it is in the destination, and returns the cluster's ID."""
+        self.color()
+        identifier: str = self.first.status()["cluster"]
+        eventually(
+            "there is a backup", lambda: (self.place.state()["last"] or {}).get("name", "").startswith(identifier)
+        )
+        self.place.run("put", "color", color)
+        self.place.await_stored()
+        return identifier
+
+    def refusal(self) -> str:
+        assert self.first.await_end() == 64
+        return self.first.log.rpartition("backups of several clusters")[2]
+
+
+@contextmanager
+def site(
+    raftnode: Path, destination: str, name: str = "prod", count: int = 1, store: str = "database"
+) -> Iterator[Site]:
+    with Cluster(raftnode, count, store=store, starts=False) as cluster:
+        yield Site(cluster, destination, name)
+
+
+@pytest.fixture
+def destination(tmp_path: Path) -> str:
+    return tmp_path.as_uri()
+
+
+def test_empty_nodes_wait_beside_their_backups(raftnode: Path, destination: str) -> None:
+    with site(raftnode, destination, count=3) as prod:
+        prod.start()
+        lost = prod.store("blue")
+        prod.lose()
+        prod.start()
+        for node in prod.cluster.nodes:
+            assert f"--ignore-backups-of {lost}" in await_problem(node, "bootstrap_waits")
+            assert node.status()["cluster"] is None
+        prod.start(restore_from=destination, restore_at="latest")
+        assert prod.color() == "blue"
+        eventually("status finds no problem", lambda: run(prod.first, "status").returncode == 0)
+
+
+@pytest.mark.parametrize(("name", "store"), [("", "database"), ("prod", "memory")])
+def test_other_nodes_start_and_warn(raftnode: Path, destination: str, name: str, store: str) -> None:
+    with site(raftnode, destination, name, store=store) as prod:
+        prod.start()
+        lost = prod.store("blue")
+        assert not problems(prod.first)
+        prod.lose()
+        prod.start()
+        assert prod.color() == ""
+        assert lost in await_problem(prod.first, "started_empty")
+
+
+def test_a_missing_destination_holds_up_nobody(raftnode: Path, tmp_path: Path) -> None:
+    directory = tmp_path / "backups"
+    directory.mkdir()
+    with site(raftnode, directory.as_uri()) as prod:
+        prod.start()
+        lost = prod.store("blue")
+        prod.lose()
+        directory.rename(tmp_path / "away")
+        prod.start()
+        assert prod.color() == ""
+        (tmp_path / "away").rename(directory)
+        assert lost in await_problem(prod.first, "started_empty")
+        prod.place.run("backup", "now")
+
+        prod.start(restore_from=directory.as_uri())
+        assert prod.color() == ""
+        await_problem(prod.first, "restore_ignored")
+        # The empty cluster has the same name, and the newest backup.
+        prod.lose()
+        prod.start(restore_from=directory.as_uri())
+        assert lost in prod.refusal()
+
+
+def test_a_silent_destination_holds_up_nobody(raftnode: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server, site(raftnode, "s3://bucket/prefix") as prod:
+        prod.fixed |= {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.getsockname()[1]}"}
+        prod.fixed |= {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
+        prod.start()
+        assert prod.color() == ""
+        assert "has not answered" in prod.first.log
+
+
+def test_a_restore_follows_the_name_through_disasters(raftnode: Path, destination: str) -> None:
+    restore = {"restore_from": destination, "restore_at": "latest"}
+    with site(raftnode, destination) as prod, site(raftnode, destination, "staging") as staging:
+        prod.start()
+        prod.store("first")
+        staging.start(**restore)
+        for before, after in [("first", "second"), ("second", "third"), ("third", "")]:
+            staging.store("staging")
+            prod.lose()
+            prod.start(**restore)
+            assert prod.color() == before
+            if after:
+                prod.store(after)
+        assert not problems(prod.first)
+        names = json.loads(run(prod.first, "backup", "list", destination, "--json").stdout)["names"]
+        assert set(names) == {"prod", "staging"}
+
+        # Another point in time for the restored cluster is a new request.
+        prod.start(restore_from=destination, restore_at="2026-01-31 14:03 UTC")
+        await_problem(prod.first, "restore_ignored")
+
+        listed = run(
+            prod.first, "snapshot", "restore", destination, "--volume", prod.first.folder / "new", "--ip", "a:1"
+        )
+        assert (listed.returncode, "named prod" in listed.stderr, "named staging" in listed.stderr) == (64, True, True)
+
+
+def test_a_copy_with_the_same_name_is_never_chosen(raftnode: Path, destination: str) -> None:
+    with site(raftnode, destination) as prod, site(raftnode, destination) as copy:
+        prod.start()
+        original = prod.store("first")
+        copy.start(restore_from=destination)
+        copied = copy.store("staging")
+        second = int(time.time())
+        eventually("the second has passed, which names can't divide", lambda: int(time.time()) > second)
+        prod.store("second")
+        prod.lose()
+        prod.start(restore_from=destination, restore_at="latest")
+        assert [line.split()[0] for line in prod.refusal().splitlines()[1:3]] == [
+            f"{destination}/{each}" for each in (original, copied)
+        ]
+        prod.start(restore_from=f"{destination}/{original}", restore_at="latest")
+        assert prod.color() == "second"
+
+        # That source stays in the options until the next disaster.
+        restored = prod.store("third")
+        prod.lose()
+        prod.start(restore_from=f"{destination}/{original}", restore_at="latest")
+        assert restored in await_problem(prod.first, "bootstrap_waits")
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_stale_choices_never_discard_data_silently(raftnode: Path, destination: str, seed: int) -> None:
+    """After each disaster, the options are those of any earlier start, as after a rollback."""
+    draw = random.Random(seed)
+    with site(raftnode, destination) as prod:
+        prod.start()
+        revisions: list[dict[str, str]] = [{}]
+        for number in range(4):
+            latest = prod.store(f"color-{number}")
+            prod.lose()
+            prod.start(**draw.choice(revisions))
+            eventually(
+                "the node serves, waits or refuses",
+                lambda: not prod.first.is_running or is_ready(prod.first) or "bootstrap_waits" in problems(prod.first),
+            )
+            if prod.first.is_running and is_ready(prod.first):
+                assert prod.color() == f"color-{number}"
+                continue
+            choice = draw.choice(
+                [{"ignore_backups_of": latest}, {"restore_from": f"{destination}/{latest}", "restore_at": "latest"}]
+            )
+            revisions += [choice, {"restore_from": destination, "restore_at": "latest"}]
+            prod.start(**choice)
+            assert prod.color() == (f"color-{number}" if "restore_from" in choice else "")
