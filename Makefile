@@ -133,7 +133,7 @@ test-workflow: $(if $(BUILT),,release) ## Run the release workflow's packaging s
 test-kubernetes: $(if $(RAFTNODE),,release) ## Operate the chart on Kubernetes's control plane (needs root and micromamba); ONLY=TEXT selects tests; RAFTNODE and OLD (0.6) name executables
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2 openssl
 	@Scripts/install-python.sh python
-	@Scripts/python.sh -m kube --old "$(or $(OLD),0.6.0)" "$(or $(RAFTNODE),.build/release/raftnode)" python3 -m pytest Tests/Kubernetes -k "$(ONLY)"
+	@Scripts/python.sh -m kube --old "$(or $(OLD),0.6.0)" --release 0.7.0 "$(or $(RAFTNODE),.build/release/raftnode)" python3 -m pytest Tests/Kubernetes -k "$(ONLY)"
 
 test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk and a restore (needs root); ARGUMENTS: --mebibytes N, --kills N
 	@Scripts/prerequisites.sh python3 libsqlite3-dev

@@ -43,6 +43,8 @@ spec:
   ports:
     - name: raftnode
       port: 5000
+      # A pod in maintenance is ready, so that an update proceeds. It gets no clients, because it lacks the port of this name.
+      targetPort: raftnode
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -96,6 +98,13 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: raftnode
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: raftnode
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: raftnode
           image: "raftnode:0.8.0"
@@ -153,22 +162,25 @@ spec:
               value: /run/raftnode/options
             - name: RAFTNODE_PROVISION
               value: /run/raftnode/provision
+            # Not --cluster-name, which a node stores. After a rollback to a revision without it, the node would refuse its volume.
+            - name: RAFTNODE_BACKUP_NAME
+              value: "$(NAMESPACE).raftnode"
           ports:
             - name: raftnode
               containerPort: 5000
           # A node listens once it has opened its database.
           startupProbe:
             httpGet: {path: /livez, port: raftnode, scheme: HTTPS}
-            periodSeconds: 2
-            timeoutSeconds: 2
             failureThreshold: 300
+            periodSeconds: 2
             terminationGracePeriodSeconds: 30
+            timeoutSeconds: 2
           # Not /readyz: without a majority, restarts only make it worse.
           livenessProbe:
             httpGet: {path: /livez, port: raftnode, scheme: HTTPS}
-            timeoutSeconds: 5
             failureThreshold: 6
             terminationGracePeriodSeconds: 30
+            timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: raftnode, scheme: HTTPS}
             periodSeconds: 2

@@ -14,7 +14,7 @@ imagePullSecrets: []
 # "-raftnode" unless it contains that word.
 fullnameOverride: ""
 
-# Kubernetes can't change these after the installation.
+# To change these after the installation, follow "Growing the volumes".
 storage:
   size: 10Gi
   className: ""
@@ -25,10 +25,14 @@ resources:
   limits: {memory: 1Gi}
 
 # Creates the Secrets NAME-key and NAME-user-USER if they are missing. The chart never changes or deletes them.
-# With `helm template` or Argo CD, turn this off and create them yourself. Otherwise, each rendering has new ones.
+# With `helm template` or Argo CD, a Job creates them.
 generateSecrets: true
 # Your own Secret instead of NAME-key, with the items cluster.key and, for the PodMonitor, ca.pem.
 keySecret: ""
+# Instead of a key: your Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate needs the usages
+# server auth and client auth, and the names *.NAME-peers.NAMESPACE.svc and NAME.NAMESPACE.svc. Any such certificate of its
+# authority has full access, so give the cluster its own. To switch a running cluster, upgrade and delete all pods together.
+certificateSecret: ""
 
 # Adds the user admin, and removes anonymous access. Turning it off later undoes neither.
 requireLogin: true
@@ -61,15 +65,20 @@ backup:
   # s3://bucket/prefix, file:///directory on one of extraVolumes, or off. Give credentials in envFrom or env.
   # In a running cluster, add the credentials or the volume in an earlier upgrade.
   destination: ""
+  # The cluster name that backups record, and that a restore follows. The default is options.cluster-name, or NAMESPACE.NAME.
+  # Set it if a release in another Kubernetes cluster has the same default and destination.
+  name: ""
   every: 1h
   keep: 48
   logLag: 1m
 
-# Starts a new cluster from a backup. It has no effect on a cluster that exists, but applies again if all volumes are lost.
+# Starts a new cluster from a backup. It has no effect on a cluster that exists, and applies again if all volumes are lost.
 restore:
   from: ""
   # latest or a time, which need the log archive. "" takes a snapshot file, or the newest backup without the later log.
   at: latest
+  # Empty pods wait beside their own backups. To go on without restoring those, give the cluster ID that the pods name.
+  ignoreBackupsOf: ""
 
 # Pods run `raftnode check` instead of a node, and then idle. After enabling this, delete all pods together.
 # Otherwise, the second node to stop waits for the first to return.
@@ -79,6 +88,8 @@ maintenance:
   recover: ""
   # With a revision, it runs `raftnode recover --before REVISION` instead.
   before: ""
+  # A recovery runs once for each ID. The default is Helm's revision, which is always 1 with `helm template` or Argo CD.
+  id: ""
 
 # How long a terminating pod keeps running while the majority depends on it.
 safeStopSeconds: 86400
@@ -105,7 +116,25 @@ networkPolicy:
   enabled: false
   from: []
 
-# These go into the pods as they are.
+# With create, the chart makes the account serviceAccountName, or NAME. Annotations can grant it access to a bucket.
+serviceAccount:
+  create: false
+  annotations: {}
+
+# Spreads the pods evenly over zones: preferred, required or off. Your own constraint for zones replaces it.
+zoneSpread: preferred
+
+# Changes to the probes' timing, such as `failureThreshold: 900` for a large database that takes long to open.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+
+# Further objects of the release. Each is a map or a text, and may use the template syntax.
+extraObjects: []
+
+# These go into the pods as they are. Other containers can see the node's process and its files.
+sidecars: []
+initContainers: []
 env: []
 envFrom: []
 extraVolumes: []

@@ -20,6 +20,7 @@ from .api import STATE
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="Scripts/python.sh -m kube", description=__doc__)
     parser.add_argument("--old", help="a release or an executable for the untagged image, which 0.6's manifest names")
+    parser.add_argument("--release", choices=COMMITS, help="a release to add as the image raftnode:VERSION")
     parser.add_argument("--logs", type=Path, default=ROOT / ".build/kubernetes-logs", help="the directory for logs")
     parser.add_argument("raftnode", type=Path, help="the executable of the image raftnode:VERSION")
     parser.add_argument("command", nargs=argparse.REMAINDER, help="default: bash")
@@ -28,6 +29,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("this needs root on Linux")
     if arguments.old:
         arguments.old = build_release(arguments.old) if arguments.old in COMMITS else Path(arguments.old)
+    if arguments.release:
+        build_release(arguments.release)
     for executable in filter(None, [arguments.raftnode, arguments.old]):
         if not executable.is_file():
             parser.error(f"{executable} doesn't exist")
@@ -78,6 +81,8 @@ def main() -> int:
     images = {f"raftnode:{version_of(new)}": new}
     if arguments.old:
         images["raftnode"] = load_image(arguments.old, "old")
+    if arguments.release:
+        images[f"raftnode:{arguments.release}"] = load_image(build_release(arguments.release), "release")
     print(f"starting Kubernetes with {' and '.join(images)}; the logs are in {arguments.logs}", file=sys.stderr)
     control_plane.start(arguments.logs)
     kubelet.start(images, arguments.logs)

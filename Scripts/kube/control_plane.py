@@ -12,7 +12,10 @@ from .api import CERTIFICATE, HOST, PORT, PRIVATE_KEY, STATE, TOKEN, Rejected, r
 
 CONFIGURATION = STATE / "config"
 ADMISSION = STATE / "admission.json"
-CONTROLLERS = "statefulset,disruption,endpointslice,garbagecollector,namespace,serviceaccount,pvc-protection"
+CONTROLLERS = (
+    "statefulset,disruption,endpointslice,garbagecollector,namespace,serviceaccount,pvc-protection,"
+    "job,root-ca-cert-publisher"
+)
 START_SECONDS_MAX = 600
 
 
@@ -77,8 +80,9 @@ def start(logs: Path) -> None:
         --tls-cert-file {CERTIFICATE} --tls-private-key-file {PRIVATE_KEY} --token-auth-file {STATE}/users.csv
         --service-account-key-file {CERTIFICATE} --service-account-signing-key-file {PRIVATE_KEY}
         --service-account-issuer https://{HOST} --service-cluster-ip-range 10.98.0.0/16
-        --admission-control-config-file {ADMISSION} --enable-priority-and-fairness=false"""
+        --admission-control-config-file {ADMISSION} --enable-priority-and-fairness=false
+        --authorization-mode RBAC"""
     launch(api_server, logs, until="/readyz")
     controllers = f"""kube-controller-manager --kubeconfig {CONFIGURATION} --controllers {CONTROLLERS}
-        --leader-elect=false --secure-port 0"""
+        --leader-elect=false --secure-port 0 --root-ca-file {CERTIFICATE}"""
     launch(controllers, logs, until="/api/v1/namespaces/default/serviceaccounts/default")

@@ -1,12 +1,13 @@
 """The variables and volumes of a pod."""
 
 import base64
+import json
 import os
 import re
 import tempfile
 from pathlib import Path
 
-from .api import CLAIMS, STATE, Cache, Object, identity
+from .api import CLAIMS, HOST, PORT, STATE, Cache, Object, identity, request
 
 
 class Waiting(Exception):
@@ -36,6 +37,10 @@ class Inputs:
         """The selected items of a source of files."""
         if kind == "downwardAPI":
             return {entry["path"]: self.field(entry["fieldRef"]).encode() for entry in source["items"]}
+        if kind == "serviceAccountToken":
+            account = f"/api/v1/namespaces/{self.namespace}/serviceaccounts/{self.pod['spec']['serviceAccountName']}"
+            reply = json.loads(request("POST", f"{account}/token", {"spec": {}}))
+            return {source["path"]: reply["status"]["token"].encode()}
         if kind not in ("secret", "configMap"):
             raise Waiting("ContainerCreating", f"the stand-in kubelet has no {kind} volumes")
         name = source.get("secretName") or source["name"]
@@ -51,7 +56,7 @@ class Inputs:
         return {path: base64.b64decode(text) if kind == "secret" else text.encode() for path, text in texts.items()}
 
     def variables(self, container: Object) -> dict[str, str]:
-        variables: dict[str, str] = {}
+        variables = {"KUBERNETES_SERVICE_HOST": HOST, "KUBERNETES_SERVICE_PORT": str(PORT)}
         for entry in container.get("envFrom", []):
             ((kind, source),) = entry.items()
             variables |= {key: value.decode() for key, value in self.data(kind.removesuffix("Ref"), source).items()}

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from harness.releases import ROOT
+from harness.releases import COMMITS, ROOT
 
 from .api import Cache, Object, identity
 from .control_plane import CONFIGURATION
@@ -51,8 +51,18 @@ class Namespace:
         configuration["contexts"][0]["context"]["namespace"] = name
         (directory / "config").touch(0o600)
         (directory / "config").write_text(json.dumps(configuration))
-        (directory / "Packaging").symlink_to(ROOT / "Packaging")
+        self.use_chart()
         self.run(f"kubectl create namespace {name}")
+
+    def use_chart(self, release: str | None = None) -> None:
+        """Makes `Packaging/chart` the chart of a release, or the present one."""
+        root = ROOT
+        if release:
+            root = self.directory / release
+            archive = f"git -C '{ROOT}' archive {COMMITS[release]} Packaging Docs/operating"
+            self.run(f"mkdir -p {release}; {archive} | tar -x -C {release}")
+        (self.directory / "Packaging").unlink(missing_ok=True)
+        (self.directory / "Packaging").symlink_to(root / "Packaging")
 
     def attempt(self, script: str) -> tuple[int, str]:
         done = subprocess.run(

@@ -49,7 +49,8 @@ def addresses_of(name: str, cache: Cache) -> list[str]:
     for item in cache.all("endpointslices"):
         metadata = item["metadata"]
         service = f"{metadata['labels']['kubernetes.io/service-name']}.{metadata['namespace']}.svc.cluster.local"
-        for endpoint in item["endpoints"] or []:
+        # A proxy has no route to the pods that lack the Service's target port.
+        for endpoint in item["ports"] and item["endpoints"] or []:
             if endpoint["conditions"]["ready"] and name in (service, f"{endpoint.get('hostname')}.{service}"):
                 found += endpoint["addresses"]
     return found

@@ -5,13 +5,14 @@ import json
 import os
 import re
 import secrets
+import shutil
 import socket
 import ssl
 import urllib.request
 
 import pytest
 import yaml
-from harness.releases import COMMITS, ROOT
+from harness.releases import COMMITS, ROOT, version_of
 from kube.api import HOST, Cache
 from kube.control_plane import CONFIGURATION
 from kube.namespace import Namespace, await_that, container_of, is_ready, is_running, is_terminating
@@ -33,7 +34,7 @@ def shell(request, tmp_path, cache):
     title = re.sub("[^a-z0-9]", "-", request.node.name.removeprefix("test_"))[:20]
     namespace = Namespace(f"{title}-{secrets.token_hex(2)}", tmp_path, cache)
     yield namespace
-    namespace.run("kubectl get pods; kubectl uncordon machine; kubectl delete statefulsets,pods --all --now")
+    namespace.run("kubectl get pods; kubectl uncordon machine; kubectl delete statefulsets,jobs,pods --all --now")
 
 
 @pytest.fixture
@@ -256,9 +257,130 @@ def test_lost_majority_and_maintenance(shell):
     heading = "Recovering from a lost majority"
     shell.follow(heading, 1)
     await_that("both survivors show their logs", lambda: shell.follow(heading, 2).count("newest entry") >= 2)
+    with pytest.raises(socket.gaierror):
+        socket.gethostbyname(f"raftnode.{shell.name}.svc")
     shell.follow(heading, 3, 4, 5)
     shell.await_health(5)
     writers.check_pods()
+    assert "has already run" in roll_back_to_recovery(shell, 3, "", voters=5)
+
+
+def roll_back_to_recovery(shell, ordinal, revision, voters=3):
+    """Returns what the pod says about its recovery, once an upgrade has brought the whole cluster back."""
+    former = shell.uids()
+    with Writers(shell) as writers:
+        shell.run(f"helm rollback raftnode {revision}")
+        await_new_pod(shell, ordinal, former, is_running)
+        logs = f"kubectl logs raftnode-{ordinal}"
+        await_that("the pod idles", lambda: "In maintenance" in shell.attempt(logs)[1])
+        said = shell.run(logs)
+        assert "Recovered" not in said
+        writers.await_writes()
+        shell.run(f"{UPGRADE}; {ROLLOUT}")
+        shell.await_health(voters)
+    return said
+
+
+def test_rollback_to_a_recovery_by_the_chart_of_0_7(shell):
+    shell.use_chart("0.7.0")
+    install(shell, image={"tag": version_of(shutil.which("raftnode"))})
+    lose_volumes(shell, 0, 1)
+    shell.follow("Recovering from a lost majority", 1)
+    shell.run(f"""{UPGRADE} --set maintenance.enabled=true,maintenance.recover=raftnode-2 --wait
+        until kubectl logs raftnode-2 | grep Recovered; do sleep 1; done
+        kubectl delete pvc data-raftnode-0 data-raftnode-1 --wait=false""")
+    shell.use_chart()
+    shell.run(f"{UPGRADE}; kubectl delete pod --wait=false raftnode-2; {ROLLOUT}")
+    shell.await_health()
+    assert "a majority of the cluster" in roll_back_to_recovery(shell, 2, 3)
+
+
+def test_from_0_7_and_back(shell):
+    shell.use_chart("0.7.0")
+    install(shell, users={"app": {"role": "write"}}, options={"hold-level": 9})
+    credentials = "kubectl get secrets raftnode-key raftnode-user-admin raftnode-user-app --output yaml"
+    before = shell.run(credentials)
+    shell.use_chart()
+    with Writers(shell):
+        for command, version in [(UPGRADE, version_of(shutil.which("raftnode"))), ("helm rollback raftnode", "0.7.0")]:
+            shell.run(f"{command}; {ROLLOUT}")
+            shell.await_health()
+            assert {container_of(pod)["image"] for pod in shell.pods().values()} == {f"raftnode:{version}"}
+    assert shell.run(credentials) == before
+
+
+def test_losing_all_volumes_twice(shell, bucket):
+    install(shell, envFrom=[{"secretRef": {"name": "s3"}}], backup={"destination": "s3://bucket/prefix"})
+    for disaster in range(2):
+        with Writers(shell) as writers:
+            pass
+        # The first one may have begun before the last write.
+        for _ in range(2):
+            assert ".snapshot" in shell.raftnode("backup now")
+        lose_volumes(shell, 0, 1, 2)
+        if disaster == 0:
+            await_that("the pods decide", lambda: is_ready(shell.pods()[0]) or "and wait" in shell.raftnode("status"))
+            assert "--ignore-backups-of" in shell.refusal("helm test raftnode --logs")
+            shell.follow("After losing all volumes")
+        shell.await_health()
+        writers.check_pods()
+
+
+def test_growing_the_volumes(shell):
+    storage_class = {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": {"name": "expandable", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
+        "provisioner": "example.com/disks",
+        "allowVolumeExpansion": True,
+    }
+    shell.run(f"kubectl apply --filename - <<<'{json.dumps(storage_class)}'")
+    install(shell)
+    former = shell.uids()
+    with Writers(shell):
+        shell.follow("Growing the volumes", 1)
+        assert "its replacement would have 10Gi" in shell.run(UPGRADE)
+        assert "WARNING" not in shell.follow("Growing the volumes", 2)
+        assert shell.uids() == former
+        assert "Forbidden" in shell.refusal("helm rollback raftnode 1")
+        shell.run(f"{UPGRADE} --set storage.size=20480Mi")
+        lose_volumes(shell, 0)
+        shell.await_health()
+    sizes = shell.run("kubectl get pvc --output jsonpath='{.items[*].spec.resources.requests.storage}'")
+    assert sizes.split() == ["20Gi"] * 3
+
+
+def test_rendering_without_the_cluster(shell):
+    apply = f"helm template raftnode Packaging/chart -n {shell.name} --skip-tests {{}} | kubectl apply --filename -"
+    credentials = "kubectl get secrets raftnode-key raftnode-user-admin --output yaml"
+    shell.run(apply.format(""))
+    shell.await_health()
+    before = shell.run(credentials)
+    shell.run(apply.format("--set users.app.role=write"))
+    password = shell.secret("raftnode-user-app")
+    assert shell.run(credentials) == before
+    shell.run(f"kubectl wait jobs --all --for condition=Complete --timeout 10m; {ROLLOUT}")
+    shell.await_health()
+    connect(shell.host(0), "app", password).close()
+
+
+def test_own_certificates_and_account(shell):
+    names = f"DNS:*.raftnode-peers.{shell.name}.svc,DNS:raftnode.{shell.name}.svc"
+    new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365"
+    shell.run(f"""{new} -subj /CN=authority -keyout ca.key -out ca.crt
+        {new} -subj /CN=raftnode -keyout tls.key -out tls.crt -CA ca.crt -CAkey ca.key \\
+            -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=serverAuth,clientAuth \\
+            -addext 'subjectAltName={names}'
+        kubectl create secret generic tls --from-file tls.crt --from-file tls.key --from-file ca.crt
+        helm install raftnode Packaging/chart --wait \\
+            --set certificateSecret=tls,serviceAccount.create=true,readinessProbe.periodSeconds=1""")
+    assert "No problems found" in shell.run("helm test raftnode --logs")
+    assert "raftnode-key" not in shell.run("kubectl get secrets")
+    assert shell.pods()[0]["spec"]["serviceAccountName"] == "raftnode"
+    service = f"raftnode.{shell.name}.svc"
+    context = ssl.create_default_context(cafile=shell.directory / "ca.crt")
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.wrap_socket(socket.create_connection((service, 5000)), server_hostname=service).close()
 
 
 def test_manifest(shell):

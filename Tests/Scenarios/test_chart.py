@@ -1,13 +1,13 @@
 """What the chart renders and rejects without a cluster. Tests/Kubernetes runs it."""
 
-import base64
 import json
 import re
+import shutil
 import subprocess
 
 import pytest
 import yaml
-from harness.releases import ROOT, version_of
+from harness.releases import COMMITS, ROOT, version_of
 
 CHART = ROOT / "Packaging/chart"
 
@@ -17,8 +17,8 @@ def helm():
     subprocess.run([ROOT / "Scripts/install-conda.sh", "helm"], check=True)
 
 
-def template(values):
-    command = [ROOT / ".build/helm/bin/helm", "template", "shop", CHART, "--namespace", "sales", "--values", "-"]
+def template(values, chart=CHART):
+    command = [ROOT / ".build/helm/bin/helm", "template", "shop", chart, "--namespace", "sales", "--values", "-"]
     return subprocess.run(command, input=values, capture_output=True, text=True)
 
 
@@ -51,6 +51,68 @@ def test_scaling_changes_no_pod():
     assert pod_template("replicas: 3") == pod_template("replicas: 7")
 
 
+def test_rendering_again_changes_nothing():
+    objects = render("users: {app: {role: write}}")
+    assert "Secret" not in {kind for kind, _ in objects}
+    assert objects == render("users: {app: {role: write}}")
+    assert objects["Role", "shop-raftnode-secrets"]["rules"][0]["verbs"] == ["create"]
+    assert not {"Job", "Role"} & {kind for kind, _ in render("generateSecrets: false")}
+
+
+def test_values_that_0_7_lacks_may_be_missing(tmp_path):
+    """`helm upgrade --reuse-values` takes the former chart's defaults instead of the new ones."""
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    show = ["git", "-C", ROOT, "show", f"{COMMITS['0.7.0']}:Packaging/chart/values.yaml"]
+    (chart / "values.yaml").write_bytes(subprocess.check_output(show))
+    for values in ["", "maintenance: {enabled: true, recover: shop-raftnode-0}"]:
+        assert template(values, chart).stdout == template(values).stdout != ""
+
+
+def test_the_service_has_no_port_of_a_pod_in_maintenance():
+    target = render()["Service", "shop-raftnode"]["spec"]["ports"][0]["targetPort"]
+    assert [port["name"] for port in pod_template("")["spec"]["containers"][0]["ports"]] == [target]
+    (container,) = pod_template("maintenance: {enabled: true, recover: shop-raftnode-0, id: 1000000}")["spec"][
+        "containers"
+    ]
+    assert "ports" not in container
+    assert "RAFTNODE_RECOVERY_ID=1000000\n" in container["command"][2]
+
+
+def test_accounts_probes_sidecars_and_extra_objects():
+    objects = render("""
+        serviceAccount: {create: true, annotations: {example.com/role: backups}}
+        startupProbe: {failureThreshold: 900}
+        sidecars: [{name: agent, image: agent}]
+        initContainers: [{name: first, image: first}]
+        extraObjects:
+          - {apiVersion: v1, kind: ConfigMap, metadata: {name: "{{ .Release.Name }}-map"}}
+          - "{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Release.Name }}-text }}"
+        """)
+    assert objects["ServiceAccount", "shop-raftnode"]["metadata"]["annotations"] == {"example.com/role": "backups"}
+    assert {("ConfigMap", "shop-map"), ("ConfigMap", "shop-text")} <= objects.keys()
+    pod = objects["StatefulSet", "shop-raftnode"]["spec"]["template"]["spec"]
+    assert pod["serviceAccountName"] == "shop-raftnode"
+    assert [each["name"] for each in pod["initContainers"] + pod["containers"]] == ["first", "raftnode", "agent"]
+    probe = pod["containers"][0]["startupProbe"]
+    assert (probe["failureThreshold"], probe["periodSeconds"]) == (900, 2)
+    assert pod_template("serviceAccountName: own")["spec"]["serviceAccountName"] == "own"
+
+
+@pytest.mark.parametrize(
+    ("values", "actions"),
+    [
+        ("", ["ScheduleAnyway"]),
+        ("zoneSpread: required", ["DoNotSchedule"]),
+        ("zoneSpread: off", []),
+        ("topologySpreadConstraints: [{topologyKey: rack, whenUnsatisfiable: Own}]", ["Own", "ScheduleAnyway"]),
+        ("topologySpreadConstraints: [{topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: Own}]", ["Own"]),
+    ],
+)
+def test_zones(values, actions):
+    constraints = pod_template(values)["spec"].get("topologySpreadConstraints", [])
+    assert [each["whenUnsatisfiable"] for each in constraints] == actions
+
+
 def test_empty_sections_mean_the_defaults():
     defaults = yaml.safe_load((CHART / "values.yaml").read_text())
     assert (
@@ -67,14 +129,14 @@ def test_a_node_accepts_the_rendered_options(raftnode, tmp_path):
         settings: {maxmemory: 1000000000, notify-keyspace-events: ""}
         options: {verify: off, browse-keys: true, remove-dead-after: 1h, data-bytes-max: 2000000000}
         backup: {destination: s3://bucket/prefix, logLag: off}
-        restore: {from: s3://bucket/prefix}
+        restore: {from: s3://bucket/prefix, ignoreBackupsOf: c1234567890ab}
         certificateNames: ["*.example.com"]""")
     pod = objects["StatefulSet", "shop-raftnode"]["spec"]["template"]
     files = {name.removeprefix("raftnode/"): text for name, text in pod["metadata"]["annotations"].items()}
     assert "maxmemory '1000000000'" in files["provision"]
-    files["cluster.key"] = base64.b64decode(objects["Secret", "shop-raftnode-key"]["data"]["cluster.key"]).decode()
+    subprocess.run([raftnode, "key", "new", tmp_path / "cluster.key"], check=True, capture_output=True)
     for source in pod["spec"]["volumes"][1]["projected"]["sources"][1:]:
-        files[source["secret"]["items"][0]["path"]] = objects["Secret", source["secret"]["name"]]["data"]["password"]
+        files[source["secret"]["items"][0]["path"]] = "secret"
     mounts = re.compile("/run/raftnode|/run/cluster|/var/lib/raftnode")
     for name, text in files.items():
         (tmp_path / name).touch(0o600)
@@ -88,6 +150,9 @@ def test_a_node_accepts_the_rendered_options(raftnode, tmp_path):
     done = subprocess.run([raftnode, "--check-config"], env=variables, capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
     assert re.search(r"\nverify +off", done.stdout)
+    assert re.search(r"\nbackup-name +sales.shop-raftnode ", done.stdout)
+    # A stored name would keep the pods from starting after a rollback to the chart of 0.7.
+    assert re.search(r"\ncluster-name +none", done.stdout)
 
 
 def test_alerts_and_dashboard_are_those_of_the_manual():
@@ -126,6 +191,10 @@ def test_alerts_and_dashboard_are_those_of_the_manual():
         ("env: [{name: RAFTNODE_PEERS, value: a}]", "can't contain RAFTNODE_PEERS"),
         ("backup: {destination: bucket}", "s3://"),
         ("prometheusRule: {enabled: true}", "needs podMonitor.enabled"),
+        ("{certificateSecret: tls, certificateNames: [a]}", "certificateSecret replaces"),
+        ("serviceAccount: {annotations: {a: b}}", "needs serviceAccount.create"),
+        ("livenessProbe: {path: /readyz}", "'failureThreshold'"),
+        ("maintenance: {id: 'a; b'}", "/maintenance/id"),
         ("maintenance: {recover: shop-raftnode-0}", "needs maintenance.enabled"),
         ("maintenance: {enabled: true, recover: shop-raftnode-3}", "shop-raftnode-0 to shop-raftnode-2"),
     ],

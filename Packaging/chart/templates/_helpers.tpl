@@ -1,3 +1,5 @@
+{{/* `helm upgrade --reuse-values` doesn't add a newer chart's defaults, so any value that 0.7 lacks may be missing. */}}
+
 {{- define "raftnode.name" -}}
 {{ .Values.fullnameOverride | default (print .Release.Name (ternary "" "-raftnode" (contains "raftnode" .Release.Name))) }}
 {{- end }}
@@ -14,7 +16,23 @@ labels:
 {{- end }}
 
 {{- define "raftnode.keySecret" -}}
-{{ .Values.keySecret | default (print (include "raftnode.name" .) "-key") }}
+{{ .Values.certificateSecret | default .Values.keySecret | default (print (include "raftnode.name" .) "-key") }}
+{{- end }}
+
+{{/* The item of that Secret with the certificate of the authority. */}}
+{{- define "raftnode.authorityItem" -}}
+{{ if .Values.certificateSecret }}ca.crt{{ else }}ca.pem{{ end }}
+{{- end }}
+
+{{- define "raftnode.serviceAccount" -}}
+{{ .Values.serviceAccountName | default (ternary (include "raftnode.name" .) "" (eq (toString (.Values.serviceAccount).create) "true")) }}
+{{- end }}
+
+{{/* A size in whole mebibytes. Kubernetes rewrites 1.5Gi as 1536Mi, so the texts can't be compared. */}}
+{{- define "raftnode.mebibytes" -}}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "m" 0.001 }}
+{{- $number := regexFind "^[0-9.]+" . }}
+{{- divf (mulf $number (get $units (trimPrefix $number .))) 1048576 | floor | int64 }}
 {{- end }}
 
 {{- define "raftnode.job" -}}
@@ -54,6 +72,23 @@ labels:
 {{- end }}
 {{- end }}
 {{- toYaml $users }}
+{{- end }}
+
+{{/* The Secrets to generate as YAML, each with the name of its user, or with "" for the key. */}}
+{{- define "raftnode.generatedSecrets" -}}
+{{- $secrets := dict }}
+{{- if .Values.generateSecrets }}
+{{- if not (or .Values.keySecret .Values.certificateSecret) }}{{ $_ := set $secrets (include "raftnode.keySecret" .) "" }}{{ end }}
+{{- range $name, $user := include "raftnode.users" . | fromYaml }}
+{{- if $user.isGenerated }}
+{{- with get $secrets $user.secret }}
+{{- fail (printf "the users %s and %s would share the Secret %s; set users.%s.secret" . $name $user.secret $name) }}
+{{- end }}
+{{- $_ := set $secrets $user.secret $name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toYaml $secrets }}
 {{- end }}
 
 {{/* The file of --provision. */}}

@@ -1,10 +1,10 @@
-{{/* What the nodes' pods share with the pod of `helm test`. */}}
+{{/* What the nodes' pods share with those of `helm test` and of the Job. */}}
 {{- define "raftnode.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
   {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $field, $value := pick .Values "imagePullSecrets" "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
+{{- range $field, $value := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" }}
 {{- if $value }}
 {{ dict $field $value | toYaml }}
 {{- end }}
@@ -26,6 +26,20 @@ securityContext:
   secret:
     secretName: {{ include "raftnode.keySecret" . }}
     defaultMode: 288 # 0440
+{{- end }}
+
+{{- define "raftnode.keyEnv" -}}
+{{- if .Values.certificateSecret -}}
+- name: RAFTNODE_CERTIFICATE
+  value: /run/cluster/tls.crt
+- name: RAFTNODE_CERTIFICATE_KEY
+  value: /run/cluster/tls.key
+- name: RAFTNODE_AUTHORITY
+  value: /run/cluster/ca.crt
+{{- else -}}
+- name: RAFTNODE_KEY
+  value: /run/cluster/cluster.key
+{{- end }}
 {{- end }}
 
 {{/* From three replicas on, nothing here depends on their number, so scaling restarts no pod. */}}
@@ -63,10 +77,11 @@ securityContext:
 # Imports and exports need temporary files, and only the volume can be written.
 - name: TMPDIR
   value: /var/lib/raftnode
-- name: RAFTNODE_KEY
-  value: /run/cluster/cluster.key
+{{ include "raftnode.keyEnv" . }}
+{{- if not .Values.certificateSecret }}
 - name: RAFTNODE_CERTIFICATE_NAMES
   value: {{ concat $names (.Values.certificateNames | default list) | join "," | quote }}
+{{- end }}
 - name: RAFTNODE_PLAIN_CLIENTS
   value: {{ ternary "none" "all" .Values.requireTLS }}
 - name: RAFTNODE_ELASTIC
@@ -83,6 +98,15 @@ securityContext:
   value: /run/raftnode/options
 - name: RAFTNODE_PROVISION
   value: /run/raftnode/provision
+{{- if or .Values.backup.name (not (hasKey (.Values.options | default dict) "cluster-name")) }}
+# Not --cluster-name, which a node stores. After a rollback to a revision without it, the node would refuse its volume.
+- name: RAFTNODE_BACKUP_NAME
+  value: {{ .Values.backup.name | default (print "$(NAMESPACE)." $name) | quote }}
+{{- end }}
+{{- with .Values.restore.ignoreBackupsOf }}
+- name: RAFTNODE_IGNORE_BACKUPS_OF
+  value: {{ quote . }}
+{{- end }}
 {{- if .Values.restore.from }}
 - name: RAFTNODE_RESTORE_FROM
   value: {{ quote .Values.restore.from }}
@@ -95,31 +119,48 @@ securityContext:
 # A node listens once it has opened its database.
 startupProbe:
   httpGet: {path: /livez, port: raftnode, scheme: HTTPS}
-  periodSeconds: 2
-  timeoutSeconds: 2
-  failureThreshold: 300
-  terminationGracePeriodSeconds: 30
+  {{- include "raftnode.timing" (list .Values.startupProbe "periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 300, terminationGracePeriodSeconds: 30") }}
 # Not /readyz: without a majority, restarts only make it worse.
 livenessProbe:
   httpGet: {path: /livez, port: raftnode, scheme: HTTPS}
-  timeoutSeconds: 5
-  failureThreshold: 6
-  terminationGracePeriodSeconds: 30
+  {{- include "raftnode.timing" (list .Values.livenessProbe "timeoutSeconds: 5, failureThreshold: 6, terminationGracePeriodSeconds: 30") }}
 readinessProbe:
   httpGet: {path: /readyz, port: raftnode, scheme: HTTPS}
-  periodSeconds: 2
-  timeoutSeconds: 2
+  {{- include "raftnode.timing" (list .Values.readinessProbe "periodSeconds: 2, timeoutSeconds: 2") }}
 {{- end }}
 
+{{/* The fields of a probe. Arguments: those of the values, and the defaults. */}}
+{{- define "raftnode.timing" -}}
+{{- mergeOverwrite (printf "{%s}" (last .) | fromYaml) (first . | default dict) | toYaml | nindent 2 }}
+{{- end }}
+
+{{- define "raftnode.spread" -}}
+{{- $constraints := .Values.topologySpreadConstraints | default list }}
+{{- $mode := include "raftnode.text" (dig "zoneSpread" "preferred" .Values.AsMap) }}
+{{- $zone := "topology.kubernetes.io/zone" }}
+{{- range $constraints }}{{ if eq .topologyKey $zone }}{{ $mode = "off" }}{{ end }}{{ end }}
+{{- if ne $mode "off" }}
+{{- $action := ternary "DoNotSchedule" "ScheduleAnyway" (eq $mode "required") }}
+{{- $selector := dict "matchLabels" (include "raftnode.selector" . | fromYaml) }}
+{{- $constraints = append $constraints (dict "maxSkew" 1 "topologyKey" $zone "whenUnsatisfiable" $action "labelSelector" $selector) }}
+{{- end }}
+{{- with $constraints }}{{ dict "topologySpreadConstraints" . | toYaml }}{{ end }}
+{{- end }}
+
+{{/* A rollback brings this script back, with its ID. The ID is a variable, because the image may be older than that option. */}}
 {{- define "raftnode.maintenance" -}}
+{{- $id := include "raftnode.text" (.Values.maintenance.id | default (print "revision-" .Release.Revision)) -}}
 command:
   - sh
   - -c
   - |
+    {{- with .Values.maintenance }}
     {{- if .recover }}
     if [ "$POD" = {{ .recover }} ]; then
+      export RAFTNODE_RECOVERY_ID={{ $id }}
       raftnode recover {{ with .before }}--before {{ include "raftnode.text" . }}{{ else }}--force-new-cluster{{ end }} --volume "$RAFTNODE_VOLUME" --yes && echo "Recovered $POD."
     fi
+    {{- end }}
     {{- end }}
     raftnode check "$RAFTNODE_VOLUME"
     echo "In maintenance: no node runs in $POD."

@@ -30,7 +30,13 @@
 {{- if and .Values.prometheusRule.enabled (not .Values.podMonitor.enabled) }}
 {{- fail "prometheusRule needs podMonitor.enabled, because its alerts select that job" }}
 {{- end }}
-{{- if .Values.podMonitor.enabled }}
+{{- if and .Values.certificateSecret (or .Values.keySecret .Values.certificateNames) }}
+{{- fail "certificateSecret replaces keySecret and certificateNames; put the names into the certificate" }}
+{{- end }}
+{{- if and (.Values.serviceAccount).annotations (not .Values.serviceAccount.create) }}
+{{- fail "serviceAccount.annotations needs serviceAccount.create" }}
+{{- end }}
+{{- if and .Values.podMonitor.enabled (not .Values.certificateSecret) }}
 {{- with lookup "v1" "Secret" .Release.Namespace (include "raftnode.keySecret" .) }}
 {{- if not (hasKey .data "ca.pem") }}
 {{- fail (printf "podMonitor needs the item ca.pem in the Secret %s; 'raftnode key authority cluster.key' prints it" .metadata.name) }}
@@ -57,11 +63,10 @@
 
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $claim := (first .spec.volumeClaimTemplates).spec }}
-{{- /* Kubernetes rewrites 1.5Gi as 1536Mi, so only sizes with the same unit can be compared. */}}
 {{- $size := $claim.resources.requests.storage }}
-{{- $isResized := and (ne $size $.Values.storage.size) (eq (trimAll "0123456789" $size) (trimAll "0123456789" $.Values.storage.size)) }}
+{{- $isResized := ne (include "raftnode.mebibytes" $size) (include "raftnode.mebibytes" $.Values.storage.size) }}
 {{- if or $isResized (ne (get $claim "storageClassName") ($.Values.storage.className | default "")) }}
-{{- fail (printf "Kubernetes can't change a StatefulSet's storage; keep storage.size=%s and storage.className=%q, and resize the claims themselves" $size (get $claim "storageClassName")) }}
+{{- fail (printf "Kubernetes can't change a StatefulSet's storage; keep storage.size=%s and storage.className=%q, or follow 'Growing the volumes' in the manual" $size (get $claim "storageClassName")) }}
 {{- end }}
 {{- if and (not (dig "annotations" "meta.helm.sh/release-name" "" .metadata)) (or $.Values.requireLogin (ne $replicas (int .spec.replicas))) }}
 {{- fail (printf "to adopt the running cluster with its clients and members, set requireLogin=false and replicas=%d; you can change both afterwards" (int .spec.replicas)) }}

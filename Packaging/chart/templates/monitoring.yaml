@@ -20,7 +20,7 @@ spec:
       tlsConfig:
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
         ca:
-          secret: {name: {{ include "raftnode.keySecret" . }}, key: ca.pem}
+          secret: {name: {{ include "raftnode.keySecret" . }}, key: {{ include "raftnode.authorityItem" . }}}
       basicAuth:
         username: {name: {{ $login }}, key: username}
         password: {name: {{ $login }}, key: password}

@@ -1,22 +1,16 @@
 {{- /*
 The Secrets are hooks, which Helm creates but doesn't manage. Otherwise, a rollback would bring back a replaced key or
 password, and `helm uninstall` would leave the volumes without their credentials.
+
+Without access to the cluster, `lookup` returns nothing, not even an empty list. Every Secret would then seem to be missing,
+and be replaced. In that case, a Job creates them.
 */}}
-{{- if .Values.generateSecrets }}
-{{- $secrets := dict }}
-{{- if not .Values.keySecret }}
-{{- $authority := genCAWithKey "raftnode cluster" 7300 (genPrivateKey "ecdsa") }}
-{{- $_ := set $secrets (include "raftnode.keySecret" .) (dict "cluster.key" (print $authority.Key $authority.Cert) "ca.pem" $authority.Cert) }}
-{{- end }}
-{{- range $name, $user := include "raftnode.users" . | fromYaml }}
-{{- if $user.isGenerated }}
-{{- with get $secrets $user.secret }}
-{{- fail (printf "the users %s and %s would share the Secret %s; set users.%s.secret" .username $name $user.secret $name) }}
-{{- end }}
-{{- $_ := set $secrets $user.secret (dict "username" $name "password" (randAlphaNum 32)) }}
-{{- end }}
-{{- end }}
-{{- range $name, $items := $secrets }}
+{{- $secrets := include "raftnode.generatedSecrets" . | fromYaml }}
+{{- if not $secrets }}
+{{- else if not (lookup "v1" "Secret" .Release.Namespace "") }}
+{{- include "raftnode.secretsJob" . }}
+{{- else }}
+{{- range $name, $user := $secrets }}
 {{- if not (lookup "v1" "Secret" $.Release.Namespace $name) }}
 ---
 apiVersion: v1
@@ -29,8 +23,13 @@ metadata:
     # The default policy would delete an existing Secret.
     helm.sh/hook-delete-policy: hook-failed
 data:
-  {{- range $item, $content := $items }}
-  {{ $item }}: {{ b64enc $content | quote }}
+  {{- if $user }}
+  username: {{ b64enc $user | quote }}
+  password: {{ randAlphaNum 32 | b64enc | quote }}
+  {{- else }}
+  {{- $authority := genCAWithKey "raftnode cluster" 7300 (genPrivateKey "ecdsa") }}
+  cluster.key: {{ print $authority.Key $authority.Cert | b64enc | quote }}
+  ca.pem: {{ b64enc $authority.Cert | quote }}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -29,3 +29,5 @@ spec:
   ports:
     - name: raftnode
       port: 5000
+      # A pod in maintenance is ready, so that an update proceeds. It gets no clients, because it lacks the port of this name.
+      targetPort: raftnode

@@ -33,6 +33,9 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "raftnode.pod" . | nindent 6 }}
+      {{- with include "raftnode.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       # A rolling update terminates a pod even while another is down. The node then runs on until it can stop safely.
       terminationGracePeriodSeconds: {{ add (ternary 0 .Values.safeStopSeconds .Values.maintenance.enabled) 30 }}
       # As process 1, a node would miss a SIGTERM that arrives before its handler, and run for that whole period.
@@ -48,8 +51,9 @@ spec:
                   matchLabels:
                     {{- include "raftnode.selector" . | nindent 20 }}
         {{- end }}
-      {{- with .Values.topologySpreadConstraints }}
-      topologySpreadConstraints:
+      {{- with include "raftnode.spread" . }}{{ nindent 6 . }}{{ end }}
+      {{- with .Values.initContainers }}
+      initContainers:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:
@@ -62,12 +66,12 @@ spec:
           envFrom:
             {{- toYaml . | nindent 12 }}
           {{- end }}
+          {{- if .Values.maintenance.enabled }}
+          {{- include "raftnode.maintenance" . | nindent 10 }}
+          {{- else }}
           ports:
             - name: raftnode
               containerPort: 5000
-          {{- if .Values.maintenance.enabled }}
-          {{- include "raftnode.maintenance" .Values.maintenance | nindent 10 }}
-          {{- else }}
           {{- include "raftnode.probes" . | nindent 10 }}
           {{- end }}
           resources:
@@ -77,6 +81,7 @@ spec:
             - {name: key, mountPath: /run/cluster, readOnly: true}
             - {name: files, mountPath: /run/raftnode, readOnly: true}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- with .Values.sidecars }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         {{- include "raftnode.keyVolume" . | nindent 8 }}
         - name: files

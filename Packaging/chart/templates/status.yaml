@@ -10,6 +10,9 @@ metadata:
     helm.sh/hook: test
 spec:
   {{- include "raftnode.pod" . | nindent 2 }}
+  {{- with include "raftnode.serviceAccount" . }}
+  serviceAccountName: {{ quote . }}
+  {{- end }}
   restartPolicy: Never
   containers:
     - name: status
@@ -20,8 +23,7 @@ spec:
           value: {{ $name }}-peers.{{ .Release.Namespace }}.svc
         - name: RAFTNODE_ADDRS
           value: {{ include "raftnode.addresses" (list $name 0 .Values.replicas) }}
-        - name: RAFTNODE_KEY
-          value: /run/cluster/cluster.key
+        {{- include "raftnode.keyEnv" . | nindent 8 }}
       resources:
         requests: {cpu: 50m, memory: 128Mi}
         limits: {memory: 128Mi}
