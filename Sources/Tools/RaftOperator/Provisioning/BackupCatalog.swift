@@ -35,7 +35,8 @@ struct BackupCatalog {
     try BackupPosition(of: cluster.lastBackup.description, in: store).term.isOfSuccessor
   }
 
-  private func isActive(_ cluster: StoredCluster, after seconds: UInt64) throws(BackupError) -> Bool {
+  /// Returns whether a cluster has stored a backup or a write after a time, in seconds since 1970.
+  func isActive(_ cluster: StoredCluster, after seconds: UInt64) throws(BackupError) -> Bool {
     if cluster.lastBackup.seconds > seconds { return true }
     do throws(BackupError) {
       let log = try StoredLog(at: try BackupAddress("\(destination)/\(cluster.id)"))

@@ -44,8 +44,12 @@ package struct EarlierBackups: Sendable {
       // In doubt, the restore itself refuses.
       guard let id = try source.cluster() else { return nil }
       // The source of the last restore may still be in the options, while the cluster that it made has newer data.
-      let end = catalog.clusters.first { $0.id == id }?.lastBackup.seconds ?? 0
-      own = try own.filter { try $0.id != id && $0.firstSeconds >= end && catalog.isSuccessor($0) }
+      let restored = catalog.clusters.first { $0.id == id }
+      own = try own.filter { other in
+        guard other.id != id, try catalog.isSuccessor(other) else { return false }
+        // One that ran beside the source is a copy of it.
+        return try restored.map { try !catalog.isActive($0, after: other.firstSeconds) } ?? true
+      }
     }
     guard let last = own.last, last.id != ignored else { return nil }
     let ignore = "--ignore-backups-of \(last.id)"
