@@ -270,6 +270,10 @@ let package = Package(
     program("Examples/SeatBooking", "RaftCore RaftReplica"),
     program("Examples/ReadmeExample", "RaftCore RaftReplica"),
 
+    // Two builds of one program, which a scenario test upgrades from one to the other.
+    program("Tests/Programs/ShopWithBug", "RaftCore RaftReplica"),
+    program("Tests/Programs/ShopWithFix", "RaftCore RaftReplica"),
+
     .testTarget(name: "RaftTestSupport", path: "Tests/TestSupport", swiftSettings: settings + [asWhole]),
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),

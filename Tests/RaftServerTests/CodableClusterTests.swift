@@ -131,7 +131,7 @@ struct CodableClusterTests {
     let first = try await Replica.start(Ledger(), at: address, store: .folder(path))
     try await first.ready()
     try await first.propose(.add("a"))
-    await first.stop()
+    await first.crash()
     let error = await #expect(throws: StoreError.self) {
       try await Replica.start(Motto(), at: address, store: .folder(path))
     }

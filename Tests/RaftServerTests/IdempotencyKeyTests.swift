@@ -1,3 +1,4 @@
+import RaftServer
 import RaftTestCluster
 import RaftTestSupport
 import Synchronization
@@ -76,6 +77,43 @@ struct IdempotencyKeyTests {
     options.idempotencyKeyRetention = .zero ... .zero
     options.idempotencyKeyBytesMax = 0
     #expect(#expect(throws: ReplicaOptionsError.self) { try options.validated() }?.faults.count == 2)
+  }
+
+  @Test("the metrics show their memory, and the status warns while recent keys take most of it")
+  func visibility() async throws {
+    var options = ReplicaOptions()
+    options.idempotencyKeyRetention = .seconds(10) ... .seconds(100)
+    options.idempotencyKeyBytesMax = 1_000
+    try await TestCluster.run(Ledger(), options: options) { cluster in
+      func add(_ key: Int) async throws { try await cluster[0].propose(.add("a"), idempotencyKey: "\(key)") }
+      func warnings() async throws -> [String] {
+        try await cluster.advance(by: .seconds(1))
+        return cluster[1].currentStatus.problems.filter { $0.code == "idempotency_keys_almost_full" }.map(
+          \.what)
+      }
+      func samples() async -> [String] {
+        await cluster[0].metricSamples().filter { $0.name.hasPrefix("raftnode_idempotency_") }.map {
+          "\($0.labels.first?.1 ?? String($0.name.dropFirst(21))) \($0.value)"
+        }
+      }
+      for key in 1...3 { try await add(key) }
+      #expect(try await warnings() == [])
+      try await add(4)
+      #expect(try await warnings().map { $0.contains("80%") } == [true])
+      try await add(5)
+      await #expect(throws: IdempotencyKeyError.tooManyKeys) { try await add(6) }
+      try await cluster.advance(by: .seconds(10))
+      try await add(6)
+      // A table that is full of old keys is normal.
+      #expect(try await warnings() == [])
+      let usage = try #require(cluster[0].currentMetrics.idempotencyKeys)
+      #expect(usage.bytes == 1_000 && usage.outcomeBytes > 0)
+      let expected = [
+        "keys 5", "recent_keys 200", "old_keys 800", "outcomes \(usage.outcomeBytes)", "limit_bytes 1000",
+        "rejected_total 1",
+      ]
+      #expect(await samples() == expected)
+    }
   }
 
   @Test("a cluster below level 9 rejects a key, and runs other commands")

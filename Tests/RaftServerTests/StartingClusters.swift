@@ -2,12 +2,24 @@ import RaftCore
 import RaftServer
 import RaftTestSupport
 
+@testable import RaftReplica
+
 extension ReplicaOptions {
   /// Options under which only the test ends a term, even on a busy machine.
   static var steady: Self {
     var options = Self()
     options.electionMilliseconds = steadyElectionMilliseconds
     return options
+  }
+}
+
+extension Replica {
+  /// Stops without storing the state, so that the next start replays the log.
+  func crash() async {
+    await end { [host] in
+      host.stop(isFailing: true)
+      host.stopGracefully(then: $0)
+    }
   }
 }
 

@@ -270,14 +270,24 @@ final class DiskQueue: @unchecked Sendable {
   }
 
   /// Closes the store after all pending work, and calls the handler on the loop. First writes the remaining
-  /// changes of `state`, so that the next start has less to reapply. The next start doesn't depend on it.
-  func close(writing state: MachineState?, then handler: @escaping @Sendable () -> Void) {
+  /// changes of `state`, or takes `snapshot`, so that the next start has nothing to reapply. The next start doesn't depend on it.
+  func close(
+    writing state: MachineState?, saving snapshot: Parcel<DiskTask>? = nil,
+    then handler: @escaping @Sendable () -> Void
+  ) {
     isClosing.store(true, ordering: .relaxed)
     // Counter-example to only queueing behind the pending work: a snapshot passes from queue to queue. Its draft
     // outlives the closed store, and the folder is still locked when the caller opens it again.
     guard pendingCount == 0 else {
-      whenIdle = { [self] in close(writing: state, then: handler) }
+      whenIdle = { [self] in close(writing: state, saving: snapshot, then: handler) }
       return
+    }
+    if let snapshot {
+      return use { store throws(StoreError) in
+        if let task = snapshot.open() { try task.perform(on: &store).abandon() }
+      } then: { [self] _ in
+        close(writing: state, then: handler)
+      }
     }
     let rest = state?.leftover()
     let parcel = Parcel(state)

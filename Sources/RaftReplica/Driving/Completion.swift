@@ -1,7 +1,7 @@
 /// The end of a write, whatever the state machine is. A read ends through a ``ReadAction`` instead.
 struct EndedWrite: Sendable {
   let ticket: UInt64
-  var result: Result<WriteResult<AnyOutcome>, ReplicaError>
+  var result: Result<WriteResult<AnyOutcome>, WriteFailure>
   /// The revision after the write; nil if the state machine wasn't involved.
   var revision: UInt64?
   /// The reason for which it has waited until its deadline.
@@ -21,6 +21,6 @@ package enum Completion<Machine: StateMachine>: Sendable {
       case .configured: .configured
       }
     }
-    self = .write(ticket: ended.ticket, result)
+    self = .write(ticket: ended.ticket, result.mapError(\.withoutKey))
   }
 }

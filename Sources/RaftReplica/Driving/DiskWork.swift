@@ -57,6 +57,8 @@ struct DiskWork: Sendable {
   var flushed: LogIndex?
   /// The newest snapshot in the store, either taken by this node or installed from a leader.
   var newest: Snapshot?
+  /// Whether peers no longer get that snapshot, which the node only keeps for its own restart.
+  var isNewestOutdated = false
   /// The messages that wait for entries from the store, in order, and whether the store is reading some.
   var appends: [WaitingAppend] = []
   var isFetching = false
@@ -68,6 +70,9 @@ struct DiskWork: Sendable {
   init(newest: Snapshot?, keepsLogBehindSnapshot: Bool) {
     (self.newest, self.keepsLogBehindSnapshot) = (newest, keepsLogBehindSnapshot)
   }
+
+  /// Whether a restart begins with ``newest``, and replays the log after it.
+  var startsFromSnapshots: Bool { keepsLogBehindSnapshot && flushed == nil }
 
   static var flushMilliseconds: Int { 10_000 }
   /// The time between two flushes that only shorten the log. It's longer while a large command arrives.

@@ -25,6 +25,8 @@ package protocol DrivenApplier: StorableApplier {
   mutating func perform(_ work: inout ApplyWork, until isOverdue: () -> Bool)
   /// Applies the rest of the current entry, if it can be read.
   mutating func finishEntry()
+  /// Returns the memory of the idempotency keys at a time of the log.
+  func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int) -> IdempotencyKeyUsage
   /// Decodes an outcome that a session has stored.
   func outcome(from bytes: Bytes) -> AnyOutcome?
   /// Returns the current state, which must be between two entries; nil if it can't be read.
@@ -73,6 +75,12 @@ extension Applier: DrivenApplier {
     guard !isBetweenEntries else { return }
     while (try? next()) != nil {}
     if isBetweenEntries { commit() }
+  }
+
+  package func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int)
+    -> IdempotencyKeyUsage
+  {
+    idempotency.usage(at: time, millisecondsMin: millisecondsMin, bytesMax: bytesMax)
   }
 
   package func outcome(from bytes: Bytes) -> AnyOutcome? {

@@ -39,11 +39,19 @@ struct MachineUse: Sendable {
   /// Whether the machine may get entries that this node hasn't written yet. Counter-example for one that lives in its own
   /// files: it commits entry 9, the node crashes, and its log ends with entry 8.
   var mayRunAhead = true
+  /// The check of outcomes, which each job gets; nil if there is none.
+  var replayCheck: ReplayCheck?
 
   var isBusy: Bool { busySince != nil }
 }
 
 extension DriverCore {
+  /// Whether the state is that of a replay whose outcomes aren't all compared yet. It must not be stored. Counter-example: a
+  /// changed `apply` alters the state before any outcome shows it, and the old build would start from that state.
+  var isReplayUnchecked: Bool {
+    mutating get { machine.replayCheck.map { lastApplied.index < $0.lastRecordedIndex } ?? false }
+  }
+
   /// Accounts for time in which the state machine works. Call this before the time advances to `ticks`.
   ///
   /// Until it has stalled, a busy machine costs a leader nothing. Counter-example to handing over sooner: one slow
@@ -128,6 +136,10 @@ extension Driver {
       core.applyingThrough = nil
     }
     if !core.largeWrites.isEmpty { job.work.known = core.largeWrites.known(at: core.id) }
+    if let check = core.machine.replayCheck {
+      check.storedIndex = core.disk.flushed ?? core.disk.newest?.last.index ?? .zero
+      job.work.replayCheck = check
+    }
     swap(&freeApplier, &job.applier)
     core.machine.busySince = core.now.ticks
   }
@@ -141,6 +153,7 @@ extension Driver {
     defer { job.work.reset() }
     swap(&ownApplier, &job.applier)
     core.machine.hasChanged = true
+    if let check = job.work.replayCheck { report(findingsOf: check) }
     guard endUse() else { return false }
     core.disk.applyMilliseconds += milliseconds
     takeEndings()
@@ -159,6 +172,11 @@ extension Driver {
     core.time.adopt(job.work.timeOffset, at: job.work.last)
     core.didApply(through: job.work.last, time: job.work.time)
     return true
+  }
+
+  private mutating func report(findingsOf check: ReplayCheck) {
+    if let warning = check.warning.take() { core.effects.notify(.warning, warning) }
+    if let difference = check.difference { core.obstacle = .failed(FailureCause.machine.label(difference)) }
   }
 
   /// Returns whether the work that a job has made possible needs another turn. With no request left that could share that
@@ -204,7 +222,7 @@ extension Driver {
   }
 
   private mutating func complete(_ ticket: UInt64, _ effect: AppliedEffect<AnyOutcome>, at revision: UInt64) {
-    let result: Result<WriteResult<AnyOutcome>, ReplicaError>
+    let result: Result<WriteResult<AnyOutcome>, WriteFailure>
     switch effect {
     case .part: return core.largeWrites.startOver()
     case .outcome(let outcome): result = .success(.outcome(outcome))
@@ -215,8 +233,8 @@ extension Driver {
     case .configured: result = .success(.configured)
     case .sessionExpired: result = .failure(.unknown(.sessionExpired))
     case .unreadable: result = .failure(.notExecuted(.unreadable))
-    case .reusedKey: result = .failure(IdempotencyKeyError.carrierOfReuse)
-    case .tooManyKeys: result = .failure(IdempotencyKeyError.carrierOfTooManyKeys)
+    case .reusedKey: result = .failure(.idempotencyKey(.reused))
+    case .tooManyKeys: result = .failure(.idempotencyKey(.tooManyKeys))
     }
     completions.append(EndedWrite(ticket: ticket, result: result, revision: revision))
   }

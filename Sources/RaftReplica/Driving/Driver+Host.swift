@@ -114,6 +114,23 @@ extension Driver {
     core.checks.dropKeptState()
   }
 
+  /// Makes each job record or compare its outcomes. Call this before any input.
+  mutating func checkReplay(with check: ReplayCheck?) { core.machine.replayCheck = check }
+
+  /// Whether a node that stops now may store its state.
+  var isStorableAtStop: Bool { mutating get { isStorable && !core.isReplayUnchecked } }
+
+  /// Returns the task that saves the state of a stopping node, so that its next start replays nothing. Returns nil if the
+  /// node doesn't start from snapshots, or needs no new one. Call this if ``isStorableAtStop``.
+  mutating func makeLastSnapshot() -> DiskTask? {
+    let last = core.lastApplied.index
+    guard core.options.isCustomMachine, core.disk.startsFromSnapshots, core.time.hasAppliedBatch,
+      !core.isWithdrawn, last > core.disk.newest?.last.index ?? .zero,
+      let configuration = core.node.configuration(at: last), let (frozen, view) = freeApplier.frozenCopy()
+    else { return nil }
+    return .save(frozen, view, configuration)
+  }
+
   /// Records the space on the node's disk; nil if it is unknown.
   mutating func setVolumeSpace(_ space: VolumeSpace?) { core.space = space }
 

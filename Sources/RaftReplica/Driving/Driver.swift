@@ -270,7 +270,8 @@ package struct Driver: Sendable {
     for (ticket, error) in core.endings {
       completions.append(
         EndedWrite(
-          ticket: ticket, result: .failure(error), wait: core.expiredWaits.removeValue(forKey: ticket)))
+          ticket: ticket, result: .failure(.replica(error)),
+          wait: core.expiredWaits.removeValue(forKey: ticket)))
     }
     core.endings.removeAll(keepingCapacity: true)
   }

@@ -20,6 +20,10 @@ extension DriverCore {
       disk.plannedIn = situation
       planSnapshot()
       planFlush()
+      if node.baseIndex == .zero, options.isCustomMachine, time.hasAppliedBatch {
+        extendLineage()
+        compactor.compactFirstEntry(&node)
+      }
       compactor.compactMemory(&node, &disk)
       compactor.compactStore(&node, &disk)
       unloadOldEntries()
@@ -116,7 +120,7 @@ extension DriverCore {
   }
 
   private mutating func offer(_ snapshot: Snapshot) {
-    disk.newest = snapshot
+    (disk.newest, disk.isNewestOutdated) = (snapshot, false)
     node.didTakeSnapshot(snapshot, into: &outputs)
     disk.waiting.append(
       .retain(fingerprints: [snapshot.fingerprint] + node.snapshotsInUse.map(\.fingerprint)))
@@ -174,11 +178,22 @@ extension DriverCore {
   /// Deletes the newest snapshot when it is no longer useful, because it takes up space and the node doesn't
   /// start from it.
   private mutating func planWithdrawal() {
+    if options.isCustomMachine, !disk.isNewestOutdated, disk.startsFromSnapshots { stopOfferingOldSnapshot() }
     guard let newest = disk.newest, disk.flushed != nil || !disk.keepsLogBehindSnapshot else { return }
     let isUnfit =
       newest.last.index < node.baseIndex || (newest.fingerprint == disk.lastOfFiles && !sendsFiles)
     let isWanted = node.wantsSnapshot || node.snapshotsInUse.contains(newest)
     if isUnfit || !isWanted { withdrawSnapshot(newest.fingerprint) }
+  }
+
+  /// Makes the next peer that needs a snapshot get a new one. Otherwise, it would replay the entries after the old one, perhaps
+  /// with another build.
+  private mutating func stopOfferingOldSnapshot() {
+    guard let newest = disk.newest, newest.last.index < lastApplied.index, !node.wantsSnapshot,
+      !node.snapshotsInUse.contains(newest)
+    else { return }
+    node.withdrawSnapshot()
+    disk.isNewestOutdated = true
   }
 
   private mutating func withdrawSnapshot(_ fingerprint: UInt64) {
@@ -189,7 +204,7 @@ extension DriverCore {
 
   /// Takes a snapshot if the log has grown enough since the last one, or if a peer is waiting for one.
   private mutating func planSnapshot() {
-    guard !disk.isSaving, isSnapshotDue,
+    guard !disk.isSaving, isSnapshotDue, !isReplayUnchecked,
       disk.saving.allowsAttempt(at: now.ticks, dataBytes: machine.dataBytes)
     else { return }
     // The files contain only flushed state. Flush first if the last snapshot already includes all of that, or if the
@@ -269,6 +284,7 @@ extension DriverCore {
 
   private mutating func beginFlush() {
     guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed else { return }
+    guard !isReplayUnchecked else { return }
     (disk.isFlushing, disk.isFlushUrgent) = (true, hasCostlyChanges)
     disk.flushingSince = now.ticks
     let place = node.configuration.members.firstIndex { [id] in $0.id == id }

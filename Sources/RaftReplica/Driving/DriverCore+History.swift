@@ -22,7 +22,7 @@ extension DriverCore {
     history.nextNote = history.isDivided ? deadline(in: 1_000) : Ticks(.max)
   }
 
-  private mutating func extendLineage() {
+  mutating func extendLineage() {
     let known = history.record.lineage.lastIndex
     guard known < node.commitIndex, history.record.lineage.extend(with: &node) else { return }
     (history.nextNote, history.unsavedFrom) = (.zero, history.unsavedFrom ?? known.next)

@@ -91,6 +91,12 @@ struct LogCompactor: Sendable {
     if node.compact(through: target) > base { storeBase = storeBase ?? base }
   }
 
+  /// Compacts the first entry in memory, so that a joining node gets a snapshot instead of replaying the whole log.
+  mutating func compactFirstEntry(_ node: inout RaftNode<Bytes>) {
+    guard backedUp != .zero, node.compact(through: LogIndex(1)) > .zero else { return }
+    storeBase = storeBase ?? .zero
+  }
+
   /// Compacts all but the usual number of bytes, even if a member or its snapshot needs them. The archive keeps its share.
   mutating func compactBacklog(_ node: inout RaftNode<Bytes>) {
     let base = node.baseIndex
@@ -108,6 +114,7 @@ struct LogCompactor: Sendable {
     guard let storeBase else { return }
     let target = min(node.baseIndex, disk.flushed ?? node.baseIndex)
     guard target > storeBase else { return }
+    if disk.startsFromSnapshots, target > disk.newest?.last.index ?? .zero { return }
     disk.waiting.append(.compact(through: target))
     self.storeBase = target < node.baseIndex ? target : nil
   }

@@ -188,6 +188,9 @@ struct Timekeeper: Sendable {
     keepUp(with: time)
   }
 
+  /// Whether the state reflects a batch of writes.
+  var hasAppliedBatch: Bool { lastApplied > 0 }
+
   mutating func didApply(at time: UInt64) {
     lastApplied = time
     keepUp(with: time)

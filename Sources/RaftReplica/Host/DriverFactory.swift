@@ -6,6 +6,8 @@ import RaftTransport
 final class DriverFactory {
   /// The applier that the next driver starts with; nil while a driver exists.
   var applier: (any DrivenApplier)?
+  /// The check of outcomes for the next driver.
+  var replayCheck: ReplayCheck?
   private let context: HostContext
   /// An applier in its initial state.
   private let blank: any DrivenApplier
@@ -42,6 +44,7 @@ final class DriverFactory {
     let identity = context.identity
     driver.adaptToRealLinks()
     driver.setVolumeSpace(space)
+    driver.checkReplay(with: replayCheck.take())
     driver.resumeHistory(from: history, on: CheckFolder(forHistoryIn: directory, of: identity.node, cluster))
     guard let path = context.options.checks?.folder, let cluster else { return }
     let folder = CheckFolder(

@@ -8,13 +8,14 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   /// The node's identity from now on.
   let identity: NodeIdentity
   /// The state that the node starts from; nil if it isn't in a cluster yet.
-  let recovered: RecoveredState<Bytes>?
+  private(set) var recovered: RecoveredState<Bytes>?
   /// The applier as of `recovered.appliedIndex`.
   var applier: Applier<Machine>
   let keepsLogBehindSnapshot: Bool
   /// The directory of the store; nil if it has none.
   let folder: String?
   var history = HistoryRecord()
+  private(set) var replayCheck: ReplayCheck?
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
   ///
@@ -58,6 +59,23 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     guard let recovered else { return }
     let stored = CheckFolder(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
     history = HistoryRecord(stored, continuedBy: recovered, in: store)
+  }
+
+  /// Makes the replica record its outcomes in `files`, and compare those that they have, if the options ask for that.
+  ///
+  /// - Parameter program: A text that differs between two builds.
+  mutating func checkReplay(
+    in files: @autoclosure () -> (any OutcomeFile, any OutcomeFile)?, of program: @autoclosure () -> String,
+    options: ReplicaOptions, tell: @escaping (String) -> Void
+  ) {
+    guard options.isCustomMachine, options.checksReplay, let files = files() else { return }
+    let check = ReplayCheck(
+      in: files, of: identity.node, continuing: recovered,
+      build: BuildIdentity.of(Machine.self, in: program()),
+      fileBytesMax: max(options.snapshotBytes, 1 << 20), tell: tell)
+    replayCheck = check
+    // The stored commit index lags by a write. Otherwise, the replica would be ready before it has compared its last outcomes.
+    if let stored = recovered?.commitIndex { recovered?.commitIndex = max(stored, check.lastRecordedIndex) }
   }
 
   private static func applier(

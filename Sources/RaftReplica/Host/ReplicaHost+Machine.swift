@@ -76,6 +76,7 @@ extension ReplicaHost {
     (running.isRareSummaryOld, running.nextRareSummary) = (false, now + Self.summaryMilliseconds)
     // A node that lags is busy at nearly every beat.
     releaseReplacedState()
+    running.measureIdempotencyKeys(options)
     machine.summarizeRarely(&running.driver.ownApplier)
     memory.cachedBytes = running.driver.ownApplier.state?.cachedBytes
   }

@@ -87,23 +87,25 @@ extension ReplicaHost {
     // A state that failed, or whose disk did, isn't worth keeping because the log has everything. A state
     // that contains half an entry must not be kept either, since that entry would be reapplied as a whole.
     // The same goes for a state that is ahead of the log.
-    let isKept = !isFailing && running?.driver.isStorable == true
+    let isKept = !isFailing && running?.driver.isStorableAtStop == true
     let state = isKept ? running?.driver.freeApplier.state : nil
+    var snapshot: Parcel<DiskTask>?
+    if isKept, let running, let task = running.driver.makeLastSnapshot() { snapshot = Parcel(task) }
     endDriver()
-    driverFactory.applier = nil
+    (driverFactory.applier, driverFactory.replayCheck) = (nil, nil)
     if let left = shutdown.whenLeft.take() { shutdown.whenClosed(left) }
     // The store is closed before any caller learns that the node has stopped, because callers may then reopen
     // it.
-    transport.stop { [self] in close(writing: state) }
+    transport.stop { [self, snapshot] in close(writing: state, saving: snapshot) }
   }
 
   /// Closes the store as soon as no command, query or fetch uses it any more.
-  private func close(writing state: MachineState?) {
+  private func close(writing state: MachineState?, saving snapshot: Parcel<DiskTask>?) {
     guard !isMachineBusy, longReads.count == 0 else {
-      return awaitingMachine.append { [self] in close(writing: state) }
+      return awaitingMachine.append { [self] in close(writing: state, saving: snapshot) }
     }
-    guard readAhead.pool.stop(orElse: { [self] in close(writing: state) }) else { return }
-    disk.close(writing: state) { [self] in
+    guard readAhead.pool.stop(orElse: { [self] in close(writing: state, saving: snapshot) }) else { return }
+    disk.close(writing: state, saving: snapshot) { [self] in
       report(.stopped)
       shutdown.didClose()
     }

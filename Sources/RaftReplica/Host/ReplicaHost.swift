@@ -11,7 +11,7 @@ import RaftTransport
 /// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
 /// point checks.
 final class ReplicaHost: HostInputs, @unchecked Sendable {
-  typealias WriteHandler = (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
+  typealias WriteHandler = (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
 
   let loop: EventLoop
   let options: ReplicaOptions
@@ -148,6 +148,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     counts = CountExchange(context, ownDeliveries: ownDeliveries)
     driverFactory = DriverFactory(
       context, blank: machine.blank, applier: opened.applier, directory: opened.folder, random: random)
+    driverFactory.replayCheck = opened.replayCheck
     duplicates = DuplicateDetector(context)
     longReads = LongReads(loop: loop, budget: memory.budget)
     shedder = MemoryShedder(context, budget: memory.budget)
@@ -268,7 +269,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   /// Calls the handler when a membership change or a tick has ended.
   func whenEnded(_ ticket: UInt64, then handler: @escaping (Result<Void, ReplicaError>) -> Void) {
-    writers.add(WriteWaiter { handler($0.map { _ in }) }, under: ticket)
+    writers.add(WriteWaiter { handler($0.map { _ in }.mapError(\.withoutKey)) }, under: ticket)
   }
 
   /// The reason to reject all requests right now. A joining node could answer a read only after catching up,
@@ -428,11 +429,11 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   private func finishWrites(_ running: Running) {
     running.driver.takeEndings()
     while let ended = running.driver.completions.popFirst() {
-      let error: ReplicaError? = if case .failure(let error) = ended.result { error } else { nil }
+      let error: WriteFailure? = if case .failure(let error) = ended.result { error } else { nil }
       if error != nil { admission.expiredWait = ended.wait }
       defer { if error != nil { admission.expiredWait = nil } }
       guard let writer = writers.remove(ended.ticket) else {
-        if let error { admission.reject(ended.ticket, with: error) }
+        if case .replica(let error) = error { admission.reject(ended.ticket, with: error) }
         continue
       }
       if let begin = writer.begin {

@@ -45,6 +45,24 @@ extension ReplicaStore {
     return store
   }
 
+  /// Makes the replica whose ID is `code` the only voter of a new cluster, and discards its recorded outcomes.
+  ///
+  /// Counter-example to staying in the old cluster: a member that had stopped cleanly returns with the old history.
+  private static func acceptReplay(in directory: String, code: String, as node: NodeID, at address: String)
+    throws
+  {
+    guard SystemOutcomeFile.exist(in: directory),
+      try Volume.open(VolumeOptions(path: directory)).identity()?.node.description == code
+    else { return }
+    let cluster = ClusterID(.random(in: 1 ... .max))
+    _ = try ForcedCluster.form(at: directory, NodeIdentity(node: node, cluster: cluster, address: address))
+    // In the other order, a crash in between would leave a member of the old cluster that no longer notices the change.
+    try SystemOutcomeFile.remove(in: directory)
+    StandardError.write(
+      "raftnode: this replica accepts the new outcomes, and is the only voter of the new cluster \(cluster). "
+        + "Start the others with empty directories")
+  }
+
   /// Opens the store on a separate thread, so that nothing else has to wait.
   func open<Machine>(
     blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
@@ -58,6 +76,9 @@ extension ReplicaStore {
     @Sendable func recover() throws -> OpenedStore<Machine> {
       let machineFile = try MachineFile(
         in: self, for: replica.machineOutline, keepsState: Machine.self is any StoredStateMachine.Type)
+      if let folderPath, let code = replica.acceptedReplay {
+        try Self.acceptReplay(in: folderPath, code: code, as: newNode, at: address)
+      }
       let store: any LogStore & SnapshotStore =
         switch self {
         case .memory: MemoryLogStore()
@@ -76,6 +97,11 @@ extension ReplicaStore {
           end: log.base.index.advanced(by: log.entries.count)
         ) { StandardError.write("raftnode: \($0)") }
       }
+      // Like the witness, it is no reason to refuse a directory on a full disk.
+      opened.checkReplay(
+        in: folderPath.flatMap { try? SystemOutcomeFile.pair(in: $0) }, of: BuildIdentity.ofProcess,
+        options: replica
+      ) { StandardError.write("raftnode: \($0)") }
       return opened
     }
     let parcel: Parcel<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation { done in

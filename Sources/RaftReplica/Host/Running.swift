@@ -12,6 +12,8 @@ final class Running {
   var isRareSummaryOld = true
   /// The backup state when it was last read, for the time in which the machine is busy.
   var backups: BackupState?
+  /// The same for the memory of the idempotency keys.
+  var idempotencyKeys: IdempotencyKeyUsage?
   /// The mark of the standing that the cluster knows; nil unless that is settled.
   var settledMark: Standing.Mark?
   /// The state in a database as of the last second, so that replacing it never drops its last reference on the loop.
@@ -20,6 +22,14 @@ final class Running {
   init(_ driver: Driver) {
     self.driver = driver
     job = driver.makeJob()
+  }
+
+  /// Updates ``idempotencyKeys``, unless the machine is busy or is the key-value store.
+  func measureIdempotencyKeys(_ options: ReplicaOptions) {
+    guard options.isCustomMachine, !driver.isMachineBusy else { return }
+    idempotencyKeys = driver.ownApplier.idempotencyKeyUsage(
+      at: driver.proposalTime, millisecondsMin: options.idempotencyKeyRetention.lowerBound.wholeMilliseconds,
+      bytesMax: options.idempotencyKeyBytesMax)
   }
 }
 

@@ -72,6 +72,7 @@ final class StatusReporter {
     metrics.authorityExpiry = context.transport.authorityExpirySeconds
     metrics.refusedConnections = context.transport.refusals
     guard let running = context.running else { return metrics }
+    metrics.idempotencyKeys = idempotencyKeys
     metrics.logBytes = running.driver.withNode { $0.appliedBytes }
     metrics.sentSnapshots = running.driver.withNode { $0.sentSnapshots }
     metrics.peers = running.driver.configuration.members.filter { $0.id != context.identity.node }.map {
@@ -81,6 +82,11 @@ final class StatusReporter {
         roundTrips: measurements.vitals.peer(member.id)?.roundTrips ?? DurationHistogram())
     }
     return metrics
+  }
+
+  private var idempotencyKeys: IdempotencyKeyUsage? {
+    context.running?.measureIdempotencyKeys(context.options)
+    return context.running?.idempotencyKeys
   }
 
   // MARK: - Problems
@@ -96,6 +102,7 @@ final class StatusReporter {
     problems += duplicates.problems(of: status)
     if let problem = clock.problem(status) { problems.append(problem) }
     if let problem = safeStop.problem { problems.append(problem) }
+    if let problem = idempotencyKeys?.problem { problems.append(problem) }
     problems += certificates.problems(at: status.address)
     problems += measurements.board.own(at: context.loop.milliseconds)
     if context.running != nil, !timeouts.problems.isEmpty { problems.merge(timeouts.problems) }

@@ -36,6 +36,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
   /// The witness of the entries that the node had when it started; nil once they are applied.
   var witness: ApplyWitness?
+  /// The check of outcomes while a job runs; nil if there is none.
+  var replayCheck: ReplayCheck?
   /// The commands that are decoded already, which all copies share; nil if decoding is cheap.
   let checked = Machine.self is any SlowlyDecodingMachine.Type ? CheckedCommands() : nil
 
@@ -232,7 +234,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
     }
     let effect = try run(command, of: operation, as: next, at: index, isKeyed: true)
     if case .outcome(let outcome) = effect {
-      idempotency.remember(outcome.value(as: Machine.Outcome.self).encoded(), for: stamp, at: time, in: state)
+      let encoded = outcome.value(as: Machine.Outcome.self).encoded()
+      idempotency.remember(encoded, for: stamp, at: time, in: state)
+      checkReplay(of: command, outcome: encoded, in: underway, isKeyed: true)
     }
     return effect
   }
@@ -286,6 +290,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
         machine.apply(command, at: context)
       }
     if case .some = record { note(command, outcome, context) }
+    if case .some = replayCheck, !isKeyed {
+      checkReplay(of: command, outcome: outcome.encoded(), in: underway, isKeyed: false)
+    }
     if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
     if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }
     return .outcome(outcomeBox.init(outcome))

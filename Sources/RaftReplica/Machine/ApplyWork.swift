@@ -9,6 +9,7 @@ package struct ApplyWork: Sendable {
   let node: NodeID
   /// That node's large command, if the entries may complete it.
   var known: KnownChain?
+  var replayCheck: ReplayCheck?
 
   /// Whether the first entry was begun by an earlier job.
   var isResumed = false
@@ -33,7 +34,7 @@ package struct ApplyWork: Sendable {
   mutating func reset() {
     entries.recycle(upTo: .max)
     effects.recycle(upTo: .max)
-    (begunCount, endedCount, fault, known) = (0, 0, nil, nil)
+    (begunCount, endedCount, fault, known, replayCheck) = (0, 0, nil, nil, nil)
   }
 }
 
@@ -44,6 +45,7 @@ extension Applier {
   ///   an entry can hold thousands.
   package mutating func perform(_ work: inout ApplyWork, until isOverdue: () -> Bool) {
     work.isResumed = !isBetweenEntries
+    if let check = work.replayCheck { replayCheck = check }
     do throws(MalformedBytes) {
       for entry in work.entries {
         if isBetweenEntries { try begin(entry) }
@@ -65,10 +67,28 @@ extension Applier {
     }
     (work.last, work.time, work.isBetweenEntries) = (last, time, isBetweenEntries)
     if work.endedCount > 0, work.isBetweenEntries { commit() }
+    if let check = work.replayCheck {
+      replayCheck = nil
+      if failure == nil { check.write() }
+      if check.difference != nil { record = nil }
+    }
     work.dataBytes = dataBytes
     work.unflushed = if let state { (state.recentBytes, state.recentRecords, chains.bytes) } else { nil }
     work.timeOffset = timeOffset
     work.chains = chains.isEmpty ? ChainSizes() : chains.sizes(for: work.node, at: time)
+  }
+
+  /// Passes the outcome of the command that has just run to the ``replayCheck``, if that needs it.
+  @inline(never)
+  mutating func checkReplay(
+    of command: Machine.Command, outcome: @autoclosure () -> Bytes, in entry: EntryID, isKeyed: Bool
+  ) {
+    guard let replayCheck,
+      replayCheck.needsOutcome(in: entry, revision: revision.number, at: time, isKeyed: isKeyed)
+    else { return }
+    replayCheck.note(
+      outcome(), as: Machine.Outcome.self, of: nameOfCommand(command), in: entry, revision: revision.number,
+      isKeyed: isKeyed)
   }
 
   /// The size of the machine's data.
@@ -82,6 +102,8 @@ extension Applier {
     let isOwn = origin == work.node
     while let (_, effect) = try next(knowing: work.known) {
       if isOwn { work.effects.append((work.begunCount - 1, revision.number, effect)) }
+      // The entry stays incomplete, so nothing stores or commits it.
+      if let check = work.replayCheck, check.difference != nil { return false }
       // A transaction holds whole entries, and ends with its job, so that no query or reply meets an open one.
       if isOverdue(), case .none = transactions { return false }
     }

@@ -73,6 +73,18 @@ struct IdempotencyTable: Sendable {
 
   var isEmpty: Bool { records.isEmpty }
 
+  /// Returns the use of memory at a time of the log.
+  func usage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int) -> IdempotencyKeyUsage {
+    var (oldCount, end) = (0, records.count)
+    while oldCount < end {
+      let middle = (oldCount + end) / 2
+      if records[middle].age(at: time) >= millisecondsMin { oldCount = middle + 1 } else { end = middle }
+    }
+    return IdempotencyKeyUsage(
+      count: records.count, bytes: bytes, recentBytes: bytes - oldCount * Self.recordBytes,
+      outcomeBytes: outcomeBytes, bytesMax: bytesMax)
+  }
+
   /// Decides whether to run a command, and makes room for its key.
   ///
   /// - Parameter state: The stored state, which gets the same changes.

@@ -19,18 +19,3 @@ public enum IdempotencyKeyError: Error, Hashable, Sendable, CustomStringConverti
     }
   }
 }
-
-// The driver ends a write with a `ReplicaError`, which is released and can't grow. These rejections therefore travel
-// as two values that a write with a key can't otherwise have.
-extension IdempotencyKeyError {
-  static var carrierOfReuse: ReplicaError { .notExecuted(.sessionExpired) }
-  static var carrierOfTooManyKeys: ReplicaError { .notExecuted(.dataFull) }
-
-  init?(carriedBy error: ReplicaError) {
-    switch error {
-    case Self.carrierOfReuse: self = .reused
-    case Self.carrierOfTooManyKeys: self = .tooManyKeys
-    default: return nil
-    }
-  }
-}

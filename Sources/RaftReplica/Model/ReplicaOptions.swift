@@ -141,6 +141,15 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var checksCodableMachine = true
   /// The same for a ``DurableStateMachine``. Turn it off if equal data can have different chunks. Default true.
   public var checksDurableMachine = true
+  /// Whether a replica with a directory records the outcomes of commands, and stops if another build of the program replays them
+  /// differently after a crash. Default true. See <doc:RunningForMonths#When-a-replay-differs>.
+  public var checksReplay = true
+  /// The code from the error of a replica that has stopped for such a replay. That replica then accepts the new outcomes, and
+  /// becomes the only voter of a new cluster. The code has no effect on other replicas, or a second time.
+  public var acceptedReplay: String?
+  /// Whether the state machine is a program's own. Its `apply` may change between two builds, so the node prefers snapshots to
+  /// a replay of the log. The shell sets it.
+  var isCustomMachine = false
   /// The `Member.priority` that this node asks its leader for, 0 to 255; nil leaves it to the program.
   package var priority: Int?
   /// The program version to show in the status.

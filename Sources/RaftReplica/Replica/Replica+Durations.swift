@@ -2,14 +2,6 @@ import RaftCore
 
 // The calls and options of a replica, with times as `Duration`.
 
-extension Duration {
-  /// The duration in milliseconds, rounded up; 0 if it is negative, and at most 2^40.
-  package var wholeMilliseconds: UInt64 {
-    let (seconds, attoseconds) = min(max(self, .zero), .milliseconds(1 << 40)).components
-    return UInt64(seconds * 1_000 + (attoseconds + 999_999_999_999_999) / 1_000_000_000_000_000)
-  }
-}
-
 extension Replica {
   /// Runs a command on all replicas, like ``propose(_:within:)``.
   public func propose(_ command: Machine.Command, timeout: Duration) async throws(ReplicaError)

@@ -22,17 +22,20 @@ extension Replica {
     let operation = try stamp(command.encoded(), with: idempotencyKey)
     let level = max(Machine.level(of: command), FeatureLevel.ofIdempotencyKeys)
     let version = Machine.version(of: command)
-    do throws(ReplicaError) {
-      let result = try await LoopCall.run(
-        on: loop, ifCancelled: ReplicaError.notExecuted(.deadline), orElse: .unknown(.deadline)
+    let result: WriteResult<AnyOutcome>
+    do throws(WriteFailure) {
+      result = try await LoopCall.run(
+        on: loop, ifCancelled: WriteFailure.notExecuted(.deadline), orElse: .unknown(.deadline)
       ) { [host] done in
         host.write(keyed: operation, level: level, version: version, within: milliseconds, then: done)
       }
-      return try Self.outcome(in: .success(result)).get()
     } catch {
-      if let rejection = IdempotencyKeyError(carriedBy: error) { throw rejection }
-      throw error
+      switch error {
+      case .replica(let error): throw error
+      case .idempotencyKey(let rejection): throw rejection
+      }
     }
+    return try Self.outcome(in: .success(result)).get()
   }
 
   /// Runs a command of a ``CodableStateMachine`` once, however often it is proposed with the same key, and returns the
@@ -79,7 +82,7 @@ extension ReplicaHost {
       // A node that has just started doesn't know yet which level is committed. After a read, it does.
       let start = loop.milliseconds
       let waiter = CurrentWaiter(result: .success(())) { [loop] result in
-        if case .failure(let error) = result { return handler(.failure(error)) }
+        if case .failure(let error) = result { return handler(.failure(.replica(error))) }
         submit(milliseconds.map { $0 - min($0, loop.milliseconds - start) })
       }
       ticket = read(waiter, within: milliseconds)

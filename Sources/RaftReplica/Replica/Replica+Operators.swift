@@ -56,7 +56,7 @@ extension Replica: OperatedReplica {
     }
     host.write(
       .backup, session: .none, level: max(FeatureLevel.ofReplicaBackups, change.level), within: milliseconds,
-      command: { change.encode(into: &$0) }, then: { finish($0.map { _ in }) })
+      command: { change.encode(into: &$0) }, then: { finish($0.map { _ in }.mapError(\.withoutKey)) })
   }
 
   package var timeOffset: TimeOffset { host.clock.offset }
@@ -81,7 +81,8 @@ extension Replica: OperatedReplica {
       case .success(let offset?):
         host.write(
           .timeOffset, session: .none, level: FeatureLevel.ofTimeOffsets, within: nil,
-          command: { offset.encode(into: &$0) }, then: { handler($0.map { _ in true }) })
+          command: { offset.encode(into: &$0) },
+          then: { handler($0.map { _ in true }.mapError(\.withoutKey)) })
       }
     }
   }

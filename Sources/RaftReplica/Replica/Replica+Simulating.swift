@@ -10,16 +10,19 @@ extension Replica {
   ///
   /// - Parameter budget: The memory that the node's clients share. Commands and long reads don't draw from it, because they
   ///   would block the only thread.
+  /// - Parameter outcomeFiles: The files for recorded outcomes. Each type of state machine counts as another build.
   package static func start(
     _ machine: Machine, at endpoint: Endpoint, peers: [String], store: any LogStore & SnapshotStore,
     kind: StoreKind, options: ReplicaOptions, seed: UInt64, on loop: EventLoop, budget: MemoryBudget? = nil,
+    outcomeFiles: (any OutcomeFile, any OutcomeFile)? = nil,
     clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?
   ) throws -> Replica<Machine> {
     var (options, random) = (try options.validated().completed(for: machine), RandomSource(seed: seed))
     options.machineVersion = UInt32(clamping: Machine.version)
     let blank = Applier(machine, options: options)
-    let opened = try OpenedStore(
+    var opened = try OpenedStore(
       store, kind, blank: blank, address: endpoint.description, newNode: NodeID(max(random.next(), 1)))
+    opened.checkReplay(in: outcomeFiles, of: "", options: options) { _ in }
     let replica = Replica(
       opened, blank, endpoint: endpoint, peers: peers, memberFile: nil, options: options, random: random,
       loop: loop)

@@ -240,8 +240,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
   }
 
-  /// Transfers leadership if this replica leads, completes all pending requests, and closes the sockets. The
-  /// replica can't be restarted. In a cancelled task, it waits only briefly for requests and the next leader.
+  /// Transfers leadership if this replica leads, completes all pending requests, closes the sockets, and stores
+  /// the state. The replica can't be restarted. In a cancelled task, it waits only briefly for requests and the next leader.
   public func stop() async { await end { [host] in host.stopGracefully(then: $0) } }
 
   /// Removes this replica from its cluster, then stops it like ``stop()`` and reports
@@ -300,13 +300,17 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes,
     level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?
   ) async throws(ReplicaError) -> WriteResult<AnyOutcome> {
-    try await LoopCall.run(
-      on: loop, ifCancelled: ReplicaError.notExecuted(.deadline), orElse: .unknown(.deadline)
-    ) { [host] done in
-      let ticket = host.write(
-        kind, session: stamp, level: level, version: version, within: milliseconds, encoded: operation,
-        command: { $0.writeRaw(operation) }, then: done)
-      return { host.cancel(ticket) }
+    do throws(WriteFailure) {
+      return try await LoopCall.run(
+        on: loop, ifCancelled: WriteFailure.notExecuted(.deadline), orElse: .unknown(.deadline)
+      ) { [host] done in
+        let ticket = host.write(
+          kind, session: stamp, level: level, version: version, within: milliseconds, encoded: operation,
+          command: { $0.writeRaw(operation) }, then: done)
+        return { host.cancel(ticket) }
+      }
+    } catch {
+      throw error.withoutKey
     }
   }
 
@@ -349,12 +353,12 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// Returns the outcome of a submitted command.
   @inlinable @inline(__always)
   package static func outcome(
-    in result: Result<WriteResult<AnyOutcome>, ReplicaError>
+    in result: Result<WriteResult<AnyOutcome>, WriteFailure>
   ) -> Result<Machine.Outcome, ReplicaError> {
     switch result {
     case .success(.outcome(let outcome)): .success(outcome.value(as: Machine.Outcome.self))
     case .success: .failure(.unknown(.sessionExpired))
-    case .failure(let error): .failure(error)
+    case .failure(let error): .failure(error.withoutKey)
     }
   }
 
@@ -362,7 +366,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   @usableFromInline
   package func submit(
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
-    on terms: RequestTerms?, then done: @escaping (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
+    on terms: RequestTerms?, then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
   ) {
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     let bytesMax = host.options.commandBytesMax
@@ -392,7 +396,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let stamp = SessionStamp(session: 0, sequence: 0, lowestUnacknowledged: 0, owner: owner)
     host.write(.openSession, session: stamp, within: milliseconds) { result in
       handler(
-        result.flatMap { result in
+        result.mapError(\.withoutKey).flatMap { result in
           guard case .opened(let id) = result else { return .failure(.unknown(.sessionExpired)) }
           return .success(id)
         })
@@ -407,7 +411,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ) {
     let stamp = SessionStamp(session: id, sequence: 0, lowestUnacknowledged: 0, owner: owner)
     host.write(.closeSession, session: stamp, within: milliseconds) {
-      handler($0.map { _ in })
+      handler($0.map { _ in }.mapError(\.withoutKey))
     }
   }
 

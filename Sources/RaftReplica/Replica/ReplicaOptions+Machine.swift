@@ -7,6 +7,7 @@ extension ReplicaOptions {
     if let fault = described?.fault { throw ReplicaOptionsError(faults: [fault]) }
     var options = self
     options.machineOutline = described?.outline
+    options.isCustomMachine = Machine.knownBackups == nil
     let isChecked = described != nil ? checksCodableMachine : Machine.hasOwnFiles && checksDurableMachine
     guard checks == nil, isChecked else { return options }
     options.checks = StateCheckOptions()

@@ -58,6 +58,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case namespaceFull = "namespace_full"
   case namespaceAlmostFull = "namespace_almost_full"
   case limitsExceedCapacity = "limits_exceed_capacity"
+  case idempotencyKeysAlmostFull = "idempotency_keys_almost_full"
   case diskAlmostFull = "disk_almost_full"
   case lowMemory = "low_memory"
   case clientsRejected = "clients_rejected"

@@ -38,6 +38,10 @@ public struct ReplicaMetrics: Hashable, Sendable {
   public internal(set) var certificateExpiry: Int64?
   /// The earliest expiry time of a trusted authority, in seconds since 1970; nil without encryption.
   public internal(set) var authorityExpiry: Int64?
+  /// The memory of the idempotency keys; nil for the key-value store, and until the replica is in a cluster.
+  public internal(set) var idempotencyKeys: IdempotencyKeyUsage?
+  /// The number of this replica's writes that were rejected with ``IdempotencyKeyError/tooManyKeys``.
+  public internal(set) var rejectedIdempotencyKeys: UInt64 = 0
 
   fileprivate var latestLedTerm = Term.zero
 }
@@ -100,13 +104,16 @@ final class Measurements {
   }
 
   /// Records the end of a write that began at `begin`, in nanoseconds.
-  func writesEnded(_ count: Int, _ error: ReplicaError?, after nanoseconds: UInt64) {
+  func writesEnded(_ count: Int, _ error: WriteFailure?, after nanoseconds: UInt64) {
     metrics.pendingWrites -= count
     switch error {
     case nil: return metrics.writeDurations.record(nanoseconds, times: UInt64(count))
-    case .notExecuted: metrics.refusedWrites &+= UInt64(count)
-    case .unknown: metrics.unknownWrites &+= UInt64(count)
+    case .replica(.notExecuted), .idempotencyKey: metrics.refusedWrites &+= UInt64(count)
+    case .replica(.unknown): metrics.unknownWrites &+= UInt64(count)
     }
-    if error?.reason == .deadline || error?.reason == .busy { harm.hasWriteFailed = true }
+    if case .idempotencyKey(.tooManyKeys) = error { metrics.rejectedIdempotencyKeys &+= UInt64(count) }
+    if case .replica(let error) = error, error.reason == .deadline || error.reason == .busy {
+      harm.hasWriteFailed = true
+    }
   }
 }

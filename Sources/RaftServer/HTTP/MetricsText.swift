@@ -152,6 +152,7 @@ package struct MetricsText: Sendable {
       metrics.databaseBytes)
     write(
       "raftnode_loop_delay_seconds", "Lag of the node's event loop.", metrics.loopDelays)
+    if let keys = metrics.idempotencyKeys { write(keys, rejected: metrics.rejectedIdempotencyKeys) }
     write(metrics.peers)
     write(metrics.refusedConnections)
     write(
@@ -159,6 +160,21 @@ package struct MetricsText: Sendable {
       by: "use",
       [("node", metrics.certificateExpiry), ("authority", metrics.authorityExpiry)]
         .compactMap { use, seconds in seconds.map { (use, $0) } })
+  }
+
+  private mutating func write(_ keys: IdempotencyKeyUsage, rejected: UInt64) {
+    write("raftnode_idempotency_keys", .gauge, "Idempotency keys that the cluster remembers.", keys.count)
+    write(
+      "raftnode_idempotency_bytes", .gauge, "Memory of those keys, and of their outcomes.", by: "use",
+      [
+        ("recent_keys", keys.recentBytes), ("old_keys", keys.bytes - keys.recentBytes),
+        ("outcomes", keys.outcomeBytes),
+      ])
+    write(
+      "raftnode_idempotency_limit_bytes", .gauge, "Memory of recent keys from which new ones are rejected.",
+      keys.bytesMax)
+    write(
+      "raftnode_idempotency_rejected_total", .counter, "Writes that were rejected at that limit.", rejected)
   }
 
   mutating func write(problems: [Problem]) {

@@ -67,7 +67,8 @@ package struct TestSite: @unchecked Sendable {
       let replica = try Replica<Machine>.start(
         machine, at: Endpoint(SocketNetwork.address(of: system.host)),
         peers: system.machine.peers.map(SocketNetwork.address), store: disk.open(segmentsLevel: 6),
-        kind: .durable, options: options, seed: system.random.next(), on: loop, clients: clients)
+        kind: .durable, options: options, seed: system.random.next(), on: loop,
+        outcomeFiles: system.machine.outcomeFiles, clients: clients)
       replica.observeEvents { event in
         guard system.hasPower, case .storeFailed(let reason) = event else { return }
         run.scheduler.post { run.end(run.error("node \(system.host) has failed: \(reason)")) }

@@ -21,6 +21,8 @@ package final class HostMachine {
   package var configure: (inout ReplicaOptions) -> Void = { _ in }
   /// The events of all processes so far.
   package var events: [ReplicaEvent] = []
+  /// The recorded outcomes, for which a simulated volume has no directory.
+  let outcomeFiles = (MemoryOutcomeFile(), MemoryOutcomeFile())
 
   package init(peers: [Int]) { self.peers = peers }
 }

@@ -1,0 +1,2 @@
+/// Whether the last item in stock can be ordered, and replies say how many are left.
+let isFixed = true

@@ -1,0 +1,1 @@
+../ShopWithBug/Shop.swift
