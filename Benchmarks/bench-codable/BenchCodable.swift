@@ -5,7 +5,7 @@ import RaftStore
 import RaftSystem
 
 /// Measures the memory of a snapshot of `Codable` records, and the time of a command with `Data`. It ends with status 1
-/// if a ratio exceeds its bound. With arguments, it measures ``Proposals`` instead.
+/// if a ratio exceeds its bound. With `stop DIRECTORY`, it measures a clean stop instead, and with other arguments ``Proposals``.
 @main
 enum BenchCodable {
   private struct Customers: CodableStateMachine {
@@ -45,6 +45,9 @@ enum BenchCodable {
 
   static func main() async throws {
     let arguments = Array(CommandLine.arguments.dropFirst())
+    if arguments.count == 2, arguments[0] == "stop" {
+      return try await measureStop(records: 100_000, in: arguments[1])
+    }
     guard arguments.isEmpty else { return try await Proposals.run(arguments) }
     let ratios = [
       (
@@ -86,6 +89,19 @@ enum BenchCodable {
     print("\(records) records take \(text(full - empty)) MiB")
     print("their snapshot of \(draft.bytes) bytes adds \(text(added)) MiB for \(text(time / .seconds(1))) s")
     return added / (full - empty)
+  }
+
+  /// Prints the time of a clean stop, which takes a snapshot.
+  private static func measureStop(records: Int, in parent: String) async throws {
+    let directory = "\(parent)/stop-\(UUID())"
+    defer { try? FileManager.default.removeItem(atPath: directory) }
+    var customers = Customers()
+    for id in 1..<records { customers.apply(id, at: ApplyContext(revision: 1, time: 0)) }
+    let replica = try await Replica.start(customers, at: "127.0.0.1:27849", store: .folder(directory))
+    try await replica.ready()
+    try await replica.propose(0)
+    let time = await ContinuousClock().measure { await replica.stop() }
+    print("a clean stop with \(records) records takes \(text(time / .seconds(1))) s")
   }
 
   private static func measureCommands(bytes: Int) async throws -> Double {
