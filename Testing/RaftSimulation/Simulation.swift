@@ -127,7 +127,7 @@ public struct Simulation<Machine: StateMachine> where Machine.Answer: Equatable 
   /// Creates a simulation in which the hosts start with `former`, and are upgraded to `machine` one by one.
   ///
   /// Besides the usual rules, it checks that a new command is held back until every member runs the new code.
-  /// Until the first new command has run, both machines must read each other's commands, outcomes and
+  /// Until the cluster's version has risen, both machines must read each other's commands, outcomes and
   /// snapshots, and each command must have the same effect in both.
   ///
   /// - Parameters:

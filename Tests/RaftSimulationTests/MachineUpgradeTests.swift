@@ -55,6 +55,17 @@ private struct SecondCounter<Flaw: Mistake>: CodableStateMachine {
   }
 }
 
+/// It has no new command, but an old one gets a new meaning.
+private struct FixedCounter: CodableStateMachine {
+  static let version = 2
+  var sum = 0
+
+  mutating func apply(_ command: FirstCounter.Command, at context: ApplyContext) -> Int {
+    if case .add(let amount) = command { sum += context.machineVersion >= 2 ? 2 * amount : amount }
+    return sum
+  }
+}
+
 @Suite("Simulated upgrades of a user's machine", .long)
 struct MachineUpgradeTests {
   @Test(
@@ -64,6 +75,18 @@ struct MachineUpgradeTests {
     #expect(reports.flatMap(\.violations) == [])
     // Under faults, a seed may send no new command to an upgraded node while old ones remain.
     #expect(reports.contains { $0.heldBack > 0 && $0.newCommands > 0 })
+  }
+
+  @Test("an old command may change its meaning once the version has risen")
+  func fixedWithVersion() {
+    let plan = SimulationPlan(seed: 1, profile: .calm, nodes: 3, ticks: 2_000)
+    let simulation = Simulation(of: FixedCounter(), upgradingFrom: FirstCounter(), plan: plan) { _, _ in
+      .add(1)
+    }
+    #expect(simulation.run().violations == [])
+    let broken = simulation.invariant("the fix never runs") { before, _, after in after.sum == before.sum + 1
+    }.run()
+    #expect(broken.brokenInvariant?.name == "the fix never runs")
   }
 
   @Test("a new command without a new version is found")

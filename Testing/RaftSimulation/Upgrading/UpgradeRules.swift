@@ -3,8 +3,9 @@ import RaftReplica
 
 /// The rules that two versions of a machine must keep to run in one cluster.
 ///
-/// They are checked at every command until the first new one. Counter-example to comparing only the hosts: a
-/// difference shows only if an old and a new host happen to be asked at the right moment.
+/// They are checked at every command until the cluster's version rises, because the old code applies no later one.
+/// Counter-example to comparing only the hosts: a difference shows only if an old and a new host happen to be asked at
+/// the right moment.
 struct UpgradeRules<Old: StateMachine, New: StateMachine>: Sendable {
   typealias Machine = UpgradedMachine<Old, New>
 
@@ -19,15 +20,14 @@ struct UpgradeRules<Old: StateMachine, New: StateMachine>: Sendable {
       Invariant(name: "both versions can read each other's snapshots", check: checkSnapshots),
       Invariant(name: "an old command does the same in both versions", check: checkEffect),
     ]
-    return rules.map { Self.adapt($0, endsWithNewCommand: true) }
-      + own.map { Self.adapt($0, endsWithNewCommand: false) }
+    return rules.map { Self.adapt($0, endsWithVersion: true) }
+      + own.map { Self.adapt($0, endsWithVersion: false) }
   }
 
-  private static func adapt(_ invariant: Invariant<New>, endsWithNewCommand: Bool) -> Invariant<Machine> {
+  private static func adapt(_ invariant: Invariant<New>, endsWithVersion: Bool) -> Invariant<Machine> {
     Invariant(name: invariant.name) { step in
-      guard let outcome = step.outcome.value, !(endsWithNewCommand && step.after.hasAppliedNewCommand) else {
-        return .holds
-      }
+      let hasRisen = step.context.machineVersion > Old.version
+      guard let outcome = step.outcome.value, !(endsWithVersion && hasRisen) else { return .holds }
       return invariant.check(
         SimulatedStep(
           before: step.before.new, command: step.command, context: step.context, outcome: outcome,

@@ -9,8 +9,6 @@ struct UpgradedMachine<Old: StateMachine, New: StateMachine>: StateMachine, Cust
   private var old: Old?
   /// The new machine. It stays in its initial state while the host runs the old code.
   private(set) var new: New
-  /// Whether this copy has applied a command that only the new code knows.
-  private(set) var hasAppliedNewCommand = false
   private var revision: UInt64 = 0
 
   init(old: Old?, new: New) {
@@ -27,10 +25,7 @@ struct UpgradedMachine<Old: StateMachine, New: StateMachine>: StateMachine, Cust
 
   mutating func apply(_ command: New.Command, at context: ApplyContext) -> Translated<New.Outcome> {
     revision = context.revision
-    guard old != nil else {
-      hasAppliedNewCommand = hasAppliedNewCommand || New.version(of: command) > Old.version
-      return Translated(new.apply(command, at: context))
-    }
+    guard old != nil else { return Translated(new.apply(command, at: context)) }
     guard let command = try? Old.Command(decoding: command.encoded()),
       let outcome = old?.apply(command, at: context)
     else { return Translated(nil) }
@@ -86,7 +81,8 @@ extension Translated: ByteCodable where Value: ByteCodable {
 
 extension StateMachine {
   /// Returns this machine, which is in its initial state, with the snapshot of another one.
-  func restored(from other: some StateMachine, after revision: UInt64) throws(MalformedBytes) -> Self {
+  package func restored(from other: some StateMachine, after revision: UInt64) throws(MalformedBytes) -> Self
+  {
     var machine = self
     try machine.restore(from: other.snapshotBytes())
     machine.resume(after: revision)
