@@ -268,6 +268,8 @@ let package = Package(
     program("Examples/SimulateYourMachine", "RaftCore RaftReplica RaftSimulation"),
     program("Examples/ClusterWithKey", "RaftCore RaftTransport RaftReplica"),
     program("Examples/SeatBooking", "RaftCore RaftReplica"),
+    program("Examples/RollingUpgrade/ShopVersion1", "RaftCore RaftReplica"),
+    program("Examples/RollingUpgrade/ShopVersion2", "RaftCore RaftReplica"),
     program("Examples/ReadmeExample", "RaftCore RaftReplica"),
 
     // Two builds of one program, which a scenario test upgrades from one to the other.

@@ -50,12 +50,16 @@ struct ClusterNameTests {
     #expect(!connect(node(1, named: "a", lost: 5), node(2, named: "b", in: 5)))
   }
 
-  @Test("a name survives encoding, with and without an outline, and an invalid one is malformed")
+  @Test("a name survives encoding, with and without an outline and a schema, and an invalid one is malformed")
   func encoding() throws {
     var sent = node(1, named: "shard-1.eu_West")
     #expect(try decoded(sent) == sent)
     sent.machineOutline = MachineOutline(type: "Counter", fields: ["value"])
     #expect(try decoded(sent) == sent)
+    sent.commandSchema = Bytes(repeating: 1, count: LocalIdentity.commandSchemaBytesMax)
+    #expect(try decoded(sent) == sent)
+    sent.commandSchema?.append(1)
+    #expect(try decoded(sent).commandSchema == nil)
     for name in ["a b", "ä", String(repeating: "a", count: 65)] {
       #expect(throws: MalformedBytes.self) { try decoded(node(1, named: name)) }
     }

@@ -127,6 +127,7 @@ extension Cluster {
       store: identity.store, former: founding?.former, level: identity.level)
     identity.machineVersion = options.announcedVersion
     identity.machineOutline = options.machineOutline
+    identity.commandSchema = options.commandSchema
     identity.clusterName = options.clusterName
     identity.clientAddress = options.clientAddress
     act(.identify(identity))

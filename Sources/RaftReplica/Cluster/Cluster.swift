@@ -150,6 +150,7 @@ package struct Cluster: Sendable {
     )
     identity.machineVersion = options.announcedVersion
     identity.machineOutline = options.machineOutline
+    identity.commandSchema = options.commandSchema
     identity.clusterName = options.clusterName
     identity.clientAddress = options.clientAddress
     around.remembered = file?.note?.former.members ?? []

@@ -26,6 +26,10 @@ public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, Cust
   }
 }
 
+extension AnyTypedCommand: CommandUnion {
+  static var commandTypes: [(name: String, type: Any.Type)] { State.commands.map { ($0.name, $0) } }
+}
+
 /// The reply or the refusal of any command of a ``TypedStateMachine``.
 public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, CustomStringConvertible {
   private let name: String
@@ -41,6 +45,12 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
     Command.Reply, Command.Failure
   >? {
     (stored as? StoredReply<Command>)?.result
+  }
+
+  /// Returns the reply to a command of a type, or throws its refusal.
+  package func reply<Command: TypedCommand<State>>(to type: Command.Type) throws -> Command.Reply {
+    guard let result = result(of: type) else { throw ReplicaError.unknown(.unreadable) }
+    return try result.get()
   }
 
   public var description: String { stored.description }

@@ -34,8 +34,9 @@ public protocol CodableStateMachine: Codable, Sendable {
   /// The version of this code; see ``StateMachine/version``. The default is 1.
   static var version: Int { get }
 
-  /// Returns the first version that applies a command as this one does; see ``StateMachine/version(of:)``. A
-  /// command that sets a new field needs the new version too, because older code would ignore the field.
+  /// Returns the first version that applies a command as this one does; see ``StateMachine/version(of:)``.
+  /// Even without a version, a command is rejected if it sets a field that some member is known to lack; see
+  /// <doc:UpgradingYourMachine#Add-a-field>.
   static func version(of command: Command) -> Int
 }
 

@@ -4,6 +4,7 @@ import RaftTransport
 protocol DescribedMachine {
   /// The names by which it recognizes its folder and its peers; nil if it has no fields.
   var outline: MachineOutline? { get }
+  var commandSchema: CommandSchema { get }
   var emptiedFields: EmptiedFields { get }
   /// The reason why no replica can run it; nil if there is none.
   var fault: String? { get }
@@ -15,6 +16,8 @@ extension CodableMachine: DescribedMachine {
     return
       "\(State.self) is a class, so commands would change it while other threads read it; make it a struct"
   }
+
+  var commandSchema: CommandSchema { CommandSchema(of: State.Command.self) }
 
   var outline: MachineOutline? {
     guard case .open(let draft)? = try? ValueDraft.part(state, at: .root, isDeferring: true),

@@ -1,6 +1,6 @@
 /// A command of a ``TypedStateMachine``, with its own types for the reply and for a refusal. See <doc:CommandsAndRetries>.
 ///
-/// Its fields may change like those of any command of a ``CodableStateMachine``.
+/// Its fields may change like those of any command of a ``CodableStateMachine``; see <doc:UpgradingYourMachine>.
 public protocol TypedCommand<State>: Codable, Sendable {
   /// The state machine that lists this command.
   associatedtype State: TypedStateMachine
@@ -14,6 +14,10 @@ public protocol TypedCommand<State>: Codable, Sendable {
 
   /// The first ``CodableStateMachine/version`` of the state machine that has this command. The default is 1.
   static var version: Int { get }
+
+  /// The first version that applies this particular command as this code does, such as 2 if it sets a field that version 2
+  /// has added. The default is ``version``. See <doc:UpgradingYourMachine#Add-a-field>.
+  var minimumMachineVersion: Int { get }
 
   /// Applies the command. It must be deterministic: no clock, no randomness, and no result that depends on the order of
   /// a `Dictionary` or `Set`.
@@ -29,6 +33,9 @@ public protocol TypedCommand<State>: Codable, Sendable {
 extension TypedCommand {
   /// The first version.
   public static var version: Int { 1 }
+
+  /// The version of the type.
+  public var minimumMachineVersion: Int { Self.version }
 
   @_documentation(visibility: package)
   @available(
@@ -66,8 +73,10 @@ extension TypedStateMachine {
     command.value.reply(applyingTo: &self, at: context)
   }
 
-  /// Returns the ``TypedCommand/version`` of the command's type.
-  public static func version(of command: AnyTypedCommand<Self>) -> Int { type(of: command.value).version }
+  /// Returns the command's ``TypedCommand/minimumMachineVersion``, and at least the version of its type.
+  public static func version(of command: AnyTypedCommand<Self>) -> Int {
+    max(type(of: command.value).version, command.value.minimumMachineVersion)
+  }
 
   /// The mistake in ``commands``; nil if there is none.
   static var faultOfCommands: String? {

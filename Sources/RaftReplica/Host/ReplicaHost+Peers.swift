@@ -8,6 +8,7 @@ extension ReplicaHost: TransportDelegate {
     guard trafficClass == .consensus else { return }
     counts.drop(peer.node)
     duplicates.noteCall(from: peer)
+    schemas?.note(peer.identity)
     measurements.clientAddresses.note(peer.identity, keeping: isMember)
     safeStop.noteProcess(of: peer)
     withCluster { $0.called(by: peer) }
@@ -19,6 +20,7 @@ extension ReplicaHost: TransportDelegate {
     }
     guard trafficClass == .consensus else { return }
     duplicates.noteLink(to: peer.address)
+    schemas?.note(peer.identity)
     measurements.clientAddresses.note(peer.identity, keeping: isMember)
     running?.driver.setAddress(peer.identity.address, of: peer.node)
     // A node must know this history before it believes that it was removed in it.
@@ -130,6 +132,7 @@ extension ReplicaHost {
     counts.beat { latestTime / 1_000_000 }
     guard let running else { return }
     appliedNote?.update(to: running.driver.lastApplied, at: latestTime / 1_000_000)
+    schemas?.note(running.driver.configuration)
     heartbeats.noteOwnRoom()
     readiness.countBeat()
     heartbeats.send()

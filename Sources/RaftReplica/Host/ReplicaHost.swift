@@ -41,6 +41,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     didSet {
       context.driverDidChange(to: running)
       admission.driverDidChange(to: running)
+      schemas?.note(running?.driver.configuration)
       noticeAvailability()
     }
   }
@@ -100,6 +101,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   let recorder: ActivityRecorder
   let reporter: StatusReporter
   let safeStop: SafeStopCoordinator
+  let schemas: MemberSchemas?
   let snapshots: SnapshotExporter
   let timeouts: TimeoutTuner
   let vitals: VitalsExchange
@@ -159,6 +161,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
       context, activity: activity, measurements: measurements, space: space, memory: memory,
       notable: observers.notable)
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
+    schemas = MemberSchemas(options, directory: opened.folder, disk: disk, notices: observers.checks)
     snapshots = SnapshotExporter(
       context, shutdown: shutdown, held: HeldSnapshots(disk, loop: loop, notices: observers.checks))
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)

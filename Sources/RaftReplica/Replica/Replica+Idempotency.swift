@@ -19,6 +19,7 @@ extension Replica {
   {
     let milliseconds = timeout?.wholeMilliseconds
     guard let idempotencyKey else { return try await propose(command, stamp: .none, within: milliseconds) }
+    guard rejection(of: command) == nil else { throw ReplicaError.notExecuted(.notSupportedYet) }
     let operation = try stamp(command.encoded(), with: idempotencyKey)
     let level = max(Machine.level(of: command), FeatureLevel.ofIdempotencyKeys)
     let version = Machine.version(of: command)

@@ -7,17 +7,18 @@ extension Replica {
   ///     get the reply or the refusal of that run. With nil, each call runs the command.
   ///   - timeout: The timeout; defaults to the one in the options.
   /// - Throws: The command's own ``TypedCommand/Failure``; ``ReplicaError``, after which it is safe to call again with the
-  ///   same key; ``IdempotencyKeyError``; or ``ReplicaOptionsError`` if the state machine doesn't list the command.
+  ///   same key; ``IdempotencyKeyError``; ``UnsupportedCommandError`` during an upgrade; or ``ReplicaOptionsError`` if the
+  ///   state machine doesn't list the command.
   @discardableResult
   public func propose<Command: TypedCommand>(
     _ command: Command, idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async throws -> Command.Reply where Machine == CodableMachine<Command.State> {
     try Command.checkListing()
     let wrapped = Machine.Command(AnyTypedCommand(command))
+    if let rejection = rejection(of: wrapped) { throw rejection }
     let outcome: Machine.Outcome = try await propose(
       wrapped, idempotencyKey: idempotencyKey, timeout: timeout)
-    guard let result = outcome.value.result(of: Command.self) else { throw ReplicaError.unknown(.unreadable) }
-    return try result.get()
+    return try outcome.value.reply(to: Command.self)
   }
 }
 

@@ -286,6 +286,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   func propose(
     _ command: Machine.Command, stamp: SessionStamp, within milliseconds: UInt64?
   ) async throws(ReplicaError) -> Machine.Outcome {
+    guard rejection(of: command) == nil else { throw .notExecuted(.notSupportedYet) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     guard
       case .outcome(let outcome) = try await write(
@@ -368,6 +369,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
     on terms: RequestTerms?, then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
   ) {
+    guard rejection(of: command) == nil else { return done(.failure(.notExecuted(.notSupportedYet))) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     let bytesMax = host.options.commandBytesMax
     if var pieces = splitter?(command, bytesMax), pieces.bytes - BatchLayout.operationBytes > bytesMax {

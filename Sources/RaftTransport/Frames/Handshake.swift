@@ -196,6 +196,7 @@ extension Refusal {
 
 extension LocalIdentity {
   fileprivate func encodeBody(into writer: inout ByteWriter) {
+    let start = writer.count
     writer.write(cluster?.rawValue ?? 0)
     writer.write(store.rawValue)
     writer.write(address)
@@ -205,11 +206,16 @@ extension LocalIdentity {
     for id in ids { writer.write(id.rawValue) }
     Self.write(former?.members ?? [], into: &writer)
     writer.write(level)
-    let hasTexts = machineOutline != nil || clusterName != nil || clientAddress != nil
+    // Beside long lists of addresses, a schema could exceed the frame's limit. The other fields take less than 4 KiB.
+    let room = min(Self.commandSchemaBytesMax, HandshakeLimits.frameBytesMax - 4_096 - (writer.count - start))
+    let schema = commandSchema.flatMap { $0.count <= room ? $0 : nil }
+    let hasAddress = clientAddress != nil || schema != nil
+    let hasTexts = machineOutline != nil || clusterName != nil || hasAddress
     if machineVersion > 1 || hasTexts { writer.write(machineVersion) }
     if hasTexts { writer.write(machineOutline?.text ?? "") }
-    if clusterName != nil || clientAddress != nil { writer.write(clusterName ?? "") }
-    if let clientAddress { writer.write(clientAddress) }
+    if clusterName != nil || hasAddress { writer.write(clusterName ?? "") }
+    if hasAddress { writer.write(clientAddress ?? "") }
+    if let schema { writer.write(schema) }
   }
 
   private static func write(_ addresses: [String], into writer: inout ByteWriter) {
@@ -237,10 +243,11 @@ extension LocalIdentity {
     if reader.remaining >= 4 { machineOutline = MachineOutline(try reader.readString()) }
     if reader.remaining >= 4 { clusterName = try ClusterName.read(from: &reader) }
     if reader.remaining >= 4 {
-      // The field is empty if a later version has further fields.
+      // The field is empty if only further fields are set.
       let text = try reader.readString()
       clientAddress = (try? Endpoint(text))?.description
     }
+    if reader.remaining >= 4 { commandSchema = try reader.readBytes() }
   }
 
   fileprivate static func readAddresses(from reader: inout ByteReader) throws(MalformedBytes) -> [String] {

@@ -50,6 +50,11 @@ public struct LocalIdentity: Hashable, Sendable {
   package var clusterName: String?
   /// The address that the node announces for clients; nil if they use ``address``.
   package var clientAddress: String?
+  /// The names in the commands of the node's state machine; nil if it, or the version of the node, doesn't reveal them.
+  package var commandSchema: Bytes?
+
+  /// The maximum size of ``commandSchema`` in bytes. A larger one isn't sent.
+  package static let commandSchemaBytesMax = 32_768
 
   /// Creates an identity. The founders may be in any order.
   ///

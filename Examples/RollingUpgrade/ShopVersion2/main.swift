@@ -1,0 +1,1 @@
+../ShopVersion1/main.swift
