@@ -34,6 +34,7 @@ struct LeasedLock: Sendable {
     guard Self.leases.contains(lease) else {
       throw KeyValueError(.invalidArgument, "the lease is \(lease); use 0.1 seconds to a year", key: name)
     }
+    store.client.loop.world?.note(lease: lease)
     // A lock must be released even if another one is lost.
     var unfenced = store
     unfenced.fences = []

@@ -31,6 +31,8 @@ package protocol LoopWorld: ReadinessQueue, Sendable {
   func after(milliseconds: UInt64, _ body: @escaping @Sendable () -> Void)
   /// Returns a number that follows from the world's seed.
   func draw(in range: ClosedRange<UInt64>) -> UInt64
+  /// Notes that the process asks for a lease, so that a simulated pause can outlast it.
+  func note(lease: Duration)
 
   /// Returns both ends of a connection inside the process.
   func makeSocketPair() -> [Int32]

@@ -7,7 +7,10 @@ package enum CoordinationSearch: String, CaseIterable, Sendable {
 
   /// - Throws: `TestClusterError` with the broken rule and the faults.
   package func run(seed: UInt64) async throws {
-    try await TestCluster<KeyValueStore>.search(seeds: seed...seed, timeLimit: .seconds(900)) { cluster in
+    // The workloads check that holders never overlap, which no lease can promise for a suspended client.
+    let faults = TestFaults.all.subtracting(.pauses)
+    try await TestCluster<KeyValueStore>.search(seeds: seed...seed, faults: faults, timeLimit: .seconds(900))
+    { cluster in
       switch self {
       case .locks: try await LockWorkload(on: cluster).run()
       case .watches: try await WatchWorkload(on: cluster).run()

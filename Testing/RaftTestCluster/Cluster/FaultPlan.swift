@@ -14,6 +14,8 @@ package struct FaultPlan: Sendable {
   /// The number of faults that may overlap.
   let overlap: Int
   let random: RandomSource
+  /// The source of the pauses; nil if the run has none.
+  let pauses: RandomSource?
 
   package init(seed: UInt64, kinds: TestFaults, options: ReplicaOptions) {
     self.kinds = kinds
@@ -26,6 +28,8 @@ package struct FaultPlan: Sendable {
     focus = random.pick([.all, .crashes, .partitions])
     overlap = random.draw(1...2)
     self.random = random
+    var pauses = RandomSource(seed: RandomSource.mix(seed ^ (1 << 62)))
+    self.pauses = (pauses.oneIn(2) || kinds == .pauses) && kinds.contains(.pauses) ? pauses : nil
     if let entries, kinds.contains(.snapshots) { shortenLog(to: entries) }
   }
 

@@ -25,6 +25,7 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
   private let plan: FaultPlan
   private let run: TestRun
   private let choices: [Fault]
+  private let pauses: RandomPauses<Node>?
   private var random: RandomSource
   private var faultCount = 0
   private var tasks: [Task<Void, Never>] = []
@@ -36,6 +37,7 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
     self.plan = plan
     run = cluster.testRun
     random = plan.random
+    pauses = plan.pauses.map { RandomPauses(in: cluster, random: $0) }
     cuts = Array(repeating: [], count: plan.overlap)
     let allowed = Fault.allCases
       .filter { plan.kinds.contains($0.kind) && ($0.kind != .partitions || cluster.indices.count > 1) }
@@ -49,6 +51,7 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
     if let entries = plan.logEntries { run.record("logs keep only \(entries) entries") }
     if let delays = plan.delays { run.record("tasks resume late after 1 in \(delays.rarity) waits") }
     run.scheduler.delays = plan.delays
+    pauses?.begin()
     // These are tasks, not events, so that a restarted node's work inherits the task-local values of the test.
     if !choices.isEmpty { tasks = cuts.indices.map { slot in run.spawn { try await self.cause(in: slot) } } }
     tasks.append(
@@ -61,6 +64,7 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
   /// Ends all faults, except that crashed nodes stay down.
   func end() {
     run.scheduler.delays = nil
+    pauses?.end()
     for task in tasks { task.cancel() }
     cuts = cuts.map { _ in [] }
     cluster.randomCuts = []
@@ -70,6 +74,9 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
     }
     run.record("all faults end")
   }
+
+  /// Resumes a suspended process, so that its tasks can end with the run.
+  func endPauses() { pauses?.end() }
 
   /// Causes one fault after another. They follow the steps of the application, because by time alone nearly all would
   /// miss the few milliseconds in which a request is under way.
@@ -104,9 +111,13 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
 
   /// Returns a node that has just accepted a write; nil if none does so soon. With `isFirst`, earlier writes count too.
   private func awaitNewWrite(isFirst: Bool) async throws -> Int? {
-    var counts = cluster.indices.map { isFirst ? 0 : cluster.process($0).writeCount() }
+    // Asking a suspended node would end its pause.
+    func writeCounts() -> [Int] {
+      cluster.indices.map { cluster.system(of: $0).isSuspended ? 0 : cluster.process($0).writeCount() }
+    }
+    var counts = isFirst ? cluster.indices.map { _ in 0 } : writeCounts()
     for _ in 0..<24 {
-      let earlier = exchange(&counts, with: cluster.indices.map { cluster.process($0).writeCount() })
+      let earlier = exchange(&counts, with: writeCounts())
       let writers = cluster.indices.filter { counts[$0] > earlier[$0] }
       if !writers.isEmpty {
         // At once, the write is lost. A little later, it runs, but its reply is lost.

@@ -7,10 +7,11 @@ extension TestCluster {
     if testRun.isSearch { testRun.scheduler.endRealSleeps() }
     guard !testRun.isEnding else { return }
     testRun.hasBodyReturned = true
-    guard indices.count > 1, process(0).probe != nil else { return }
+    guard upgrade != nil || indices.count > 1 && process(0).probe != nil else { return }
     stopServices()
     // A scripted test keeps its faults, because its remaining tasks may rely on them.
     if testRun.isSearch { try await endFaults() }
+    await upgrade?.finish()
     let deadline = clock.now.advanced(by: .seconds(testRun.isSearch ? 10 : 1))
     while !haveConverged, clock.now < deadline { try await advance(by: .milliseconds(20)) }
     try compareStates()
@@ -30,7 +31,7 @@ extension TestCluster {
     var seen: [(node: Int, index: LogIndex, bytes: Bytes)] = []
     for (node, probe) in probes {
       guard let index = probe.index(), let bytes = probe.bytes() else { continue }
-      if let other = seen.first(where: { $0.index == index }), probe.differs(other.bytes, from: bytes) {
+      if let other = seen.first(where: { $0.index == index }), probe.differs(other.bytes, bytes) {
         let difference = CodedDifference(expected: other.bytes, actual: bytes)?.description
         throw testRun.error(
           "nodes \(other.node) and \(node) have applied the same commands, but \(difference ?? "their snapshots differ"). "

@@ -45,10 +45,11 @@ extension TestCluster {
   }
 
   /// Ends all faults for good, restarts the nodes that are down, and waits until every node has caught up with a leader.
-  /// Call this before you check the final state.
+  /// It also completes an upgrade. Call this before you check the final state.
   public func settle() async throws {
     try await inside { [self] in
       try await endFaults()
+      await upgrade?.finish()
       for index in indices where !isRunning(index) { try await restart(index) }
     }
     while true {
@@ -60,6 +61,7 @@ extension TestCluster {
   }
 
   private func has(_ index: Int, reached leader: NodeStatus) -> Bool {
+    guard upgrade == nil || process(index).isUpgradeComplete() else { return false }
     let status = process(index).status()
     return process(index).isReady() && status.term == leader.term && status.appliedIndex >= leader.commitIndex
   }
@@ -72,6 +74,10 @@ extension TestCluster {
   public func withRetries<Machine, Value>(_ request: (Replica<Machine>) async throws -> Value) async throws
     -> Value
   where Node == Replica<Machine> {
+    try await retry(request)
+  }
+
+  func retry<Value>(_ request: (Node) async throws -> Value) async throws -> Value {
     var index = drawNode(besides: nil)
     var pause = Duration.milliseconds(10)
     var unsupportedCount = 0
@@ -79,8 +85,8 @@ extension TestCluster {
       do {
         return try await request(self[index])
       } catch let error as ReplicaError where error.reason != .tooLarge && error.reason != .unreadable {
-        // A level rises within moments after an upgrade. One that is held never does.
-        if error.reason == .notSupportedYet { unsupportedCount += 1 }
+        // A level rises within moments after an upgrade, unless faults get in the way. One that is held never does.
+        if error.reason == .notSupportedYet, upgrade == nil || faults == nil { unsupportedCount += 1 }
         guard unsupportedCount < 60 else { throw error }
         try await advance(by: pause)
         pause = min(pause * 2, .seconds(1))

@@ -32,15 +32,17 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   private var random: RandomSource
   private var hosts: [Host] = []
   private var services: [Service] = []
-  private var faults: RandomFaults<Node>?
+  private(set) var faults: RandomFaults<Node>?
+  /// The upgrade of the nodes; nil if they keep their code.
+  let upgrade: RollingUpgrade?
   /// The directions in which nothing arrives, because of the test's own partition and because of random faults.
   private var ownCuts: [(from: Int, to: Int)] = [] { didSet { network.cuts = ownCuts + randomCuts } }
   var randomCuts: [(from: Int, to: Int)] = [] { didSet { network.cuts = ownCuts + randomCuts } }
   /// The functions that close the clients.
   package var clients: [@Sendable () async -> Void] = []
 
-  private init(_ run: TestRun, count: Int, boot: @escaping Boot) {
-    (testRun, indices, self.boot) = (run, 0..<count, boot)
+  private init(_ run: TestRun, count: Int, upgrade: RollingUpgrade?, boot: @escaping Boot) {
+    (testRun, indices, self.upgrade, self.boot) = (run, 0..<count, upgrade, boot)
     random = RandomSource(seed: RandomSource.mix(run.seed))
     balancer = Mutex(RandomSource(seed: RandomSource.mix(run.seed ^ (1 << 63))))
     // The last host is that of the clients.
@@ -51,7 +53,8 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   }
 
   package static func run<Value: Sendable>(
-    count: Int, seed: UInt64, plan: FaultPlan? = nil, timeLimit: Duration, boot: @escaping Boot,
+    count: Int, seed: UInt64, plan: FaultPlan? = nil, upgrade: RollingUpgrade? = nil, timeLimit: Duration,
+    boot: @escaping Boot,
     body: @escaping @Sendable (TestCluster) async throws -> Value
   ) async throws -> Value {
     let run = TestRun(seed: seed, isSearch: plan != nil)
@@ -59,12 +62,13 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     do {
       return try await run.perform(within: timeLimit) {
         try Task.checkCancellation()
-        let cluster = TestCluster(run, count: count, boot: boot)
+        let cluster = TestCluster(run, count: count, upgrade: upgrade, boot: boot)
         (run.describe, run.tearDown) = (cluster.describe, cluster.tearDown)
         try await cluster.form()
         if let plan, !run.isEnding {
           cluster.faults = RandomFaults(plan, in: cluster)
           cluster.faults?.begin(for: timeLimit / 2)
+          upgrade?.begin(in: cluster)
         }
         let value = try await body(cluster)
         try await cluster.conclude()
@@ -120,7 +124,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
       guard system.hasPower else { return }
       system.cutPower(isSilent: false)
       system.machine.disk?.cutPower()
-      for service in exchange(&hosts[index].services, with: []) { service.cancel() }
+      cancelServices(on: index)
       process.halt()
       hosts[index].closing = testRun.spawn { await process.close() }
     }
@@ -133,6 +137,12 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
       crash(index)
       try await revive(index)
     }
+  }
+
+  /// Stops the application's work on a node, and then the node, as after a signal.
+  func shutDown(_ index: Int) async {
+    cancelServices(on: index)
+    await process(index).close()
   }
 
   /// Starts a node again if it has crashed.
@@ -198,6 +208,9 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   /// Returns whether a node has neither crashed nor been stopped.
   func isRunning(_ index: Int) -> Bool { hosts[index].system.hasPower && !process(index).isStopping() }
 
+  /// Returns whether a node has neither crashed nor been suspended.
+  func isAwake(_ index: Int) -> Bool { hosts[index].system.hasPower && !hosts[index].system.isSuspended }
+
   /// Returns a random node: another one than `last`, if there is one.
   func drawNode(besides last: Int?) -> Int {
     let choices = indices.filter { $0 != last || indices.count == 1 }
@@ -207,9 +220,11 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   /// Cancels the application's work on all nodes for good.
   func stopServices() {
     services = []
-    for index in hosts.indices {
-      for service in exchange(&hosts[index].services, with: []) { service.cancel() }
-    }
+    for index in hosts.indices { cancelServices(on: index) }
+  }
+
+  private func cancelServices(on index: Int) {
+    for service in exchange(&hosts[index].services, with: []) { service.cancel() }
   }
 
   private func check(_ index: Int) {
@@ -237,7 +252,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   }
 
   private func launch(_ service: @escaping Service, on index: Int) {
-    let task = testRun.spawn { [node = self[index]] in
+    let task = testRun.spawn(in: hosts[index].system) { [node = self[index]] in
       try Task.checkCancellation()
       try await service(node, index)
     }
@@ -247,10 +262,10 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   var currentLeader: Int? { indices.first(where: isFollowed) }
 
   private func isFollowed(_ leader: Int) -> Bool {
-    guard hosts[leader].system.hasPower, let term = process(leader).leadingTerm() else { return false }
+    guard isAwake(leader), let term = process(leader).leadingTerm() else { return false }
     let voters = process(leader).status().members.filter(\.isVoter).map(\.id)
     let followers = indices.count { index in
-      guard hosts[index].system.hasPower, !network.cuts.contains(where: { $0 == (leader, index) }) else {
+      guard isAwake(index), !network.cuts.contains(where: { $0 == (leader, index) }) else {
         return false
       }
       let status = process(index).status()
@@ -270,6 +285,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   }
 
   private func tearDown() {
+    faults?.endPauses()
     for close in exchange(&clients, with: []) { testRun.spawn { await close() } }
     for index in hosts.indices { crash(index) }
     (services, network.cuts) = ([], [])

@@ -14,7 +14,9 @@ public struct TestFaults: OptionSet, Sendable {
   public static let snapshots = Self(rawValue: 1 << 3)
   /// Your tasks resume late after an `await`, so other things happen between two of their steps.
   public static let taskDelays = Self(rawValue: 1 << 4)
+  /// A node or a client is suspended together with its tasks, for longer than an election and the leases of its locks.
+  public static let pauses = Self(rawValue: 1 << 5)
 
   /// All kinds, including those that later versions add.
-  public static let all: Self = [.crashes, .partitions, .slowdowns, .snapshots, .taskDelays]
+  public static let all: Self = [.crashes, .partitions, .slowdowns, .snapshots, .taskDelays, .pauses]
 }

@@ -9,6 +9,7 @@ package struct TestProcess<Node: Sendable>: Sendable {
   let ready: @Sendable () async throws -> Void
   let isReady: @Sendable () -> Bool
   let isStopping: @Sendable () -> Bool
+  let isUpgradeComplete: @Sendable () -> Bool
   /// Returns the number of writes that it has accepted, and that are pending or have succeeded.
   let writeCount: @Sendable () -> Int
   let status: @Sendable () -> NodeStatus
@@ -28,6 +29,7 @@ package struct TestProcess<Node: Sendable>: Sendable {
     ready = { try await replica.ready() }
     isReady = { replica.unreadyReason == nil }
     isStopping = { replica.isStopping }
+    isUpgradeComplete = { replica.isUpgradeComplete }
     writeCount = {
       let metrics = replica.currentMetrics
       return metrics.pendingWrites + Int(metrics.writeDurations.count)
@@ -46,8 +48,11 @@ package struct TestSite: @unchecked Sendable {
   let run: TestRun
 
   /// Starts a replica on the host's disk. A failure of its store or machine ends the run.
+  ///
+  /// - Parameter observe: Runs before the replica's first turn.
   package func start<Machine>(
     _ machine: Machine, options: ReplicaOptions, folder: String? = nil,
+    observe: (Replica<Machine>) -> Void = { _ in },
     clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)? = { _, _, _ in nil
     }
   ) throws -> Replica<Machine> {
@@ -71,9 +76,16 @@ package struct TestSite: @unchecked Sendable {
         outcomeFiles: system.machine.outcomeFiles, clients: clients)
       replica.observeEvents { event in
         guard system.hasPower, case .storeFailed(let reason) = event else { return }
-        run.scheduler.post { run.end(run.error("node \(system.host) has failed: \(reason)")) }
+        fail("node \(system.host) has failed: \(reason)")
       }
+      replica.resumeSchemas(from: system.machine.schemas) {
+        if system.hasPower { system.machine.schemas = $0 }
+      }
+      observe(replica)
       return replica
     }
   }
+
+  /// Ends the run after the current turn.
+  func fail(_ reason: String) { run.scheduler.post { run.end(run.error(reason)) } }
 }

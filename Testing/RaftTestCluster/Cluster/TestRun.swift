@@ -109,13 +109,19 @@ package final class TestRun: @unchecked Sendable {
   }
 
   /// Starts a task whose error ends the run, unless the task was cancelled.
+  ///
+  /// - Parameter process: The process whose pauses stop the task.
   @discardableResult
-  func spawn(_ body: @escaping @Sendable () async throws -> Void) -> Task<Void, Never> {
+  func spawn(in process: SimulatedSystem? = nil, _ body: @escaping @Sendable () async throws -> Void) -> Task<
+    Void, Never
+  > {
     lastNumber += 1
-    let task = Task(executorPreference: scheduler) { [self, number = lastNumber] in
-      do { try await body() } catch { if !Task.isCancelled { end(error) } }
-      tasks.removeAll { $0.number == number }
-      if isEnding, tasks.isEmpty { finish() }
+    let task = scheduler.acting(for: process) {
+      Task(executorPreference: scheduler) { [self, number = lastNumber] in
+        do { try await body() } catch { if !Task.isCancelled { end(error) } }
+        tasks.removeAll { $0.number == number }
+        if isEnding, tasks.isEmpty { finish() }
+      }
     }
     tasks.append((lastNumber, task))
     if isEnding { task.cancel() }

@@ -17,6 +17,8 @@ package final class HostMachine {
   package var peers: [Int]
   /// The volume for the next start; nil for the memory store.
   package var disk: SimulatedDisk?
+  /// The text of the file `SCHEMAS`, for which a simulated volume has no directory.
+  var schemas = ""
   /// Changes the options at each start.
   package var configure: (inout ReplicaOptions) -> Void = { _ in }
   /// The events of all processes so far.

@@ -16,6 +16,8 @@ package final class SocketNetwork {
   package var cuts: [(from: Int, to: Int)] = []
   /// The scheduler of the tasks that use the nodes; nil if there are none.
   var scheduler: TaskScheduler?
+  /// The longest lease of a lock so far.
+  var longestLease = Duration.zero
 
   package init(_ plan: NodePlan, on timeline: Timeline) {
     (self.plan, self.timeline) = (plan, timeline)

@@ -66,9 +66,10 @@ package final class SimulatedThread: LoopWorld, @unchecked Sendable {
   private func turn() {
     (nextTurn, isWoken) = (.max, false)
     guard !isOccupied, !system.isGone, let loop else { return }
+    guard !system.isSuspended else { return system.whenResumed { self.wake() } }
     if isStandingIn { timeline.count(.standIn) }
     isOccupied = true
-    let pause = loop.turn()
+    let pause = system.network.scheduler?.acting(for: system, asLoop: true, loop.turn) ?? loop.turn()
     isOccupied = false
     if let feature { return timeline.count(feature) }
     if pause == 0 || watched.contains(where: { readiness(of: $0) != nil }) { return wake() }
@@ -82,10 +83,12 @@ package final class SimulatedThread: LoopWorld, @unchecked Sendable {
   /// The scheduler, if the caller isn't on its thread.
   private var remoteScheduler: TaskScheduler? { system.network.scheduler.flatMap { $0.isCurrent ? nil : $0 } }
 
-  /// Runs a turn even during an inline job, as after a takeover, because no time can pass while the caller waits.
+  /// Runs a turn even during an inline job, as after a takeover, because no time can pass while the caller waits. For the
+  /// same reason, it ends a pause.
   package func turnForCaller() {
     guard remoteScheduler == nil else { return }
     blockedUntil = 0
+    system.resume()
     turn()
   }
 
@@ -96,6 +99,10 @@ package final class SimulatedThread: LoopWorld, @unchecked Sendable {
 
   package func draw(in range: ClosedRange<UInt64>) -> UInt64 {
     remoteScheduler == nil ? .random(in: range, using: &system.random) : .random(in: range)
+  }
+
+  package func note(lease: Duration) {
+    if remoteScheduler == nil { system.network.longestLease = max(system.network.longestLease, lease) }
   }
 
   // MARK: - Other threads
@@ -270,6 +277,8 @@ package final class SimulatedSystem {
   package var whenWritingInline: ((UInt64) -> Void)?
   /// The duration of the running job's sync, and the disk's count of syncs before that job.
   private var sync: (nanoseconds: UInt64, count: Int?)?
+  /// The actions that wait for the end of a pause; nil while the process isn't suspended.
+  private var waitingForResume: [() -> Void]?
 
   package init(host: Int, in network: SocketNetwork, random: RandomSource) {
     var random = random
@@ -301,9 +310,19 @@ package final class SimulatedSystem {
     return Int32(-1 - sockets.count)
   }
 
+  /// Whether the process runs no code. Its clocks, sockets and disk go on.
+  var isSuspended: Bool { waitingForResume != nil }
+
+  func suspend() { waitingForResume = waitingForResume ?? [] }
+
+  func whenResumed(_ action: @escaping () -> Void) { waitingForResume?.append(action) }
+
+  func resume() { for action in waitingForResume.take() ?? [] { action() } }
+
   /// Breaks all sockets, also future ones. Clients always notice, because they have no timeouts.
   package func cutPower(isSilent: Bool) {
     hasPower = false
+    resume()
     for socket in sockets { socket.reset(isSilent: isSilent && socket.remoteHost < network.plan.hosts) }
   }
 }

@@ -19,6 +19,8 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
   var whenRealSleepIsDue: ((Duration) -> Void)?
   /// The delays of tasks; nil if each resumes at once.
   var delays: TaskDelays?
+  /// The processes of the tasks; nil unless processes may be suspended.
+  var owners: TaskOwners?
   /// The number of jobs and events so far.
   let steps = Atomic(0)
   private let inbox = Mutex(Inbox())
@@ -42,14 +44,20 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
 
   package func enqueue(_ job: consuming ExecutorJob) {
     let job = UnownedJob(job)
-    let run: @Sendable () -> Void = { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+    var run: @Sendable () -> Void = { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
     guard isCurrent else { return postFromOutside(run) }
     guard !isWakingPromptly else { return post(run) }
+    if let owners { run = owners.action(for: job, on: self) }
     wakeUps += 1
     while let due = countdowns.firstIndex(where: { $0.wakeUps <= wakeUps }) {
       timeline.after(0, countdowns.remove(at: due).action)
     }
-    if let delay = delays?.next() { timeline.after(delay) { self.post(run) } } else { post(run) }
+    if let delay = delays?.next() { timeline.after(delay) { [run] in self.post(run) } } else { post(run) }
+  }
+
+  /// Runs code of a process, or of none. The tasks that it creates belong to that process.
+  func acting<Value>(for owner: SimulatedSystem?, asLoop isLoop: Bool = false, _ body: () -> Value) -> Value {
+    owners?.acting(for: owner, asLoop: isLoop, body) ?? body()
   }
 
   /// Runs `body`. The tasks that it wakes aren't the application's, so they are neither delayed nor counted.
