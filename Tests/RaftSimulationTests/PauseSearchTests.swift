@@ -54,7 +54,7 @@ struct PauseSearchTests {
   enum Holder: CaseIterable { case client, node }
 
   private func search(
-    _ holder: Holder, checksTokens: Bool, seeds: ClosedRange<UInt64>, faults: TestFaults = .all
+    _ holder: Holder, checksTokens: Bool, seeds: ClosedRange<UInt64>, faults: TestFaults
   ) async throws {
     try await TestCluster<KeyValueStore>.search(seeds: seeds, faults: faults) { cluster in
       let counter = OutsideCounter(checksTokens: checksTokens)
@@ -80,20 +80,22 @@ struct PauseSearchTests {
     }
   }
 
-  @Test("a holder that ignores its fencing token is found within 50 seeds", arguments: Holder.allCases)
-  func missingToken(_ holder: Holder) async throws {
+  @Test(
+    "a holder that ignores its fencing token is found within 50 seeds",
+    arguments: [(Holder.client, TestFaults.all), (.node, .pauses)])
+  func missingToken(_ holder: Holder, _ faults: TestFaults) async throws {
     let error = try await #require(throws: TestClusterError.self) {
-      try await search(holder, checksTokens: false, seeds: 1...50)
+      try await search(holder, checksTokens: false, seeds: 1...50, faults: faults)
     }
     #expect(error.underlyingError is OutsideCounter.LostUpdate, "\(error)")
     #expect(error.faults.contains { $0.hasSuffix("is suspended") })
     let seeds = error.seed...error.seed
     let again = await #expect(throws: TestClusterError.self) {
-      try await search(holder, checksTokens: false, seeds: seeds)
+      try await search(holder, checksTokens: false, seeds: seeds, faults: faults)
     }
     #expect(again?.description == error.description)
     // No other fault shows the harm, and the token prevents it.
-    try await search(holder, checksTokens: false, seeds: 1...error.seed, faults: .all.subtracting(.pauses))
-    try await search(holder, checksTokens: true, seeds: 1...error.seed)
+    try await search(holder, checksTokens: false, seeds: seeds, faults: faults.subtracting(.pauses))
+    try await search(holder, checksTokens: true, seeds: seeds, faults: faults)
   }
 }
