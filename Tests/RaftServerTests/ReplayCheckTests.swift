@@ -151,6 +151,14 @@ struct ReplayCheckTests {
     #expect(!differs(Reply.refused, RenamedReply.denied) && !differs(Order(number: 1), RenamedOrder(id: 1)))
   }
 
+  @Test("a field that has become nil is a difference, unlike one that was removed")
+  func nilField() {
+    #expect(differs(RenamedOrder(id: 1), RenamedOrder(id: nil)))
+    #expect(differs(["a": RenamedOrder(id: 1)], ["a": RenamedOrder(id: nil)]))
+    #expect(!differs(Order(number: 1), RenamedOrder(id: nil)))
+    #expect(!differs(PricedOrder(number: 1, price: 5), Order(number: 1)))
+  }
+
   /// An outcome whose second format has another first byte, and a second field.
   private struct Versioned: ByteCodable {
     var fields: Bytes

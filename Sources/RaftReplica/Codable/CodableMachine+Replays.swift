@@ -2,15 +2,37 @@ import RaftCore
 
 extension CodableMachine.Outcome: StructuredOutcome {
   static func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool {
-    var readers = (ByteReader(one), ByteReader(other))
-    guard let one = try? CodedValue(from: &readers.0, depth: 100),
-      let other = try? CodedValue(from: &readers.1, depth: 100)
-    else { return true }
+    guard let one = tree(one), let other = tree(other) else { return true }
     return one.mayEqual(other)
+  }
+
+  static func dropsField(_ replayed: Bytes, of recorded: Bytes) -> Bool {
+    guard let rewritten = try? Self(decoding: recorded).encoded(), let known = tree(rewritten),
+      let replayed = tree(replayed), let recorded = tree(recorded)
+    else { return false }
+    return replayed.lacksField(of: recorded, knownIn: known)
+  }
+
+  private static func tree(_ bytes: Bytes) -> CodedValue? {
+    var reader = ByteReader(bytes)
+    return try? CodedValue(from: &reader, depth: 100)
   }
 }
 
 extension CodedValue {
+  /// It doesn't look into lists, whose elements may be in any order.
+  fileprivate func lacksField(of recorded: CodedValue, knownIn known: CodedValue) -> Bool {
+    guard case .fields(let own) = self, case .fields(let recorded) = recorded, case .fields(let known) = known
+    else { return false }
+    return recorded.contains { field in
+      guard field.value != .null, let kept = known.first(where: { $0.name == field.name }) else {
+        return false
+      }
+      return own.first { $0.name == field.name }?.value.lacksField(of: field.value, knownIn: kept.value)
+        ?? true
+    }
+  }
+
   fileprivate func mayEqual(_ other: CodedValue) -> Bool {
     switch (self, other) {
     case (.fields(let own), .fields(let others)):

@@ -91,9 +91,12 @@ struct LogCompactor: Sendable {
     if node.compact(through: target) > base { storeBase = storeBase ?? base }
   }
 
-  /// Compacts the first entry in memory, so that a joining node gets a snapshot instead of replaying the whole log.
+  /// Compacts the first entry in memory, so that a joining node gets a snapshot instead of replaying the whole log. It waits
+  /// until all members have that entry. Otherwise, one that starts a moment later would miss the first commands in `changes()`.
   mutating func compactFirstEntry(_ node: inout RaftNode<Bytes>) {
-    guard backedUp != .zero, node.compact(through: LogIndex(1)) > .zero else { return }
+    guard backedUp != .zero, node.compactableIndex > .zero, node.compact(through: LogIndex(1)) > .zero else {
+      return
+    }
     storeBase = storeBase ?? .zero
   }
 

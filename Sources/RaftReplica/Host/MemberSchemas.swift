@@ -74,7 +74,13 @@ final class MemberSchemas: Sendable {
 
   /// Notes the handshake of a peer. One that announces no schema, like all before version 0.8, keeps its last one.
   func note(_ identity: LocalIdentity) {
-    guard let schema = identity.commandSchema.flatMap({ CommandSchema($0) }) else { return }
+    guard let schema = identity.commandSchema.flatMap({ CommandSchema($0) }) else {
+      // A peer with this code can't announce it either. Its last schema would reject the new fields for good.
+      if own.bytes.count > LocalIdentity.commandSchemaBytesMax {
+        update { $0.peers.removeAll { $0.id == identity.node } }
+      }
+      return
+    }
     let peer = Peer(
       id: identity.node, address: identity.address, version: identity.machineVersion, schema: schema)
     guard !state.withLock({ $0.peers.contains(peer) }) else { return }

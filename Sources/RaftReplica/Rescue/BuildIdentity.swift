@@ -1,24 +1,40 @@
 import RaftCore
 import RaftSystem
 
-/// A number that differs between two builds of a state machine. It may also differ between two copies of one build.
+/// A number that differs between two builds of a state machine.
 enum BuildIdentity {
-  /// The path, size, time and inode of each file from which this process runs code, because `apply` may be in a shared library.
-  /// A system that doesn't list those files gets a random text, so that each process counts as another build.
+  /// The checksums of the executable, and of the program's own shared libraries, because `apply` may be in one. A system that
+  /// doesn't list those files gets a random text, so that each process counts as another build.
+  ///
+  /// Only contents count, and no library of the system. Otherwise, a reinstalled build or an update of libc would count as
+  /// another build, and no build could start a replica whose outcomes contain a host name.
   static let ofProcess: String = {
-    let mappings = SystemFile.text(of: "/proc/self/maps", upTo: 16 << 20)?.utf8.split(separator: 0x0A) ?? []
-    let files = mappings.compactMap { line -> String? in
-      let columns = line.split(separator: 0x20, maxSplits: 2)
-      guard columns.count == 3, columns[1].contains(UInt8(ascii: "x")),
-        let start = line.firstIndex(of: UInt8(ascii: "/"))
-      else { return nil }
-      let path = String(decoding: line[start...], as: UTF8.self)
-      var facts = stat()
-      guard stat(path, &facts) == 0 else { return String(decoding: line, as: UTF8.self) }
-      return "\(path) \(facts.st_size) \(SystemDisk.changedAt(facts)) \(facts.st_ino)"
+    guard let executable = checksum(of: "/proc/self/exe") else { return "\(UInt64.random(in: 0 ... .max))" }
+    let mappings = SystemFile.text(of: "/proc/self/maps", upTo: 16 << 20)?.split(separator: "\n") ?? []
+    let libraries = mappings.compactMap { line -> UInt32? in
+      let columns = line.split(separator: " ", maxSplits: 2)
+      guard columns.count == 3, columns[1].contains("x"), let start = line.firstIndex(of: "/") else {
+        return nil
+      }
+      let path = String(line[start...])
+      let isOwn = path.contains(".so") && !path.hasPrefix("/lib") && !path.contains("/usr/lib")
+      return isOwn ? checksum(of: path) : nil
     }
-    return files.isEmpty ? "\(UInt64.random(in: 0 ... .max))" : files.sorted().joined(separator: "\n")
+    return "\(executable) \(libraries.sorted())"
   }()
+
+  /// Returns the checksum of a file; nil if it can't be read.
+  static func checksum(of path: String) -> UInt32? {
+    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { return nil }
+    defer { close(descriptor) }
+    var checksum: UInt32 = 0
+    while let chunk = SystemFile.read(256 << 10, from: descriptor) {
+      if chunk.isEmpty { return checksum }
+      checksum = FastChecksum.crc32c(chunk, in: chunk.indices, seed: checksum)
+    }
+    return nil
+  }
 
   /// Returns the identity of a state machine in a program. One program may have an old and a new type, as tests do.
   static func of(_ machine: Any.Type, in program: String) -> UInt32 {

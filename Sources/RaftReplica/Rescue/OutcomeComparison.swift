@@ -4,6 +4,8 @@ import RaftCore
 protocol StructuredOutcome {
   /// Returns whether two encodings may differ only in the order of their elements, and in added or removed fields.
   static func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool
+  /// Returns whether a replayed outcome lacks a recorded field that this build still has, so that its value has become nil.
+  static func dropsField(_ replayed: Bytes, of recorded: Bytes) -> Bool
 }
 
 /// The rules by which a replayed outcome counts as different from the recorded one.
@@ -15,6 +17,7 @@ enum OutcomeComparison {
     -> Bool
   {
     guard replayed != recorded else { return false }
+    if (type as? any StructuredOutcome.Type)?.dropsField(replayed, of: recorded) == true { return true }
     func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool {
       (type as? any StructuredOutcome.Type)?.mayBeEqual(one, other) ?? mayBeEqualBytes(one, other)
     }
