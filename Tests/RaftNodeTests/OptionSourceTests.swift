@@ -130,6 +130,19 @@ struct OptionSourceTests {
     #expect(warnings.count == 1 && warnings[0].contains(".conf:2: master-name is not set"))
   }
 
+  @Test("stray text that names no new directory causes at most a warning")
+  func strayText() throws {
+    let directory = FileManager.default.temporaryDirectory.path + "/raftnode-\(UUID().uuidString) ; disk"
+    try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: false)
+    defer { try? FileManager.default.removeItem(atPath: directory) }
+    for (text, count) in [
+      ("volume = \(directory)", 1), ("master-name:\n- a=b", 1), ("volume = /my disk/a=b", 0),
+      ("volume = '/none ; disk'", 0), ("restore-from:\n- s3://bucket/a?region=b", 0),
+    ] {
+      #expect(try ConfigurationFile(Bytes(text.utf8), named: "file").warnings.count == count, "\(text)")
+    }
+  }
+
   @Test("an error names the line or the variable")
   func errors() throws {
     for (text, part) in [

@@ -13,10 +13,12 @@ struct ConfigurationFile {
     var value: String?
     /// The file and the line.
     let place: String
+
+    var isVolume: Bool { name.lowercased().hasSuffix("volume") }
   }
 
   private(set) var entries: [Entry] = []
-  /// Remarks on comments that may have been meant as values.
+  /// Remarks on text that may have been meant differently.
   private(set) var warnings: [String] = []
 
   init(at path: String) throws(UsageError) { try self.init(try FileContent.smallFile(at: path), named: path) }
@@ -32,15 +34,24 @@ struct ConfigurationFile {
       let line = Self.withoutComment(whole)
       if line.isEmpty || ["---", "[raftnode]"].contains(line) { continue }
       if isListOpen || line.hasPrefix("- "), let last = entries.indices.last {
-        // An option here would become part of the previous value, such as the name of a directory.
-        guard isListOpen || !(line.contains("=") || line.contains(": ")) else {
-          throw UsageError(
-            "\(path):\(number + 1): '- ' begins an item of a list; write an option as NAME = VALUE")
+        let (earlier, item) = (entries[last].value ?? "", isListOpen ? line[...] : line.dropFirst(2))
+        entries[last].value = "\(earlier) \(item)"
+        // An option here becomes part of the previous value.
+        if !isListOpen, Self.isAssignment(item) {
+          try object(
+            "\(path):\(number + 1): '- ' begins an item of a list; write an option as NAME = VALUE",
+            directory: entries[last].isVolume && !earlier.isEmpty ? entries[last].value : nil)
         }
-        entries[last].value = "\(entries[last].value ?? "") \(isListOpen ? line[...] : line.dropFirst(2))"
       } else {
-        entries.append(try Self.entry(line, at: "\(path):\(number + 1)"))
-        if let entry = entries.last, entry.value == "", line.hasSuffix("="), Self.hasAttachedComment(whole) {
+        let entry = try Self.entry(line, at: "\(path):\(number + 1)")
+        entries.append(entry)
+        // A line with a quoted value ends with the quote.
+        if entry.isVolume, let value = entry.value, line.hasSuffix(value), Self.hasTrailingText(value) {
+          try object(
+            "\(entry.place): more than a directory follows \(entry.name); write one option on each line, begin a comment with #, "
+              + "or quote the path", directory: value)
+        }
+        if entry.value == "", line.hasSuffix("="), Self.hasAttachedComment(whole) {
           warnings.append(
             "\(entry.place): \(entry.name) is not set, because # starts a comment; if that is its value, quote it"
           )
@@ -69,23 +80,29 @@ struct ConfigurationFile {
     if let quote = value.first, "\"'".contains(quote), value.count(where: { $0 == quote }) % 2 == 1 {
       throw UsageError("\(place): the value of \(name) has no closing quote")
     }
-    if name.lowercased().hasSuffix("volume"), hasTrailingText(value) {
-      throw UsageError(
-        "\(place): more than a directory follows \(name); write one option on each line, begin a comment with #, or quote the path"
-      )
-    }
     return Entry(name: String(name), value: TypedText.unquoted(value), place: place)
   }
 
-  /// Returns whether a path is followed by what looks like another option or a comment. Any text is a valid name for a new
-  /// directory, so a node would otherwise start empty there, and without that option. A directory that exists may hold its data.
+  /// Warns of stray text, or refuses it if it has become part of the name of a new directory. The node would start empty there.
+  /// A directory that exists may hold its data.
+  private mutating func object(_ remark: String, directory: String?) throws(UsageError) {
+    if let directory, access((try? TypedText.path(directory)) ?? directory, F_OK) != 0 {
+      throw UsageError(remark)
+    }
+    warnings.append(remark)
+  }
+
+  /// Returns whether a path is followed by what looks like another option or a comment.
   private static func hasTrailingText(_ path: String) -> Bool {
-    guard TypedText.unquoted(path) == path, access((try? TypedText.path(path)) ?? path, F_OK) != 0 else {
-      return false
+    path.split(whereSeparator: \.isWhitespace).dropFirst().contains {
+      isAssignment($0) || $0.hasPrefix("--") || $0.hasPrefix(";") || $0.hasPrefix("//")
     }
-    return path.split(whereSeparator: \.isWhitespace).dropFirst().contains {
-      $0.contains("=") || $0.hasPrefix("--") || $0.hasPrefix(";") || $0.hasPrefix("//")
-    }
+  }
+
+  /// Returns whether a text sets an option, unlike a path or URL that contains `=`.
+  private static func isAssignment(_ text: Substring) -> Bool {
+    let start = text.prefix { $0 != "/" }
+    return start.contains("=") || start.contains(": ")
   }
 
   private static func hasAttachedComment(_ line: String) -> Bool {
