@@ -14,11 +14,11 @@ func provisionFile(_ text: String) throws -> ProvisionFile {
   try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
   defer { try? FileManager.default.removeItem(at: directory) }
   var text = text
-  for (number, part) in text.components(separatedBy: "--password-file @").dropFirst().enumerated() {
+  for (number, part) in text.components(separatedBy: "password-file @").dropFirst().enumerated() {
     let (content, url) = (part.prefix { !$0.isWhitespace }, directory.appending(path: "\(number)"))
     try Data(content.replacing("|", with: "\n").utf8).write(to: url)
     text = text.replacing(
-      "--password-file @\(content)", with: "--password-file \(url.path)", maxReplacements: 1)
+      "password-file @\(content)", with: "password-file \(url.path)", maxReplacements: 1)
   }
   try Data(text.utf8).write(to: directory.appending(path: "file"))
   return try ProvisionFile.read(directory.appending(path: "file").path)
@@ -66,6 +66,7 @@ final class ProvisionBench {
   /// What each node with a file has found last.
   private(set) var outcomes: [String: ProvisionReconciler.Outcome] = [:]
 
+  var historyBytesMax = ProvisionRecord.contentBytesMax
   var revision: UInt64 { shared.state.withLock { $0.revision } }
   var level: UInt8 {
     get { shared.state.withLock { $0.level } }
@@ -82,7 +83,9 @@ final class ProvisionBench {
   func start(_ address: String, _ text: String?) async throws {
     shared.state.withLock { if !$0.members.contains(address) { $0.members.append(address) } }
     let node = Node(address: address, shared: shared)
-    reconcilers[address] = try text.map { ProvisionReconciler(try provisionFile($0), node) }
+    reconcilers[address] = try text.map {
+      ProvisionReconciler(try provisionFile($0), node, historyBytesMax: historyBytesMax)
+    }
     outcomes[address] = try await reconcilers[address]?.run()
     if text == nil { _ = try await node.withdrawProvisionCopy() }
     try await settle()
@@ -94,9 +97,12 @@ final class ProvisionBench {
     try await settle()
   }
 
+  /// Stops a node, which stays a member.
+  func stop(_ address: String) { (reconcilers[address], outcomes[address]) = (nil, nil) }
+
   func remove(_ address: String) async throws {
     shared.state.withLock { $0.members.removeAll { $0 == address } }
-    (reconcilers[address], outcomes[address]) = (nil, nil)
+    stop(address)
     try await settle()
   }
 

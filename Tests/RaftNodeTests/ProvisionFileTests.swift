@@ -11,7 +11,7 @@ struct ProvisionFileTests {
   private static let hash = String(repeating: "a1", count: 32)
 
   private func rules(_ text: String) throws -> Bytes? {
-    try provisionFile(text).contents[.user(Bytes("app".utf8))]?.bytes
+    try provisionFile(text).contents[.user(Bytes("app".utf8))]?.first?.bytes
   }
 
   @Test("the rules after a hash count", arguments: [hash, hash.uppercased(), hash + hash.prefix(32)])
@@ -23,6 +23,15 @@ struct ProvisionFileTests {
     #expect(user.commands == ["-@all", "+@read"] && user.keys.map(\.pattern) == [Bytes("report:*".utf8)])
     #expect(user.passwords.count == 2)
     #expect(bench.outcomes["a"]?.differing == [])
+  }
+
+  @Test("the last value of a repeated option counts")
+  func repeatedOptions() throws {
+    let repeated = "user add app --role read --password-file @old --role write --password-file @secret"
+    let contents = try [repeated, Self.user].map {
+      try provisionFile($0).contents.mapValues { $0.map(\.bytes) }
+    }
+    #expect(contents[0] == contents[1])
   }
 
   @Test(
@@ -44,15 +53,7 @@ struct ProvisionFileTests {
       ("\nacl setuser app #\(hash.dropLast()) -@all", "64 hexadecimal digits"),
       ("\nacl setuser app #\(hash)0", "64 hexadecimal digits"),
       ("\nacl setuser app #\(hash),", "64 hexadecimal digits"),
-      ("\nacl setuser app #\(hash.prefix(32)) resetkeys", "64 hexadecimal digits"),
-      ("\nacl setuser app #abc123 -@all", "64 hexadecimal digits"),
-      ("\nacl setuser app #<sha256> -@all", "64 hexadecimal digits"),
-      ("\nacl setuser app #${HASH} '-@all' # why", "64 hexadecimal digits"),
-      (" #\(hash) -@all", "in a line with acl setuser"),
       ("\nacl setuser app '#a1a1'", "rules take no password"),
-      (" --role read", "--role is given twice"), (" -n a --namespace=b", "--namespace is given twice"),
-      ("\nconfig set maxmemory 1gb -n=a -n=b", "--namespace is given twice"),
-      ("\nbackup schedule file:///a --keep 5 --keep 50", "--keep is given twice"),
       ("\nacl setuser app" + (0..<8).map { " #\(hash.dropLast())\($0)" }.joined(), "at most 8 passwords"),
     ])
   func refused(_ text: String, _ reason: String) {
@@ -66,6 +67,16 @@ struct ProvisionFileTests {
       ("acl setuser app on # resetkeys -@all", "the rules after # are a comment"),
       ("acl setuser app +keys #was +@all", "the rules after # are a comment"),
       ("acl setuser app # \(hash) -@all", "the rules after # are a comment"),
+      ("acl setuser app #\(hash.prefix(32)) resetkeys", "the rest of the line is ignored"),
+      ("acl setuser app +get #2024-01-15 +keys", "the rest of the line is ignored"),
+      ("acl setuser app #<sha256> -@all", "the rest of the line is ignored"),
+      ("acl setuser app #${HASH} '-@all' # why", "the rest of the line is ignored"),
+      ("user add two --role read --password-file @a #\(hash)", "the rest of the line is ignored"),
+      ("user add two --role read --password-file @a --role write", "--role is given twice"),
+      ("user add two --role read --password-file @a -n a --namespace=b", "--namespace is given twice"),
+      ("user add two --role read --password-file @a --password-file @b", "--password-file is given twice"),
+      ("config set maxmemory 1gb -n=a -n=b", "--namespace is given twice"),
+      ("backup schedule file:///a --every 1h --keep 5 --every 2h", "--every is given twice"),
       ("acl setuser app nopass", "nopass doesn't remove"),
       ("acl setuser app resetpass", "resetpass doesn't remove"),
       ("user add two --role read --password-file @old|new", "only the first line"),

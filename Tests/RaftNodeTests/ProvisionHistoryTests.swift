@@ -9,24 +9,30 @@ import Testing
 
 /// The declarations that the tests vary. Each has a value for every number.
 private enum Line: CaseIterable {
-  case setting, namespace, password, backups
+  case setting, namespace, password, secondPassword, backups
 
   func text(_ value: Int) -> String {
     switch self {
     case .setting: "config set maxmemory \(value)mb"
     case .namespace: "config set maxmemory \(value)mb --namespace shop"
     // A salted hash takes no time to compare.
-    case .password:
-      "acl setuser default #\(String(String(repeating: "0", count: 96) + "\(value)").suffix(96)) ~* &* +@all"
+    case .password, .secondPassword:
+      "acl setuser default #0\(mark)\(String(String(repeating: "0", count: 94) + "\(value)").suffix(94)) ~* &* +@all"
     case .backups: "backup schedule file:///\(value)"
     }
   }
+
+  /// The lines that a file has either all or none of, because a declared user has only its declared passwords.
+  var group: [Line] { Line.allCases.filter { $0.subject == subject } }
+
+  /// The first byte of a password's hash.
+  private var mark: UInt8 { self == .password ? 0 : 1 }
 
   var subject: ProvisionSubject {
     switch self {
     case .setting: .setting(.dataLimit)
     case .namespace: .setting(.dataLimit, of: Bytes("shop".utf8))
-    case .password: .password(of: User.defaultName)
+    case .password, .secondPassword: .password(of: User.defaultName)
     case .backups: .backups
     }
   }
@@ -39,8 +45,8 @@ private enum Line: CaseIterable {
     switch self {
     case .setting: return figures.settings[.dataLimit] >> 20
     case .namespace: return figures.record(of: Bytes("shop".utf8))?.settings[.dataLimit].map { $0 >> 20 }
-    case .password:
-      return bench.user("default")?.passwords.first?.bytes.reduce(0) {
+    case .password, .secondPassword:
+      return bench.user("default")?.passwords.first { $0.bytes.first == mark }?.bytes.dropFirst().reduce(0) {
         $0 * 100 + Int($1 >> 4) * 10 + Int($1 & 15)
       }
     case .backups: return backups.schedule.flatMap { Int($0.place.filter(\.isNumber)) }
@@ -90,22 +96,23 @@ private struct Walk {
   mutating func step() async throws {
     let (node, line, restarts) = (one(of: members), one(of: Line.allCases), one(of: [false, true]))
     var copy = copies[node] ?? [:]
-    switch one(of: Array(0..<10)) {
+    switch one(of: Array(0..<12)) {
     case 0, 1:
       let isInSync =
         copies[node] != nil && bench.outcomes[node]?.differing == []
         && copies.values.allSatisfy { $0 == copy }
       copy[line] = fresh()
+      for other in line.group where copy[other] == nil { copy[other] = fresh() }
       try await give(copy, to: node, restarts: restarts)
       if isInSync { #expect(line.value(in: bench) == copy[line], "a new value waits: \(steps)") }
     case 2: try await give(copies[node], to: node, restarts: true)
     case 3: try await give(one(of: versions), to: node, restarts: restarts)
     case 4:
-      copy[line] = nil
+      for other in line.group { copy[other] = nil }
       try await give(one(of: [copy, copy, nil]), to: node, restarts: restarts)
     case 5:
       steps.append("a command sets \(line)")
-      try await bench.command(line.text(10_000 + fresh()))
+      try await bench.command(text(Copy(uniqueKeysWithValues: line.group.map { ($0, 10_000 + fresh()) })))
       check()
     case 6:
       members.append("n\(fresh() + 2)")
@@ -118,6 +125,14 @@ private struct Walk {
       copies[node] = nil
       try await bench.remove(node)
       check()
+    case 8, 9:
+      // Each password has its own file, which can change on all nodes while the other is stale on some.
+      let (line, value) = (one(of: Line.password.group), fresh())
+      for node in members.shuffled(using: &random).dropFirst(one(of: [0, 1])) {
+        guard var copy = copies[node], copy[line] != nil else { continue }
+        copy[line] = value
+        try await give(copy, to: node, restarts: restarts)
+      }
     default: try await rollOut(one(of: versions), restarts: restarts)
     }
   }
@@ -178,6 +193,79 @@ struct ProvisionHistoryTests {
     try await bench.edit("c", "user add app --role write --password-file @old")
     #expect(bench.user("app") == rotated)
     #expect(bench.outcomes["c"]?.isHeld == true && bench.outcomes["c"]?.otherNodes == ["a", "b"])
+  }
+
+  @Test("a new password doesn't bring back a revoked one beside it", arguments: [false, true])
+  func twoPasswords(swapped: Bool) async throws {
+    func line(_ first: String, _ second: String) -> String {
+      "user add app --role read --password-file @\(first) --second-password-file @\(second)"
+    }
+    let bench = try await cluster(line("a1", "b1"))
+    for second in ["b1", "b2"] { for node in ["a", "b"] { try await bench.edit(node, line("a2", second)) } }
+    let rotated = bench.user("app")
+    try await bench.edit("c", swapped ? line("b2", "a1") : line("a1", "b2"))
+    #expect(rotated?.passwords.count == 2 && bench.user("app") == rotated)
+    #expect(bench.outcomes["c"]?.isHeld == true)
+  }
+
+  @Test("a held setting delays no change of users, which then applies only once")
+  func heldSetting() async throws {
+    let users = "\nuser remove default\nuser add root --role admin --password-file @secret"
+    let bench = try await cluster(Line.setting.text(1))
+    for node in ["a", "b", "c"] { try await bench.edit(node, Line.setting.text(2)) }
+    try await bench.edit("a", Line.setting.text(1) + users)
+    #expect(bench.user("default")?.isOn == false && Line.setting.value(in: bench) == 2)
+    #expect(bench.outcomes["a"]?.isHeld == true && bench.outcomes["a"]?.differing == [Line.setting.subject])
+    try await bench.command("user add root --role admin --password-file @manual")
+    #expect(bench.outcomes["a"]?.differing.contains(.password(of: Bytes("root".utf8))) == true)
+  }
+
+  @Test("a held copy admits anonymous clients only if its default user is stale")
+  func anonymousClients() async throws {
+    let (root, closed) = ("user add root --role admin --password-file @", "\nuser remove default")
+    let bench = try await cluster(root + "old")
+    try await bench.edit("a", root + "new")
+    try await bench.edit("b", root + "old" + closed)
+    #expect(bench.outcomes["b"]?.isHeld == true && bench.outcomes["b"]?.admitsAnonymous == false)
+    try await bench.edit("b", root + "new" + closed)
+    try await bench.edit("a", root + "new\nacl setuser default nopass ~* &* +@all")
+    #expect(bench.outcomes["b"]?.admitsAnonymous == true)
+  }
+
+  @Test("a change that the cluster refuses makes no other copy outdated")
+  func refusedChange() async throws {
+    let line = "user add root --password-file @secret --role "
+    let bench = try await cluster(line + "admin\nuser remove default")
+    await #expect(throws: CommandError.self) { try await bench.edit("a", line + "read") }
+    bench.stop("a")
+    try await bench.start("b", line + "admin\nuser remove default")
+    #expect(bench.outcomes["b"]?.differing == [] && bench.outcomes["c"]?.differing == [])
+  }
+
+  @Test(
+    "nodes come to rest whichever copies fit into the history",
+    arguments: Array(stride(from: 50, to: 150, by: 10)))
+  func fullHistory(_ bytes: Int) async throws {
+    let bench = ProvisionBench()
+    bench.historyBytesMax = bytes
+    for value in [1, 2, 1] {
+      for node in ["a", "b", "c"] { try await bench.start(node, Line.setting.text(value)) }
+      #expect(Line.setting.value(in: bench) == value)
+    }
+  }
+
+  @Test("a held copy is a problem at once, a differing one after ten minutes, and a command never")
+  func findings() {
+    var differences = ProvisionDifferences()
+    let start = ContinuousClock.now
+    func isProblem(at seconds: Int, others: [String], isHeld: Bool = false) -> Bool? {
+      let outcome = ProvisionReconciler.Outcome(isHeld: isHeld, differing: [.backups], otherNodes: others)
+      return differences.finding(in: outcome, at: start + .seconds(seconds))?.isProblem
+    }
+    #expect([0, 1_000].map { isProblem(at: $0, others: []) } == [false, false])
+    #expect([1_000, 1_599, 1_600].map { isProblem(at: $0, others: ["b"]) } == [false, false, true])
+    #expect(isProblem(at: 1_601, others: []) == false && isProblem(at: 1_602, others: ["b"]) == false)
+    #expect(isProblem(at: 1_603, others: ["b"], isHeld: true) == true)
   }
 
   @Test("the removal of the only member with a new value is no rollback, and a command then settles it")

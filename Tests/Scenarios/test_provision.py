@@ -257,6 +257,18 @@ def troubles(shell: Shell, node: Node, password: str = "secret") -> list[tuple[s
     return [(each["node"], each["what"]) for each in found if each["code"] == "provision_differs"]
 
 
+def await_note(shell: Shell, node: Node, *parts: str) -> None:
+    """Waits until `raftnode status` mentions all parts in one line, and checks that it exits with 0."""
+    command = f"RAFTNODE_PASSWORD=secret raftnode status --ip {node.address} --user root"
+
+    def is_mentioned() -> bool:
+        return any(all(part in line for part in parts) for line in shell.run(f"{command} || true").splitlines())
+
+    eventually(f"status mentions {parts}", is_mentioned, 20)
+    assert not troubles(shell, node)
+    eventually("status exits with 0", lambda: shell.run(f"{command} && echo passed || true").endswith("passed\n"))
+
+
 def test_the_rules_after_a_hash_apply(raftnode: Path) -> None:
     digest = hashlib.sha256(b"other").hexdigest()
     user = "user add reports --role write --password-file ../password #nightly\n"
@@ -296,6 +308,7 @@ def test_a_stale_password_is_reported_and_a_rollback_works(raftnode: Path) -> No
         assert accepted() == ["newer"] * 3
         ((address, what),) = troubles(shell, updated[0], "newer")
         assert address == stale.address
+        shell.run(f"RAFTNODE_PASSWORD=newer raftnode status --ip {stale.address} --user root", 1)
         assert what.endswith("in the password of root.")
         assert all(node.address in what for node in updated)
 
@@ -316,8 +329,85 @@ def test_status_reports_manual_changes_and_different_options(raftnode: Path) -> 
         output = shell.run(f"RAFTNODE_PASSWORD=secret raftnode status --ip {node.address} --user root || true")
         assert f"--master-name should be the same on all nodes, but is cache at {other.address}; mymaster at" in output
         assert call(node, "CONFIG SET maxmemory 2gb") == b"+OK\r\n"
-        ((_, what),) = eventually("status reports the change", lambda: troubles(shell, node), 20)
-        assert what.endswith("differs from the cluster in maxmemory.")
+        await_note(shell, node, node.address, "differs from the cluster in maxmemory.")
+
+
+def distribute(nodes: list[Node], text: str) -> None:
+    """Gives each node its own copy of a file."""
+    for node in nodes:
+        node.folder.mkdir(exist_ok=True)
+        node.environment["RAFTNODE_PROVISION"] = "provision"
+        save(node.folder / "provision", text)
+
+
+def test_a_rollout_is_only_a_note(raftnode: Path) -> None:
+    with Cluster(raftnode, 2, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
+        first, last = cluster.nodes
+        save(cluster.folder / "password", "secret")
+        distribute(cluster.nodes, SECURE)
+        start(cluster.nodes)
+        distribute([first], f"{SECURE}config set maxmemory 1gb")
+        await_note(shell, first, f"at {last.address}", f"differs from the copy at {first.address} in maxmemory")
+
+
+def test_a_held_setting_does_not_keep_the_cluster_open(raftnode: Path) -> None:
+    with Cluster(raftnode, starts=False) as cluster:
+        *running, down = cluster.nodes
+        save(cluster.folder / "password", "secret")
+        distribute(cluster.nodes, "config set maxmemory 1gb")
+        start(cluster.nodes)
+        distribute(cluster.nodes, "config set maxmemory 2gb")
+        eventually("all apply it", lambda: all(node.log.count("the cluster matches") == 2 for node in cluster.nodes))
+        assert down.stop() == 0
+        distribute(running, f"{SECURE}config set maxmemory 1gb")
+        eventually("both hold the setting back", lambda: all("may be stale" in node.log for node in running))
+        for node in running:
+            with node.redis() as client:
+                assert client.call("SET", "a", 1).text.startswith(b"NOAUTH")
+            eventually("root logs in", lambda node=node: b"2147483648" in call(node, "CONFIG GET maxmemory"))
+
+
+def test_a_new_password_does_not_revive_a_revoked_one(raftnode: Path) -> None:
+    def rotate(nodes: list[Node], first: str, second: str) -> None:
+        rules = " ".join(f"#{hashlib.sha256(each.encode()).hexdigest()}" for each in (first, second))
+        distribute(nodes, f"{SECURE}acl setuser root {rules}")
+
+    with Cluster(raftnode, 2, starts=False) as cluster:
+        updated, stale = cluster.nodes
+        save(cluster.folder / "password", "secret")
+        rotate(cluster.nodes, "a1", "b1")
+        start(cluster.nodes)
+        rotate([updated], "a2", "b2")
+        eventually("one node applies it", lambda: updated.log.count("the cluster matches") == 2)
+        assert stale.stop() == 0
+        rotate([stale], "a1", "b2")
+        start([stale])
+        assert [b"PONG" in call(stale, "PING", password=each) for each in ("a1", "a2")] == [False, True]
+
+
+def test_the_last_password_file_counts(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, starts=False) as cluster:
+        (node,) = cluster.nodes
+        save(cluster.folder / "former", "former")
+        declare(cluster, SECURE.replace("--password-file", "--password-file ../former --password-file"))
+        start([node])
+        assert [b"PONG" in call(node, "PING", password=each) for each in ("former", "secret")] == [False, True]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "backup schedule file:///a --every 1h --keep 5 --every 2h",
+        "user add v --role read --password-file password --role write",
+        "acl setuser u +get #2024-01-15 +keys",
+        f"user add v --role read --password-file password #{'a1' * 32}",
+    ],
+)
+def test_a_file_of_version_0_7_only_warns(raftnode: Path, tmp_path: Path, line: str) -> None:
+    save(tmp_path / "password", "secret")
+    save(tmp_path / "file", f"user add u --role read --password-file password\n{line}")
+    with Shell(raftnode, tmp_path, []) as shell:
+        assert "file, line 2: " in shell.run("raftnode --check-config --ip 127.0.0.1:1 --provision file")
 
 
 @pytest.mark.parametrize(

@@ -61,6 +61,7 @@ final class StatusReporter {
     status.problems = ownProblems(status)
     status.problems += cluster.around.newcomers.problems(
       besides: status.members.map(\.address), now: context.loop.milliseconds)
+    status.notes = measurements.board.notes
     return status
   }
 

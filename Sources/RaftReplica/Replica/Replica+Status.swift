@@ -14,6 +14,9 @@ extension Replica {
     onLoop { host.reporter.raise(problem, for: milliseconds) }
   }
 
+  /// Replaces the notes that `raftnode status` shows for this node.
+  package func setNotes(_ notes: [String]) { onLoop { host.measurements.board.notes = notes } }
+
   /// Reports that a limit has turned a client away. Call this on ``loop``.
   package func raise(rejectionOf limit: String, advice: String) {
     host.measurements.board.raise(

@@ -83,6 +83,8 @@ public struct NodeStatus: Hashable, Sendable {
   package var sharedOptions: [String] = []
   /// The problems that the node has found, and that no other field shows.
   package var problems: [Problem] = []
+  /// What an operator should know about the node, although it is healthy.
+  package var notes: [String] = []
   /// All members sorted by ID, including this node; empty until the cluster is bootstrapped.
   public var members: [MemberStatus] = []
 
@@ -131,6 +133,7 @@ extension NodeStatus: JSONRecord {
     fields.pass("lacks_peers", ifAny: &lacksPeers)
     fields.pass("shared_options", ifAny: &sharedOptions)
     fields.pass("problems", ifAny: &problems)
+    fields.pass("notes", ifAny: &notes)
     fields.pass("members", &members)
   }
 }

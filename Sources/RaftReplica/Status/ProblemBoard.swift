@@ -13,6 +13,8 @@ struct ProblemBoard {
   /// The time for which a member's problems count, unless it repeats them.
   private static let heardMilliseconds: UInt64 = 2_500
 
+  /// The node's own remarks, which don't count against its health.
+  var notes: [String] = []
   private var raised: [(problem: Problem, until: UInt64)] = []
   private var heard: [(member: NodeID, problems: [Problem], until: UInt64)] = []
 

@@ -8,16 +8,19 @@ import RaftOperator
 /// - A new value counts as soon as one member's copy changes to it.
 /// - An earlier value, or one that a new member brings along, counts only if all copies agree on it. Otherwise, the start of a
 ///   node that has missed a rotation would bring the revoked password back.
+/// - A user's passwords are one value, but each also has its own history. Otherwise, a revoked password would return beside a
+///   new one.
 ///
 /// Values are fingerprints, which never leave the replicated state.
 struct ProvisionHistory: ByteCodable, Equatable {
-  typealias Fingerprints = [ProvisionSubject: UInt64]
+  /// One fingerprint for each subject, or for each of its passwords.
+  typealias Fingerprints = [ProvisionSubject: Set<UInt64>]
 
   /// The number of values that are remembered for each subject.
   static let valuesMax = 32
   /// The number of remembered subjects that no copy declares any more.
   private static let undeclaredMax = 256
-  private static let format: UInt8 = 1
+  private static let format: UInt8 = 2
 
   /// How a copy came to its value.
   private enum Origin: UInt8 {
@@ -31,6 +34,8 @@ struct ProvisionHistory: ByteCodable, Equatable {
     /// The fingerprint; 0 if the line was dropped.
     var value: UInt64
     var origin: Origin
+    /// The passwords that make up the value.
+    var passwords: [UInt64: Origin] = [:]
   }
 
   private struct Entry: Equatable {
@@ -38,21 +43,41 @@ struct ProvisionHistory: ByteCodable, Equatable {
     var values: [UInt64] = []
     /// The copies that declare the subject or once did, by the address of their member.
     var copies: [String: Copy] = [:]
+    /// The passwords of the current value.
+    var passwords: [UInt64] = []
+    /// The passwords that only earlier values had, in the order of their revocation.
+    var revoked: [UInt64] = []
 
     func admits(from address: String, isInEffect: Bool) -> Bool {
       guard let own = copies[address], let current = values.last else { return true }
-      // The others may have dropped the line of a user, whom an admin has then removed.
-      if own.value == current { return !copies.values.contains { $0.value == 0 && $0.origin != .outdated } }
-      if own.origin == .edited, !values.contains(own.value) { return true }
+      if own.value == current {
+        // The others may have dropped the line of a user, whom an admin has then removed. Or one of them has just applied a new
+        // value, and has yet to record that.
+        return !copies.values.contains { $0.value == 0 ? $0.origin != .outdated : !isInEffect && isNew($0) }
+      }
       // Outdated copies also agree once the only member with the new value has been removed, which is no rollback.
-      return copies.values.allSatisfy { $0.value == own.value }
-        && (isInEffect || copies.values.contains { $0.origin != .outdated })
+      func allAgree(_ origin: (Copy) -> Origin?) -> Bool {
+        let origins = copies.values.map(origin)
+        return !origins.contains(nil) && (isInEffect || origins.contains { $0 != .outdated })
+      }
+      let revived = revoked.filter { own.passwords[$0] != nil }
+      return revived.allSatisfy { password in allAgree { $0.passwords[password] } }
+        && (isNew(own) || allAgree { $0.value == own.value ? $0.origin : nil })
     }
 
-    mutating func makeCurrent(_ value: UInt64) {
-      guard values.last != value else { return }
-      values = Array((values.filter { $0 != value } + [value]).suffix(ProvisionHistory.valuesMax))
-      for (address, copy) in copies where copy.value != value { copies[address]?.origin = .outdated }
+    private func isNew(_ copy: Copy) -> Bool { copy.origin == .edited && !values.contains(copy.value) }
+
+    mutating func makeCurrent(_ own: Copy) {
+      guard values.last != own.value else { return }
+      values = (values.filter { $0 != own.value } + [own.value]).suffix(ProvisionHistory.valuesMax)
+      revoked = (revoked + passwords).filter { own.passwords[$0] == nil }.suffix(ProvisionHistory.valuesMax)
+      for (address, copy) in copies where copy.value != own.value {
+        copies[address]?.origin = .outdated
+        for password in passwords where own.passwords[password] == nil && copy.passwords[password] != nil {
+          copies[address]?.passwords[password] = .outdated
+        }
+      }
+      passwords = own.passwords.keys.sorted()
     }
   }
 
@@ -74,9 +99,12 @@ struct ProvisionHistory: ByteCodable, Equatable {
     cluster = node.cluster
     let origin: Origin = members.insert(node.address).inserted ? .joined : .edited
     for subject in Set(copy.keys).union(entries.keys) {
-      let value = copy[subject] ?? 0
-      guard entries[subject]?.copies[node.address]?.value ?? 0 != value else { continue }
-      entries[subject, default: Entry()].copies[node.address] = Copy(value: value, origin: origin)
+      let (parts, former) = (copy[subject] ?? [], entries[subject]?.copies[node.address])
+      let value = parts.isEmpty ? 0 : parts.reduce(0, &+) | 1
+      guard former?.value ?? 0 != value else { continue }
+      var noted = Copy(value: value, origin: origin)
+      for part in parts where subject.isPassword { noted.passwords[part] = former?.passwords[part] ?? origin }
+      entries[subject, default: Entry()].copies[node.address] = noted
     }
     let undeclared = entries.filter { $0.value.copies.values.allSatisfy { $0.value == 0 } }.keys.sorted()
     // Users come first, and matter most.
@@ -100,7 +128,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
   }
 
   mutating func makeCurrent(_ subject: ProvisionSubject, from address: String) {
-    if let value = entries[subject]?.copies[address]?.value { entries[subject]?.makeCurrent(value) }
+    if let own = entries[subject]?.copies[address] { entries[subject]?.makeCurrent(own) }
   }
 
   /// Returns the subjects for which other copies have the current value and a member's copy doesn't, with those members.
@@ -120,8 +148,9 @@ struct ProvisionHistory: ByteCodable, Equatable {
 
   // MARK: - Bytes
 
-  /// Layout: format (1 byte, 1), salt, cluster, the list of addresses, and the list of subjects. Each subject is followed by the
-  /// list of its values (8 bytes each), and of its copies: the address's index (1 byte), origin (1) and value (8).
+  /// Layout: format (1 byte, 2), salt, cluster, the list of addresses, and the list of subjects. Each subject is followed by the
+  /// list of its values (8 bytes each), and of its copies: the address's index (1 byte), origin (1) and value (8). For
+  /// passwords, the lists of the current and the revoked ones follow the values, and each copy lists its own, with their origins.
   func encode(into writer: inout ByteWriter) {
     writer.write(Self.format)
     writer.write(salt)
@@ -132,20 +161,28 @@ struct ProvisionHistory: ByteCodable, Equatable {
     writer.write(UInt32(entries.count))
     for (subject, entry) in entries.sorted(by: { $0.key < $1.key }) {
       subject.encode(into: &writer)
-      writer.write(UInt32(entry.values.count))
-      for value in entry.values { writer.write(value) }
+      for list in [entry.values] + (subject.isPassword ? [entry.passwords, entry.revoked] : []) {
+        writer.write(UInt32(list.count))
+        for value in list { writer.write(value) }
+      }
       writer.write(UInt32(entry.copies.count))
       for (index, address) in addresses.enumerated() {
         guard let copy = entry.copies[address] else { continue }
         writer.write(UInt8(clamping: index))
         writer.write(copy.origin.rawValue)
         writer.write(copy.value)
+        guard subject.isPassword else { continue }
+        writer.write(UInt32(copy.passwords.count))
+        for (password, origin) in copy.passwords.sorted(by: { $0.key < $1.key }) {
+          writer.write(origin.rawValue)
+          writer.write(password)
+        }
       }
     }
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
-    guard try reader.readUInt8() == Self.format else { throw MalformedBytes("a later format", offset: 0) }
+    guard try reader.readUInt8() == Self.format else { throw MalformedBytes("another format", offset: 0) }
     salt = try reader.readBytes()
     cluster = try reader.readString()
     var addresses: [String] = []
@@ -153,16 +190,38 @@ struct ProvisionHistory: ByteCodable, Equatable {
     members = Set(addresses)
     for _ in 0..<(try reader.readCount(elementBytes: 17)) {
       let subject = try ProvisionSubject(from: &reader)
-      var entry = Entry()
-      for _ in 0..<(try reader.readCount(elementBytes: 8)) { entry.values.append(try reader.readUInt64()) }
+      var entry = Entry(values: try Self.list(from: &reader))
+      if subject.isPassword {
+        entry.passwords = try Self.list(from: &reader)
+        entry.revoked = try Self.list(from: &reader)
+      }
       for _ in 0..<(try reader.readCount(elementBytes: 10)) {
         let index = Int(try reader.readUInt8())
-        guard index < addresses.count, let origin = Origin(rawValue: try reader.readUInt8()) else {
-          throw MalformedBytes("a damaged copy", offset: reader.offset)
+        guard index < addresses.count else {
+          throw MalformedBytes("an unknown member", offset: reader.offset)
         }
-        entry.copies[addresses[index]] = Copy(value: try reader.readUInt64(), origin: origin)
+        let origin = try Self.origin(from: &reader)
+        var copy = Copy(value: try reader.readUInt64(), origin: origin)
+        for _ in 0..<(subject.isPassword ? try reader.readCount(elementBytes: 9) : 0) {
+          let origin = try Self.origin(from: &reader)
+          copy.passwords[try reader.readUInt64()] = origin
+        }
+        entry.copies[addresses[index]] = copy
       }
       entries[subject] = entry
     }
+  }
+
+  private static func list(from reader: inout ByteReader) throws(MalformedBytes) -> [UInt64] {
+    var list: [UInt64] = []
+    for _ in 0..<(try reader.readCount(elementBytes: 8)) { list.append(try reader.readUInt64()) }
+    return list
+  }
+
+  private static func origin(from reader: inout ByteReader) throws(MalformedBytes) -> Origin {
+    guard let origin = Origin(rawValue: try reader.readUInt8()) else {
+      throw MalformedBytes("an unknown origin", offset: reader.offset)
+    }
+    return origin
   }
 }

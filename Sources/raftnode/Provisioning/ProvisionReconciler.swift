@@ -14,9 +14,9 @@ import RaftTransport
 /// other's values.
 actor ProvisionReconciler {
   struct Outcome {
-    /// What the file has just changed; nil if it wasn't applied in this run.
+    /// What the file has just changed; nil if no part of it was applied in this run.
     var changed: Set<ProvisionSubject>?
-    /// Whether the file waits for the other copies to agree.
+    /// Whether the file, or all of it but the users, waits for the other copies to agree.
     var isHeld = false
     /// The subjects in which the file differs from the cluster, or from newer copies.
     var differing: Set<ProvisionSubject> = []
@@ -24,6 +24,8 @@ actor ProvisionReconciler {
     var otherNodes: [String] = []
     /// Whether anonymous clients have all permissions.
     var isOpen = false
+    /// Whether that is by a newer copy, so that the node admits them against its own.
+    var admitsAnonymous = false
   }
 
   /// The changes that the cluster needs to match the file.
@@ -41,28 +43,40 @@ actor ProvisionReconciler {
     var outcome = Outcome()
     /// The history to store; nil if it is unchanged.
     var record: ProvisionRecord?
-    var applies = false
+    var appliesUsers = false
+    var appliesRest = false
 
+    var applies: Bool { appliesUsers || appliesRest }
     var writes: Bool { applies || record != nil }
+    /// The subjects that applying changes.
+    var applied: Set<ProvisionSubject> {
+      changes.subjects.filter { $0.isOfUser ? appliesUsers : appliesRest }
+    }
   }
 
   private var file: ProvisionFile
   private let cluster: any ProvisionedCluster
   /// The ID of the cluster that has got the file. In-memory nodes can bootstrap another one while this process runs.
   private var appliedTo: String?
+  /// That of the cluster that has got the users, which don't wait for the rest.
+  private var usersAppliedTo: String?
   private var isHeld = false
+  private let historyBytesMax: Int
   /// The results that take a tenth of a second for each password, with the inputs that they are for.
   private var userChanges: [Bytes: (stored: User?, change: UserChange?)] = [:]
   private var fingerprints: [Bytes: UInt64] = [:]
   /// The history with which a cluster starts. Its salt stays the same between attempts.
   private let emptyHistory = ProvisionHistory()
 
-  init(_ file: ProvisionFile, _ cluster: any ProvisionedCluster) {
-    (self.file, self.cluster) = (file, cluster)
+  init(
+    _ file: ProvisionFile, _ cluster: any ProvisionedCluster,
+    historyBytesMax: Int = ProvisionRecord.contentBytesMax
+  ) {
+    (self.file, self.cluster, self.historyBytesMax) = (file, cluster, historyBytesMax)
   }
 
   func replaceFile(with file: ProvisionFile) {
-    (self.file, appliedTo, isHeld, userChanges) = (file, nil, false, [:])
+    (self.file, appliedTo, usersAppliedTo, isHeld, userChanges) = (file, nil, nil, false, [:])
   }
 
   /// Compares the file with the cluster, and applies it if that is due.
@@ -70,10 +84,11 @@ actor ProvisionReconciler {
   /// - Parameter afterUsers: Runs once the users are applied, even if a setting then fails.
   /// - Returns: Nil if the node can't compare at the moment, and has nothing to apply.
   func run(afterUsers: @Sendable () async -> Void = {}) async throws -> Outcome? {
+    var changed: Set<ProvisionSubject>?
     while true {
       let node = await cluster.provisionedNode()
       // Nearly every run finds nothing to do, and shouldn't need the leader for that.
-      if appliedTo == node.cluster || isHeld {
+      if changed == nil, appliedTo == node.cluster || isHeld {
         guard let plan = try? await plan(for: node, .stale) else { return nil }
         if !plan.writes { return plan.outcome }
       }
@@ -82,29 +97,37 @@ actor ProvisionReconciler {
       if let record = plan.record, try await !cluster.make(.run([ReservedCall.storeProvision(record).call])) {
         continue
       }
-      guard plan.applies else { return plan.outcome }
-      if !plan.changes.users.isEmpty {
-        guard try await cluster.make(.users(plan.changes.users)) else { continue }
-        plan.outcome.isOpen = try await users(.stale).isOpen
+      guard plan.applies else {
+        plan.outcome.changed = changed
+        return plan.outcome
       }
-      await afterUsers()
-      try await applySettings(of: plan.changes)
-      for change in plan.changes.backups { try await cluster.make(.backup(change)) }
-      appliedTo = node.cluster
-      return plan.outcome
+      if plan.appliesUsers {
+        if !plan.changes.users.isEmpty, try await !cluster.make(.users(plan.changes.users)) { continue }
+        usersAppliedTo = node.cluster
+        await afterUsers()
+      }
+      if plan.appliesRest {
+        try await applySettings(of: plan.changes)
+        for change in plan.changes.backups { try await cluster.make(.backup(change)) }
+        appliedTo = node.cluster
+      }
+      // The next round finds the changes in effect, and records them as current. The cluster might have refused them.
+      changed = plan.applied.union(changed ?? [])
     }
   }
 
   private func plan(for node: ProvisionedNode, _ consistency: ReadConsistency) async throws -> Plan {
-    // A change is recorded before it is made, so the record is read last. Otherwise, this node could see another's new password
-    // without its record, and undo it.
+    // A copy is recorded before it is applied, so the record is read last. Otherwise, this node could see another's new password
+    // without its copy, and undo it.
     var plan = Plan(changes: try await changes(consistency))
     let needed = plan.changes.subjects
     // The node admits no client while the cluster is open against its file, so that change is undone.
-    let isDue = appliedTo != node.cluster || file.restrictsDefault && plan.changes.isOpen
+    let isWronglyOpen = file.restrictsDefault && plan.changes.isOpen
+    plan.appliesUsers = usersAppliedTo != node.cluster || isWronglyOpen
+    plan.appliesRest = appliedTo != node.cluster || isWronglyOpen
     var others: [ProvisionSubject: [String]] = [:]
     if node.level >= ProvisionRecord.level {
-      var record = try await cluster.provisionRecord(consistency)
+      let record = try await cluster.provisionRecord(consistency)
       let stored = try? ProvisionHistory(decoding: record.content)
       var history = stored ?? emptyHistory
       let copy = try await fingerprints(salt: history.salt)
@@ -112,42 +135,57 @@ actor ProvisionReconciler {
       let admitted = copy.keys.filter {
         history.admits($0, from: node.address, isInEffect: !needed.contains($0))
       }
-      // A part of a file can do harm without the rest, such as an eviction policy without the exception for a namespace.
-      plan.outcome.isHeld = isDue && !needed.isSubset(of: admitted)
-      for subject in admitted where !needed.contains(subject) || isDue && !plan.outcome.isHeld {
+      // A part of a file can do harm without the rest, such as an eviction policy without the exception for a namespace. But
+      // no setting may delay a revocation.
+      let held = plan.applied.subtracting(admitted)
+      if held.contains(where: \.isOfUser) { plan.appliesUsers = false }
+      if !held.isEmpty { (plan.appliesRest, plan.outcome.isHeld) = (false, true) }
+      plan.outcome.admitsAnonymous = isWronglyOpen && held.contains(.user(User.defaultName))
+      for subject in admitted where !needed.contains(subject) {
         history.makeCurrent(subject, from: node.address)
       }
       others = history.newerCopies(than: node.address)
-      for subject in needed where !isDue || plan.outcome.isHeld {
-        others[subject] = history.members(disagreeingWith: node.address, on: subject)
-      }
-      if history != stored {
-        record.content = history.encoded()
-        // A history that is too large starts over. If this copy alone is, the file works as below the feature level.
-        if record.content.count > ProvisionRecord.contentBytesMax { record.content = [] }
-        if stored != nil || !record.content.isEmpty { plan.record = record }
-      }
+      for subject in needed { others[subject] = history.members(disagreeingWith: node.address, on: subject) }
+      plan.record = update(record, from: stored, to: history, by: node.address)
     }
-    plan.applies = isDue && !plan.outcome.isHeld
-    plan.outcome.changed = plan.applies ? needed : nil
-    plan.outcome.differing = Set(others.keys).union(plan.applies ? [] : needed)
+    plan.outcome.differing = needed.union(others.keys)
     plan.outcome.otherNodes = Set(others.values.joined()).sorted()
     plan.outcome.isOpen = plan.changes.isOpen
     return plan
   }
 
+  /// Returns the record with a new history; nil if there is nothing to store.
+  private func update(
+    _ record: ProvisionRecord, from stored: ProvisionHistory?, to history: ProvisionHistory,
+    by address: String
+  ) -> ProvisionRecord? {
+    guard history != stored else { return nil }
+    var record = record
+    record.content = history.encoded()
+    if record.content.count <= historyBytesMax { return record }
+    // A copy that doesn't fit stays out, and counts as that of a new member each time. If it displaced the others, they would
+    // displace it in turn.
+    guard var rest = stored, rest.members.contains(address) else { return nil }
+    rest.keep(rest.members.subtracting([address]))
+    record.content = rest.encoded()
+    return record
+  }
+
   private func fingerprints(salt: Bytes) async throws -> ProvisionHistory.Fingerprints {
     var (copy, used) = (ProvisionHistory.Fingerprints(), [Bytes: UInt64]())
-    for (subject, content) in file.contents {
+    for (subject, contents) in file.contents {
       // With its subject in the salt, a guess has to be tried for each user.
       let salt = salt + subject.encoded()
-      let compute = { @Sendable in
-        Digests.fingerprint(of: content.bytes, salt: salt, isSecret: content.isSecret)
+      for content in contents {
+        let compute = { @Sendable in
+          Digests.fingerprint(of: content.bytes, salt: salt, isSecret: content.isSecret)
+        }
+        var value = fingerprints[salt + content.bytes]
+        if value == nil { value = content.isSecret ? try await BlockingWork.run(compute) : compute() }
+        guard let value else { throw CommandError(RuleError.noMemory.text) }
+        copy[subject, default: []].insert(value)
+        used[salt + content.bytes] = value
       }
-      var value = fingerprints[salt + content.bytes]
-      if value == nil { value = content.isSecret ? try await BlockingWork.run(compute) : compute() }
-      guard let value else { throw CommandError(RuleError.noMemory.text) }
-      (copy[subject], used[salt + content.bytes]) = (value, value)
     }
     fingerprints = used
     return copy

@@ -11,8 +11,6 @@ import RaftTransport
 /// Follows the file of `--provision`, has a ``ProvisionReconciler`` apply it, and reports what goes wrong.
 actor Provisioner {
   static let hold = "the node has not applied the file of --provision yet"
-  /// The seconds for which a difference goes unreported, because a new file reaches one node after the other.
-  private static let graceSeconds = 3
 
   private var file: ProvisionFile
   private let reconciler: ProvisionReconciler
@@ -21,7 +19,8 @@ actor Provisioner {
   private let logger: Logger
   /// Whether the cluster is open by a newer file, so that this node admits anonymous clients against its own.
   private var admitsAnonymous = false
-  private var differingSeconds = 0
+  private var differences = ProvisionDifferences()
+  private var note: String?
   /// Whether logins no longer have to satisfy the file too.
   private var acceptsStoredUsers = false
   /// The reason for each kind of problem, as it was last logged.
@@ -126,7 +125,7 @@ actor Provisioner {
       throw error
     }
     guard let outcome else { return }
-    if admitsAnonymous != (outcome.isHeld && outcome.isOpen) {
+    if admitsAnonymous != outcome.admitsAnonymous {
       admitsAnonymous.toggle()
       replica.loop.async { [port, expects = file.restrictsDefault && !admitsAnonymous] in
         port.expectsUsers = expects
@@ -141,7 +140,7 @@ actor Provisioner {
   private func report(_ outcome: ProvisionReconciler.Outcome) async {
     if let changed = outcome.changed {
       if !changed.isEmpty { logger.notice("--provision: changed \(ProvisionSubject.text(of: changed))") }
-      logger.info("the cluster matches \(file.path)")
+      if !outcome.isHeld { logger.info("the cluster matches \(file.path)") }
       // A misspelled `user remove default` is valid, and removes nobody.
       if !file.users.isEmpty, outcome.isOpen {
         logger.warning(
@@ -149,30 +148,18 @@ actor Provisioner {
         )
       }
     }
-    guard !outcome.differing.isEmpty else {
-      differingSeconds = 0
-      return await clear(.provisionDiffers)
+    let finding = differences.finding(in: outcome, at: .now)
+    if let finding, finding.isProblem {
+      await report(.provisionDiffers, finding.what, advice: finding.advice)
+    } else {
+      await clear(.provisionDiffers)
     }
-    differingSeconds += 1
-    guard outcome.isHeld || differingSeconds > Self.graceSeconds else { return }
-    let other = outcome.otherNodes.isEmpty ? "the cluster" : "the copy at \(Prose.list(outcome.otherNodes))"
-    await report(
-      .provisionDiffers,
-      "its copy \(outcome.isHeld ? "is not applied, because it may be stale. It " : "")differs from \(other) in "
-        + ProvisionSubject.text(of: outcome.differing),
-      advice: Self.advice(on: outcome))
-  }
-
-  private static func advice(on outcome: ProvisionReconciler.Outcome) -> String {
-    guard outcome.otherNodes.isEmpty else {
-      return
-        "Give all nodes the same file and password files. A return to an earlier value takes effect once all members have it; "
-        + "if one of them is down, make that change with a command."
-    }
-    return outcome.isHeld
-      ? "A former member had a newer copy. Put its values into the files of all nodes, or undo them with a command."
-      : "A command or another node has changed the cluster. Put that change into the files of all nodes, or undo it. "
-        + "Otherwise, this node overwrites it when it restarts or its file changes."
+    let text = finding.flatMap { $0.isProblem ? nil : "\($0.what). \($0.advice)" }
+    guard text != note else { return }
+    note = text
+    if let text { logger.info("--provision: \(text)") }
+    let address = await replica.status().address
+    replica.setNotes(text.map { ["--provision at \(address): \($0)"] } ?? [])
   }
 
   private func acceptStoredUsers() {

@@ -83,9 +83,9 @@ package struct DeclaredUser: Sendable {
     return rules?.encoded() ?? []
   }
 
-  /// The passwords as bytes, and whether those contain a digest that is quick to crack.
-  package var passwordsContent: (bytes: Bytes, isSecret: Bool) {
-    (Bytes((digests + (user?.passwords ?? []).map(\.bytes)).joined()), !digests.isEmpty)
+  /// Each password as bytes, and whether those are a digest that is quick to crack.
+  package var passwordContents: [(bytes: Bytes, isSecret: Bool)] {
+    digests.map { ($0, true) } + (user?.passwords ?? []).map { ($0.bytes, false) }
   }
 
   /// Whether this is `default`, and anonymous clients don't have all permissions.

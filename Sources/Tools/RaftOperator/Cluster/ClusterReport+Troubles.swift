@@ -423,7 +423,7 @@ extension ClusterReport {
       notes.append("A membership change is in progress, in entry \(change).")
     }
     notes += notesOfPeers + notesOfPriorities + notesOfReach
-    notes += notesOfOptions
+    notes += notesOfOptions + views.flatMap(\.notes)
     return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel
   }
 }

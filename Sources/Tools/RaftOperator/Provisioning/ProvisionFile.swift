@@ -18,7 +18,8 @@ package struct ProvisionFile: Sendable {
 
   private struct UserLine: ParsableArguments {
     @OptionGroup var account: UserCommand.Account
-    @Option(transform: TypedText.path) var passwordFile: [String]
+    @Option(transform: TypedText.path) var passwordFile: String
+    @Option(transform: TypedText.path) var secondPasswordFile: String?
   }
 
   private struct ConfigLine: ParsableArguments {
@@ -54,7 +55,7 @@ package struct ProvisionFile: Sendable {
           let line = try ProvisionLine(text)
           guard !line.words.isEmpty, line.hasRules == takesRules else { continue }
           try file.declare(line.words)
-          if let warning = line.warning { file.warnings.append(warning) }
+          file.warnings += line.warnings
         } catch {
           throw UsageError("\(origin): \((error as? CommandError)?.text ?? UserLine.message(for: error))")
         }
@@ -151,13 +152,13 @@ package struct ProvisionFile: Sendable {
 
   private mutating func add(_ line: UserLine) throws {
     var passwords: [String] = []
-    for path in line.passwordFile {
+    for path in [line.passwordFile, line.secondPasswordFile].compactMap(\.self) {
       let bytes = try load(path)
       let password = Password.firstLine(of: bytes)
       guard !password.isEmpty else { throw UsageError("the first line of \(path) has no password") }
       if TextFile.lines(of: bytes).dropFirst().contains(where: { !TextFile.trimmed($0).isEmpty }) {
         warnings.append(
-          "only the first line of \(path) is a password; for a second password, repeat --password-file")
+          "only the first line of \(path) is a password; for another, use --second-password-file")
       }
       passwords.append(password)
     }

@@ -7,8 +7,8 @@ import RaftProcess
 /// counted as a comment, the rules after it would be dropped, and a user would keep permissions that they take away.
 struct ProvisionLine {
   private(set) var words: [String] = []
-  /// The remark on a comment that may have been meant as rules.
-  private(set) var warning: String?
+  /// The remarks on parts that have no effect. They are no errors, because a file that worked must not prevent a start.
+  private(set) var warnings: [String] = []
 
   var hasRules: Bool { words.first?.lowercased() == "acl" }
 
@@ -32,7 +32,7 @@ struct ProvisionLine {
     }
     guard quote == nil else { throw UsageError("a quote is not closed") }
     if let word { append(word) }
-    if !hasRules { try refuseRepeatedOptions() }
+    if !hasRules { warnOfRepeatedOptions() }
   }
 
   private mutating func append(_ word: String) {
@@ -52,28 +52,32 @@ struct ProvisionLine {
     let isMostlyDigits = digits >= 6 && digits * 4 >= first.count * 3 && first.contains(where: \.isNumber)
     let isPlaceholder = first.first.map { "<${".contains($0) } == true
     if isMostlyDigits && digits >= 48 || endsWithRules && (isMostlyDigits || isPlaceholder) {
-      throw UsageError(
+      let remark =
         "the word after # looks like the hash of a password, but that must have 64 hexadecimal digits, in a line with acl setuser; "
-          + "if it is a comment, put a space after #")
+        + "if it is a comment, put a space after #"
+      guard !hasRules || digits < 48 else { throw UsageError(remark) }
+      warnings.append("the rest of the line is ignored: \(remark)")
+      return true
     }
     // A template with an empty hash leaves the same text as an author who has disabled some rules.
     let rules = following.drop { first.isEmpty && $0 == following.first && !DeclaredUser.isRule($0) }
     if rules.allSatisfy(DeclaredUser.isRule), rules.contains(where: { $0.first?.isLetter == false }) {
-      warning = "the rules after # are a comment, and have no effect"
+      warnings.append("the rules after # are a comment, and have no effect")
     }
     return true
   }
 
-  /// The parser would silently keep only the last value.
-  private func refuseRepeatedOptions() throws(UsageError) {
+  /// The parser silently keeps only the last value.
+  private mutating func warnOfRepeatedOptions() {
     var values: [String: Substring?] = [:]
     for (position, word) in words.enumerated() {
       let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
       let name = parts[0] == "-n" ? "--namespace" : String(parts[0])
-      guard name.hasPrefix("--"), name != "--password-file" else { continue }
+      guard name.hasPrefix("--") else { continue }
       let value = parts.count > 1 ? parts[1] : words.dropFirst(position + 1).first?[...]
       if let earlier = values.updateValue(value, forKey: name), earlier != value {
-        throw UsageError("\(name) is given twice, with different values")
+        let advice = name == "--password-file" ? "; for two passwords, use --second-password-file" : ""
+        warnings.append("\(name) is given twice, and only the last value counts\(advice)")
       }
     }
   }

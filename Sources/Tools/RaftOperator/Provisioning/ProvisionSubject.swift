@@ -18,6 +18,10 @@ package struct ProvisionSubject: ByteCodable, Hashable, Comparable, Sendable {
   }
   package static let backups = Self(4, [])
 
+  package var isPassword: Bool { kind == 2 }
+  /// Whether it is a user's rules or passwords.
+  package var isOfUser: Bool { kind == 1 || isPassword }
+
   private init(_ kind: UInt8, _ name: Bytes, _ namespace: Bytes = []) {
     (self.kind, self.name, self.namespace) = (kind, name, namespace)
   }
@@ -59,15 +63,16 @@ package struct ProvisionSubject: ByteCodable, Hashable, Comparable, Sendable {
 }
 
 extension ProvisionFile {
-  /// The declared values, as bytes that are equal if the values are, however the lines are written.
-  package var contents: [ProvisionSubject: (bytes: Bytes, isSecret: Bool)] {
-    var contents: [ProvisionSubject: (bytes: Bytes, isSecret: Bool)] = [:]
+  /// The declared values, as bytes that are equal if the values are, however the lines are written. Only a user's passwords can
+  /// be more than one.
+  package var contents: [ProvisionSubject: [(bytes: Bytes, isSecret: Bool)]] {
+    var contents: [ProvisionSubject: [(bytes: Bytes, isSecret: Bool)]] = [:]
     func declare(_ subject: ProvisionSubject, _ words: String?...) {
-      contents[subject] = (Bytes(words.map { $0 ?? "" }.joined(separator: "\n").utf8), false)
+      contents[subject] = [(Bytes(words.map { $0 ?? "" }.joined(separator: "\n").utf8), false)]
     }
     for user in users {
-      contents[.user(user.name)] = (user.rulesContent, false)
-      if user.hasPassword { contents[.password(of: user.name)] = user.passwordsContent }
+      contents[.user(user.name)] = [(user.rulesContent, false)]
+      if user.hasPassword { contents[.password(of: user.name)] = user.passwordContents }
     }
     for change in settings { declare(.setting(change.setting), change.number.description) }
     for change in namespaceSettings {
