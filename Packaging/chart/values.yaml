@@ -88,7 +88,7 @@ maintenance:
   recover: ""
   # With a revision, it runs `raftnode recover --before REVISION` instead.
   before: ""
-  # A recovery runs once for each ID. The default is Helm's revision, which is always 1 with `helm template` or Argo CD.
+  # A recovery runs once for each ID. The default has `before` and Helm's revision, which is always 1 with `helm template` or Argo CD.
   id: ""
 
 # How long a terminating pod keeps running while the majority depends on it.

@@ -340,6 +340,8 @@ def test_growing_the_volumes(shell):
     with Writers(shell):
         shell.follow("Growing the volumes", 1)
         assert "its replacement would have 10Gi" in shell.run(UPGRADE)
+        values = shell.directory / "values.yaml"
+        values.write_text(yaml.safe_dump(yaml.safe_load(values.read_text()) | {"storage": {"size": "20Gi"}}))
         assert "WARNING" not in shell.follow("Growing the volumes", 2)
         assert shell.uids() == former
         assert "Forbidden" in shell.refusal("helm rollback raftnode 1")

@@ -78,6 +78,12 @@ def test_the_service_has_no_port_of_a_pod_in_maintenance():
     assert "RAFTNODE_RECOVERY_ID=1000000\n" in container["command"][2]
 
 
+@pytest.mark.parametrize(("before", "name"), [("''", "revision-1"), (5000000, "revision-1-before-5000000")])
+def test_each_kind_of_recovery_has_its_own_id(before, name):
+    pod = pod_template(f"maintenance: {{enabled: true, recover: shop-raftnode-0, before: {before}}}")
+    assert f"RAFTNODE_RECOVERY_ID={name}\n" in pod["spec"]["containers"][0]["command"][2]
+
+
 def test_accounts_probes_sidecars_and_extra_objects():
     objects = render("""
         serviceAccount: {create: true, annotations: {example.com/role: backups}}

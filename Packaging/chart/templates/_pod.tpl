@@ -149,7 +149,9 @@ readinessProbe:
 
 {{/* A rollback brings this script back, with its ID. The ID is a variable, because the image may be older than that option. */}}
 {{- define "raftnode.maintenance" -}}
-{{- $id := include "raftnode.text" (.Values.maintenance.id | default (print "revision-" .Release.Revision)) -}}
+{{- $id := print "revision-" .Release.Revision }}
+{{- with .Values.maintenance.before }}{{ $id = print $id "-before-" (include "raftnode.text" .) }}{{ end }}
+{{- $id = include "raftnode.text" (.Values.maintenance.id | default $id) -}}
 command:
   - sh
   - -c
