@@ -11,14 +11,17 @@ extension Cluster {
   /// another address, as for a test, leaves them alone.
   mutating func probeFormerMembers(in recovered: RecoveredState<Bytes>) {
     var before = recovered.baseConfiguration?.configuration.members ?? []
+    var voters = recovered.baseConfiguration?.configuration.voters ?? []
     for entry in recovered.entries {
       guard case .configuration(let next) = entry.content else { continue }
       if next.voters == [identity.node], before.contains(where: { $0.address == address }),
         !before.contains(where: { next.contains($0.id) })
       {
         around.probed += before.map(\.address)
+        // A recovery that runs twice in a row must not forget the cluster that the first run left.
+        if voters.count > 1 { formerVoters = before.filter { voters.contains($0.id) }.map(\.address) }
       }
-      before = next.members
+      (before, voters) = (next.members, next.voters)
     }
   }
 

@@ -106,6 +106,8 @@ package struct Cluster: Sendable {
   var founded: Founded?
   /// Whether the program has ended the wait of ``ReplicaOptions/defersFounding``.
   var isFoundingResumed = false
+  /// The addresses of the voters before `recover`, if the log still has them; otherwise, those that the node was started with.
+  var formerVoters: [String] = []
   /// The state of this node's departure; nil if it isn't leaving.
   var departure: Departure?
   /// Whether the node is being stopped.
@@ -156,6 +158,7 @@ package struct Cluster: Sendable {
     around.remembered = file?.note?.former.members ?? []
     around.given = peers.filter { $0 != known.address }
     around.probed = around.given
+    formerVoters = around.given + [known.address]
     around.isJoining = isMember && known.isJoining
   }
 

@@ -30,7 +30,9 @@ struct Strangers: Sendable {
     return !isKnown
   }
 
-  func foreignCount(now: UInt64) -> Int { foreign.count { now < $0.until } }
+  func foreignCount(among addresses: [String], now: UInt64) -> Int {
+    foreign.count { now < $0.until && addresses.contains($0.address) }
+  }
 
   /// Records that a handshake with the node at an address has succeeded.
   mutating func noteFriend(at address: String) { foreign.removeAll { $0.address == address } }

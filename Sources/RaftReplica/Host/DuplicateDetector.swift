@@ -34,10 +34,12 @@ final class DuplicateDetector {
   /// Records that a node of this cluster answers at an address.
   func noteLink(to address: String) { strangers.noteFriend(at: address) }
 
-  /// Whether this node is the only member of its cluster, while several of its peers are in another one. Clients of a shared
-  /// load balancer must then stay with those. Otherwise, a recovery that ran again by mistake would split their writes.
-  var isOutnumbered: Bool {
-    strangers.foreignCount(now: context.loop.milliseconds) > 1
+  /// Returns whether this node is the only member of its cluster, while most of its former voters run in another one. Clients of
+  /// a shared load balancer must then stay with those. Otherwise, a recovery that ran again by mistake would split their writes.
+  ///
+  /// A minority doesn't count: it has no leader, so the load balancer would be left without any node.
+  func isOutnumbered(by voters: [String]) -> Bool {
+    strangers.foreignCount(among: voters, now: context.loop.milliseconds) > voters.count / 2
       && context.running?.driver.configuration.members.count == 1
   }
 

@@ -6,7 +6,7 @@ extension ReplicaHost {
   var lifecycle: ReadinessWatch.Lifecycle {
     ReadinessWatch.Lifecycle(
       isJoining: cluster.around.isJoining, isReplaying: replay != nil, isRemoved: cluster.around.isGone,
-      isStopping: shutdown.hasBegun, isOutnumbered: duplicates.isOutnumbered)
+      isStopping: shutdown.hasBegun, isOutnumbered: duplicates.isOutnumbered(by: cluster.formerVoters))
   }
 
   /// Calls the handler as soon as the replica can serve requests, once it is certain that it never will, or
