@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import shutil
 import socket
 import subprocess
@@ -93,6 +94,43 @@ def test_a_recovery_runs_once_and_a_second_cluster_is_not_ready(raftnode: Path) 
         eventually("only the majority is ready", lambda: [*map(is_ready, cluster.nodes)] == [False, True, True], 20)
         lose(*others)
         eventually("the survivor is ready", lambda: is_ready(survivor))
+
+
+def test_a_survivor_is_ready_beside_a_minority(raftnode: Path) -> None:
+    with Cluster(raftnode, 5) as cluster:
+        survivor, *others = cluster.nodes
+        cluster.kill()
+        assert recover(survivor).returncode == 0
+        for node in [survivor, *others[:2]]:
+            node.start()
+        survivor.await_ready()
+        for node in others[:2]:
+            found = re.compile(rf"{node.address}\b.*different clusters")
+            eventually("it finds the old member", lambda found=found: found.search(survivor.log))
+        assert is_ready(survivor)
+        others[2].start()
+        eventually("it yields to a majority", lambda: not is_ready(survivor), 20)
+
+
+def test_an_ignored_restore_is_reported_after_a_recovery(raftnode: Path, tmp_path: Path) -> None:
+    with Cluster(raftnode, 1) as cluster:
+        (node,) = cluster.nodes
+        snapshot = tmp_path / "saved.snapshot"
+        assert run(node, "snapshot", "save", snapshot).returncode == 0
+        eventually("the node has recorded its start", (node.volume / "ORIGIN").exists)
+        assert node.stop() == 0
+        assert recover(node).returncode == 0
+        node.start(extra=["--restore-from", str(snapshot)])
+        await_problem(node, "restore_ignored")
+
+        lose(node)
+        assert run(node, "snapshot", "restore", snapshot, "--volume", node.volume, "--ip", node.address).returncode == 0
+        for _ in range(2):
+            node.start(extra=["--restore-from", str(snapshot)])
+            node.await_ready()
+            node.await_quiet_log()
+            assert "restore_ignored" not in problems(node)
+            assert node.stop() == 0
 
 
 class Site:
@@ -212,8 +250,8 @@ def test_a_restore_follows_the_name_through_disasters(raftnode: Path, destinatio
     restore = {"restore_from": destination, "restore_at": "latest"}
     with site(raftnode, destination) as prod, site(raftnode, destination, "staging") as staging:
         prod.start()
-        prod.store("first")
-        staging.start(**restore)
+        original = prod.store("first")
+        staging.start(restore_from=f"{destination}/{original}")
         for before, after in [("first", "second"), ("second", "third"), ("third", "")]:
             staging.store("staging")
             prod.lose()
@@ -257,6 +295,48 @@ def test_a_copy_with_the_same_name_is_never_chosen(raftnode: Path, destination: 
         prod.lose()
         prod.start(restore_from=f"{destination}/{original}", restore_at="latest")
         assert restored in await_problem(prod.first, "bootstrap_waits")
+
+
+def test_a_copy_is_not_chosen_over_an_idle_original(raftnode: Path, destination: str) -> None:
+    with site(raftnode, destination) as prod, site(raftnode, destination) as copy:
+        prod.start()
+        original = prod.store("first")
+        prod.lose()
+        copy.start(restore_from=destination)
+        copied = copy.store("staging")
+        prod.start(restore_from=destination, restore_at="latest")
+        eventually("the node serves or refuses", lambda: not prod.first.is_running or is_ready(prod.first))
+        assert not prod.first.is_running
+        assert all(f"{destination}/{each}" in prod.refusal() for each in (original, copied))
+
+
+def test_another_name_in_the_own_destination_is_not_chosen(raftnode: Path, destination: str) -> None:
+    with site(raftnode, destination) as prod, site(raftnode, destination, "staging") as staging:
+        staging.start()
+        other = staging.store("staging")
+        prod.start(restore_from=f"{destination}/", restore_at="latest")
+        eventually("the node serves or refuses", lambda: not prod.first.is_running or is_ready(prod.first))
+        assert not prod.first.is_running
+        assert f"{destination}/{other}" in prod.refusal()
+        prod.start(restore_from=destination, restore_at="latest", provision="")
+        assert prod.color() == "staging"
+
+
+def test_a_successor_under_another_name_is_no_copy(raftnode: Path, destination: str) -> None:
+    with site(raftnode, destination, "blue") as blue, site(raftnode, destination, "green") as green:
+        blue.start()
+        source = f"{destination}/{blue.store('blue')}"
+        green.start(restore_from=source)
+        successor = green.store("green")
+        second = int(time.time())
+        eventually("the second has passed, which names can't divide", lambda: int(time.time()) > second)
+        blue.place.run("backup", "now")
+        blue.lose()
+        green.lose()
+        green.start(restore_from=source)
+        eventually("the node serves or waits", lambda: is_ready(green.first) or "and wait" in green.first.log)
+        assert not is_ready(green.first)
+        assert successor in await_problem(green.first, "bootstrap_waits")
 
 
 @pytest.mark.parametrize("seed", [1, 2])

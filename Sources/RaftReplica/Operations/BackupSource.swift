@@ -5,6 +5,8 @@ package protocol BackupSource: FollowedReplica {
   var currentStatus: NodeStatus { get }
   /// The cluster name that backups record.
   var backupName: String? { get }
+  /// The addresses of the nodes that would bootstrap the cluster again.
+  var initialPeers: [String] { get }
   var proposalTime: UInt64 { get }
   var timeOffset: TimeOffset { get }
   var isLeader: Bool { get }

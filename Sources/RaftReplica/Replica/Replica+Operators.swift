@@ -12,6 +12,10 @@ extension Replica: OperatedReplica {
   /// Whether the replica makes backups, and answers operators.
   package var hasOperatorService: Bool { host.options.operatorService != nil }
   package var backupName: String? { host.options.backupName ?? host.options.clusterName }
+  package var initialPeers: [String] {
+    let permanent = host.options.automation.permanentMembers
+    return permanent.isEmpty ? host.cluster.around.given + [host.cluster.address] : permanent
+  }
   package var isStopped: Bool { host.isStopped }
   package var isStateInDoubt: Bool { host.snapshots.isStateInDoubt }
   package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups(of: access) }

@@ -20,6 +20,7 @@ final class BackupWork: @unchecked Sendable {
   private let schedule: BackupState.Schedule
   private let address: String
   private let clusterName: String?
+  private let peers: [String]
   /// The time of day at which the run began.
   private let date: UInt64
 
@@ -33,6 +34,7 @@ final class BackupWork: @unchecked Sendable {
     _ address: String
   ) {
     (self.replica, loop, clusterName) = (replica, replica.loop, replica.backupName)
+    peers = replica.initialPeers
     worker = BackupWorker(label: "raftnode.backup", beside: loop, isInBackground: true)
     date = replica.timeOffset.date(of: run.begin)
     (self.run, self.schedule, self.name, self.address) = (run, schedule, name, address)
@@ -48,10 +50,12 @@ final class BackupWork: @unchecked Sendable {
       let stored = try BackupUpload(name, head).perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
         confirm: { () throws(BackupError) in _ = try confirm() })
+      let complaints = [recordName(in: store), tidy(store)]
       return .succeed(
         run: run.index,
         .init(
-          name: name.description, index: stored.index, time: 0, bytes: stored.bytes, complaint: tidy(store)))
+          name: name.description, index: stored.index, time: 0, bytes: stored.bytes,
+          complaint: complaints.filter { !$0.isEmpty }.joined(separator: "; ")))
     } catch {
       return .fail(
         run: run.index, attempt: run.attempt, .init(node: address, time: 0, reason: error.description))
@@ -67,13 +71,20 @@ final class BackupWork: @unchecked Sendable {
     return piece
   }
 
-  /// Records the cluster's name, and deletes what is no longer needed. If that fails, it returns the reason, and the new backup
-  /// is still valid.
-  private func tidy(_ store: any BackupStore) -> String {
-    var complaint = "the cluster's name was not recorded, and old backups were not deleted"
+  /// Records the cluster's name. If that fails, it returns the reason.
+  private func recordName(in store: any BackupStore) -> String {
     do throws(BackupError) {
-      if let clusterName { try ClusterLabel.record(clusterName, for: name, in: store) }
-      complaint = "old backups were not deleted"
+      if let clusterName { try ClusterLabel.record(clusterName, peers: peers, for: name, in: store) }
+      return ""
+    } catch {
+      return "the cluster's name was not recorded: \(error)"
+    }
+  }
+
+  /// Deletes what is no longer needed. If that fails, it returns the reason, and the new backup is still valid.
+  private func tidy(_ store: any BackupStore) -> String {
+    var complaint = "old backups were not deleted"
+    do throws(BackupError) {
       let rotation = try BackupRotation(in: store, after: name)
       let state = try confirm()
       let surplus = try rotation.surplus(under: promise(of: state))

@@ -14,7 +14,9 @@ actor BootstrapGuard {
 
   /// Whether the node leaves the bootstrap to this guard. In-memory nodes can't restore, so they never wait.
   nonisolated let mayWait: Bool
-  private let backups: EarlierBackups?
+  /// Where the provision file sends the node's backups.
+  nonisolated var destination: String? { backups?.destination }
+  private nonisolated let backups: EarlierBackups?
   private let source: RestoreSource?
   private let logger: Logger
   private var obstacle: Problem?

@@ -43,7 +43,7 @@ actor FirstRestore {
     var hasDraft = false
     while await replica.status().clusterID == nil {
       if !hasDraft, await bootstrap.isDue(at: replica) {
-        do { try await makeDraft() } catch {
+        do { try await makeDraft(backingUpTo: bootstrap.destination) } catch {
           staging.discard()
           outcome = .failed(error)
           return await replica.stop()
@@ -65,13 +65,13 @@ actor FirstRestore {
       """)
   }
 
-  private func makeDraft() async throws {
+  private func makeDraft(backingUpTo destination: String?) async throws {
     logger.notice("all initial nodes are empty: restoring the cluster from \(source.source)")
     outcome = .running
     defer { outcome = .unused }
     try await BlockingWork.run { [source, staging, address] in
       try staging.begin()
-      try source.restore(into: staging.draft, at: address.description)
+      try source.restore(into: staging.draft, at: address.description, backingUpTo: destination)
     }
   }
 

@@ -10,7 +10,7 @@ import RaftSystem
 /// Reports a `--restore-from` that has no effect, because the cluster exists.
 ///
 /// The option may stay after a restore. To tell that from a new request, the file `ORIGIN` in the data directory has the source
-/// with which the node last ran, if it has ever had one.
+/// with which the node last ran, or an empty line.
 struct RestoreRecord: Sendable {
   private let path: String?
   private let source: RestoreSource?
@@ -22,14 +22,17 @@ struct RestoreRecord: Sendable {
   }
 
   func follow(_ replica: KeyValueReplica) async {
-    guard let path, case let stored = SystemFile.text(of: path), stored != nil || source != nil else {
-      return
+    guard let path else { return }
+    let stored = SystemFile.text(of: path)
+    // An empty node may still get a source that takes effect.
+    while stored == nil, source == nil, await replica.status().clusterID == nil {
+      guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
     }
     let isChanged = await replica.status().clusterID != nil && stored != line
     if isChanged, let source {
       logger.notice("this node restores nothing from \(source.source), because it is in a cluster")
     }
-    // Without the file, an earlier version may have restored from that source.
+    // Without the file, an earlier version or `snapshot restore` may have restored from that source.
     let isNew = isChanged && stored != nil
     if stored != line, !isNew || source == nil { await save(as: path) }
     guard let source, let status = await statusWithLeader(of: replica), let cluster = status.clusterID,

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftText
 
-/// An object that records the name of a cluster beside its backups: `CLUSTER/20260131T080000Z-NAME.name`.
+/// An object that records the name of a cluster beside its backups: `CLUSTER/20260131T080000Z-DIGEST-NAME.name`.
 ///
 /// Everything is in the object's name, so one listing tells all clusters of a destination apart. The backups themselves keep
 /// their format, which earlier versions can read.
@@ -11,10 +11,12 @@ package struct ClusterLabel: CustomStringConvertible {
   let cluster: String
   /// The start of the first backup under this name, in seconds since 1970. Unlike that backup, it outlasts the rotation.
   let seconds: UInt64
+  /// A checksum of the initial nodes' addresses, which tells a successor from a copy with the same name.
+  let peersDigest: UInt32
   let name: String
 
   package var description: String {
-    "\(cluster)/\(CalendarTime(seconds: seconds).compact)-\(name)\(Self.suffix)"
+    "\(cluster)/\(CalendarTime(seconds: seconds).compact)-\(String(peersDigest, radix: 16))-\(name)\(Self.suffix)"
   }
 
   /// Returns whether a name is safe to store, and to print. It has room for a namespace and a name of Kubernetes.
@@ -24,14 +26,18 @@ package struct ClusterLabel: CustomStringConvertible {
   }
 
   /// Records the name of a backup's cluster, unless that is its latest name already. It blocks.
-  package static func record(_ name: String, for backup: BackupName, in store: any BackupStore)
+  package static func record(
+    _ name: String, peers: [String], for backup: BackupName, in store: any BackupStore
+  )
     throws(BackupError)
   {
     let latest = listed(in: try store.names(below: backup.cluster)).last
     guard latest?.name != name else { return }
     // The new name must sort last, even if the clock was set back.
     let seconds = min(max(backup.seconds, latest.map { $0.seconds + 1 } ?? 0), CalendarTime.lastSecond)
-    let label = ClusterLabel(cluster: backup.cluster, seconds: seconds, name: name)
+    let addresses = Bytes(Set(peers).sorted().joined(separator: ",").utf8)
+    let digest = Checksum.crc32c(addresses, in: 0..<addresses.count)
+    let label = ClusterLabel(cluster: backup.cluster, seconds: seconds, peersDigest: digest, name: name)
     try store.putOnce(Bytes("\(name)\n".utf8), as: label.description)
   }
 
@@ -39,10 +45,12 @@ package struct ClusterLabel: CustomStringConvertible {
   static func listed(in names: [String]) -> [ClusterLabel] {
     names.filter { $0.hasSuffix(suffix) }.compactMap { text -> ClusterLabel? in
       let path = text.dropLast(suffix.count).split(separator: "/")
-      guard path.count == 2, case let words = path[1].split(separator: "-", maxSplits: 1), words.count == 2,
-        let time = CalendarTime(compact: words[0]), isValid(String(words[1]))
+      guard path.count == 2, case let words = path[1].split(separator: "-", maxSplits: 2), words.count == 3,
+        let time = CalendarTime(compact: words[0]), let digest = UInt32(words[1], radix: 16),
+        isValid(String(words[2]))
       else { return nil }
-      return ClusterLabel(cluster: String(path[0]), seconds: time.seconds, name: String(words[1]))
+      return ClusterLabel(
+        cluster: String(path[0]), seconds: time.seconds, peersDigest: digest, name: String(words[2]))
     }.sorted { ($0.seconds, $0.name) < ($1.seconds, $1.name) }
   }
 }

@@ -5,6 +5,8 @@ package struct StoredCluster: Hashable, Sendable {
   package let id: String
   /// The latest name that it has recorded.
   package let name: String?
+  /// The checksum of its initial nodes' addresses, which is recorded with the name.
+  package let peersDigest: UInt32?
   /// The start of its first known backup, in seconds since 1970.
   package let firstSeconds: UInt64
   package let lastBackup: BackupName
@@ -17,12 +19,13 @@ package struct StoredCluster: Hashable, Sendable {
       let own = labels.filter { $0.cluster == last.cluster }
       let times = backups.filter { $0.cluster == last.cluster }.map(\.seconds) + own.map(\.seconds)
       return StoredCluster(
-        id: last.cluster, name: own.last?.name, firstSeconds: times.min() ?? last.seconds, lastBackup: last)
+        id: last.cluster, name: own.last?.name, peersDigest: own.last?.peersDigest,
+        firstSeconds: times.min() ?? last.seconds, lastBackup: last)
     }.sorted { ($0.firstSeconds, $0.lastBackup.index, $0.id) < ($1.firstSeconds, $1.lastBackup.index, $1.id) }
   }
 
   /// Returns its line in a list from which the operator chooses.
-  func line(at prefix: String) -> String {
+  package func line(at prefix: String) -> String {
     let (first, last) = (CalendarTime(seconds: firstSeconds), CalendarTime(seconds: lastBackup.seconds))
     return "\(prefix)\(id)  last backup \(last.text()), first \(first.text()), "
       + (name.map { "named \($0)" } ?? "without a name")

@@ -17,7 +17,7 @@ struct BackupCatalog {
   ///
   /// Each restore and recovery makes a new cluster under the same name, so the last of them has the data. But a staging copy
   /// may have that name too, and so does a cluster that started empty by mistake. The last one therefore counts only if it began
-  /// with earlier data, and no other has been active since. A cluster without a name may be any of them.
+  /// with earlier data, at the same addresses, and no other has been active since. A cluster without a name may be any of them.
   func choice(for name: String?) throws(BackupError) -> StoredCluster? {
     guard clusters.count > 1 else { return clusters.first }
     // A copy under a new name may start from a destination that has only the original's name.
@@ -25,6 +25,7 @@ struct BackupCatalog {
     guard let name = isUniform ? clusters[0].name : name, let last = clusters.last(where: { $0.name == name })
     else { return nil }
     let rivals = clusters.filter { $0 != last && ($0.name ?? name) == name }
+    if rivals.contains(where: { $0.peersDigest != nil && $0.peersDigest != last.peersDigest }) { return nil }
     if !rivals.isEmpty, try !isSuccessor(last) { return nil }
     for rival in rivals where try isActive(rival, after: last.firstSeconds) { return nil }
     return last

@@ -44,10 +44,10 @@ package struct EarlierBackups: Sendable {
       // In doubt, the restore itself refuses.
       guard let id = try source.cluster() else { return nil }
       // The source of the last restore may still be in the options, while the cluster that it made has newer data.
-      let restored = catalog.clusters.first { $0.id == id }
+      let restored = own.first { $0.id == id }
       own = try own.filter { other in
         guard other.id != id, try catalog.isSuccessor(other) else { return false }
-        // One that ran beside the source is a copy of it.
+        // One that ran beside a source of the same name is a copy of it. Under another name, it may have replaced the source.
         return try restored.map { try !catalog.isActive($0, after: other.firstSeconds) } ?? true
       }
     }

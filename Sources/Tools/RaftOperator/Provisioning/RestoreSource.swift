@@ -36,12 +36,23 @@ package struct RestoreSource: Hashable, Sendable {
   }
 
   /// Creates the data directory of the only voter of a new cluster. A download goes next to it.
-  package func restore(into volume: String, at address: String) throws {
+  ///
+  /// - Parameter destination: Where the node's own backups go, if it declares that.
+  package func restore(into volume: String, at address: String, backingUpTo destination: String?) throws {
     Leftovers.leaveSignalsAlone()
     // Without a choice, the next step lists the candidates.
     let source = try PastState.reading(self.source) {
       guard let catalog = try catalog(), let chosen = try catalog.choice(for: name) else {
         return self.source
+      }
+      // The node expects its own backups there, but those of a staging copy may be all that is left.
+      if let other = chosen.name, other != name, let destination,
+        try BackupAddress(destination) == catalog.destination
+      {
+        let lines = catalog.clusters.map { "\n  " + $0.line(at: "\(catalog.destination)/") }
+        throw BackupError(
+          "this node's own destination has backups under the name \(other), which is not the node's; "
+            + "to restore them anyway, name one cluster:" + lines.joined())
       }
       return "\(catalog.destination)/\(chosen.id)"
     }
