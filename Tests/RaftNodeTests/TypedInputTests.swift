@@ -163,7 +163,7 @@ struct TypedInputTests {
       role wireProtocol distribution order givenIP ip listen peers address new hosts store database config every place
       Options.clusterName Options.volume Options.certificate Options.authority Options.revoked
       Options.clientAddress Options.certificateNames Options.otherPeers Options.provision Options.restoreFrom Options.restoreAt
-      OperatorCommand.certificate OperatorCommand.authority
+      OperatorCommand.certificate OperatorCommand.authority Options.certificateKey OperatorCommand.certificateKey
       logLag PastOptions.at PastOptions.before PastOptions.command HistoryCommand.since HistoryCommand.until
       """
     let exempt = Set("\(plain) \(later)".split(whereSeparator: \.isWhitespace).map(String.init))

@@ -99,7 +99,8 @@ struct ChangedApplyTests {
     typealias Node = @Sendable () async throws -> Int
     @Sendable func boot<Build: Release>(_: Build.Type, at site: TestSite) throws -> TestProcess<Node> {
       let replica = try site.start(CodableMachine(Counter<Build>()), options: options)
-      return TestProcess({ try await replica.propose(true) }, around: replica) { await replica.stop() }
+      let node: Node = { try await replica.propose(true) }
+      return TestProcess(node, around: replica) { await replica.stop() }
     }
     try await TestCluster<Node>.run(
       count: 3, seed: seed, timeLimit: .seconds(300), boot: { try boot(builds($0.system.host), at: $0) },

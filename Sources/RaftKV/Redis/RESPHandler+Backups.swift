@@ -57,7 +57,8 @@ extension RESPHandler {
   private func awaitBackup(after former: BackupState) {
     guard !isOver else { return }
     let unknown = Reply.error("UNKNOWN outcome unknown: the backup has started; see raftnode backup")
-    readBackups(orFail: { _ in unknown }) { [self] backups in
+    func failure(_: ReplicaError) -> Reply { unknown }
+    readBackups(orFail: failure) { [self] backups in
       if backups.success != former.success { return conclude(.ok) }
       if backups.failures != former.failures, let failure = backups.failure {
         return conclude(

@@ -21,7 +21,8 @@ enum Shop {
     case "typed":
       let replica = try await Replica.start(
         Stock(), at: address, peers: peers, store: store, options: options)
-      await serve(replica, orders: { try await replica.read { $0.customers } }) {
+      let orders: @Sendable () async throws -> [String] = { try await replica.read { $0.customers } }
+      await serve(replica, orders: orders) {
         try await replica.propose($0, idempotencyKey: $1).number
       }
     case "plain":
@@ -36,7 +37,8 @@ enum Shop {
   where
     Machine.Command == Order, Machine.Outcome == Receipt, Machine.Query == Void, Machine.Answer == [String]
   {
-    await serve(replica, orders: { try await replica.read(()) }) {
+    let orders: @Sendable () async throws -> [String] = { try await replica.read(()) }
+    await serve(replica, orders: orders) {
       try await replica.propose($0, idempotencyKey: $1).number
     }
   }
