@@ -179,7 +179,7 @@ extension RESPOperation {
   fileprivate var isLogged: Bool {
     switch self {
     case .write, .transaction: true
-    case .read, .readTransaction, .watch, .namespaces, .access: false
+    case .read, .readTransaction, .watch, .namespaces, .backup, .access: false
     }
   }
 }
