@@ -15,14 +15,14 @@ final class DriverFactory {
   private let directory: String?
   private var random: RandomSource
 
-  init(
-    _ context: HostContext, blank: any DrivenApplier, applier: any DrivenApplier, directory: String?,
-    random: RandomSource
+  init<Machine>(
+    _ context: HostContext, blank: any DrivenApplier, opened: OpenedStore<Machine>, random: RandomSource
   ) {
     self.context = context
     self.blank = blank
-    self.applier = applier
-    self.directory = directory
+    applier = opened.applier
+    replayCheck = opened.replayCheck
+    directory = opened.folder
     self.random = random
   }
 

@@ -148,9 +148,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     certificates = CertificateMonitor(context)
     clock = ClusterClock(context, machine: machine)
     counts = CountExchange(context, ownDeliveries: ownDeliveries)
-    driverFactory = DriverFactory(
-      context, blank: machine.blank, applier: opened.applier, directory: opened.folder, random: random)
-    driverFactory.replayCheck = opened.replayCheck
+    driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
     duplicates = DuplicateDetector(context)
     longReads = LongReads(loop: loop, budget: memory.budget)
     shedder = MemoryShedder(context, budget: memory.budget)
