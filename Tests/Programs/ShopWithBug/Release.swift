@@ -1,2 +1,6 @@
 /// Whether the last item in stock can be ordered, and replies say how many are left.
 let isFixed = false
+
+enum ReceiptFields: String, CodingKey {
+  case number, gifts
+}

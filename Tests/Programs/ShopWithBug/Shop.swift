@@ -117,6 +117,8 @@ extension Order {
 }
 
 struct Receipt: Codable, ByteCodable {
+  typealias CodingKeys = ReceiptFields
+
   /// The number of the order; 0 if it was refused.
   var number: UInt64 = 0
   /// They are in another order in each process.
