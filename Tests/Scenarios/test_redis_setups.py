@@ -176,6 +176,7 @@ def test_a_backup_needs_its_permission_and_resumes_no_restored_schedule(raftnode
         eventually("the first backup is complete", lambda: int(client.insist("LASTSAVE").text))
         shell.run("echo secret | raftnode user add app --role write")
         client.insist("ACL", "SETUSER", "cron", "on", ">secret", "+bgsave", "+lastsave")
+        shell.run("echo secret | raftnode user add root --role admin; raftnode user remove default")
         client.insist("AUTH", "app", "secret")
         for command in ("SAVE", "BGSAVE", "LASTSAVE"):
             assert error(client, command).startswith("NOPERM")
