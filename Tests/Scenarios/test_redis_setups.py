@@ -176,7 +176,8 @@ def test_a_backup_needs_its_permission_and_resumes_no_restored_schedule(raftnode
         eventually("the first backup is complete", lambda: int(client.insist("LASTSAVE").text))
         shell.run("echo secret | raftnode user add app --role write")
         client.insist("ACL", "SETUSER", "cron", "on", ">secret", "+bgsave", "+lastsave")
-        shell.run("echo secret | raftnode user add root --role admin; raftnode user remove default")
+        shell.run("echo secret | raftnode user add root --role admin")
+        shell.run("RAFTNODE_PASSWORD=secret raftnode user remove default --user root")
         client.insist("AUTH", "app", "secret")
         for command in ("SAVE", "BGSAVE", "LASTSAVE"):
             assert error(client, command).startswith("NOPERM")
