@@ -180,12 +180,8 @@ final class RESPClientState {
     _ facts: () -> ServerInfo
   ) -> Begun? {
     lastCommand = part
-    if role == .independent, info.name == "replconf", request.count > 1,
-      request[1].lowered == "listening-port"
-    {
-      isRedisReplica = true
-    }
     if let fault {
+      noteReplica(request)
       if needsConfirmation(request, info) { return (.access(.confirm), .access(request)) }
       noteDenial(of: request, info, facts)
       statistics.byCommand.reject(part)
@@ -294,6 +290,15 @@ final class RESPClientState {
       at: facts.wallMicroseconds)
   }
 
+  /// Notices a Redis that is about to replicate, even if it may not send REPLCONF.
+  @inline(never)
+  private func noteReplica(_ request: Words) {
+    guard request.count > 1, request[0].lowered == "replconf", request[1].lowered == "listening-port" else {
+      return
+    }
+    isRedisReplica = true
+  }
+
   func refuseUnknown(_ request: Words) {
     switch request[0].lowered {
     // A browser may have been tricked into sending a request to this port.
@@ -364,7 +369,9 @@ final class RESPClientState {
   private func reply(to request: Words, named name: String, _ facts: () -> ServerInfo) -> Reply {
     switch name {
     // The options of a replica make no difference to SYNC.
-    case "replconf": return .ok
+    case "replconf":
+      noteReplica(request)
+      return .ok
     case "sync": return .error("ERR Command not allowed inside a transaction")
     case "hello":
       return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn, topology: facts().topology())
