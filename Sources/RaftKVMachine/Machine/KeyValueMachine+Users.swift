@@ -105,76 +105,12 @@ extension Rights {
       if let info = call.info {
         try check(call.arguments, info, in: call.namespace, &meter)
       } else if case .set = ReservedCall(call) {
-        try checkCommand("config|set")
+        try check(.configSet)
       }
       return nil
     } catch {
       return error
     }
-  }
-}
-
-// MARK: - JSON requests need the rights of the equivalent commands
-
-extension Rights {
-  private func checkCommand(_ name: String) throws(Denial) {
-    guard allows(name) else { throw .command(name) }
-  }
-
-  /// Checks a write other than a list of commands.
-  package func check(_ command: KeyValueCommand, _ meter: inout WorkMeter) throws(Denial) {
-    try checkLogin()
-    switch command {
-    case .put(let namespace, let key, _): try check("set", namespace, key, .write, &meter)
-    case .delete(let namespace, let key): try check("del", namespace, key, .write, &meter)
-    case .change(let changes):
-      for change in changes {
-        let (name, access): (String, User.KeyAccess) =
-          switch change.action {
-          case .put: ("set", change.condition.value == nil ? .write : .all)
-          case .delete: ("del", change.condition.value == nil ? .write : .all)
-          case .add: ("incrby", .all)
-          }
-        try check(name, change.namespace, change.key, access, &meter)
-      }
-    case .users, .backup: try checkCommand("acl|setuser")
-    case .run, .tick, .by: break
-    }
-  }
-
-  /// Checks a query other than a list of commands.
-  package func check(_ query: KeyValueQuery, _ meter: inout WorkMeter) throws(Denial) {
-    try checkLogin()
-    switch query {
-    case .get(let namespace, let key), .lookup(let namespace, let key):
-      guard allowsGet else { throw .command("get") }
-      try checkDatabase(namespace)
-      try checkKey(key, .read, &meter)
-    case .versions(let keys):
-      for key in keys { try check("watch", key.namespace, key.key, [], &meter) }
-    case .page(let page):
-      try checkCommand("scan")
-      try checkDatabase(page.namespace)
-      if page.hasValues { try checkRange(from: page.lower, to: page.upper) }
-    case .changes(let changes):
-      let filter = changes.filter
-      guard filter.isPrefix else { return try check("get", filter.namespace, filter.key, .read, &meter) }
-      try checkCommand("get")
-      try checkDatabase(filter.namespace)
-      try checkRange(from: filter.key, to: filter.key.afterAllWithPrefix)
-    case .namespaces, .namespacePage:
-      try checkCommand("namespaces")
-      try checkDatabase(nil)
-    case .run, .clock, .changed, .messages, .position, .figures, .users, .backups, .by: break
-    }
-  }
-
-  private func check(
-    _ name: String, _ namespace: Bytes, _ key: Bytes, _ access: User.KeyAccess, _ meter: inout WorkMeter
-  ) throws(Denial) {
-    try checkCommand(name)
-    try checkDatabase(namespace)
-    try checkKey(key, access, &meter)
   }
 }
 

@@ -78,14 +78,13 @@ package final class Rights: Sendable {
   /// Whether the user may change users, which opens the way to every other right.
   package var isAdministrator: Bool { allows("acl|setuser") }
 
-  /// Whether the user may run GET. Each JSON read asks twice, so the name isn't looked up each time.
-  var allowsGet: Bool { Self.getCommand.map(commands.contains) ?? false }
-  private static let getCommand = CommandTable.commands(named: "get")?.first
+  /// Whether the user may run a command, or one subcommand.
+  func allows(_ info: CommandInfo) -> Bool { commands.contains(info) }
 
   package func allows(_ name: String) -> Bool {
     var text = name
     let info = text.withUTF8 { CommandTable.find(borrowed: BorrowedBytes(UnsafeRawBufferPointer($0))) }
-    if let info, info.subcommands.isEmpty { return commands.contains(info) }
+    if let info, info.subcommands.isEmpty { return allows(info) }
     return CommandTable.commands(named: name)?.allSatisfy(commands.contains) ?? false
   }
 
