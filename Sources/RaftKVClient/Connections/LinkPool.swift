@@ -59,11 +59,14 @@ final class LinkPool: @unchecked Sendable {
     }
   }
 
-  /// Turns to the next node, unless that has happened already. Many requests fail at once when a node does.
-  func leave(_ node: String) {
-    guard node == current else { return }
-    nodes.advance()
-    for link in links { closeIfUnused(link) }
+  func leave(_ node: String) { changeNode { $0.leave(node) } }
+
+  /// Lets `body` choose another node, and then closes the idle links to the former one.
+  func changeNode<Value>(_ body: (inout NodeChoice) -> Value) -> Value {
+    let former = current
+    let value = body(&nodes)
+    if current != former { for link in links { closeIfUnused(link) } }
+    return value
   }
 
   func closeIfUnused(_ link: StoreLink) {

@@ -7,6 +7,8 @@ import RaftTransport
 /// from here, and trying them first would delay every failover.
 package struct NodeChoice: Sendable {
   package private(set) var current: String
+  /// Whether the current node has answered the last request.
+  package var isProven = false
   /// The cluster that the learned nodes belong to.
   private(set) var cluster: String?
   private var given: [String] = []
@@ -27,8 +29,10 @@ package struct NodeChoice: Sendable {
 
   func isLearned(_ node: String) -> Bool { cluster != nil && !given.contains(node) }
 
-  /// Turns to the next node.
-  package mutating func advance() {
+  /// Turns to the next node, unless that has happened already. Many requests fail at once when a node does.
+  package mutating func leave(_ node: String) {
+    guard node == current else { return }
+    isProven = false
     failed.append(current)
     let order = (1...given.count).map { given[(lastGiven + $0) % given.count] } + learned
     let next = order.first { !failed.contains($0) }
@@ -37,7 +41,10 @@ package struct NodeChoice: Sendable {
     lastGiven = given.firstIndex(of: current) ?? lastGiven
   }
 
-  package mutating func noteSuccess() { if !failed.isEmpty { failed = [] } }
+  package mutating func noteSuccess() {
+    isProven = true
+    if !failed.isEmpty { failed = [] }
+  }
 
   /// Takes the members from the status of a node, unless that node is out of touch.
   mutating func learn(from status: StoreAnswer, of node: String) {

@@ -30,13 +30,12 @@ final class StoreCall: @unchecked Sendable {
   weak var link: StoreLink?
   /// Whether a copy is on its way, and its answer has not arrived.
   var isSent = false
-  var retries: RetryPolicy
-  var failures = 0
+  var failover: Failover
 
   init(_ request: StoreRequest, until deadline: Deadline) {
     self.request = request
     self.deadline = deadline
-    retries = RetryPolicy(isRepeatable: request.isRepeatable)
+    failover = Failover(isRepeatable: request.isRepeatable)
   }
 
   /// The request for the next attempt.
@@ -49,7 +48,7 @@ final class StoreCall: @unchecked Sendable {
   func report(_ result: Result<StoreAnswer, KeyValueError>) {
     let result = result.mapError { error in
       var error = error
-      error.mayHaveBeenApplied = request.mayChangeData && (isSent || retries.mayHaveRun(despite: error))
+      error.mayHaveBeenApplied = request.mayChangeData && (isSent || failover.mayHaveRun(despite: error))
       return error
     }
     handler.take()?(result)

@@ -155,7 +155,7 @@ final class StoreClient: @unchecked Sendable {
       }
       finish(call, result)
     case .failure(let error):
-      call.retries.note(error)
+      call.failover.note(error)
       // A login ends when its user changes, and only a new connection logs in again.
       if error.isRejection { link.fail(error) }
       handle(error, of: call)
@@ -171,26 +171,27 @@ final class StoreClient: @unchecked Sendable {
   private func handle(_ error: KeyValueError, of call: StoreCall) {
     guard !call.isFinished else { return }
     if error.code == .sessionExpired { return renumber(call, after: error) }
-    let decision = call.retries.decide(after: error, nodeCount: pool.nodes.count)
-    if decision == .outcomeUnknown {
+    let hasStopped = error.code == .stopping && backend.replica != nil
+    let last = hasStopped ? KeyValueError(.closed, "the store's node has stopped") : error
+    guard call.onlyNode == nil else { return finish(call, .failure(last)) }
+    switch pool.changeNode({ call.failover.step(after: error, at: call.node, among: &$0) }) {
+    case .retry(let round) where !hasStopped: retry(call, after: error, round: round)
+    case .retry, .fail: finish(call, .failure(last))
+    case .outcomeUnknown:
       let message = "the command has no reply from \(call.node): \(error.message)"
-      return finish(call, .failure(KeyValueError(.outcomeUnknown, message)))
+      finish(call, .failure(KeyValueError(.outcomeUnknown, message)))
     }
-    if error.code == .stopping, backend.replica != nil {
-      return finish(call, .failure(KeyValueError(.closed, "the store's node has stopped")))
-    }
-    guard call.onlyNode == nil, decision == .nextNode else { return finish(call, .failure(error)) }
+  }
+
+  private func retry(_ call: StoreCall, after error: KeyValueError, round: Int) {
     let reason = "\(call.node): \(error.message)"
     obstacle = reason
     outage.noteFailure(reason, at: loop.milliseconds)
-    pool.leave(call.node)
-    call.failures += 1
     // The first round through the nodes is immediate.
-    let rounds = call.failures / pool.nodes.count
-    let pause: UInt64 = rounds == 0 ? 0 : 5 << min(rounds, 5)
+    let pause: UInt64 = round == 0 ? 0 : 5 << min(round, 5)
     loop.schedule(after: loop.draw(in: (pause / 2)...pause)) { [self] in
       // The session may have stored the refusal, and would repeat it for this number after a new login.
-      guard error.code == .loginRequired, !call.retries.isInDoubt, let (session, number) = call.stamp.take()
+      guard error.code == .loginRequired, !call.failover.isInDoubt, let (session, number) = call.stamp.take()
       else {
         return attempt(call)
       }
@@ -271,7 +272,7 @@ final class StoreClient: @unchecked Sendable {
       old.finish(number)
       if session === old { session = nil }
     }
-    guard !call.retries.isInDoubt, call.request.needsSession else { return finish(call, .failure(error)) }
+    guard !call.failover.isInDoubt, call.request.needsSession else { return finish(call, .failure(error)) }
     unnumbered.prepend(call)
     numberWrites()
   }

@@ -15,9 +15,11 @@ struct NodeFinder {
 
   /// Connects to the first node that answers, or to its leader, and logs in.
   mutating func connect(count: Int) throws(NodeError) -> [RedisLink] {
-    var failover = try Failover(endpoints.map(\.description))
-    var retries = RetryPolicy(isRepeatable: true)
-    return try failover.run(&retries) { address throws(NodeError) in try connect(to: address, count: count) }
+    guard !endpoints.isEmpty else { throw .senseless("--ip names no node") }
+    var (nodes, failover) = (NodeChoice(endpoints.map(\.description)), Failover(isRepeatable: true))
+    return try NodeLink.withNode(among: &nodes, &failover) { address throws(NodeError) in
+      try connect(to: address, count: count)
+    }
   }
 
   private mutating func connect(to address: String, count: Int) throws(NodeError) -> [RedisLink] {

@@ -3,15 +3,12 @@ import RaftKVClient
 import RaftProcess
 import RaftSystem
 import RaftTransport
-import Synchronization
 
 /// Sends requests to nodes over their client protocol. Whatever answers at an address,
 /// each request is limited in time and bytes.
 package enum NodeLink {
   /// The maximum size of an answer, in bytes.
   static let answerBytesMax = 512 << 20
-  /// The choice among each list of nodes that the command uses. Otherwise, every request would wait for the same frozen node.
-  private static let failovers = Mutex<[[String]: Failover]>([:])
 
   /// Sends a request to one of several nodes. If only the leader can execute it, the leader receives it next.
   ///
@@ -19,16 +16,16 @@ package enum NodeLink {
   static func ask(
     _ request: NodeRequest, anyOf addresses: [String], seconds: Int, isRepeatable: Bool = true
   ) throws(NodeError) -> NodeReply {
-    var retries = RetryPolicy(isRepeatable: isRepeatable)
-    return try ask(request, anyOf: addresses, seconds: seconds, &retries)
+    var failover = Failover(isRepeatable: isRepeatable)
+    return try ask(request, anyOf: addresses, seconds: seconds, &failover)
   }
 
   static func ask(
-    _ request: NodeRequest, anyOf addresses: [String], seconds: Int, _ retries: inout RetryPolicy
+    _ request: NodeRequest, anyOf addresses: [String], seconds: Int, _ failover: inout Failover
   )
     throws(NodeError) -> NodeReply
   {
-    try withNode(of: addresses, &retries) { address throws(NodeError) in
+    try withNode(of: addresses, &failover) { address throws(NodeError) in
       try ask(request, at: address, seconds: seconds)
     }
   }
@@ -36,21 +33,12 @@ package enum NodeLink {
   /// Returns a node that answers, for work that must stay with one. If none does, that work gets the error of the first.
   static func chooseNode(of addresses: [String], seconds: Int) -> String {
     guard addresses.count > 1 else { return addresses.first ?? "" }
-    var retries = RetryPolicy(isRepeatable: true)
-    let chosen = try? withNode(of: addresses, &retries) { (address: String) throws(NodeError) -> String in
+    var failover = Failover(isRepeatable: true)
+    let chosen = try? withNode(of: addresses, &failover) { (address: String) throws(NodeError) -> String in
       _ = try askOnce(.ping, at: address, seconds: seconds)
       return address
     }
     return chosen ?? addresses[0]
-  }
-
-  private static func withNode<Value>(
-    of addresses: [String], _ retries: inout RetryPolicy, _ attempt: (String) throws(NodeError) -> Value
-  ) throws(NodeError) -> Value {
-    let fresh = try Failover(addresses)
-    var failover = failovers.withLock { $0[addresses] } ?? fresh
-    defer { failovers.withLock { [failover] in $0[addresses] = failover } }
-    return try failover.run(&retries, attempt)
   }
 
   private static func ask(_ request: NodeRequest, at address: String, seconds: Int) throws(NodeError)

@@ -15,12 +15,12 @@ struct SessionWrite {
     var request = request
     request.add("session", session)
     request.add("seq", 1)
-    var retries = RetryPolicy(isRepeatable: true)
-    do { return try NodeLink.ask(request, anyOf: addresses, seconds: seconds, &retries) } catch {
+    var failover = Failover(isRepeatable: true)
+    do { return try NodeLink.ask(request, anyOf: addresses, seconds: seconds, &failover) } catch {
       guard case .refused(var failure) = error, let cause = error.cause else {
-        throw retries.isInDoubt ? error.inDoubt : error
+        throw failover.isInDoubt ? error.inDoubt : error
       }
-      failure.outcome = retries.mayHaveRun(despite: cause) ? "unknown" : "not_executed"
+      failure.outcome = failover.mayHaveRun(despite: cause) ? "unknown" : "not_executed"
       throw .refused(failure)
     }
   }
