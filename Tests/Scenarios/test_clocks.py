@@ -39,6 +39,26 @@ def key(raftnode: Path, tmp_path: Path) -> Path:
     return tmp_path / "key"
 
 
+def test_a_correction_is_backed_up_without_the_default_user(raftnode: Path, tmp_path: Path) -> None:
+    calendar, place = Calendar(tmp_path, 7_200), tmp_path / "backups"
+    place.mkdir()
+    (tmp_path / "password").write_text("secret")
+    lines = ["user add root --role admin --password-file password", "user remove default"]
+    (tmp_path / "cluster.conf").write_text("\n".join([*lines, f"backup schedule {place.as_uri()} --every 1d"]))
+    arguments = ["--provision", str(tmp_path / "cluster.conf")]
+    with Cluster(raftnode, 1, environment=calendar.environment, arguments=arguments) as cluster:
+
+        def ask(*words: str) -> str:
+            options = ["--ip", cluster.nodes[0].address, "--user", "root"]
+            return run(raftnode, *words, *options, check=False, environment={"RAFTNODE_PASSWORD": "secret"})
+
+        eventually("there is a backup", lambda: list(place.glob("*/*.snapshot")))
+        calendar.set(0)
+        eventually("status advises a correction", lambda: "clock correct" in " ".join(ask("status").split()), 30)
+        ask("clock", "correct")
+        eventually("there is a second backup", lambda: len(list(place.glob("*/*.snapshot"))) == 2)
+
+
 @pytest.mark.parametrize("error", [7_200, -60 * DAY])
 def test_a_corrected_time_reaches_backups_and_exports(raftnode: Path, tmp_path: Path, error: int) -> None:
     calendar, place = Calendar(tmp_path, error), tmp_path / "backups"

@@ -47,10 +47,9 @@ extension RESPHandler {
   }
 
   private func startBackup(after former: BackupState, waits: Bool) {
-    // The client's permission is checked already. The log would demand an administrator, and without a mark ask `default`.
-    replica.propose(Login.keyHolder.marking(.backup(.now)), within: nil) { [self] result in
+    replica.changeBackups(.now, within: nil) { [self] result in
       if case .failure(let error) = result { return conclude(.failure(error)) }
-      guard case .success(.made) = result else { return conclude(Self.noDestination) }
+      guard replica.latestBackups?.schedule != nil else { return conclude(Self.noDestination) }
       clients.noteBackups(of: replica)
       waits ? awaitBackup(after: former) : conclude(.status("Background saving started"))
     }
