@@ -20,7 +20,7 @@ public enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible 
   public var description: String {
     switch self {
     case .notLeader(let address):
-      "only the leader can change the membership" + (address.map { "; it is at \($0)" } ?? "")
+      "only the leader can do this" + (address.map { "; it is at \($0)" } ?? "")
     case .refused(let error): error.description
     case .unknownMember: "no member has this address or id"
     case .notTransferred(let error): error.description

@@ -355,7 +355,7 @@ extension ClusterReport {
         .machineFailed, at: address,
         "\(address) does not answer: it stopped \(time), because \(words.reason).",
         advice:
-          "The program's state machine threw this error. Fix its cause, and start the node again with the same directory: "
+          "The cause is in the program's state machine. Fix it, and start the node again with the same directory: "
           + "it repeats that step. To reject a command, apply must return an outcome instead of throwing.")
     }
     return Problem(
