@@ -46,7 +46,8 @@ def test_a_correction_is_backed_up_without_the_default_user(raftnode: Path, tmp_
     lines = ["user add root --role admin --password-file password", "user remove default"]
     (tmp_path / "cluster.conf").write_text("\n".join([*lines, f"backup schedule {place.as_uri()} --every 1d"]))
     arguments = ["--provision", str(tmp_path / "cluster.conf")]
-    with Cluster(raftnode, 1, environment=calendar.environment, arguments=arguments) as cluster:
+    with Cluster(raftnode, 1, environment=calendar.environment, arguments=arguments, starts=False) as cluster:
+        cluster.nodes[0].start()
 
         def ask(*words: str) -> str:
             options = ["--ip", cluster.nodes[0].address, "--user", "root"]

@@ -49,7 +49,7 @@ extension RESPHandler {
   private func startBackup(after former: BackupState, waits: Bool) {
     replica.changeBackups(.now, within: nil) { [self] result in
       if case .failure(let error) = result { return conclude(.failure(error)) }
-      guard replica.latestBackups?.schedule != nil else { return conclude(Self.noDestination) }
+      if let backups = replica.latestBackups, backups.schedule == nil { return conclude(Self.noDestination) }
       clients.noteBackups(of: replica)
       waits ? awaitBackup(after: former) : conclude(.status("Background saving started"))
     }
