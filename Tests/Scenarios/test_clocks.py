@@ -43,7 +43,7 @@ def test_a_correction_is_backed_up_without_the_default_user(raftnode: Path, tmp_
     calendar, place = Calendar(tmp_path, 7_200), tmp_path / "backups"
     place.mkdir()
     (tmp_path / "password").write_text("secret")
-    lines = ["user add root --role admin --password-file password", "user remove default"]
+    lines = [f"user add root --role admin --password-file {tmp_path}/password", "user remove default"]
     (tmp_path / "cluster.conf").write_text("\n".join([*lines, f"backup schedule {place.as_uri()} --every 1d"]))
     arguments = ["--provision", str(tmp_path / "cluster.conf")]
     with Cluster(raftnode, 1, environment=calendar.environment, arguments=arguments, starts=False) as cluster:

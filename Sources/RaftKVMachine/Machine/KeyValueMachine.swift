@@ -21,7 +21,8 @@ public struct KeyValueMachine: StateMachine {
     }
     return min(16 + keyspace.meter.units / WorkMeter.lookupUnits, 10_000)
   }
-  private static var membersWithTick: Int { 1_000 }
+  /// A record that is a page takes longer than a single member, and every other client waits for the tick.
+  private var membersWithTick: Int { keyspace.rules.worksByPages ? 400 : 1_000 }
 
   /// The data.
   package internal(set) var keyspace: Keyspace
@@ -119,7 +120,7 @@ public struct KeyValueMachine: StateMachine {
     case .run(let calls, let watched): return perform(calls, watched: watched, with: nil)
     case .tick:
       keyspace.reclaimExpired(limit: Self.reclaimedWithTick)
-      keyspace.reclaimMembers(limit: Self.membersWithTick)
+      keyspace.reclaimMembers(limit: membersWithTick)
       LayoutConverter.advance(&keyspace)
       StaleExpiries.advance(&keyspace)
       if keyspace.namespaces.isMeasuring {
