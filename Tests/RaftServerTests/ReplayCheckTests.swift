@@ -77,9 +77,9 @@ struct ReplayCheckTests {
   func credit() {
     let check = start(build: 1)
     let burst = (1...10_100).count { apply(0, in: id($0), to: check, at: 50_000) }
-    let later = (0..<1_000).count { apply(0, in: id(20_000 + $0), to: check, at: 50_001 + $0 / 10) }
+    let later = (0..<1_500).count { apply(0, in: id(20_000 + $0), to: check, at: 50_001 + $0 / 10) }
     #expect(burst == ReplayCheck.creditMax && later == 100)
-    #expect(apply(0, in: id(30_000), to: check, at: 50_100, isKeyed: true))
+    #expect(apply(0, in: id(30_000), to: check, at: 50_150, isKeyed: true))
   }
 
   @Test("a build that has stopped leaves nothing that stops the old one")

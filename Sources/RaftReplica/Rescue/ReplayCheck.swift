@@ -11,6 +11,9 @@ package final class ReplayCheck: @unchecked Sendable {
   /// costs 1, and more for a long outcome. Encoding all their outcomes would slow a busy replica of a `Codable` machine.
   static let creditMax = 10_000
   private static let bytesPerCredit = 256
+  /// The interval at which credit is added. With a little in every millisecond, a busy replica would write to the journal after
+  /// nearly every entry.
+  private static let creditMilliseconds: UInt64 = 100
 
   /// The last entry of the log with a recorded outcome at the start. That entry is committed, because it was applied.
   let lastRecordedIndex: LogIndex
@@ -72,7 +75,7 @@ package final class ReplayCheck: @unchecked Sendable {
       }
       removeExpected()
     }
-    if time > creditTime {
+    if time > creditTime, time - creditTime >= Self.creditMilliseconds {
       credit = min(credit + Int(min(time - creditTime, 1 << 30)), Self.creditMax)
       creditTime = time
     }
