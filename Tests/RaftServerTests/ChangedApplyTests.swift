@@ -91,6 +91,30 @@ struct ChangedApplyTests {
     await leader.stop()
   }
 
+  @Test("joins with a snapshot after all have restarted, although one member is lost", .realTime)
+  func joiningAfterRestart() async throws {
+    let (folder, addresses) = (try TemporaryFolder(), try reservedAddresses(4))
+    defer { folder.remove() }
+    func start<Build>(_ build: Build.Type, _ nodes: [Int]) async throws -> [CodableReplica<Counter<Build>>] {
+      var replicas: [CodableReplica<Counter<Build>>] = []
+      for node in nodes {
+        replicas.append(
+          try await self.start(
+            build, in: "\(folder.path)/\(node)", at: addresses[node], peers: Array(addresses.prefix(3))))
+      }
+      for replica in replicas { try await replica.ready() }
+      return replicas
+    }
+    let old = try await start(Old.self, [0, 1, 2])
+    for _ in 0..<11 { try await old[0].propose(true) }
+    for replica in old { #expect(try await replica.read { $0.count } == 11) }
+    for replica in old { await replica.stop() }
+    let survivors = try await start(Changed.self, [0, 1])
+    let joiner = try await start(Changed.self, [3])
+    #expect(try await joiner[0].read { $0.count } == 11)
+    for replica in joiner + survivors { await replica.stop() }
+  }
+
   /// Runs a test in which each node is a function that proposes, and starts with the build that `builds` has for it.
   private func simulate(
     seed: UInt64, options: ReplicaOptions, builds: @escaping @Sendable (Int) -> any Release.Type,

@@ -106,7 +106,7 @@ struct DriverCore: Sendable {
     admission = AdmissionController(AdmissionLimits(options))
     reads = ReadBatches(boot: boot)
     links = LinkTable(options)
-    compactor = LogCompactor(options)
+    compactor = LogCompactor(options, hasResumed: applied.index > .zero)
     checks = StateChecks(id: id, options: options)
     lender = StateLender(chunkBytes: UInt64(options.raft.snapshotChunkBytes))
     pacing = SnapshotPacing(

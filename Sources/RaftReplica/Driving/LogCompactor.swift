@@ -18,8 +18,11 @@ struct LogCompactor: Sendable {
   private var storeBase: LogIndex?
   /// The last entry that is stored with the backups; nil if the log isn't stored there.
   var backedUp: LogIndex?
+  /// Whether the replica has started from a stored state.
+  private let hasResumed: Bool
 
-  init(_ options: ReplicaOptions) {
+  init(_ options: ReplicaOptions, hasResumed: Bool) {
+    self.hasResumed = hasResumed
     (retainedEntries, retainedBytesMax) = (options.retainedEntries, options.retainedBytesMax)
     (logEntriesMax, logBytesMax) = (options.logEntriesMax, options.logBytesMax)
   }
@@ -93,10 +96,11 @@ struct LogCompactor: Sendable {
 
   /// Compacts the first entry in memory, so that a joining node gets a snapshot instead of replaying the whole log. It waits
   /// until all members have that entry. Otherwise, one that starts a moment later would miss the first commands in `changes()`.
+  ///
+  /// After a restart, it doesn't wait. Otherwise, one lost member would let a new one replay the log under a changed `apply`.
   mutating func compactFirstEntry(_ node: inout RaftNode<Bytes>) {
-    guard backedUp != .zero, node.compactableIndex > .zero, node.compact(through: LogIndex(1)) > .zero else {
-      return
-    }
+    guard backedUp != .zero, hasResumed || node.compactableIndex > .zero, node.compact(through: LogIndex(1)) > .zero
+    else { return }
     storeBase = storeBase ?? .zero
   }
 
