@@ -112,6 +112,22 @@ def test_a_survivor_is_ready_beside_a_minority(raftnode: Path) -> None:
         eventually("it yields to a majority", lambda: not is_ready(survivor), 20)
 
 
+def test_a_first_node_that_has_lost_its_volume_yields(raftnode: Path) -> None:
+    with Cluster(raftnode, starts=False) as cluster:
+        first, *others = cluster.nodes
+        position = first.arguments.index("--peers")
+        del first.arguments[position : position + 2]
+        first.start()
+        first.await_ready()
+        for node in others:
+            node.start()
+        eventually("all vote", cluster.is_settled)
+        lose(first)
+        first.start()
+        await_problem(first, "second_cluster")
+        eventually("only the majority is ready", lambda: [*map(is_ready, cluster.nodes)] == [False, True, True], 20)
+
+
 def test_an_ignored_restore_is_reported_after_a_recovery(raftnode: Path, tmp_path: Path) -> None:
     with Cluster(raftnode, 1) as cluster:
         (node,) = cluster.nodes

@@ -30,8 +30,9 @@ struct Strangers: Sendable {
     return !isKnown
   }
 
-  func foreignCount(among addresses: [String], now: UInt64) -> Int {
-    foreign.count { now < $0.until && addresses.contains($0.address) }
+  /// Counts the nodes of other clusters at some addresses, or at any for nil.
+  func foreignCount(among addresses: [String]?, now: UInt64) -> Int {
+    foreign.count { now < $0.until && addresses?.contains($0.address) != false }
   }
 
   /// Records that a handshake with the node at an address has succeeded.

@@ -37,9 +37,11 @@ final class DuplicateDetector {
   /// Returns whether this node is the only member of its cluster, while most of its former voters run in another one. Clients of
   /// a shared load balancer must then stay with those. Otherwise, a recovery that ran again by mistake would split their writes.
   ///
-  /// A minority doesn't count: it has no leader, so the load balancer would be left without any node.
+  /// A minority doesn't count: it has no leader, so the load balancer would be left without any node. A node that was
+  /// started without peers knows no voters, and yields to any two nodes that expect a member at its address.
   func isOutnumbered(by voters: [String]) -> Bool {
-    strangers.foreignCount(among: voters, now: context.loop.milliseconds) > voters.count / 2
+    strangers.foreignCount(among: voters.count > 1 ? voters : nil, now: context.loop.milliseconds)
+      > max(voters.count / 2, 1)
       && context.running?.driver.configuration.members.count == 1
   }
 
