@@ -82,6 +82,16 @@ struct ReplayCheckTests {
     #expect(apply(0, in: id(30_000), to: check, at: 50_150, isKeyed: true))
   }
 
+  @Test("a build consists of the program's own libraries, and none of the system")
+  func libraries() {
+    let own = ["/usr/lib/shop/libShop.so", "/opt/shop/usr/lib/libShop.so.1", "/library/libShop.so"]
+    let others = [
+      "/usr/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2", "/usr/lib/libz.so.1",
+      "/usr/lib/x86_64-linux-gnu/ossl-modules/legacy.so", "/opt/swift/usr/lib/swift/linux/libswiftCore.so",
+    ]
+    #expect((own + others).filter(BuildIdentity.isOwnLibrary) == own)
+  }
+
   @Test("a build that has stopped leaves nothing that stops the old one")
   func noTrace() {
     let old = start(build: 1)

@@ -17,11 +17,18 @@ enum BuildIdentity {
         return nil
       }
       let path = String(line[start...])
-      let isOwn = path.contains(".so") && !path.hasPrefix("/lib") && !path.contains("/usr/lib")
-      return isOwn ? checksum(of: path) : nil
+      return isOwnLibrary(path) ? checksum(of: path) : nil
     }
     return "\(executable) \(libraries.sorted())"
   }()
+
+  /// Returns whether a mapped file is a library of the program. A package has those in a directory of its own, such as `/usr/lib/shop`.
+  static func isOwnLibrary(_ path: String) -> Bool {
+    let directory = path.split(separator: "/").dropLast().drop { $0 == "usr" }
+    let isOfSystem =
+      ["lib", "lib64"].contains(directory.first ?? "") && directory.dropFirst().first?.contains("-linux-") != false
+    return path.contains(".so") && !isOfSystem && !path.contains("/lib/swift/")
+  }
 
   /// Returns the checksum of a file; nil if it can't be read.
   static func checksum(of path: String) -> UInt32? {
