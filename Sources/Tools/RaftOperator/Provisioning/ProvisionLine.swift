@@ -55,7 +55,8 @@ struct ProvisionLine {
       let remark =
         "the word after # looks like the hash of a password, but that must have 64 hexadecimal digits, in a line with acl setuser; "
         + "if it is a comment, put a space after #"
-      guard !hasRules || digits < 48 else { throw UsageError(remark) }
+      // An unexpanded template or a digest of another kind would drop the rules that restrict the user.
+      guard !hasRules || digits < 32 && !isPlaceholder else { throw UsageError(remark) }
       warnings.append("the rest of the line is ignored: \(remark)")
       return true
     }
