@@ -23,7 +23,9 @@ package struct Failover: Sendable {
   package mutating func note(_ error: KeyValueError) { if error.mayHaveBeenApplied { isInDoubt = true } }
 
   /// Decides what follows a failed attempt, and turns to the next node for a retry.
-  package mutating func step(after error: KeyValueError, at node: String, among nodes: inout NodeChoice) -> Step {
+  package mutating func step(after error: KeyValueError, at node: String, among nodes: inout NodeChoice)
+    -> Step
+  {
     guard isRepeatable || !isInDoubt else { return .outcomeUnknown }
     if error.isRejection { rejections += 1 }
     guard error.isRejection ? rejections <= nodes.count : error.isTemporary else { return .fail }

@@ -99,7 +99,8 @@ struct LogCompactor: Sendable {
   ///
   /// After a restart, it doesn't wait. Otherwise, one lost member would let a new one replay the log under a changed `apply`.
   mutating func compactFirstEntry(_ node: inout RaftNode<Bytes>) {
-    guard backedUp != .zero, hasResumed || node.compactableIndex > .zero, node.compact(through: LogIndex(1)) > .zero
+    let ready = hasResumed ? node.appliedIndex : node.compactableIndex
+    guard backedUp != .zero, ready > .zero, node.compact(through: LogIndex(1)) > .zero
     else { return }
     storeBase = storeBase ?? .zero
   }

@@ -26,7 +26,8 @@ enum BuildIdentity {
   static func isOwnLibrary(_ path: String) -> Bool {
     let directory = path.split(separator: "/").dropLast().drop { $0 == "usr" }
     let isOfSystem =
-      ["lib", "lib64"].contains(directory.first ?? "") && directory.dropFirst().first?.contains("-linux-") != false
+      ["lib", "lib64"].contains(directory.first ?? "")
+      && directory.dropFirst().first?.contains("-linux-") != false
     return path.contains(".so") && !isOfSystem && !path.contains("/lib/swift/")
   }
 

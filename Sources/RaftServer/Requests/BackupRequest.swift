@@ -88,7 +88,9 @@ extension BackupRequest {
       if isStale { show(replica.appliedBackups) } else { replica.readBackups(then: show) }
     case .change(let change):
       replica.changeBackups(change, within: nil) { result in
-        if case .success = result, change == .now, let backups = replica.latestBackups, backups.schedule == nil {
+        if case .success = result, change == .now, let backups = replica.latestBackups,
+          backups.schedule == nil
+        {
           return refuse(.noSchedule)
         }
         answer(result.map { .done })
