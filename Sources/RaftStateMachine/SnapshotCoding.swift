@@ -7,11 +7,11 @@ public struct SnapshotWriter: Sendable {
   private static let pieceBytes = 1 << 20
 
   package private(set) var writer = ByteWriter()
-  private let outlet: SnapshotOutlet?
+  private let outlet: SnapshotSink?
   private var bytesGone = 0
 
   /// Creates a writer that writes to `outlet`, or to memory if that is nil.
-  package init(to outlet: SnapshotOutlet? = nil) { self.outlet = outlet }
+  package init(to outlet: SnapshotSink? = nil) { self.outlet = outlet }
 
   /// The number of bytes written so far.
   public var count: Int { bytesGone + writer.count }
@@ -58,7 +58,7 @@ public struct SnapshotWriter: Sendable {
 /// The destination of a snapshot. It stores errors instead of passing them to the state machine.
 ///
 /// It is `@unchecked Sendable` because only one thread uses it.
-package final class SnapshotOutlet: @unchecked Sendable {
+package final class SnapshotSink: @unchecked Sendable {
   private let draft: SnapshotDraft
   package private(set) var failure: StoreError?
 

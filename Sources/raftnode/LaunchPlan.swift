@@ -39,7 +39,7 @@ struct NodeSettings: Settings, Hashable {
   var showsKeysToAll = false
   var verification = Verification.on
   var checks = StateCheckOptions()
-  var firstSettings = FirstSettings()
+  var firstSettings = InitialSettings()
   /// The path of the file that declares users, settings and backups.
   var provision: String?
   var restoreSource: RestoreSource?
@@ -160,10 +160,10 @@ struct LaunchPlan: Hashable, Sendable {
       authority: options.authority, revoked: options.revoked)
     settings.admission = settings.security == nil || options.elastic ? .open : .ask
     settings.store = try Self.store(options)
-    if let volume = options.volume { settings.volume.path = try TypedText.path(volume) }
+    if let volume = options.volume { settings.volume.path = try ArgumentText.path(volume) }
     if settings.volume.path.isEmpty { throw UsageError("--volume is empty; it must name a directory") }
-    if options.plainPeers { try OptionNeed.key.check("--plain-peers", settings) }
-    if options.noSync { try OptionNeed.database.check("--no-sync", settings) }
+    if options.plainPeers { try OptionDependency.key.check("--plain-peers", settings) }
+    if options.noSync { try OptionDependency.database.check("--no-sync", settings) }
     (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
@@ -197,18 +197,18 @@ struct LaunchPlan: Hashable, Sendable {
     }
     guard let names = options.certificateNames else { return }
     guard options.key != nil else { throw UsageError("--certificate-names requires --key") }
-    do { settings.certificateNames += try TypedText.certificateNames(names) } catch {
+    do { settings.certificateNames += try ArgumentText.certificateNames(names) } catch {
       throw UsageError("--certificate-names: \(error)")
     }
   }
 
   /// Reads the options that say what the cluster contains.
   private mutating func readContents(_ options: Options) throws(UsageError) {
-    settings.provision = try options.provision.map(TypedText.path)
+    settings.provision = try options.provision.map(ArgumentText.path)
     settings.replica.backupName = options.backupName ?? options.clusterName
     settings.ignoredCluster = options.ignoreBackupsOf
     if let source = options.restoreFrom {
-      try OptionNeed.database.check("--restore-from", settings)
+      try OptionDependency.database.check("--restore-from", settings)
       settings.restoreSource = try RestoreSource(
         source, at: options.restoreAt, named: settings.replica.backupName)
       settings.replica.defersFounding = true
@@ -219,10 +219,10 @@ struct LaunchPlan: Hashable, Sendable {
 
   private mutating func automate(_ options: Options) throws(UsageError) {
     var automation = settings.replica.automation
-    if options.autoReplace { try OptionNeed.database.check("--auto-replace", settings) }
+    if options.autoReplace { try OptionDependency.database.check("--auto-replace", settings) }
     automation.replacesMembers = options.autoReplace
     if options.elastic {
-      try OptionNeed.database.check("--elastic", settings)
+      try OptionDependency.database.check("--elastic", settings)
       automation.permanentMembers = try NodeAddresses.endpoints(options.peers ?? "", of: "--peers").map(
         \.description)
       guard !automation.permanentMembers.isEmpty else {
@@ -231,7 +231,7 @@ struct LaunchPlan: Hashable, Sendable {
     }
     automation.otherPeers = try NodeAddresses.endpoints(options.otherPeers ?? "", of: "--other-peers").map(
       \.description)
-    if !automation.otherPeers.isEmpty { try OptionNeed.database.check("--other-peers", settings) }
+    if !automation.otherPeers.isEmpty { try OptionDependency.database.check("--other-peers", settings) }
     guard automation.otherPeers.count <= Configuration.memberLimit else {
       throw UsageError("--other-peers names more than \(Configuration.memberLimit) nodes")
     }
@@ -273,7 +273,7 @@ struct LaunchPlan: Hashable, Sendable {
 
   private static func store(_ options: Options) throws(UsageError) -> StoreKind {
     let flag = options.databaseFlag ? "-d" : options.database.map { _ in "--database" }
-    switch (options.store.map(TypedText.word), flag) {
+    switch (options.store.map(ArgumentText.word), flag) {
     case (nil, _) where options.database?.isEmpty == false:
       throw UsageError(
         "--database takes a name ('\(options.database ?? "")') only with --store database")

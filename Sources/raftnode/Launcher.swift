@@ -27,7 +27,7 @@ struct Launcher {
     // This comes first, so that a signal during startup can't kill a half-started process.
     let signals = ProcessSignals.observe()
     guard let source = settings.restoreSource else { return await runReplica(until: signals.first) }
-    let restore = FirstRestore(from: source, in: staging, at: plan.address, logger)
+    let restore = BootstrapRestore(from: source, in: staging, at: plan.address, logger)
     let status = await runReplica(until: signals.first, restore: restore)
     switch await restore.finish() {
     case .unused: return status
@@ -41,7 +41,8 @@ struct Launcher {
     }
   }
 
-  private func runReplica(until signals: AsyncStream<Int32>, restore: FirstRestore? = nil) async -> ExitStatus
+  private func runReplica(until signals: AsyncStream<Int32>, restore: BootstrapRestore? = nil) async
+    -> ExitStatus
   {
     do {
       if let refusal { throw UsageError(refusal) }
@@ -62,7 +63,7 @@ struct Launcher {
         Task { if let restore { await restore.follow(replica, bootstrap) } },
         Task { await bootstrap.follow(replica) },
         Task { await RestoreRecord(settings, logger).follow(replica) },
-        Task { if isRestored { await FirstRestore.admit(plan.peers, to: replica, staging) } },
+        Task { if isRestored { await BootstrapRestore.admit(plan.peers, to: replica, staging) } },
         Task { if let provision { await Provisioner(provision, replica, port, logger).follow() } },
         Task { if provision == nil { await Provisioner.withdrawCopy(from: replica) } },
       ]
@@ -79,7 +80,9 @@ struct Launcher {
       warnOfFewFiles()
       if security == nil { DispatchQueue.global().async { warnOfStrangers() } }
       let seeding = Task { await settings.firstSettings.follow(replica, logger) }
-      let looks = replica.loop.run { [MemoryReturn.follow(replica), StatusNotes.follow(replica, logger)] }
+      let looks = replica.loop.run {
+        [FreedMemoryPolicy.follow(replica), ConditionLogger.follow(replica, logger)]
+      }
       defer { withExtendedLifetime(looks) { seeding.cancel() } }
       return await ReplicaService(
         replica, leavesOnStop: settings.leavesOnStop, security: security, logger
@@ -117,7 +120,7 @@ struct Launcher {
   }
 
   private func warnOfFewFiles() {
-    let files = FileShares.claim()
+    let files = OpenFileQuotas.claim()
     guard files.limit < 1_024 else { return }
     logger.warning(
       """
@@ -145,7 +148,7 @@ struct Launcher {
     var options = settings.replica
     options.sharedOptions = settings.sharedOptions
     if bootstrap.mayWait { options.defersFounding = true }
-    if isRestored { options.readinessHolds.append(FirstRestore.hold) }
+    if isRestored { options.readinessHolds.append(BootstrapRestore.hold) }
     if settings.provision != nil { options.readinessHolds.append(Provisioner.hold) }
     return try await Replica.start(
       KeyValueMachine(), at: plan.address.description, listeningAt: plan.listen.description,

@@ -351,7 +351,7 @@ struct Options: ParsableArguments {
   var checkConfig = false
 }
 
-extension OptionNeed<NodeSettings> {
+extension OptionDependency<NodeSettings> {
   static let key = Self("--key or --certificate") { $0.security != nil }
   static let database = Self("--store database") { $0.store == .durable }
   static let removal = Self("--remove-dead-after") { $0.replica.removeAbsentMilliseconds != nil }

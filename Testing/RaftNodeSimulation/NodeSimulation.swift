@@ -7,7 +7,7 @@ package struct NodeSimulation {
   private let plan: NodePlan
   private let timeline = Timeline()
   private let hosts: SimulatedHosts
-  private let stage: ClientStage
+  private let stage: ClientRunContext
   private let admin: SimulatedClient
   private let guest: SimulatedClient
   private let workers: [SimulatedClient]
@@ -35,7 +35,7 @@ package struct NodeSimulation {
     var random = RandomSource(seed: RandomSource.mix(plan.seed))
     self.plan = plan
     hosts = SimulatedHosts(plan, on: timeline, random: random.split())
-    let stage = ClientStage(plan, hosts: hosts)
+    let stage = ClientRunContext(plan, hosts: hosts)
     self.stage = stage
     func client(_ number: Int, isJSON: Bool, user: String?) -> SimulatedClient {
       SimulatedClient(number, isJSON: isJSON, user: user, on: stage, random: random.split())

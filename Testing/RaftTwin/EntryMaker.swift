@@ -175,7 +175,7 @@ struct EntryMaker {
 
   /// Returns a pipeline or a transaction.
   private mutating func run(for machine: KeyValueMachine) -> KeyValueCommand {
-    var (calls, watched, marks) = (calls(), [WatchedKey](), RunMarks())
+    var (calls, watched, marks) = (calls(), [WatchedKey](), RunFlags())
     if random.isOne(in: 10) {
       let key = WatchedKey(
         namespace: Self.namespaces[0], key: CommandMaker.key(&random), version: WatchedKey.absence)

@@ -26,7 +26,7 @@ package enum GuidedInput {
     if random.isOne(in: isLarge ? 2 : 8) { prepared.level = FeatureLevel.highest }
     let isLimited = prepared.level >= 2 && random.isOne(in: 2)
     if isLimited { prepared.apply(UserMaker.entry(UserMaker.user(&random))) }
-    var marks = RunMarks()
+    var marks = RunFlags()
     if prepared.level >= FeatureLevel.ofReservedCalls {
       prepared.apply(.set([SettingChange(.workLimit, to: 2)]))
       marks = random.one(of: [], [], [], [], .transaction, .transaction, .whileFull)

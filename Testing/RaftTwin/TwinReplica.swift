@@ -71,11 +71,11 @@ struct TwinReplica {
 
   private mutating func resume(after context: ApplyContext) {
     machine.resume(after: context.revision)
-    KeyValueShortcuts().resume(&machine, at: context.level)
+    KeyValueFastPaths().resume(&machine, at: context.level)
   }
 
   /// Fetches the records of a request. In turn, they reach the cache at once, after the next flush, or never.
-  mutating func fetch(_ records: [WantedRecord]) {
+  mutating func fetch(_ records: [PrefetchRequest]) {
     guard let state = stored?.state, let cache = state.cache else { return }
     for record in cache.missing(records, above: state).prefix(8) {
       let fetched = cache.fetch(record)

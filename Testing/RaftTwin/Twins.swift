@@ -38,7 +38,7 @@ struct Twins {
     let (previous, next) = (context, context.next(level: level, after: milliseconds))
     context = next
     var outcome = KeyValueOutcome.done
-    warm.fetch(RecordForecast(decoded).records)
+    warm.fetch(RecordPrefetchPlan(decoded).records)
     watch { outcome = warm.machine.apply(decoded, at: next) }
     try checkSignals(in: outcome)
     if case .replies(let replies) = outcome { try ReplyCheck.check(replies) }
@@ -57,7 +57,7 @@ struct Twins {
   mutating func read(_ query: KeyValueQuery, by login: Login?) throws(FuzzFailure) -> KeyValueAnswer {
     var answer = KeyValueAnswer.notText
     let sent = login.map { KeyValueQuery.by($0, query) } ?? query
-    warm.fetch(RecordForecast(sent).records)
+    warm.fetch(RecordPrefetchPlan(sent).records)
     watch { answer = warm.machine.read(sent) }
     // This one runs on the machine itself. If it left a trace, the replicas would differ after the next entry.
     watch { _ = warm.machine.readBriefly(sent) }

@@ -13,7 +13,7 @@ struct Conditions: ParsableCommand {
   var blindTo: [String] = []
 
   func run() throws {
-    var (mishaps, followed) = ([Mishap](), [String]())
+    var (mishaps, followed) = ([OperationalFault](), [String]())
     let command = "conditions" + blindTo.map { " --blind-to \($0)" }.joined()
     let result = series.run(command) { seed, log in
       var plan = ConditionPlan(seed: seed)
@@ -23,7 +23,7 @@ struct Conditions: ParsableCommand {
       followed += report.followed
       return report.violations.first.map { "\($0)\n  \(plan)" }
     }
-    for mishap in Mishap.allCases { print("\(mishap.rawValue): \(mishaps.count { $0 == mishap })") }
+    for mishap in OperationalFault.allCases { print("\(mishap.rawValue): \(mishaps.count { $0 == mishap })") }
     for code in Set(followed).sorted() { print("advice for \(code): \(followed.count { $0 == code })") }
     print(result.summary)
     if result.hasFailed { throw ExitCode(1) }

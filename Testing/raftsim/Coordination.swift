@@ -38,7 +38,7 @@ struct Coordination: AsyncParsableCommand {
     let count = seeds.seeds.count
     let milliseconds = Int((ContinuousClock.now - begin) / .milliseconds(1)) / count
     print(
-      "\(workload.rawValue): \(Prose.count(count, "seed")), \(failureCount) broke a rule, \(milliseconds) ms each"
+      "\(workload.rawValue): \(TextFormatting.count(count, "seed")), \(failureCount) broke a rule, \(milliseconds) ms each"
     )
     return failureCount
   }

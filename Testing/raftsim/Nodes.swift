@@ -21,7 +21,7 @@ struct Nodes: ParsableCommand {
     }
     for feature in NodeFeature.allCases {
       let counts = reports.compactMap { $0.counts[feature] }
-      print("\(feature.rawValue): \(counts.reduce(0, +)) in \(Prose.count(counts.count, "seed"))")
+      print("\(feature.rawValue): \(counts.reduce(0, +)) in \(TextFormatting.count(counts.count, "seed"))")
     }
     print("\(result.summary), trace hash \(hash.value)")
     if result.hasFailed { throw ExitCode(1) }

@@ -17,10 +17,10 @@ struct Pipelines: ParsableCommand {
     let reports = PipelineSimulation.run(PipelineKind.allCases, seed: seed, log: trace ? { print($0) } : nil)
     for report in reports {
       let (place, roundTrips) = (
-        report.isAtLeader ? "leader" : "follower", Prose.count(report.roundTrips, "round trip")
+        report.isAtLeader ? "leader" : "follower", TextFormatting.count(report.roundTrips, "round trip")
       )
       print(
-        "\(report.kind.rawValue), at the \(place): \(roundTrips), \(Prose.count(report.entries, "entry", "entries"))"
+        "\(report.kind.rawValue), at the \(place): \(roundTrips), \(TextFormatting.count(report.entries, "entry", "entries"))"
       )
       for violation in report.violations.prefix(3) { print("  broken: \(violation)") }
     }

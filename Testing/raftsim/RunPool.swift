@@ -13,9 +13,10 @@ struct PoolResult {
   var rate: Int { seconds > 0 ? Int(Double(ticks) / 100 / seconds) : 0 }
 
   var summary: String {
-    let verdict = failed.isEmpty ? "no rule was broken" : "\(Prose.count(failed.count, "seed")) broke a rule"
+    let verdict =
+      failed.isEmpty ? "no rule was broken" : "\(TextFormatting.count(failed.count, "seed")) broke a rule"
     return
-      "\(Prose.count(seeds, "seed")), \(verdict): \(ticks / 100) simulated seconds, \(acknowledged) operations acknowledged, \(rate) simulated seconds in a second"
+      "\(TextFormatting.count(seeds, "seed")), \(verdict): \(ticks / 100) simulated seconds, \(acknowledged) operations acknowledged, \(rate) simulated seconds in a second"
   }
 
   mutating func add(_ report: SimulationReport) {

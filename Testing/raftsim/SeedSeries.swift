@@ -40,6 +40,9 @@ struct SeedSeries: ParsableArguments {
     }
     meter.end()
     let milliseconds = Int((ContinuousClock.now - begin) / .milliseconds(1)) / count
-    return ("\(Prose.count(count, "seed")), \(failures) broke a rule, \(milliseconds) ms each", failures > 0)
+    return (
+      "\(TextFormatting.count(count, "seed")), \(failures) broke a rule, \(milliseconds) ms each",
+      failures > 0
+    )
   }
 }

@@ -61,7 +61,7 @@ extension EndToEnd {
     @Test("scrapes three nodes; a lagging member and a missing leader trigger alerts")
     func alerts() async throws {
       try await withCluster(of: 3) { cluster in
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         let leader = try cluster.awaitLeader().node
         let prometheus = try Prometheus(of: cluster.nodes, in: folder.path)
@@ -79,7 +79,7 @@ extension EndToEnd {
     @Test("an outdated backup triggers an alert until a new one succeeds")
     func oldBackup() async throws {
       try await withCluster(of: 3) { cluster in
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         let ip = ["--ip", cluster.nodes[0].address]
         let schedule = ["backup", "schedule", "file://\(folder.path)", "--every", "1m"]
@@ -102,7 +102,7 @@ extension EndToEnd {
     @Test("promtool accepts the metrics and the alerts")
     func tools() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         let leader = try cluster.awaitLeader().node
         try leader.insist(on: #"{"type":"put","key":"a","value":1}"#)

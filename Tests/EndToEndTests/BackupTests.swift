@@ -10,7 +10,7 @@ extension EndToEnd {
     static func restore(_ source: String, keys: [String], environment: [String: String] = [:]) throws
       -> [String?]
     {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let port = try Port()
       let volume = "\(folder.path)/restored"
@@ -132,10 +132,10 @@ extension EndToEnd {
   }
 
   @Suite("Backups to a folder")
-  struct FolderBackupTests {
+  struct DirectoryBackupTests {
     @Test("are files that can start a new cluster")
     func folder() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       try await withCluster(of: 3) { cluster in
         let ip = ["--ip", cluster.nodes[1].address]

@@ -44,7 +44,7 @@ extension EndToEnd {
 
     @Test("connects over TLS and logs in, over both protocols", .tags(.heavy), arguments: ["resp", "json"])
     func security(_ wireProtocol: String) async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let (key, authority) = (folder.path + "/cluster.key", folder.path + "/ca.pem")
       let clusterKey = try ClusterKey()

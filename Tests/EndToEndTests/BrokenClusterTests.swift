@@ -104,7 +104,7 @@ extension EndToEnd {
       "one disk is almost full: the report warns before a write fails",
       .enabled(if: SmallDisk.isPermitted, "small file systems cannot be mounted here"))
     func almostFullDisk() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let disk = try SmallDisk(at: "\(folder.path)/small")
       let node = try NodeProcess(
@@ -166,7 +166,7 @@ extension EndToEnd {
       "one disk is full: the node exits with status 74, and the others report the cause",
       .enabled(if: SmallDisk.isPermitted, "small file systems cannot be mounted here"))
     func fullDisk() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let disk = try SmallDisk(at: "\(folder.path)/small")
       let ports = try (0..<3).map { _ in try Port() }
@@ -238,7 +238,7 @@ extension EndToEnd {
     @Test("one belongs to another cluster, and one still waits for its peers", .tags(.heavy))
     func strangers() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         let place = cluster.nodes[2]
         try place.end(by: SIGKILL)
@@ -296,7 +296,7 @@ extension EndToEnd {
     @Test("a durable member that lost its disk is replaced at its address, through any node")
     func replaceAtSameAddress() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         try cluster.nodes[0].insist(on: Request.put("k", "1"))
         let lost = cluster.nodes[1]
@@ -350,7 +350,7 @@ extension EndToEnd {
     )
     func replaceElsewhere() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         let lost = cluster.nodes[2]
         try lost.end(by: SIGKILL)
@@ -395,7 +395,7 @@ extension EndToEnd {
         try eventually("it says how to start it") {
           waiting.errors.contains("raftnode --ip \(port.address) --peers \(asked.address)") ? () : nil
         }
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         let new = try NodeProcess(
           at: port, peers: [asked.address],
@@ -422,7 +422,7 @@ final class SmallDisk: Sendable {
 
   /// Whether this process may mount a file system.
   static let isPermitted: Bool = {
-    guard let folder = try? TemporaryFolder() else { return false }
+    guard let folder = try? TemporaryDirectory() else { return false }
     defer { folder.remove() }
     guard let disk = try? SmallDisk(at: "\(folder.path)/try") else { return false }
     disk.unmount()

@@ -10,9 +10,9 @@ extension EndToEnd {
   struct CertificateTests {
     /// A certificate authority, with the certificates that it has issued and revoked.
     private final class Authority {
-      private let folder: TemporaryFolder
+      private let folder: TemporaryDirectory
 
-      init() throws { folder = try TemporaryFolder() }
+      init() throws { folder = try TemporaryDirectory() }
 
       deinit { folder.remove() }
 

@@ -164,7 +164,7 @@ extension EndToEnd {
 
     @Test("a replica keeps everything in an embedder's own store, which passes the conformance suites")
     func bringYourOwnStore() throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       for count in 1...2 {
         let words = [try BuiltProduct.path("RaftBringYourOwnStore"), folder.path, "\(try Port().number)"]

@@ -39,7 +39,7 @@ extension EndToEnd {
 
     @Test("the manual page and the completions are installed where systems look for them", .tags(.heavy))
     func installation() throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .deletingLastPathComponent()
@@ -107,7 +107,7 @@ extension EndToEnd {
 
     @Test("other users cannot read anything that a node stores, even in a readable folder")
     func permissions() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let everybody: [FileAttributeKey: Any] = [.posixPermissions: 0o755]
       try FileManager.default.setAttributes(everybody, ofItemAtPath: folder.path)

@@ -47,7 +47,7 @@ extension EndToEnd {
       // The service is busy at first. Each request to the bucket takes a second, and credentials expire after
       // two.
       let store = try ObjectStore(.moto, faults: ["503:\(service.request)", "slow:/default"])
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let token = "\(folder.path)/token"
       try "secret\n".write(toFile: token, atomically: true, encoding: .utf8)

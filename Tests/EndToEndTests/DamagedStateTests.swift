@@ -60,7 +60,7 @@ extension EndToEnd {
       "with a bit flipped in the first block of each file, check, snapshot save and a scan fail or miss nothing"
     )
     func firstBlocks() async throws {
-      let scratch = try TemporaryFolder()
+      let scratch = try TemporaryDirectory()
       defer { scratch.remove() }
       try await withNode(store: .database) { node in
         let (volume, original) = (try #require(node.volume), scratch.path + "/original")

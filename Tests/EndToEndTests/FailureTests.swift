@@ -141,7 +141,7 @@ extension EndToEnd {
   }
 
   @Suite("Nodes that start for the first time")
-  struct FoundingTests {
+  struct BootstrapTests {
     @Test("wait for every listed node, name the missing ones, and acknowledge nothing until then")
     func foundingWaitsForAll() async throws {
       let ports = try (0..<3).map { _ in try Port() }

@@ -159,7 +159,7 @@ extension EndToEnd {
       "need a user and encryption if the cluster has a key",
       .enabled(if: Interpreter.isInstalled("curl"), "there is no curl"))
     func key() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let key = try ClusterKey()
       try Data(try key.text).write(to: URL(filePath: folder.path + "/cluster.key"))

@@ -12,7 +12,7 @@ extension EndToEnd {
       _ part: HangingDisk.Part, _ options: [String] = [],
       _ body: ([NodeProcess], [HangingDisk]) async throws -> Void
     ) async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let ports = try (0..<3).map { _ in try Port() }
       let volumes = (0..<3).map { "\(folder.path)/node-\($0)" }

@@ -16,7 +16,7 @@ extension EndToEnd {
     private func withFilled(
       _ store: StoreChoice, _ options: [String] = [], _ body: (NodeProcess, String) async throws -> Void
     ) async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       try await withCluster(of: 1, options, store: store) { cluster in
         try fill(cluster.nodes[0])
@@ -197,7 +197,7 @@ extension EndToEnd {
     @Test(
       "continue after a crash in the middle of the log, even under a leader unknown to them")
     func unknownLeader() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       func options(_ name: String) -> [String] {
         StoreChoice.database.options(volume: "\(folder.path)/\(name)")

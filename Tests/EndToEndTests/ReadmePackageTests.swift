@@ -66,7 +66,7 @@ extension EndToEnd {
     @Test("builds beside a clone, and continues counting after a restart")
     func program() throws {
       let package = try Package("default", try block(with: "import PackageDescription"))
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let executable = try package.build(try block(with: "StateMachine"))
       for count in 1...2 {

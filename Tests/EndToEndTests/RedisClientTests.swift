@@ -60,7 +60,7 @@ extension EndToEnd {
       "redis-py works over TLS with a cluster that has a key, with a user and password",
       .enabled("there is redis-py") { pythonWithRedis != nil })
     func encryptedPython() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let (key, authority) = (folder.path + "/cluster.key", folder.path + "/ca.pem")
       let program = try BuiltProduct.path("raftnode")

@@ -11,11 +11,11 @@ extension EndToEnd {
   struct SecurityTests {
     /// A folder with key and certificate files.
     private final class Files {
-      let folder: TemporaryFolder
+      let folder: TemporaryDirectory
       let key: ClusterKey
 
       init() throws {
-        folder = try TemporaryFolder()
+        folder = try TemporaryDirectory()
         key = try ClusterKey()
         try write(try key.text, to: "cluster.key")
         try write(try key.authorities, to: "ca.pem")
@@ -189,7 +189,7 @@ extension EndToEnd {
     func admission(hasKey: Bool) async throws {
       let files = try Files()
       let options = hasKey ? options(files) : ["--admission", "ask"]
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       try await withCluster(of: 1, options) { cluster in
         let first = cluster.nodes[0]

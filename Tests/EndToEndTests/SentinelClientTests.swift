@@ -40,7 +40,7 @@ extension EndToEnd {
       "redis-py carries on with TLS, a user and another name", .enabled("there is redis-py") { python != nil }
     )
     func protected() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let (key, authority) = (folder.path + "/cluster.key", folder.path + "/ca.pem")
       let program = try BuiltProduct.path("raftnode")

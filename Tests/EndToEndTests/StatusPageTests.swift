@@ -12,7 +12,7 @@ extension EndToEnd {
   struct StatusPageTests {
     /// The HTML document at an address, after it has refreshed a few times.
     private func browse(_ address: String, _ options: [String] = []) throws -> String {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let browser = try ChildProcess(
         "chromium",
@@ -41,7 +41,7 @@ extension EndToEnd {
       "opens over HTTPS with a user's name and password if the cluster has a key",
       .enabled(if: Interpreter.isInstalled("openssl"), "there is no openssl"))
     func encrypted() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let file = folder.path + "/cluster.key"
       try Data(try ClusterKey().text).write(to: URL(filePath: file))

@@ -58,7 +58,7 @@ extension EndToEnd {
 
     @Test("connects with the cluster's key, an authority or a certificate, and has the rights of its user")
     func security() async throws {
-      let (folder, key, port) = (try TemporaryFolder(), try ClusterKey(), try Port())
+      let (folder, key, port) = (try TemporaryDirectory(), try ClusterKey(), try Port())
       defer { folder.remove() }
       try Data(try key.text).write(to: URL(filePath: "\(folder.path)/key"))
       let node = try NodeProcess(at: port, options: ["--key", "\(folder.path)/key"])

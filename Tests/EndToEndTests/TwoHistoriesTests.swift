@@ -12,7 +12,7 @@ extension EndToEnd {
 
     /// Saves a node's data without a majority, and returns the value of `k` in a cluster that is restored from it.
     private func rescue(_ node: NodeProcess) throws -> String? {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let (file, volume, port) = ("\(folder.path)/saved", "\(folder.path)/restored", try Port())
       let refused = try run("snapshot", "save", file, "--ip", node.address)

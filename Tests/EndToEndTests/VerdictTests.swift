@@ -13,7 +13,7 @@ extension EndToEnd {
 
     @Test("a follower knows which nodes can stop, and that backups fail")
     func follower() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node

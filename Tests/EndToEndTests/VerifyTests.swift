@@ -116,7 +116,7 @@ extension EndToEnd {
 
     @Test("an outvoted node lets in only its operator and makes no backup, and old backups stay")
     func usersAndBackups() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       try await withCluster(of: 3, store: .database) { cluster in
         let leader = try cluster.awaitLeader().node
@@ -160,7 +160,7 @@ extension EndToEnd {
 
     @Test("both stores agree, also after expiry, reclaiming and restarts; a missed check doesn't pass")
     func bothStores() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let ports = try (0..<3).map { _ in try Port() }
       let nodes = try ports.enumerated().map { number, port in

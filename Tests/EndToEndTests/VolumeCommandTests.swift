@@ -142,7 +142,7 @@ extension EndToEnd {
       .tags(.heavy),
       arguments: StoreChoice.allCases)
     func snapshot(_ store: StoreChoice) async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let file = "\(folder.path)/copy"
       let large = String(repeating: "0123456789abcdef", count: 12_000)
@@ -168,7 +168,7 @@ extension EndToEnd {
       try refuseDamaged(file, in: folder)
     }
 
-    private func restore(_ file: String, in folder: TemporaryFolder, _ large: String) async throws {
+    private func restore(_ file: String, in folder: TemporaryDirectory, _ large: String) async throws {
       let (first, second) = (try Port(), try Port())
       let arguments = ["snapshot", "restore", file, "--volume", "\(folder.path)/a", "--ip", first.address]
       let restored = try Self.run(arguments)
@@ -195,7 +195,7 @@ extension EndToEnd {
       try newcomer.end(by: SIGKILL)
     }
 
-    private func refuseDamaged(_ file: String, in folder: TemporaryFolder) throws {
+    private func refuseDamaged(_ file: String, in folder: TemporaryDirectory) throws {
       var bytes = try Data(contentsOf: URL(filePath: file))
       bytes[bytes.count / 2] ^= 4
       try bytes.write(to: URL(filePath: file))

@@ -96,7 +96,7 @@ struct AnswerTests {
 struct PartTests {
   @Test("all parts but the last have the same length, and together they form the stream")
   func cutting() throws {
-    var cutter = PartCutter(length: 100, partBytesMin: 16)
+    var cutter = MultipartSplitter(length: 100, partBytesMin: 16)
     let stream = Bytes(0..<100)
     var parts: [Bytes] = []
     for start in stride(from: 0, to: 100, by: 10) {
@@ -110,8 +110,8 @@ struct PartTests {
 
   @Test("a backup has at most 10,000 parts, however long it is")
   func count() {
-    #expect(PartCutter(length: 1 << 30).partBytes == 16 << 20)
+    #expect(MultipartSplitter(length: 1 << 30).partBytes == 16 << 20)
     let length: UInt64 = 4 << 40
-    #expect(length / UInt64(PartCutter(length: length).partBytes) < 10_000)
+    #expect(length / UInt64(MultipartSplitter(length: length).partBytes) < 10_000)
   }
 }

@@ -58,7 +58,7 @@ private final class Bucket: BackupStore {
     let entries = range.map {
       Entry<Bytes>(id: EntryID(term: Term(1), index: LogIndex($0)), content: .payload([1]), bytes: 1)
     }
-    try LogPiece.put(entries, of: Self.cluster, in: self)
+    try ArchiveSegment.put(entries, of: Self.cluster, in: self)
   }
 
   /// Makes backups under a schedule of three, one every 100 seconds. Returns those that remain.
@@ -114,7 +114,7 @@ struct DestinationTests {
   @Test("the mark of version 0.5 goes once nobody needs it, and then hides no loss")
   func oldMark() throws {
     try bucket.log(101...410)
-    bucket.objects["c1/end.log"] = Bytes(LogPiece(folder: "", first: 101, last: 410).description.utf8)
+    bucket.objects["c1/end.log"] = Bytes(ArchiveSegment(folder: "", first: 101, last: 410).description.utf8)
     try bucket.log(411...520)
     #expect(try bucket.rotate([100, 200, 300, 400]).count == 3 && bucket.objects["c1/end.log"] != nil)
     try bucket.log(521...530)
@@ -122,9 +122,9 @@ struct DestinationTests {
     promise.isForOldReaders = false
     try BackupRotation(in: bucket, after: bucket.backUp(500)).surplus(under: promise).names.forEach(
       bucket.delete)
-    #expect(try StoredLog(in: bucket).entries(after: 530, of: Bucket.cluster).isEmpty)
+    #expect(try LogArchive(in: bucket).entries(after: 530, of: Bucket.cluster).isEmpty)
     for name in bucket.names(below: "") where name.contains("530.") { bucket.delete(name) }
-    #expect(throws: BackupError.self) { try StoredLog(in: bucket).entries(after: 520, of: Bucket.cluster) }
+    #expect(throws: BackupError.self) { try LogArchive(in: bucket).entries(after: 520, of: Bucket.cluster) }
   }
 
   @Test("each object is written once, even if an attempt is repeated", arguments: [false, true])
@@ -133,7 +133,7 @@ struct DestinationTests {
     for _ in 0..<2 { try bucket.backUp(10) }
     for range in [11...20, 11...20, 21...30] as [ClosedRange<UInt64>] { try bucket.log(range) }
     #expect(bucket.writes == 5 && bucket.objects.count == 4)
-    #expect(try StoredLog(in: bucket).entries(after: 30, of: Bucket.cluster).isEmpty)
+    #expect(try LogArchive(in: bucket).entries(after: 30, of: Bucket.cluster).isEmpty)
   }
 
   @Test(
@@ -144,9 +144,9 @@ struct DestinationTests {
     let (whole, pieces) = (
       bucket.objects, LogListing(bucket.names(below: ""), in: "c1/").pieces.map(\.description)
     )
-    var claim = ChainSurvey.Claim(backup: last)
+    var claim = RestorabilityScan.Claim(backup: last)
     (claim.stored, claim.from) = (30, 10)
-    let survey = ChainSurvey(of: Bucket.cluster)
+    let survey = RestorabilityScan(of: Bucket.cluster)
     let cases: [(String, UInt64)] = [
       (first, 20), (last, isDamaged ? 0 : 10), (pieces[0], 20), (pieces[1], 0), (pieces[2], 0),
     ]
@@ -164,17 +164,17 @@ struct DestinationTests {
 
   @Test("a check reads few objects, and reaches all of them in turn")
   func bounded() throws {
-    var claim = ChainSurvey.Claim(backup: try bucket.backUp(10).description)
+    var claim = RestorabilityScan.Claim(backup: try bucket.backUp(10).description)
     for index in 11...110 as ClosedRange<UInt64> { try bucket.log(index...index) }
     (claim.stored, claim.checked) = (110, 110)
-    let name = LogPiece(folder: "c1/", first: 100, last: 100).description
+    let name = ArchiveSegment(folder: "c1/", first: 100, last: 100).description
     bucket.objects[name]?[20] ^= 1
-    let survey = ChainSurvey(of: Bucket.cluster)
+    let survey = RestorabilityScan(of: Bucket.cluster)
     for _ in 0..<5 {
       bucket.reads = 0
       #expect(try survey.check(claim, in: bucket, isFull: true).from == 10 && bucket.reads <= 18)
     }
     claim.former = try survey.check(claim, in: bucket, isFull: true)
-    #expect(try ChainSurvey(of: Bucket.cluster).check(claim, in: bucket, isFull: true).damaged == name)
+    #expect(try RestorabilityScan(of: Bucket.cluster).check(claim, in: bucket, isFull: true).damaged == name)
   }
 }

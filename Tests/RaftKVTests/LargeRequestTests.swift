@@ -26,7 +26,7 @@ struct LargeRequestTests {
     ]
     for command in commands + commands.map({ .by(.anonymous, $0) }) {
       let pieces = command.pieces
-      var (cursor, writer) = (CommandPieces.Cursor(), ByteWriter())
+      var (cursor, writer) = (CommandChunks.Cursor(), ByteWriter())
       while cursor.offset < pieces.bytes {
         cursor.write(min(partBytes, pieces.bytes - cursor.offset), of: pieces, into: &writer)
       }

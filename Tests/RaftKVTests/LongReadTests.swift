@@ -34,7 +34,7 @@ struct LongReadTests {
     let pauses = Atomic(0)
     let query = LongQuery { pauses.add(1, ordering: .relaxed) }
     let copy = machine.detached(in: nil, for: query)
-    let shortcuts = KeyValueShortcuts()
+    let shortcuts = KeyValueFastPaths()
     shortcuts.summarizeRarely(machine)
     machine.settings[.workLimit] = 1_000
     shortcuts.summarize(machine)

@@ -46,7 +46,7 @@ struct SharedReadContextTests {
 
   @Test("no bookmark is lost if several threads add them at once")
   func bookmarks() {
-    let landmarks = Landmarks(namespace: [], prefix: [])
+    let landmarks = ScanKeyRange(namespace: [], prefix: [])
     let counts = (0..<200).map { _ in
       let bookmarks = ScanBookmarks()
       DispatchQueue.concurrentPerform(iterations: 4) { thread in

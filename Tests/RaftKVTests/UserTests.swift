@@ -123,7 +123,7 @@ struct UserTests {
     var meter = WorkMeter()
     var found: String?
     do throws(Denial) {
-      try Rights(user).check(Words(request), info, in: bytes("default"), &meter)
+      try UserPermissions(user).check(Words(request), info, in: bytes("default"), &meter)
     } catch {
       found = error.dryRunText(for: user.name)
     }

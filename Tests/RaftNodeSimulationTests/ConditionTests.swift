@@ -7,7 +7,9 @@ import Testing
 @Suite("Whole nodes and their status under lasting conditions", .long)
 struct ConditionTests {
   /// Runs a scene that must break no rule. Returns the codes of the advice that the operator has followed.
-  private func play(_ mishaps: Mishap..., under conditions: (inout ConditionPlan) -> Void = { _ in }) -> Set<
+  private func play(
+    _ mishaps: OperationalFault..., under conditions: (inout ConditionPlan) -> Void = { _ in }
+  ) -> Set<
     String
   > {
     var plan = ConditionPlan(mishaps)
@@ -78,16 +80,16 @@ struct ConditionTests {
     #expect(!cluster.machines[1].events[known...].contains(.memberReachable(address: cluster.address(of: 0))))
   }
 
-  @Test("the advice mends wrong peers and volumes", arguments: [Mishap.missingPeer, .copiedVolume])
-  func mistakes(_ mishap: Mishap) { #expect(play(mishap) != []) }
+  @Test("the advice mends wrong peers and volumes", arguments: [OperationalFault.missingPeer, .copiedVolume])
+  func mistakes(_ mishap: OperationalFault) { #expect(play(mishap) != []) }
 
   @Test(
     "a planted blind spot of status is found",
     arguments: [
-      ("cluster_time", Mishap.wrongClocksAtBoot), ("second_cluster", .triedAlone),
+      ("cluster_time", OperationalFault.wrongClocksAtBoot), ("second_cluster", .triedAlone),
       ("conflicting_history", .rolledBackMajority), ("no_answer", .leaderCrash), ("clock", .wrongClock),
     ])
-  func blindSpots(code: String, mishap: Mishap) throws {
+  func blindSpots(code: String, mishap: OperationalFault) throws {
     var plan = ConditionPlan([mishap])
     plan.blindSpots = [code]
     let violation = try #require(ConditionSimulation.run(plan).violations.first)

@@ -44,7 +44,7 @@ struct OptionSourceTests {
 
   @Test("a limit of the data below 1 MiB causes a warning", arguments: [0, 256, 1_048_576])
   func lowLimit(_ bytes: Int) {
-    var settings = FirstSettings()
+    var settings = InitialSettings()
     settings.changes = [.init(.evictionPolicy, to: 1), .init(.dataLimit, to: bytes)]
     let expected: Bool? = bytes == 256 ? true : nil
     let warns: Bool? = settings.warning?.hasPrefix("--maxmemory is only 256 bytes")
@@ -222,7 +222,7 @@ struct OptionSourceTests {
 
   @Test("memory is returned after deletions and when the node is idle, but not while the data grows")
   func memoryReturn() {
-    var rule = MemoryReturn()
+    var rule = FreedMemoryPolicy()
     let growing = (1...50).map {
       rule.isDue(resident: ($0 * 10 + 20) << 20, data: ($0 * 10) << 20, progress: UInt64($0))
     }

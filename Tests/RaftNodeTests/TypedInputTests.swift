@@ -73,8 +73,8 @@ struct TypedInputTests {
       let noise = (0..<random.next() % 7).map { _ in parts[Int(random.next() % UInt64(parts.count))] }
         .joined()
       #expect((try? Quantity.bytes(noise)) ?? 0 >= 0 && (try? Quantity.milliseconds(noise)) ?? 0 >= 0)
-      for item in TypedText.list(noise) {
-        guard let endpoint = try? TypedText.endpoint(item) else { continue }
+      for item in ArgumentText.list(noise) {
+        guard let endpoint = try? ArgumentText.endpoint(item) else { continue }
         #expect(try Endpoint(endpoint.description) == endpoint)
       }
     }
@@ -123,7 +123,7 @@ struct TypedInputTests {
     #expect(try node("--log-level", "warn").settings.logLevel.rawValue == "warning")
     let add: UserCommand.Add = try command("user", "add", "--role", "Admin", "root")
     #expect(add.account.role == .admin)
-    let home = try TypedText.path("~")
+    let home = try ArgumentText.path("~")
     #expect(try home.hasPrefix("/") && node("--volume=~/data").settings.volume.path == "\(home)/data")
     #expect(try node("--key=~/k").settings.security?.proof == .key("\(home)/k"))
     let check: CheckCommand = try command("check", "~/data")
@@ -132,7 +132,7 @@ struct TypedInputTests {
 
   @Test("the commands for members, keys and files read their values in the same way")
   func commands() throws {
-    let home = try TypedText.path("~")
+    let home = try ArgumentText.path("~")
     let status: StatusCommand = try command("status", "--can-stop", "redis://a:1")
     let repair: MemberCommand.Repair = try command("member", "repair", "tcp://a:1/", "--from", " b:2\n")
     #expect(status.canStop == "a:1" && repair.member == "a:1" && repair.from == "b:2")
@@ -178,7 +178,7 @@ struct TypedInputTests {
           count += 1
           let names = ["\(match.2)", "\(file.deletingPathExtension().lastPathComponent).\(match.2)"]
           let hasParser = ["transform:", "read:", "\\."].contains { match.1.contains($0) }
-          #expect(hasParser || !exempt.isDisjoint(with: names), "\(names[1]) needs TypedText or Quantity")
+          #expect(hasParser || !exempt.isDisjoint(with: names), "\(names[1]) needs ArgumentText or Quantity")
         }
       }
     }

@@ -9,7 +9,7 @@ import Testing
 
 @Suite("Entries and nodes of a history that the cluster has left")
 struct AbandonedHistoryTests {
-  private let stopped = HistoryNote(record: HistoryRecord(stoppedAt: LogIndex(1)), voters: 3)
+  private let stopped = HistoryMessage(record: HistoryRecord(stoppedAt: LogIndex(1)), voters: 3)
 
   @Test("a correction of the time ends with its uncommitted entry, even if the log stays shorter")
   func uncommittedCorrection() throws {
@@ -40,7 +40,7 @@ struct AbandonedHistoryTests {
     if isRival { network.drivers[follower].core.compareHistory(with: stopped, of: leader, boot: 7) }
     for _ in 0..<200 {
       network.drivers[follower].core.note(
-        Arrival(peer: leader, boot: 7, trafficClass: .consensus, milliseconds: 20))
+        PartialFrameArrival(peer: leader, boot: 7, trafficClass: .consensus, milliseconds: 20))
       try network.run(ticks: 1) { _, _ in false }
     }
     #expect(network.drivers[follower].node.leader == (isRival ? nil : leader))
@@ -54,8 +54,8 @@ struct AbandonedHistoryTests {
     try network.serve(0)
     let frame = try #require(network.frames.last { $0.frame.header.kind == .history }).frame
     for id in 10...99 as ClosedRange<UInt64> { network.drivers[1].core.holdHistory(frame, from: NodeID(id)) }
-    var history: HistoryWatch { network.drivers[1].core.history }
-    #expect(history.early.count == HistoryWatch.earlyMax && !history.isDivided)
+    var history: HistoryConflictDetector { network.drivers[1].core.history }
+    #expect(history.early.count == HistoryConflictDetector.earlyMax && !history.isDivided)
     let early = try #require(history.early.last)
     network.drivers[1].core.compareHistory(with: early.note, of: early.node, boot: early.boot)
     #expect(history.shuns(NodeID(99), boot: frame.header.boot) && history.early.last?.node == NodeID(98))
@@ -63,10 +63,10 @@ struct AbandonedHistoryTests {
 
   @Test("the identity that recover gives a node doesn't inherit the record of a conflict")
   func recoveredRecord() throws {
-    let folder = try TemporaryFolder()
+    let folder = try TemporaryDirectory()
     defer { folder.remove() }
     let shelves = [NodeIdentity(foundingAt: "a:1"), NodeIdentity(foundingAt: "a:1")].compactMap {
-      CheckFolder(forHistoryIn: folder.path, of: $0.node, $0.cluster)
+      CheckDirectory(forHistoryIn: folder.path, of: $0.node, $0.cluster)
     }
     try shelves[0].keep(stopped.record.encoded())
     #expect(shelves.map { $0.record() } == [stopped.record.encoded(), nil])

@@ -32,7 +32,7 @@ struct ChangedApplyTests {
   }
 
   /// Leaves a directory as a crash would, after 50 silent commands and one that asks.
-  private func crash(into folder: TemporaryFolder, at address: String, options: ReplicaOptions = .steady)
+  private func crash(into folder: TemporaryDirectory, at address: String, options: ReplicaOptions = .steady)
     async throws -> String
   {
     let replica = try await start(Old.self, in: folder.path, at: address, options: options)
@@ -44,7 +44,7 @@ struct ChangedApplyTests {
 
   @Test("stores no state before it has compared all outcomes, and shows no different one", .realTime)
   func nothingIsStored() async throws {
-    let (folder, address) = (try TemporaryFolder(), try reservedAddress())
+    let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
     let directory = try await crash(into: folder, at: address)
     var eager = ReplicaOptions.steady
@@ -62,7 +62,7 @@ struct ChangedApplyTests {
 
   @Test("replays like earlier releases if the check is off", .realTime)
   func turnedOff() async throws {
-    let (folder, address) = (try TemporaryFolder(), try reservedAddress())
+    let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
     var options = ReplicaOptions.steady
     options.checksReplay = false
@@ -77,7 +77,7 @@ struct ChangedApplyTests {
     "joins with a current snapshot, whether or not the leader has an older one", .realTime,
     arguments: [4, 1_000])
   func joining(snapshotEntries: Int) async throws {
-    let (folder, addresses) = (try TemporaryFolder(), try reservedAddresses(2))
+    let (folder, addresses) = (try TemporaryDirectory(), try reservedAddresses(2))
     defer { folder.remove() }
     var options = ReplicaOptions.steady
     options.snapshotEntries = snapshotEntries
@@ -93,7 +93,7 @@ struct ChangedApplyTests {
 
   @Test("joins with a snapshot after all have restarted, although one member is lost", .realTime)
   func joiningAfterRestart() async throws {
-    let (folder, addresses) = (try TemporaryFolder(), try reservedAddresses(4))
+    let (folder, addresses) = (try TemporaryDirectory(), try reservedAddresses(4))
     defer { folder.remove() }
     func start<Build>(_ build: Build.Type, _ nodes: [Int]) async throws -> [CodableReplica<Counter<Build>>] {
       var replicas: [CodableReplica<Counter<Build>>] = []

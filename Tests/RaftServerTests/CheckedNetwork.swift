@@ -7,7 +7,7 @@ import Testing
 @testable import RaftReplica
 
 /// A shelf in memory.
-final class MemoryShelf: CheckShelf {
+final class MemoryCheckStorage: CheckStorage {
   let record = Mutex<Bytes?>(nil)
   /// The values of the registers that were set aside.
   let aside = Mutex<[Int]>([])
@@ -23,7 +23,7 @@ final class MemoryShelf: CheckShelf {
 /// Drivers that check their states, with a leader and a few writes.
 struct CheckedNetwork {
   var network: DriverNetwork
-  let shelves: [MemoryShelf]
+  let shelves: [MemoryCheckStorage]
 
   init(_ count: Int = 3, _ adjust: (inout ReplicaOptions) -> Void = { _ in }) throws {
     var options = ReplicaOptions()
@@ -31,7 +31,7 @@ struct CheckedNetwork {
     options.raft.snapshotChunkBytes = 16
     adjust(&options)
     network = try DriverNetwork(count, options: options)
-    shelves = (0..<count).map { _ in MemoryShelf() }
+    shelves = (0..<count).map { _ in MemoryCheckStorage() }
     for position in 0..<count { network.drivers[position].resumeChecks(from: nil, on: shelves[position]) }
     let leader = try network.elect()
     for _ in 0..<4 { _ = network.add(1, at: leader) }

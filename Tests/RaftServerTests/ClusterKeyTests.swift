@@ -36,7 +36,7 @@ struct ClusterKeyTests {
   @Test("survives a year with restarts", .long)
   func yearOfRestarts() async throws {
     if let calendar = ProcessInfo.processInfo.environment["CALENDAR"] { return try await live(by: calendar) }
-    let folder = try TemporaryFolder()
+    let folder = try TemporaryDirectory()
     defer { folder.remove() }
     let (library, calendar) = (folder.path + "/calendar.so", URL(filePath: folder.path + "/calendar"))
     let source = URL(filePath: #filePath).appending(path: "../../Scenarios/moved_calendar.c").standardized

@@ -13,7 +13,7 @@ private struct Host {
   private var outputs = Outputs()
   private var now: UInt64 = 0
   private(set) var events: [ReplicaEvent] = []
-  private(set) var written: [MemberNote?] = []
+  private(set) var written: [SavedMembership?] = []
   private(set) var replies: [JoinReply] = []
 
   init(_ number: UInt64, peers: [String] = [], file: Cluster.Record? = nil) {
@@ -27,7 +27,7 @@ private struct Host {
     now += 10
     node?.advance(to: Ticks(now / 10), into: &outputs)
     while let write = node?.takeWrite() { node?.didPersist(write.assumeDurable(), into: &outputs) }
-    cluster.advance(to: now, node.map { Standing($0) }, peers: node?.status.peers ?? [])
+    cluster.advance(to: now, node.map { MembershipInputs($0) }, peers: node?.status.peers ?? [])
     input(&cluster)
     for action in cluster.takeActions() {
       switch action {
@@ -104,7 +104,7 @@ struct ClusterTests {
   )
   func furtherPeer() throws {
     var host = Host(2, peers: ["h1:1", "h3:1"])
-    let founded = Founded(
+    let founded = BootstrapNotice(
       cluster: ClusterID(7), configuration: try Configuration(voters: [member(1), member(2)]))
     let frame = try message(founded, .founded, from: 1, to: 2)
     host.input { $0.receive(frame, from: NodeID(1)) }

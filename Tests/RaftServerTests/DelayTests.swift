@@ -15,8 +15,8 @@ struct DelayTests {
   @Test("receipts and placements are read back whole, or not at all")
   func codecs() throws {
     try check(Receipt(term: Term(7), isBulk: true))
-    try check(Placement(syncMilliseconds: 400, majorityMilliseconds: 100))
-    try check(Placement(priority: 0))
+    try check(LeaderFitness(syncMilliseconds: 400, majorityMilliseconds: 100))
+    try check(LeaderFitness(priority: 0))
   }
 
   @Test("one stall changes no timeout")
@@ -33,9 +33,9 @@ struct DelayTests {
   func shortTimeout() {
     let leader = Member(id: NodeID(2), address: "b:1", store: .durable)
     func advice(timeout: UInt64) -> [String] {
-      Surroundings(
+      VoterLatencies(
         own: NodeID(1), leaderID: leader.id,
-        voters: [.init(member: leader, placement: Placement(), roundTrip: 280, lastingRoundTrip: 280)],
+        voters: [.init(member: leader, placement: LeaderFitness(), roundTrip: 280, lastingRoundTrip: 280)],
         majority: 2, electionTimeout: timeout
       ).problems(at: "a:1").map(\.advice)
     }

@@ -21,7 +21,7 @@ struct DeliveryTests {
     }
 
     func ask(_ revision: UInt64, isSubscribed: Bool = true) -> Bool {
-      var audience = Audience()
+      var audience = DeliveringNodes()
       if isSubscribed { audience.subscribed = [peer] } else { audience.changing = [peer] }
       defer { publisher.flush(at: now) }
       return publisher.ask(audience, about: revision, begunAt: now, now: now) { [unowned self] in

@@ -8,7 +8,7 @@ import Testing
 @Suite("The format and the cluster name of a replica's directory", .realTime, .timeLimit(.minutes(1)))
 struct DirectoryTests {
   private func start(
-    in folder: TemporaryFolder, at address: String, peers: [String] = [], name: String? = nil,
+    in folder: TemporaryDirectory, at address: String, peers: [String] = [], name: String? = nil,
     heldLevel: UInt8? = nil
   ) async throws -> CodableReplica<Ledger> {
     var options = ReplicaOptions.steady
@@ -22,7 +22,7 @@ struct DirectoryTests {
 
   @Test("a held level keeps the format of older versions, and one start without it converts the directory")
   func conversion() async throws {
-    let (folder, address) = (try TemporaryFolder(), try reservedAddress())
+    let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
     var words: [String] = []
     for (level, format) in [(UInt8?(8), 1), (8, 1), (nil, 3), (8, 3)] {
@@ -41,7 +41,7 @@ struct DirectoryTests {
 
   @Test("a mistyped name can be corrected until the replica has joined; then its directory refuses another")
   func names() async throws {
-    let (folder, addresses) = (try TemporaryFolder(), try reservedAddresses(2))
+    let (folder, addresses) = (try TemporaryDirectory(), try reservedAddresses(2))
     defer { folder.remove() }
     var options = ReplicaOptions.steady
     options.clusterName = "a"

@@ -44,7 +44,7 @@ struct FailedViewTests {
   private struct Lookup: StoredStateMachine, MachineWithShortcuts {
     var view: MachineStateView?
 
-    static func makeShortcuts() -> any MachineShortcuts<Self> { Shortcuts() }
+    static func makeShortcuts() -> any MachineFastPaths<Self> { Shortcuts() }
 
     func apply(_ command: Int, at context: ApplyContext) -> Int { command }
     func read(_ key: Bytes) -> Bool { view?.get(key) != nil }
@@ -54,14 +54,14 @@ struct FailedViewTests {
     func restore(from reader: inout SnapshotReader) {}
   }
 
-  private final class Shortcuts: MachineShortcuts {
+  private final class Shortcuts: MachineFastPaths {
     var isAvailable = false
 
     func summarize(_ machine: borrowing Lookup) {}
     func summarizeRarely(_ machine: borrowing Lookup) {}
     func recall(_ query: Bytes) -> Bool? { nil }
     func readBriefly(
-      _ machine: inout Lookup, _ query: Bytes, at moment: ReadMoment,
+      _ machine: inout Lookup, _ query: Bytes, at moment: ReadContext,
       into result: inout Result<Bool, ReplicaError>
     ) -> ReadAttempt { .tooLong }
     func detach(_ machine: Lookup, in view: MachineStateView?, for long: LongQuery)

@@ -17,7 +17,7 @@ struct FencingTokenTests {
 
   @Test("rise through restores of any snapshot, recoveries and an upgrade, and new members can join")
   func successors() async throws {
-    let (folder, address) = (try TemporaryFolder(), try reservedAddress())
+    let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
     var tokens: [UInt64] = []
     func path(_ name: String) -> String { "\(folder.path)/\(name)" }

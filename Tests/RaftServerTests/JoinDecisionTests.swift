@@ -81,9 +81,9 @@ struct JoinDecisionTests {
   @Test(
     "an operator's permission is for one address and a limited time; parting messages last until contact")
   func neighbourhood() {
-    var around = Neighbourhood()
+    var around = KnownPeers()
     around.replace(member(2, "b:1", .durable), at: "b:1", now: 0)
-    let limit = Neighbourhood.replacementMilliseconds
+    let limit = KnownPeers.replacementMilliseconds
     let replaced = [("b:1", 0), ("c:1", 0), ("b:1", limit)].map { around.replaced(at: $0, now: $1) }
     #expect(replaced == [[NodeID(2)], [], []])
     around.replace(member(2, "a:1", .durable), at: "b:1", now: 0)
@@ -222,16 +222,16 @@ struct JoinDecisionTests {
 
   @Test("each request gets one reply, and the nodes that ask are remembered for a limited time and number")
   func newcomers() {
-    var newcomers = Newcomers()
+    var newcomers = JoiningNodes()
     let new = member(4, "d:1")
     newcomers.asked(new, now: 0)
     let answered = [false, true, true].map { isLinked in newcomers.takeAsking { _ in isLinked } }
     #expect(answered == [[], [new], []])
-    let lifetime = Newcomers.lifetimeMilliseconds
+    let lifetime = JoiningNodes.lifetimeMilliseconds
     let dialed = [lifetime - 1, lifetime].map { newcomers.addresses(now: $0) }
     #expect(dialed == [["d:1"], []])
-    for id in 0...Newcomers.countMax { newcomers.asked(member(UInt64(id + 1), "x:1"), now: 0) }
-    #expect(newcomers.all.count == Newcomers.countMax)
+    for id in 0...JoiningNodes.countMax { newcomers.asked(member(UInt64(id + 1), "x:1"), now: 0) }
+    #expect(newcomers.all.count == JoiningNodes.countMax)
     #expect(newcomers.all.first?.member.id == NodeID(2))
   }
 
@@ -254,7 +254,7 @@ struct JoinDecisionTests {
 
   @Test("fake joining nodes do not keep out a real one that keeps asking")
   func flood() {
-    var newcomers = Newcomers()
+    var newcomers = JoiningNodes()
     func member(_ number: UInt64) -> Member {
       Member(id: NodeID(number), address: "10.0.0.1:\(number)", store: .memory)
     }
@@ -263,14 +263,14 @@ struct JoinDecisionTests {
         newcomers.asked(member(1_000 + 50 * time + UInt64(stranger)), now: 200 * time)
       }
       newcomers.asked(member(1), now: 200 * time)
-      #expect(newcomers.all.count <= Newcomers.countMax)
+      #expect(newcomers.all.count <= JoiningNodes.countMax)
       #expect(newcomers.all.contains { $0.member.id == NodeID(1) })
     }
   }
 
   @Test("connected strangers do not take the members' slots")
   func callers() {
-    var around = Neighbourhood()
+    var around = KnownPeers()
     func peer(_ number: UInt64, cluster: ClusterID?) -> RemotePeer {
       let identity = LocalIdentity(
         node: NodeID(number), boot: 1, cluster: cluster, address: "10.0.0.1:\(number)", founders: [],
@@ -280,7 +280,7 @@ struct JoinDecisionTests {
     for number in 100..<300 as Range<UInt64> { around.called(peer(number, cluster: nil)) }
     around.called(peer(1, cluster: ClusterID(7)))
     for number in 300..<500 as Range<UInt64> { around.called(peer(number, cluster: nil)) }
-    #expect(around.callers.count == Neighbourhood.triedMax)
+    #expect(around.callers.count == KnownPeers.triedMax)
     #expect(around.callers.contains { $0.node == NodeID(1) })
   }
 }

@@ -86,7 +86,7 @@ struct LargeCommandTests {
     var (network, _, origin) = try cluster()
     // The two differ here only to show which one runs.
     func add(_ amount: Int, known: Int, at position: Int, within ticks: UInt64 = 1_000) -> UInt64 {
-      var pieces = CommandPieces([Register.Add(amount, padding: 1_992).encoded()[...]])
+      var pieces = CommandChunks([Register.Add(amount, padding: 1_992).encoded()[...]])
       pieces.command = Register.Add(known)
       network.drivers[position].advance(to: network.moment(at: position))
       return network.drivers[position].core.submit(
@@ -100,7 +100,7 @@ struct LargeCommandTests {
     // The first one ends as unknown. When it runs after all, the node is sending the last part of the second one.
     let late = add(10, known: 20, at: origin, within: 10)
     try network.deliver(batches: 19)
-    var pieces = CommandPieces([Register.Add(100, padding: 192).encoded()[...]])
+    var pieces = CommandChunks([Register.Add(100, padding: 192).encoded()[...]])
     pieces.command = Register.Add(200)
     _ = network.drivers[origin].core.submit(
       pieces, session: .none, level: 1, version: 1, deadline: Deadline(ticks: Ticks(.max)))
@@ -163,7 +163,7 @@ struct LargeCommandTests {
   @Test("a node that is short of memory rejects them, and the replicas free their parts at once")
   func shedding() throws {
     var (network, _, origin) = try cluster(ReplicaOptions())
-    let pieces = CommandPieces([Bytes(repeating: 0, count: 8 << 20)[...]])
+    let pieces = CommandChunks([Bytes(repeating: 0, count: 8 << 20)[...]])
     let ticket = network.drivers[origin].core.submit(
       pieces, session: .none, level: 1, version: 1, deadline: Deadline(ticks: Ticks(.max)))
     try network.deliver(batches: 8)

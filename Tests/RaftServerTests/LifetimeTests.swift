@@ -69,7 +69,7 @@ struct LifetimeTests {
 
   @Test("a released replica gives up its threads, port and folder", arguments: [false, true])
   func released(isStopped: Bool) async throws {
-    let (folder, key) = (try TemporaryFolder(), try ClusterKey())
+    let (folder, key) = (try TemporaryDirectory(), try ClusterKey())
     defer { folder.remove() }
     func start(at address: String, among peers: [String]) async throws -> CodableReplica<Ledger> {
       var options = ReplicaOptions.steady
@@ -91,7 +91,7 @@ struct LifetimeTests {
 
   @Test("a stop with a timeout doesn't wait for a command that hangs", arguments: [false, true])
   func hangingCommand(isCancelled: Bool) async throws {
-    let (folder, address) = (try TemporaryFolder(), try reservedAddress())
+    let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
     let replica = try await Replica.start(Stuck(), at: address, store: .folder(folder.path))
     try await replica.ready()

@@ -10,9 +10,9 @@ import Testing
 struct MemberFileTests {
   private let members = ["a:1", "b:1", "c:1"]
 
-  private func note(_ ids: UInt64..., isFresh: Bool = false) throws -> MemberNote {
+  private func note(_ ids: UInt64..., isFresh: Bool = false) throws -> SavedMembership {
     try #require(
-      MemberNote(FormerClusters(ids: ids.map { ClusterID($0) }, members: members), isFresh: isFresh))
+      SavedMembership(FormerClusters(ids: ids.map { ClusterID($0) }, members: members), isFresh: isFresh))
   }
 
   /// Runs `body` with the path of a file in a folder that doesn't exist yet.
@@ -22,7 +22,7 @@ struct MemberFileTests {
     try await body(folder.appending(path: "data/members-of-a_1").path)
   }
 
-  private func write(_ note: MemberNote?, to file: MemberFile) async -> String? {
+  private func write(_ note: SavedMembership?, to file: MemberFile) async -> String? {
     let loop = EventLoop()
     return await withCheckedContinuation { done in
       loop.async { file.write(note, on: loop) { done.resume(returning: $0.map { "\($0)" }) } }
@@ -65,9 +65,9 @@ struct MemberFileTests {
   func formerVersion() throws {
     let head =
       "# Members of cluster c9 when this was written. Remove this file to have the node found a new cluster.\n"
-    let content = try #require(MemberNote.read(head + "c:1\nb:1\n", for: "a:1"))
+    let content = try #require(SavedMembership.read(head + "c:1\nb:1\n", for: "a:1"))
     #expect(content.note == (try note(9)))
-    #expect(try #require(MemberNote.read(head, for: "a:1")).note == nil, "it was alone")
+    #expect(try #require(SavedMembership.read(head, for: "a:1")).note == nil, "it was alone")
   }
 
   @Test("a link in place of the draft is rejected by name, and its target is left alone")

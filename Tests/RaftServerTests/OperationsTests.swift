@@ -153,7 +153,7 @@ final class OperationsTests: Sendable {
   @Test("each request needs its rights, and a wrong one gets its reason")
   func requests() async throws {
     let replica = try await start(Tally<Void>(), at: reservedAddress())
-    let cases: [(fields: String, needs: OperatorRights, reply: String)] = [
+    let cases: [(fields: String, needs: OperatorPermissions, reply: String)] = [
       (#""status""#, .watching, #""role":"leader""#), (#""backup""#, .watching, #""to":null"#),
       (#""backup","action":"now""#, .managing, "there is no schedule"),
       (#""snapshot""#, .managing, #""bytes":"#),
@@ -166,7 +166,7 @@ final class OperationsTests: Sendable {
       var parser = JSONParser()
       _ = try parser.parse(Bytes(#"{"type":\#(fields)}"#.utf8))
       let request = try OperatorRequest(parser.takeDocument())
-      for rights in [OperatorRights.probing, .watching, .managing] {
+      for rights in [OperatorPermissions.probing, .watching, .managing] {
         let line: Bytes = await withCheckedContinuation { done in
           replica.loop.async {
             do throws(RequestRefusal) {

@@ -64,7 +64,7 @@ struct ReadQueueTests {
     let reads = (0...ReadQueue.viewsMax + ReadQueue.longMax).map { _ in
       driver.submitRead(deadline: Ticks(.max))
     }
-    #expect(driver.takeReadAction(after: MachineUse.sliceMilliseconds) == nil)
+    #expect(driver.takeReadAction(after: MachineActivity.sliceMilliseconds) == nil)
     #expect(
       driver.takeReadActions().suffix(2) == [.answer(reads[1_026]), .fail(reads[1_026], .notExecuted(.busy))])
   }
@@ -75,7 +75,8 @@ struct ReadQueueTests {
     let read = driver.core.submitRead(deadline: Deadline(ticks: driver.deadline(in: nil), pauses: true))
     let options = network.options[0]
     try network.run(
-      ticks: (MachineUse.stallMilliseconds + Int(options.requestMilliseconds)) / options.tickMilliseconds)
+      ticks: (MachineActivity.stallMilliseconds + Int(options.requestMilliseconds)) / options.tickMilliseconds
+    )
     #expect(driver.takeReadActions() == [])
     try network.run(ticks: 2 * DriverCore.deadlineCheckTicks)
     #expect(driver.takeReadActions() == [.fail(read, .notExecuted(.deadline))])

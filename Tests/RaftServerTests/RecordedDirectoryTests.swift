@@ -31,7 +31,7 @@ struct RecordedDirectoryTests {
   private static let schedule = BackupState.Schedule(
     place: "file:///dev/null/backups", seconds: 86_400, keep: 3)
 
-  private func start(in folder: TemporaryFolder, at address: String, servesOperators: Bool = false)
+  private func start(in folder: TemporaryDirectory, at address: String, servesOperators: Bool = false)
     async throws -> CodableReplica<Shelf>
   {
     var options = ReplicaOptions()
@@ -62,7 +62,7 @@ struct RecordedDirectoryTests {
   }
 
   private func record(to archive: String) async throws {
-    let folder = try TemporaryFolder()
+    let folder = try TemporaryDirectory()
     defer { folder.remove() }
     let replica = try await start(in: folder, at: try reservedAddress(), servesOperators: true)
     try await replica.scheduleBackups(Self.schedule)
@@ -78,7 +78,7 @@ struct RecordedDirectoryTests {
     let recorded = ProcessInfo.processInfo.environment["RECORD_DIRECTORY"]
     if let recorded { try await record(to: recorded) }
     let tests = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().path
-    let (folder, address) = (try TemporaryFolder(), try reservedAddress())
+    let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
     try tar("-xzf", recorded ?? "\(tests)/Recorded/\(version)/directory.tar.gz", "-C", folder.path)
     for last in [20, 40] {

@@ -75,10 +75,10 @@ private struct Gated<Kind>: StateMachine {
 }
 
 extension Gated: MachineWithShortcuts where Kind == WithShortcuts {
-  static func makeShortcuts() -> any MachineShortcuts<Self> { SumShortcuts() }
+  static func makeShortcuts() -> any MachineFastPaths<Self> { SumShortcuts() }
 }
 
-private final class SumShortcuts: MachineShortcuts {
+private final class SumShortcuts: MachineFastPaths {
   var isAvailable = false
   private var value = 0
 
@@ -86,7 +86,7 @@ private final class SumShortcuts: MachineShortcuts {
   func summarizeRarely(_ machine: borrowing GatedSum) {}
   func recall(_ query: SumQuery) -> Int? { query == .summarized ? value : nil }
   func readBriefly(
-    _ machine: inout GatedSum, _ query: SumQuery, at moment: ReadMoment,
+    _ machine: inout GatedSum, _ query: SumQuery, at moment: ReadContext,
     into result: inout Result<Int, ReplicaError>
   ) -> ReadAttempt {
     guard query != .long else { return .tooLong }

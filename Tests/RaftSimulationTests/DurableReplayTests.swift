@@ -43,9 +43,9 @@ private final class CarelessCounter: DurableStateMachine {
 
 @Suite("The checks after the simulation of a machine in its own files", .long)
 final class DurableReplayTests {
-  private let folder: TemporaryFolder
+  private let folder: TemporaryDirectory
 
-  init() throws { folder = try TemporaryFolder() }
+  init() throws { folder = try TemporaryDirectory() }
 
   deinit { folder.remove() }
 

@@ -43,7 +43,7 @@ struct FatalCommandTests {
 
   @Test("is cut off, and the commands before it in its entry stay", arguments: [0, 3])
   func cut(position: Int) async throws {
-    let (root, addresses) = (try TemporaryFolder(), try reservedAddresses(3))
+    let (root, addresses) = (try TemporaryDirectory(), try reservedAddresses(3))
     defer { root.remove() }
     var folders = (0..<3).map { "\(root.path)/\($0)" }
     let replicas = try await start(addresses, in: folders)
@@ -61,7 +61,7 @@ struct FatalCommandTests {
     let folder = folders[failure.position]
 
     var lines: [String] = []
-    _ = ApplyWitness(in: folder, applied: .zero, end: .zero) { lines.append($0) }
+    _ = ApplyRecorder(in: folder, applied: .zero, end: .zero) { lines.append($0) }
     let revision = try #require(lines.first?.firstMatch(of: /--before (\d+)/).flatMap { UInt64($0.1) })
     #expect(failure.reason.contains("revision \(revision)"))
     #expect(
@@ -84,9 +84,9 @@ struct FatalCommandTests {
 
   @Test("a mark goes when its command has run, counts the second time, and outlasts a kill at an earlier one")
   func marks() throws {
-    let root = try TemporaryFolder()
+    let root = try TemporaryDirectory()
     defer { root.remove() }
-    let made = ApplyWitness(in: root.path, applied: .zero, end: LogIndex(2)) { Issue.record("\($0)") }
+    let made = ApplyRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { Issue.record("\($0)") }
     let witness = try #require(made)
     witness.willRun(in: EntryID(term: Term(1), index: LogIndex(2)), as: Revision(7))
     witness.didDecode(Result<String, Never>.success("secret"))
@@ -98,11 +98,11 @@ struct FatalCommandTests {
     let entry = EntryID(term: Term(1), index: LogIndex(3))
     witness.willRun(in: entry, as: Revision(8))
     var lines: [String] = []
-    let second = ApplyWitness(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
+    let second = ApplyRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
     #expect(lines.isEmpty)
     second?.willRun(in: entry, as: Revision(8))
     for _ in 0..<2 {
-      let next = ApplyWitness(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
+      let next = ApplyRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
       next?.willRun(in: EntryID(term: Term(1), index: LogIndex(1)), as: Revision(6))
     }
     #expect(lines.map { $0.contains("--before 8 ") } == [true, true])

@@ -10,10 +10,10 @@ import Testing
 final class MachineFilesTests {
   private typealias Counter = Replica<DurableMachine<FileCounter>>
 
-  private let folder: TemporaryFolder
+  private let folder: TemporaryDirectory
   private let address: String
 
-  init() throws { (folder, address) = (try TemporaryFolder(), try reservedAddress()) }
+  init() throws { (folder, address) = (try TemporaryDirectory(), try reservedAddress()) }
 
   deinit { folder.remove() }
 

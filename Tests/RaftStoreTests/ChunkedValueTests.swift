@@ -8,7 +8,7 @@ import Testing
 struct ChunkedValueTests {
   private static let longBytes = 40_000
 
-  private func open(_ folder: TestFolder, mayChunk: Bool = true) throws -> MachineState {
+  private func open(_ folder: TestDirectory, mayChunk: Bool = true) throws -> MachineState {
     var options = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20)
     options.chunkedBytesMin = Self.longBytes
     let state = MachineState(try RocksDatabase(at: folder.path + "/data", options), generation: 1)
@@ -67,7 +67,7 @@ struct ChunkedValueTests {
 
   @Test("a state equals its model through flushes and restarts, and leaks no chunk", arguments: 1...6)
   func model(seed: UInt64) throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     var random = RandomSource(seed: seed)
     var model: [Bytes: Bytes] = [:]
     for _ in 0..<4 {
@@ -96,7 +96,7 @@ struct ChunkedValueTests {
 
   @Test("below feature level 9, the database has only the records that earlier releases know")
   func formerLayout() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let state = try open(folder, mayChunk: false)
     state.put(Bytes(repeating: 7, count: 300_000), for: [1])
     try flush(state)
@@ -107,7 +107,7 @@ struct ChunkedValueTests {
 
   @Test("a missing chunk is reported as damage")
   func missingChunk() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let state = try open(folder)
     state.put(Bytes(repeating: 7, count: 300_000), for: [1])
     state.spill()
@@ -120,12 +120,12 @@ struct ChunkedValueTests {
 
   @Test("prefetching loads no chunks")
   func prefetching() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let state = try open(folder)
     state.put(Bytes(repeating: 7, count: 100_000), for: [1])
     state.spill()
     let cache = try #require(state.cache)
-    #expect(cache.fetch(WantedRecord([1])).found == nil)
+    #expect(cache.fetch(PrefetchRequest([1])).found == nil)
     let view = MachineStateView(try #require(state.database).viewForPrefetching(), below: [])
     #expect(view.get([1]) == nil)
     #expect(state.get([1])?.count == 100_000)
@@ -134,7 +134,7 @@ struct ChunkedValueTests {
   @Test(
     "files of an earlier release are prefetched by few threads until one scan has measured them", .realTime)
   func formerFiles() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     do {
       let state = try open(folder, mayChunk: false)
       state.put(Bytes(repeating: 7, count: 200_000), for: [1])
@@ -153,7 +153,7 @@ struct ChunkedValueTests {
 
   @Test("reading the start of a value, or replacing it, loads only its first chunk")
   func head() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     var random = RandomSource(seed: 1)
     let value = (0..<Self.longBytes).flatMap { _ in random.next().encoded() }
     do {
@@ -172,7 +172,7 @@ struct ChunkedValueTests {
 
   @Test("a removed value is reverted, also after a scan has merged its tombstone", arguments: [false, true])
   func reverting(scans: Bool) throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     let state = try open(folder)
     let value = Bytes(repeating: 7, count: Self.longBytes)
     for number in 0..<100 as Range<UInt8> { state.put(number == 50 ? value : [1], for: [number]) }

@@ -15,7 +15,7 @@ struct CompactorTests {
     let free = Mutex<@Sendable () -> UInt64>({ 200 << 20 })
   }
 
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private let disk: Disk
   private let database: RocksDatabase
   private let state: MachineState
@@ -26,7 +26,7 @@ struct CompactorTests {
     settings.bufferBytesPerFile = 32 << 10
     settings.space = { _ in (free: disk.free.withLock { $0() }, total: 200 << 20) }
     self.disk = disk
-    folder = try TestFolder()
+    folder = try TestDirectory()
     database = try RocksDatabase(at: folder.path + "/database", settings)
     state = MachineState(database, generation: 1)
   }

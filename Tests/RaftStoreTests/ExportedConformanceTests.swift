@@ -12,7 +12,7 @@ struct ExportedConformanceTests {
     #expect(OrderedStoreConformance(seed: seed).faults(of: MemoryBackend()) == [])
     let device = FaultyDevice()
     #expect(LogStoreConformance(seed: seed).faults { device.store() } == [])
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     for options in [VolumeOptions(path: folder.path + "/files"), .withDatabases(folder.path + "/databases")] {
       #expect(LogStoreConformance(seed: seed).faults { try Volume.open(options) } == [])

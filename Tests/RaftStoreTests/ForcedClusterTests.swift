@@ -5,14 +5,14 @@ import Testing
 
 @Suite("A node that becomes the only voter of a new cluster")
 struct ForcedClusterTests {
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private var path: String { folder.path + "/volume" }
   private let known = NodeIdentity(node: NodeID(1), cluster: ClusterID(9), address: "127.0.0.1:1")
   private let new = NodeIdentity(node: NodeID(77), cluster: ClusterID(99), address: "127.0.0.1:2")
 
   /// One of three nodes, with seven entries, of which two are committed.
   init() throws {
-    folder = try TestFolder()
+    folder = try TestDirectory()
     var node = try WritingNode(Volume.open(.withDatabases(folder.path + "/volume")))
     try node.store.setIdentity(known)
     try node.perform(

@@ -7,10 +7,10 @@ import Testing
 
 @Suite("The filter of all keys", .realTime)
 struct KeyFilterTests {
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private var path: String { folder.path + "/database" }
 
-  init() throws { folder = try TestFolder() }
+  init() throws { folder = try TestDirectory() }
 
   private func open(cacheBytes: Int = 128 << 20) throws -> MachineState {
     let settings = RocksDatabase.Options(hasLog: false, cacheBytes: cacheBytes, writeBufferBytes: 64 << 10)

@@ -35,7 +35,7 @@ struct LevelLimitsTests {
       RocksVersion(inOptions: "[Version]\n  rocksdb_version=\($0)\n")?.warning != nil
     }
     #expect(warned == ["8.1.1", "8.3.2", "8.5.0", "8.10.0"])
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     #expect(RocksVersion(inVolume: folder.path) == nil)
     _ = try RocksDatabase(
       at: folder.path + "/data-1", .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20))
@@ -48,7 +48,7 @@ struct LevelTests {
   /// A database of 20 MB, whose middle level may have 4 MiB.
   private final class Store {
     static let keys = 5_120
-    private let folder: TestFolder
+    private let folder: TestDirectory
     private(set) var database: RocksDatabase
     private var state: MachineState
     private var rounds = [Int?](repeating: nil, count: keys)
@@ -56,7 +56,7 @@ struct LevelTests {
     private let noise: Bytes
 
     init() throws {
-      folder = try TestFolder()
+      folder = try TestDirectory()
       var random = RandomSource(seed: 1)
       noise = (0..<4_000).map { _ in UInt8(random.next() >> 56) }
       (database, state) = try Self.open(folder.path + "/database")

@@ -26,7 +26,7 @@ extension VolumeOptions {
 struct StoreUnderTest {
   var node: WritingNode
   private var device: FaultyDevice?
-  private var folder: TestFolder?
+  private var folder: TestDirectory?
 
   /// Creates an empty store.
   init(_ kind: StoreKind) throws {
@@ -38,7 +38,7 @@ struct StoreUnderTest {
       self.device = device
       node = try WritingNode(device.store())
     case .rocksDB, .files:
-      let folder = try TestFolder()
+      let folder = try TestDirectory()
       self.folder = folder
       let path = folder.path + "/volume"
       node = try WritingNode(Volume.open(kind == .files ? VolumeOptions(path: path) : .withDatabases(path)))
@@ -71,7 +71,7 @@ struct StoreUnderTest {
 }
 
 /// A folder that's removed when the last reference to it goes away.
-final class TestFolder {
+final class TestDirectory {
   let path: String
 
   init() throws {

@@ -5,12 +5,12 @@ import Testing
 
 @Suite("A volume of plain files, and the move to it")
 struct PlainVolumeTests {
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private var path: String { folder.path + "/volume" }
   private let files = FileManager.default
   private let identity = NodeIdentity(node: NodeID(1), cluster: ClusterID(9), address: "127.0.0.1:1")
 
-  init() throws { folder = try TestFolder() }
+  init() throws { folder = try TestDirectory() }
 
   private func open(isMoving: Bool = false) throws -> any LogStore & SnapshotStore {
     var options = VolumeOptions(path: path)

@@ -5,31 +5,32 @@ import Testing
 
 /// A volume whose log is in segments, on folders that can lose power. In format 2, a store in memory stands for the database
 /// of snapshots, and the file `CURRENT` for its files.
-private final class PowerlessVolume: LogVolume, SyncedCount, @unchecked Sendable {
+private final class PowerLossVolume: LogVolume, SyncedCount, @unchecked Sendable {
   let path = "volume"
   let hasLogFolder = true
   let segmentBytes = 600
-  let log: PowerlessFolder
-  let snapshots: PowerlessFolder
-  private(set) var format: VolumeFolder.Format
-  private var durableFormat: VolumeFolder.Format
+  let log: PowerLossDirectory
+  let snapshots: PowerLossDirectory
+  private(set) var format: VolumeDirectory.Format
+  private var durableFormat: VolumeDirectory.Format
   private(set) var value: UInt64 = 0
   /// The flushed contents of the database.
   fileprivate var database = MemoryBackend()
   private var beforeChange: () throws -> Void = {}
 
-  var logFolder: any SegmentFolder { log }
+  var logFolder: any SegmentDirectory { log }
 
-  private init(_ format: VolumeFolder.Format, log: PowerlessFolder, snapshots: PowerlessFolder) {
+  private init(_ format: VolumeDirectory.Format, log: PowerLossDirectory, snapshots: PowerLossDirectory) {
     self.format = format
     self.log = log
     self.snapshots = snapshots
     durableFormat = format
   }
 
-  convenience init(_ format: VolumeFolder.Format) throws {
+  convenience init(_ format: VolumeDirectory.Format) throws {
     self.init(
-      format, log: PowerlessFolder(), snapshots: PowerlessFolder(format == .files ? [:] : ["CURRENT": []]))
+      format, log: PowerLossDirectory(),
+      snapshots: PowerLossDirectory(format == .files ? [:] : ["CURRENT": []]))
     _ = try SegmentLog(copying: MemoryBackend(), to: log)
   }
 
@@ -40,8 +41,8 @@ private final class PowerlessVolume: LogVolume, SyncedCount, @unchecked Sendable
   }
 
   /// Returns a volume that a power failure could leave now.
-  func remains(_ random: inout RandomSource) -> PowerlessVolume {
-    let left = PowerlessVolume(
+  func remains(_ random: inout RandomSource) -> PowerLossVolume {
+    let left = PowerLossVolume(
       Bool.random(using: &random) ? format : durableFormat, log: log.remains(&random),
       snapshots: snapshots.remains(&random))
     left.value = value
@@ -67,7 +68,7 @@ private final class PowerlessVolume: LogVolume, SyncedCount, @unchecked Sendable
   func checkDatabase(against synced: any SyncedCount) throws(StoreError) { throw .failed("not of format 1") }
   func openDatabase() throws(StoreError) -> any LogDatabase { throw .failed("not of format 1") }
 
-  func mark(as format: VolumeFolder.Format) throws(StoreError) {
+  func mark(as format: VolumeDirectory.Format) throws(StoreError) {
     self.format = format
     try syncMark()
   }
@@ -78,7 +79,7 @@ private final class PowerlessVolume: LogVolume, SyncedCount, @unchecked Sendable
   }
 
   private struct Database: OrderedStore {
-    let volume: PowerlessVolume
+    let volume: PowerLossVolume
     var live: MemoryBackend
 
     func get(_ key: Bytes) throws(StoreError) -> Bytes? { live.get(key) }
@@ -101,12 +102,12 @@ struct PowerLossTests {
     .append(1, after: entryID(2, 5), term: 2, commit: 5),
     .append(1, after: entryID(2, 6), term: 2, commit: 7),
     .save(last: entryID(2, 7), count: 1_200), .retain([]), .compact(through: 7))
-  private static let lives: [(StepSequence, VolumeFolder.Format)] =
+  private static let lives: [(StepSequence, VolumeDirectory.Format)] =
     StepSequence.all.map { ($0, .files) } + [(moving, .segments)]
 
   /// Checks that a volume has one of the states, keeps no other snapshot, and takes a write that survives a power loss.
   private func expect(
-    _ volume: PowerlessVolume, toHave possible: ArraySlice<StoredState?>, _ random: inout RandomSource
+    _ volume: PowerLossVolume, toHave possible: ArraySlice<StoredState?>, _ random: inout RandomSource
   ) throws {
     let found = try volume.state()
     #expect(possible.contains(found), "found \(String(describing: found))")
@@ -120,11 +121,11 @@ struct PowerLossTests {
   }
 
   @Test("a power loss leaves the old state or the new one, with everything that was proved", arguments: lives)
-  func powerLoss(_ sequence: StepSequence, _ format: VolumeFolder.Format) throws {
+  func powerLoss(_ sequence: StepSequence, _ format: VolumeDirectory.Format) throws {
     let states = try sequence.expected()
-    let volume = try PowerlessVolume(format)
+    let volume = try PowerLossVolume(format)
     var random = RandomSource(seed: 1)
-    var losses: [(left: PowerlessVolume, step: Int)] = []
+    var losses: [(left: PowerLossVolume, step: Int)] = []
     var step = 0
     volume.beforeEachChange { [unowned volume] in
       for _ in 0..<4 { losses.append((volume.remains(&random), step)) }
@@ -141,11 +142,11 @@ struct PowerLossTests {
   }
 
   @Test("so does a failed change, followed by a restart or by a power loss", arguments: lives)
-  func failure(_ sequence: StepSequence, _ format: VolumeFolder.Format) throws {
+  func failure(_ sequence: StepSequence, _ format: VolumeDirectory.Format) throws {
     let states = try sequence.expected()
     var random = RandomSource(seed: 2)
     for failing in 1... {
-      let volume = try PowerlessVolume(format)
+      let volume = try PowerLossVolume(format)
       var changes = 0
       volume.beforeEachChange {
         changes += 1

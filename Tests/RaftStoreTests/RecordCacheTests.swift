@@ -94,7 +94,7 @@ struct RecordCacheTests {
       at: NSTemporaryDirectory() + "/raftnode-test-\(UUID().uuidString)",
       .init(hasLog: false, cacheBytes: 64 << 20, writeBufferBytes: 64 << 10))
     database.leave()
-    let (state, wanted) = (MachineState(database, generation: 1), (0..<400).map { WantedRecord(key($0)) })
+    let (state, wanted) = (MachineState(database, generation: 1), (0..<400).map { PrefetchRequest(key($0)) })
     for number in 0..<400 {
       state.put(Bytes(repeating: 1, count: 900), for: key(number))
       guard number % 100 == 99 else { continue }

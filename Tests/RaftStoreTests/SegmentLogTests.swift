@@ -55,7 +55,7 @@ private struct Batches {
 /// on a copy.
 private final class Trial {
   private var batches: Batches
-  private var folder = PowerlessFolder()
+  private var folder = PowerLossDirectory()
   private var log: SegmentLog?
   /// The states that a restart may find: the last synced one, and all later ones.
   private var possible = [MemoryBackend()]
@@ -122,7 +122,7 @@ struct SegmentLogTests {
 
   @Test("a long value takes several writes, and a power failure between them is not taken for damage")
   func longValues() throws {
-    let folder = PowerlessFolder()
+    let folder = PowerLossDirectory()
     let log = try SegmentLog(copying: MemoryBackend(), to: folder)
     var batch = WriteBatch()
     for index in UInt64(1)...2 {
@@ -139,7 +139,7 @@ struct SegmentLogTests {
       var bytes = file.live
       let sector = (last / 512 * 512)..<(last / 512 * 512 + 512)
       bytes.replaceSubrange(sector, with: version[sector])
-      let left = PowerlessFolder(["00000001.segment": bytes])
+      let left = PowerLossDirectory(["00000001.segment": bytes])
       #expect([0, 4].contains(try pairs(of: SegmentLog(in: left)).count))
       tried += 1
     }
@@ -159,8 +159,8 @@ struct SegmentLogTests {
   @Test("a copy is durable when it returns, also over what a power failure has left of an earlier one")
   func copying() throws {
     var random = RandomSource(seed: 1)
-    let (first, shorter) = (PowerlessFolder(), source(entries: 6))
-    var leftovers: [PowerlessFolder] = []
+    let (first, shorter) = (PowerLossDirectory(), source(entries: 6))
+    var leftovers: [PowerLossDirectory] = []
     first.beforeChange = { [unowned first] _ in leftovers.append(first.remains(&random)) }
     _ = try SegmentLog(copying: source(entries: 14), to: first, segmentBytes: segmentBytes)
     #expect(first.files.count > 2 && leftovers.count > 30)
@@ -172,7 +172,7 @@ struct SegmentLogTests {
 
   @Test("damage to a synced batch is refused by name, or is harmless")
   func damage() throws {
-    let (folder, model) = (PowerlessFolder(), source(entries: 10))
+    let (folder, model) = (PowerLossDirectory(), source(entries: 10))
     let log = try SegmentLog(copying: model, to: folder, segmentBytes: segmentBytes)
     // Only `SYNCED` can tell whether a missing last frame was synced, so this one changes nothing.
     try log.write(WriteBatch(), isSynced: true)
@@ -182,7 +182,7 @@ struct SegmentLogTests {
       var damaged = files
       damaged[name] = bytes
       do {
-        #expect(try pairs(of: SegmentLog(in: PowerlessFolder(damaged))) == expected, "\(name): \(what)")
+        #expect(try pairs(of: SegmentLog(in: PowerLossDirectory(damaged))) == expected, "\(name): \(what)")
       } catch StoreError.corrupt(let reason) {
         #expect(reason.contains(name), "\(name): \(what)")
         refusals += 1
@@ -208,7 +208,7 @@ struct SegmentLogTests {
 
   @Test("a flipped bit in the last batch is not taken for a power failure, even among zeros")
   func lastBatch() throws {
-    let folder = PowerlessFolder()
+    let folder = PowerLossDirectory()
     let log = try SegmentLog(copying: MemoryBackend(), to: folder)
     var batch = WriteBatch()
     batch.put(Bytes(repeating: 0, count: 2_000), for: StoredKey.entry(LogIndex(1)))
@@ -218,14 +218,14 @@ struct SegmentLogTests {
       var bytes = file.live
       bytes[position] ^= 0x80
       #expect(throws: StoreError.self, "byte \(position)") {
-        try SegmentLog(in: PowerlessFolder([name: bytes]))
+        try SegmentLog(in: PowerLossDirectory([name: bytes]))
       }
     }
   }
 
   @Test("a synced write needs one sync and rarely grows its file, and compaction removes files")
   func costs() throws {
-    let folder = PowerlessFolder()
+    let folder = PowerLossDirectory()
     let log = try SegmentLog(copying: MemoryBackend(), to: folder, segmentBytes: 40_000)
     let bytes: Int = folder.files.values.map(\.live.count).reduce(0, +)
     #expect(bytes <= 4_096)

@@ -5,10 +5,10 @@ import Testing
 
 @Suite("A snapshot in its own file")
 struct SnapshotFileTests {
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private var path: String { folder.path + "/snapshot" }
 
-  init() throws { folder = try TestFolder() }
+  init() throws { folder = try TestDirectory() }
 
   private func head(of content: Bytes) -> SnapshotFile.Head {
     SnapshotFile.Head(

@@ -8,10 +8,10 @@ import Testing
 
 @Suite("The table files of a database")
 struct TableFileTests {
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private var path: String { folder.path + "/database" }
 
-  init() throws { folder = try TestFolder() }
+  init() throws { folder = try TestDirectory() }
 
   private func tables(in path: String) throws -> [URL] {
     try FileManager.default.contentsOfDirectory(atPath: path).filter { $0.hasSuffix(".sst") }.sorted()

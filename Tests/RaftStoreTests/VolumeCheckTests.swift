@@ -5,16 +5,16 @@ import Testing
 
 @testable import enum RaftStore.StoredKey
 @testable import enum RaftStore.StoredRecord
-@testable import class RaftStore.VolumeFolder
+@testable import class RaftStore.VolumeDirectory
 
 @Suite("Checking a stopped node's folder")
 struct VolumeCheckTests {
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private var path: String { folder.path + "/volume" }
 
   /// A node with a log of 21 entries, a snapshot at entry 9, and nothing before entry 6.
   init() throws {
-    folder = try TestFolder()
+    folder = try TestDirectory()
     var node = try WritingNode(Volume.open(.withDatabases(folder.path + "/volume")))
     let identity = NodeIdentity(node: NodeID(1), cluster: ClusterID(9), address: "127.0.0.1:1")
     try node.store.setIdentity(identity)
@@ -166,7 +166,7 @@ struct VolumeCheckTests {
 
   @Test("shares its lock with other readers, and keeps a node out")
   func sharedLock() throws {
-    let reader = try VolumeFolder(reading: path)
+    let reader = try VolumeDirectory(reading: path)
     defer { withExtendedLifetime(reader) {} }
     #expect(try report().isSound)
     #expect(throws: StoreError.self) { _ = try Volume.open(.withDatabases(path)) }

@@ -5,12 +5,12 @@ import Testing
 
 @Suite("The move of a volume's log into segments")
 struct VolumeMoveTests {
-  private let folder: TestFolder
+  private let folder: TestDirectory
   private var path: String { folder.path + "/volume" }
   private let files = FileManager.default
   private let identity = NodeIdentity(node: NodeID(1), cluster: ClusterID(9), address: "127.0.0.1:1")
 
-  init() throws { folder = try TestFolder() }
+  init() throws { folder = try TestDirectory() }
 
   private func open(_ path: String, movingAt level: UInt8? = nil) throws -> any LogStore & SnapshotStore {
     var options = VolumeOptions.withDatabases(path)

@@ -3,7 +3,7 @@ import RaftCore
 import RaftStore
 import Testing
 
-@testable import class RaftStore.VolumeFolder
+@testable import class RaftStore.VolumeDirectory
 
 @Suite("The folder of a node")
 struct VolumeTests {
@@ -18,7 +18,7 @@ struct VolumeTests {
 
   @Test("is created, along with its parent folders, and can be reopened")
   func made() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/a/b/volume"
     for _ in 0..<2 {
@@ -33,7 +33,7 @@ struct VolumeTests {
 
   @Test("belongs to one process at a time, which the error names")
   func locked() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let first = try Volume.open(VolumeOptions(path: folder.path + "/volume"))
     let reason = reason(folder.path + "/volume")
@@ -43,7 +43,7 @@ struct VolumeTests {
 
   @Test("is rejected if it contains something else")
   func foreign() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     try "important".write(toFile: folder.path + "/letter.txt", atomically: true, encoding: .utf8)
     let reason = reason(folder.path)
@@ -53,7 +53,7 @@ struct VolumeTests {
 
   @Test("is rejected if a file that it writes is a link", arguments: ["LOCK", "SYNCED", "VOLUME.new"])
   func links(_ name: String) throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let (path, victim) = (folder.path + "/volume", folder.path + "/victim")
     try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
@@ -66,7 +66,7 @@ struct VolumeTests {
 
   @Test("hides its databases from other users, even in a folder that they can read")
   func privacy() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     try FileManager.default.createDirectory(
@@ -81,7 +81,7 @@ struct VolumeTests {
 
   @Test("is rejected if its format is unknown to this version, or its marker is damaged")
   func formats() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     _ = try Volume.open(VolumeOptions(path: path))
@@ -93,12 +93,12 @@ struct VolumeTests {
 
   @Test("is rejected on a file system without hard links, but only if it is new")
   func hardLinks() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     func outcome(ifLinkGives number: Int32) -> String {
       do {
-        _ = try VolumeFolder(at: path, needsLinks: true, makeLink: { _, _ in number })
+        _ = try VolumeDirectory(at: path, needsLinks: true, makeLink: { _, _ in number })
         return "it was opened"
       } catch {
         return "\(error)"
@@ -110,14 +110,14 @@ struct VolumeTests {
     #expect(outcome(ifLinkGives: ENOSPC) == "it was opened")
     #expect(outcome(ifLinkGives: EPERM) == "it was opened")
 
-    _ = try VolumeFolder(at: folder.path + "/other", needsLinks: true)
+    _ = try VolumeDirectory(at: folder.path + "/other", needsLinks: true)
     let names = try FileManager.default.contentsOfDirectory(atPath: folder.path + "/other")
     #expect(names.sorted() == ["LOCK", "VOLUME"])
   }
 
   @Test("is rejected if it is a file")
   func file() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     try "x".write(toFile: folder.path + "/file", atomically: true, encoding: .utf8)
     #expect(reason(folder.path + "/file").contains("is not a directory"))
@@ -126,7 +126,7 @@ struct VolumeTests {
 
   @Test("stores the node's identity")
   func identity() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let options = VolumeOptions(path: folder.path + "/volume")
     let known = NodeIdentity(
@@ -143,7 +143,7 @@ struct VolumeTests {
   /// silently.
   @Test("a flipped byte anywhere in the write-ahead log is noticed, whatever stands behind it (scenario 63)")
   func damagedLog() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     do {
@@ -195,7 +195,7 @@ struct VolumeTests {
 
   @Test("a write that a power failure truncated is dropped, whether zeros or nothing follow")
   func tornEnds() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let (path, log, before, after) = try writtenTwice(in: folder.path)
     // The write wasn't synced yet.
@@ -216,7 +216,7 @@ struct VolumeTests {
 
   @Test("a table file that lacks its last bytes is named", arguments: [1, 5, 300])
   func cutTable(_ missing: Int) throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let path = try writtenTwice(in: folder.path).path
     // Opening moves the log into a table.
@@ -229,7 +229,7 @@ struct VolumeTests {
 
   @Test("a log that was truncated after a sync is rejected by name, and opens once it is complete again")
   func cutLog() throws {
-    let folder = try TestFolder()
+    let folder = try TestDirectory()
     defer { withExtendedLifetime(folder) {} }
     let (path, log, before, after) = try writtenTwice(in: folder.path)
     for cut in [before, after.dropLast(5), after.dropLast(40) + Data(count: 40)] {

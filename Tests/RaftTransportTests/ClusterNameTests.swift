@@ -54,7 +54,7 @@ struct ClusterNameTests {
   func encoding() throws {
     var sent = node(1, named: "shard-1.eu_West")
     #expect(try decoded(sent) == sent)
-    sent.machineOutline = MachineOutline(type: "Counter", fields: ["value"])
+    sent.machineOutline = MachineSchema(type: "Counter", fields: ["value"])
     #expect(try decoded(sent) == sent)
     sent.commandSchema = Bytes(repeating: 1, count: LocalIdentity.commandSchemaBytesMax)
     #expect(try decoded(sent) == sent)

@@ -68,13 +68,13 @@ struct NameResolverTests {
   func shares() {
     for limit in [128, 256, 1_024, 4_096, 16_000] {
       for links in [0, 4, 8] {
-        let files = FileShares(limit: limit)
-        let shares = ConnectionShares(room: files.connections, links: links, TransportOptions())
+        let files = OpenFileQuotas(limit: limit)
+        let shares = ConnectionQuotas(room: files.connections, links: links, TransportOptions())
         let connections = shares.clients + shares.peers + shares.reserve + links
         #expect(connections + 4 * (files.tables ?? limit) + 40 <= limit && shares.peers > links)
       }
     }
-    let packaged = FileShares(limit: 65_536).connections
-    #expect(ConnectionShares(room: packaged, links: 126, TransportOptions()).clients == 10_000)
+    let packaged = OpenFileQuotas(limit: 65_536).connections
+    #expect(ConnectionQuotas(room: packaged, links: 126, TransportOptions()).clients == 10_000)
   }
 }

@@ -8,7 +8,7 @@ extension EndToEnd {
     private func withStory(
       _ store: StoreChoice, _ body: ([NodeProcess]) async throws -> Void
     ) async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       var nodes: [NodeProcess] = []
       defer { nodes.kill() }
@@ -65,7 +65,7 @@ extension EndToEnd {
     @Test("accept no write until they have joined")
     func notReady() async throws {
       try await withCluster(of: 3) { cluster in
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         let store = StoreChoice.ofThisRun
         let node = try NodeProcess(
@@ -82,7 +82,7 @@ extension EndToEnd {
       "never bootstrap a second cluster, even if two nodes have only each other as peers", .long
     )
     func secondFounding() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       var nodes: [NodeProcess] = []
       defer { nodes.kill() }
@@ -119,7 +119,7 @@ extension EndToEnd {
 
     @Test("are rejected with a reason if a durable member owns their address")
     func wipedVolume() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       try await withCluster(of: 3, store: .database) { cluster in
         try cluster.awaitLeader()

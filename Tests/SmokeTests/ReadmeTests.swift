@@ -17,7 +17,7 @@ extension EndToEnd {
 
     @Test("start a cluster that answers, and that survives the loss of a node")
     func commandsWork() throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let ports = try (0..<3).map { _ in try Port() }
       let program = URL(filePath: try BuiltProduct.path("raftnode")).deletingLastPathComponent().path

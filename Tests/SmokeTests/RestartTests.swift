@@ -52,7 +52,7 @@ extension EndToEnd {
 
     @Test("exit with one line and status 74 if another process uses their volume")
     func twoOnOneVolume() async throws {
-      let folder = try TemporaryFolder()
+      let folder = try TemporaryDirectory()
       defer { folder.remove() }
       let options = StoreChoice.database.options(volume: folder.path)
       let first = try NodeProcess(at: try Port(), options: options)

@@ -6,7 +6,7 @@ struct CacheTests {
   static let caches = [
     "BlockFinder", "CollectionGarbage", "CompiledScripts", "ExpiryIndex", "LongValueHeads", "NodeBackend",
     "ReplyArrays",
-    "SpareRun",
+    "ReusableScriptRun",
   ]
 
   @Test("a type with a cache names neither the meter nor a type that holds it", arguments: caches)
@@ -17,7 +17,7 @@ struct CacheTests {
     }
     try #require(!files.isEmpty)
     for file in files {
-      let found = FolderTests.words(in: file.code).intersection([
+      let found = DirectoryOrderTests.words(in: file.code).intersection([
         "WorkMeter", "meter", "Keyspace", "KeyValueMachine",
       ])
       #expect(found.isEmpty, "\(file.path) uses \(found.sorted())")

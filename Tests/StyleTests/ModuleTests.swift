@@ -56,7 +56,7 @@ struct ModuleTests {
         let isNarrow = ["ByteFiller", "ByteBuffer"].contains { line == "import struct RaftSystem.\($0)" }
         #expect(isNarrow, "\(file.path) has '\(line)'")
       }
-      let words = FolderTests.words(in: file.code)
+      let words = DirectoryOrderTests.words(in: file.code)
       #expect(
         words.isDisjoint(with: ["Replica", "Task", "async", "await"]), "\(file.path) leaves its thread")
     }

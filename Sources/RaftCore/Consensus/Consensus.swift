@@ -50,8 +50,8 @@ struct Consensus: Sendable {
   var hastyCampaignsLeft = 0
   /// Whether the node lets all others campaign first. See `RaftNode.isReluctant`.
   var isReluctant = false
-  var pace = Pace()
-  var grace = ElectionGrace()
+  var pace = MeasuredDelays()
+  var grace = ElectionGracePeriod()
 
   // Volatile state of candidates and leaders.
   var votes = VoteTally()

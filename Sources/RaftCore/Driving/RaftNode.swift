@@ -418,7 +418,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
     }
   }
 
-  private var landmarks: Consensus.Landmarks? {
+  private var landmarks: Consensus.ScanKeyRange? {
     #if DEBUG
     engine.landmarks
     #else
@@ -426,7 +426,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
     #endif
   }
 
-  private func check(since before: Consensus.Landmarks?) {
+  private func check(since before: Consensus.ScanKeyRange?) {
     guard let before else { return }
     checkInvariants()
     engine.checkTransition(from: before)

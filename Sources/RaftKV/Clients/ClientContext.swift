@@ -17,13 +17,13 @@ final class ClientContext: @unchecked Sendable {
   let access = AccessControl()
   let feed = ChangeFeed()
   let limiter = DataLimiter()
-  let outage = Outage()
-  let census = ClientCensus()
+  let outage = LeaderOutage()
+  let census = BusiestClients()
   let namespaces: NamespaceReport
   /// The most output that the kernel holds for a client that doesn't read. A cgroup charges it to the node, so 200 such clients
   /// would otherwise take 350 MiB that the node can't see. With this limit, they take a tenth of the budget.
   let unsentBytesMax: Int
-  private var turn: TurnRequests?
+  private var turn: LoopTurnRequests?
   /// The link to the memory budget; nil if the replica has none.
   private(set) var backpressure: ClientBackpressure?
   private(set) weak var replica: KeyValueReplica?
@@ -57,9 +57,9 @@ final class ClientContext: @unchecked Sendable {
   }
 
   /// Returns the requests that the clients of a replica send in the current turn.
-  func turn(of replica: KeyValueReplica) -> TurnRequests {
+  func turn(of replica: KeyValueReplica) -> LoopTurnRequests {
     if let turn, replica === self.replica { return turn }
-    let turn = TurnRequests(of: replica)
+    let turn = LoopTurnRequests(of: replica)
     (self.turn, self.replica) = (turn, replica)
     backpressure = ClientBackpressure(memory, of: replica)
     replica.admission.sampleServer = { [weak self] in

@@ -8,7 +8,7 @@ extension ClientHandler {
   /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and they needn't wait, they may be in
   /// one group with those of other clients.
   final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
-    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(),
+    guard mayShare, let bytes = LoopTurnRequests.sharedBytes(of: calls), !dismissesRequest(),
       limiter.admitsAll(in: calls.firstNamespace), calls.count < Self.bulkCount || !isContended,
       let start = admission.admitSmallWrite(of: admissionNumber)
     else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
@@ -85,7 +85,7 @@ extension ClientHandler {
     for recipient: Recipient
   ) {
     // Every replica holds the request and its values before the command can be rejected.
-    if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueShortcuts)?.commandBytesMax ?? .max {
+    if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueFastPaths)?.commandBytesMax ?? .max {
       // An earlier copy of a session's write may have run.
       return pass(.failure(stamp == .none ? .notExecuted(.tooLarge) : .unknown(.tooLarge)), to: recipient)
     }
@@ -96,7 +96,7 @@ extension ClientHandler {
     var request = AdmissionRequest(isMedium ? .mediumWrite : .smallWrite, bytes: size)
     let addsData = limiter.makesRoom(for: command)
     request.addsData = addsData
-    let terms = RequestTerms(source(in: command.firstNamespace), since: writeStart)
+    let terms = RequestWaitState(source(in: command.firstNamespace), since: writeStart)
     if isMedium, let weight { request.weight = (terms.source.tenant, weight) }
     admission.request(request, on: terms) { [self] verdict in
       switch verdict {
@@ -114,7 +114,7 @@ extension ClientHandler {
 
   /// Proposes a command that has been admitted.
   private func submit(
-    _ command: KeyValueCommand, once stamp: SessionStamp, on terms: RequestTerms?,
+    _ command: KeyValueCommand, once stamp: SessionStamp, on terms: RequestWaitState?,
     holding grant: AdmissionGate.Grant?,
     for recipient: Recipient
   ) {

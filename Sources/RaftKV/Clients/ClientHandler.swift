@@ -13,7 +13,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   // Each request uses these parts. Reaching one through the context would count a reference each time.
   let statistics: ClientStatistics
   let limiter: DataLimiter
-  let outage: Outage
+  let outage: LeaderOutage
   let access: AccessControl
   let admission: AdmissionGate
   /// The client's number at that gate.
@@ -21,10 +21,10 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// The maximum time for a request to arrive, in milliseconds.
   let timeout: UInt64
   private let language: ClientProtocol
-  let turn: TurnRequests
+  let turn: LoopTurnRequests
   private let readAhead: ReadAhead
   /// The reads that wait for the disk; nil if there are none.
-  private var heldReads: HeldReads?
+  private var heldReads: DeferredReads?
   private let memory: ClientMemory
   private let account: ClientMemory.Account
   private var timer: LoopTimer?
@@ -44,11 +44,11 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   private(set) var readingSince: UInt64 = 0
   /// Whether the client has disconnected, or is no longer served.
   private(set) var isOver = false
-  /// Whether a request has failed in an ``Outage``, so that the connection closes after its answer.
+  /// Whether a request has failed in an ``LeaderOutage``, so that the connection closes after its answer.
   var isDismissed = false
   /// The time at which the client connected, in milliseconds.
   let connectedAt: UInt64
-  /// The number of commands since the last ``ClientCensus``.
+  /// The number of commands since the last ``BusiestClients``.
   final var commandCount: UInt64 = 0
   /// The ticket of the latest read that the client didn't share with others. Only such a read can become long.
   final var latestRead: UInt64?
@@ -278,13 +278,13 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Calls `start` once a query's records are in memory, and the client's earlier reads have started.
   @inline(never)
   final func fetch(for query: KeyValueQuery, then start: @escaping () -> Void) {
-    let held = heldReads ?? HeldReads()
+    let held = heldReads ?? DeferredReads()
     heldReads = held
     let release = held.add { [self] in
       if heldReads?.isEmpty == true { heldReads = nil }
       start()
     }
-    if !replica.fetch(RecordForecast(query).records, then: release) { release() }
+    if !replica.fetch(RecordPrefetchPlan(query).records, then: release) { release() }
   }
 
   @inline(__always)
@@ -307,7 +307,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   @inline(__always)
   private func submit(reads calls: [KeyValueCall], as login: Login, mayShare: Bool) {
-    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls) else {
+    guard mayShare, let bytes = LoopTurnRequests.sharedBytes(of: calls) else {
       latestRead = replica.read(login.marking(.run(calls)), for: 1) { [self] in
         groupEnded($0.outcome, sharedFrom: nil)
       }
@@ -316,7 +316,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     turn.read(calls, bytes: bytes, as: login, for: self)
   }
 
-  /// Handles the result of a group of ``TurnRequests``.
+  /// Handles the result of a group of ``LoopTurnRequests``.
   final func groupEnded(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, at end: UInt64? = nil
   ) {

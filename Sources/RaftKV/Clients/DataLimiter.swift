@@ -12,13 +12,13 @@ final class DataLimiter: @unchecked Sendable {
 
   private let evictor = Evictor()
   private weak var replica: KeyValueReplica?
-  private var summary: KeyValueShortcuts?
+  private var summary: KeyValueFastPaths?
   private var task: PacedTask?
 
   /// Connects to a replica. Only the first call has an effect, because there is only one replica.
   func attach(to replica: KeyValueReplica) {
     guard self.replica == nil else { return }
-    (self.replica, summary) = (replica, replica.shortcuts as? KeyValueShortcuts)
+    (self.replica, summary) = (replica, replica.shortcuts as? KeyValueFastPaths)
     evictor.attach(to: replica)
     evictor.afterRound = { [weak replica] in replica?.admission.conditionsChanged() }
     evictor.refresh()
@@ -47,7 +47,7 @@ final class DataLimiter: @unchecked Sendable {
     if staysFull { replica.rejectLargeWrites(with: .dataFull) { $0.mayGrowData && $0.whileFull == nil } }
   }
 
-  /// The ceiling for a ``RunMarks/retry`` that is proposed now; nil if the data has no limit. A cache is always full, so the
+  /// The ceiling for a ``RunFlags/retry`` that is proposed now; nil if the data has no limit. A cache is always full, so the
   /// ceiling leaves some room even then.
   var growthCeiling: UInt64? {
     guard let size = replica?.dataSize, let limit = size.limit, let summary else { return nil }

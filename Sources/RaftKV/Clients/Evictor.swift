@@ -24,7 +24,7 @@ final class Evictor: @unchecked Sendable {
   private(set) var isStuck = false
   /// Runs after each eviction, and after the attempt that ends a series of them.
   var afterRound: () -> Void = {}
-  private var summary: KeyValueShortcuts?
+  private var summary: KeyValueFastPaths?
   private var size: DataSize?
   /// The times at which the current series of excesses began, and at which one was last seen, in milliseconds.
   private var pressure: (first: UInt64, last: UInt64)?
@@ -45,7 +45,7 @@ final class Evictor: @unchecked Sendable {
   }
 
   func attach(to replica: KeyValueReplica) {
-    (summary, size) = (replica.shortcuts as? KeyValueShortcuts, replica.dataSize)
+    (summary, size) = (replica.shortcuts as? KeyValueFastPaths, replica.dataSize)
   }
 
   func refresh() {

@@ -20,7 +20,7 @@ final class ReadReporter: @unchecked Sendable {
 
   /// - Parameter counting: Whether the report also says how often each key was read.
   func report(to replica: KeyValueReplica, counting: Bool) {
-    guard !isReporting, let use = (replica.shortcuts as? KeyValueShortcuts)?.use else { return }
+    guard !isReporting, let use = (replica.shortcuts as? KeyValueFastPaths)?.use else { return }
     guard loop.milliseconds >= earliest else { return task?.run(by: earliest) ?? () }
     let used = use.takeReads(counting: counting) { [weak self] in
       if let self { loop.async { self.task?.runSoon() } }

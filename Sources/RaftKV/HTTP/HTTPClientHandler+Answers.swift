@@ -12,8 +12,9 @@ extension HTTPClientHandler {
     }
   }
 
-  private func answer(_ request: HTTPRequest, for viewer: Viewer, then send: @escaping (HTTPResponse) -> Void)
-  {
+  private func answer(
+    _ request: HTTPRequest, for viewer: StatusPageViewer, then send: @escaping (HTTPResponse) -> Void
+  ) {
     switch request.path {
     case "/activity":
       send(HTTPResponse(page.activity(of: replica, figures: replica.knownFigures, for: viewer)))
@@ -39,12 +40,12 @@ extension HTTPClientHandler {
 
   // MARK: - Users
 
-  private func viewer(_ login: Login, of request: HTTPRequest) -> Viewer {
+  private func viewer(_ login: Login, of request: HTTPRequest) -> StatusPageViewer {
     let entry = context.access.source?.users()?.entry(for: login)
     let isProven =
       !login.isAnonymous
       && (entry?.user.hasNoPassword == false || login == context.access.login(of: connection))
-    return Viewer(
+    return StatusPageViewer(
       login: login, rights: entry?.rights ?? .beforeLogin, isProven: isProven,
       seesData: isProven
         || page.showsKeysToAll && request.isAddressed(toOneOf: memberAddresses))

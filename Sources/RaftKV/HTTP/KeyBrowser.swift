@@ -12,7 +12,7 @@ struct KeyBrowser {
   private static let memberCount = 100
 
   let replica: KeyValueReplica
-  let viewer: Viewer
+  let viewer: StatusPageViewer
   let request: HTTPRequest
   let send: (HTTPResponse) -> Void
 

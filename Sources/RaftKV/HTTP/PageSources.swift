@@ -17,7 +17,9 @@ final class PageSources: @unchecked Sendable {
   }
 
   /// Returns the content of `/activity`.
-  func activity(of replica: KeyValueReplica, figures: KeyspaceFigures?, for viewer: Viewer) -> JSONValue {
+  func activity(of replica: KeyValueReplica, figures: KeyspaceFigures?, for viewer: StatusPageViewer)
+    -> JSONValue
+  {
     var fields = replica.activityFields(withNames: viewer.rights.isAdministrator)
     fields["viewer"] = JSONValue([
       "user": viewer.isProven ? viewer.login.user.legible(upTo: 64).json : JSONValue.null,
@@ -35,7 +37,7 @@ final class PageSources: @unchecked Sendable {
     return JSONValue(fields)
   }
 
-  private func slowCommands(for viewer: Viewer) -> [JSONValue] {
+  private func slowCommands(for viewer: StatusPageViewer) -> [JSONValue] {
     // The slow log doesn't know namespaces, so it can't be filtered for a user who may read only some keys.
     let wordCount = viewer.seesData && viewer.rights.isUnrestricted ? 2 : 1
     return slowLog().entries.prefix(10).map { entry in
@@ -58,7 +60,7 @@ final class PageSources: @unchecked Sendable {
 
   /// Answers `/namespaces`.
   func namespaces(
-    of replica: KeyValueReplica, for viewer: Viewer, then send: @escaping (HTTPResponse) -> Void
+    of replica: KeyValueReplica, for viewer: StatusPageViewer, then send: @escaping (HTTPResponse) -> Void
   ) {
     guard viewer.rights.allows("dbsize") else {
       return send(HTTPResponse(.forbidden, "This needs permission to run DBSIZE."))

@@ -12,7 +12,7 @@ extension JSONHandler {
         else { return false }
       }
       // The estimate would read the record on the loop.
-      if fetchesFirst, replica.fetch(RecordForecast(query).records) { return false }
+      if fetchesFirst, replica.fetch(RecordPrefetchPlan(query).records) { return false }
       return replica.inspectMachine { $0.expectsShortAnswer(to: query) } == true
     }
   }

@@ -22,7 +22,7 @@ final class MemoryLimiter: @unchecked Sendable {
   /// Does both, at most twice a second.
   func look(at replica: KeyValueReplica) {
     guard let budget = replica.memory.budget, replica.loop.milliseconds >= nextLook else { return }
-    guard let summary = replica.shortcuts as? KeyValueShortcuts, var settings = summary.settings else {
+    guard let summary = replica.shortcuts as? KeyValueFastPaths, var settings = summary.settings else {
       return
     }
     nextLook = replica.loop.milliseconds + 500
@@ -74,7 +74,7 @@ final class MemoryLimiter: @unchecked Sendable {
           + "can then only be read in parts. For JSON clients, also restart each node with a lower --value-bytes-max.",
       commands: exceeded.map {
         let size = "\(($0.count * share) >> 20)MiB"
-        return Prose.command("raftnode", "config", "set", $0.setting.name, size, "--ip", address)
+        return TextFormatting.command("raftnode", "config", "set", $0.setting.name, size, "--ip", address)
       })
   }
 }

@@ -46,7 +46,7 @@ final class NamespaceWarnings: @unchecked Sendable {
           "The maxmemory of all namespaces adds up to \(size(sum)), but the cluster can hold only \(size(capacity)). "
             + "One namespace can therefore take the room of another.",
           advice: "Lower the limits of namespaces, or give the cluster more room. To see the limits:",
-          commands: [Prose.command("raftnode", "namespaces", "--ip", address())]))
+          commands: [TextFormatting.command("raftnode", "namespaces", "--ip", address())]))
     }
     return problems
   }
@@ -58,13 +58,13 @@ final class NamespaceWarnings: @unchecked Sendable {
     let names = shown.map { record, limit in
       "\(record.name.quotedName) (\(size(record.usage.bytes)) of \(size(limit)))"
     }
-    let list = Prose.list(names + (namespaces.count > 3 ? ["\(namespaces.count - 3) more"] : []))
+    let list = TextFormatting.list(names + (namespaces.count > 3 ? ["\(namespaces.count - 3) more"] : []))
     let commands = shown.compactMap { record, limit -> String? in
       // A name with control characters could act on the operator's terminal.
       let name = record.name.legible(upTo: 200)
       guard Bytes(name.utf8) == record.name else { return nil }
       let doubled = size(2 * min(max(limit, record.usage.bytes), 1 << 49))
-      return Prose.command(
+      return TextFormatting.command(
         "raftnode", "config", "set", "maxmemory", doubled, "--namespace=\(name)", "--ip", address)
     }
     return Problem(

@@ -18,7 +18,7 @@ final class AccessGate {
   /// The ``AccessControl/edition`` of ``users``; nil if they weren't set for this login.
   var edition: Int?
   /// The rights of the login, if requests need checks.
-  private var rights: Rights?
+  private var rights: UserPermissions?
   /// Whether the node knows the latest users; nil until it has tried to find out for the current request.
   var isCurrent: Bool?
   /// The client's description for `ACL LOG`, and the time, while its password is checked.
@@ -28,7 +28,7 @@ final class AccessGate {
 
   /// Counter-example to the latest verdicts at every level: the node queues a command that the log still denies, and
   /// the rest of its transaction runs.
-  private var currentRights: Rights? {
+  private var currentRights: UserPermissions? {
     let rights = users?.rights(of: login)
     return level < FeatureLevel.ofKeyEffects ? rights?.former ?? rights : rights
   }

@@ -148,10 +148,10 @@ package final class Channels: @unchecked Sendable {
   }
 
   /// Returns the other nodes that may deliver a message on one of some channels.
-  func audience(of channels: [Channel]) -> Audience {
+  func audience(of channels: [Channel]) -> DeliveringNodes {
     noteChange()
     isBudgetUsed = true
-    return counted?.audience(of: channels, &budget) ?? Audience()
+    return counted?.audience(of: channels, &budget) ?? DeliveringNodes()
   }
 
   /// Runs `body`, in which ``receiverCount(of:)`` goes by the deliveries of a group.

@@ -52,7 +52,7 @@ final class OtherSubscribers {
   }
 
   /// Returns the nodes that may deliver a message on one of some channels. Beyond the budget, that includes all nodes.
-  func audience(of channels: [Channel], _ meter: inout WorkMeter) -> Audience {
+  func audience(of channels: [Channel], _ meter: inout WorkMeter) -> DeliveringNodes {
     counts.audience { has in
       channels.contains { channel in
         if meter.refusal != nil || has(Self.key(of: channel)) { return true }

@@ -29,7 +29,7 @@ final class PipelineReplies {
   /// Handles the result of ``group``.
   func answer(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
-    _ tally: inout GroupTally
+    _ tally: inout RequestGroupCounts
   ) {
     guard !pipeline.hasOtherNamespaces else {
       return answerAcrossNamespaces(result, sharedFrom: start, level, &tally)
@@ -42,7 +42,7 @@ final class PipelineReplies {
   @inline(never)
   private func answerAcrossNamespaces(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
-    _ tally: inout GroupTally
+    _ tally: inout RequestGroupCounts
   ) {
     var requests: [(call: KeyValueCall, work: Pipeline.Work, offset: Int)] = []
     var offset = 0
@@ -52,7 +52,7 @@ final class PipelineReplies {
     }
     take(result, sharedFrom: start, level, &tally)
     for (call, work, offset) in requests.prefix(tally.reads + tally.writes) {
-      var own = GroupTally(outcome: tally.outcome, nanoseconds: 0)
+      var own = RequestGroupCounts(outcome: tally.outcome, nanoseconds: 0)
       own.note(isWrite: work.isWrite)
       if !work.isWrite, work.callCount == 1, case .success(.replies(let replies)) = result,
         case let position = (start ?? 0) + offset, position < replies.count
@@ -65,7 +65,7 @@ final class PipelineReplies {
 
   private func take(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
-    _ tally: inout GroupTally
+    _ tally: inout RequestGroupCounts
   ) {
     switch result {
     case .success(.replies(let replies)) where !group.work.isAlone:
@@ -96,7 +96,7 @@ final class PipelineReplies {
 
   /// Answers the slots whose calls have ended. The others run again.
   private func answerSlots(
-    _ replies: [Reply], sharedFrom start: Int?, _ level: UInt8, _ tally: inout GroupTally
+    _ replies: [Reply], sharedFrom start: Int?, _ level: UInt8, _ tally: inout RequestGroupCounts
   ) {
     let first = min(start ?? 0, replies.count)
     let end = min(first + group.work.callCount, replies.count)
@@ -143,7 +143,7 @@ final class PipelineReplies {
 
   /// Writes the replies in a range, and the ready ones between them. Returns the position of the first slot that is
   /// left, and the number of calls before it.
-  private func write(_ replies: [Reply], in range: Range<Int>, _ tally: inout GroupTally) -> (
+  private func write(_ replies: [Reply], in range: Range<Int>, _ tally: inout RequestGroupCounts) -> (
     place: Int, count: Int
   ) {
     var (place, next) = (pipeline.firstSlot, range.lowerBound)
@@ -189,7 +189,9 @@ final class PipelineReplies {
   }
 
   /// Answers a transaction that had a group of its own.
-  private func answerTransaction(_ outcome: KeyValueOutcome, _ level: UInt8, _ tally: inout GroupTally) {
+  private func answerTransaction(
+    _ outcome: KeyValueOutcome, _ level: UInt8, _ tally: inout RequestGroupCounts
+  ) {
     guard case .transaction(let work, let details) = pipeline.slots[pipeline.firstSlot] else { return }
     tally.note(isWrite: work.isWrite)
     switch outcome {
@@ -214,7 +216,7 @@ final class PipelineReplies {
     pipeline.remove(upTo: group.end, callCount: work.callCount)
   }
 
-  private func fail(_ error: ReplicaError, isShared: Bool, _ tally: inout GroupTally) {
+  private func fail(_ error: ReplicaError, isShared: Bool, _ tally: inout RequestGroupCounts) {
     var places = pipeline.firstSlot..<group.end
     // The reason may be the command of another client, or only one of this client's.
     if case .notExecuted(let reason) = error, [.notSupportedYet, .tooLarge, .dataFull].contains(reason),

@@ -41,7 +41,7 @@ final class RESPClientState {
   var areDisksFull = false
   /// The reason for which the latest write that has failed had waited until its deadline.
   var expiredWait: WaitReason?
-  /// Whether the node is in an ``Outage``.
+  /// Whether the node is in an ``LeaderOutage``.
   var isCutOff = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
@@ -228,7 +228,7 @@ final class RESPClientState {
     case .reset: reset()
     // Counter-example to accepting it and closing later: libraries subscribe again and again, and report nothing.
     case .subscribing where isCutOff && !info.name.hasSuffix("unsubscribe"):
-      refuse("TRYAGAIN not executed: \(Outage.reason)")
+      refuse("TRYAGAIN not executed: \(LeaderOutage.reason)")
       close(because: .unavailable)
     case .subscribing:
       writer.pieceBytes = .max

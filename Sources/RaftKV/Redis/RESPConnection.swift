@@ -327,7 +327,7 @@ package final class RESPConnection {
     _ result: Result<KeyValueOutcome, ReplicaError>, proposedAt level: UInt8 = FeatureLevel.highest,
     sharedFrom start: Int? = nil, nanoseconds: UInt64 = 0
   ) {
-    var tally = GroupTally(outcome: RequestOutcome(result), nanoseconds: nanoseconds)
+    var tally = RequestGroupCounts(outcome: RequestOutcome(result), nanoseconds: nanoseconds)
     switch endOperation() {
     case nil: return
     case .slots?:

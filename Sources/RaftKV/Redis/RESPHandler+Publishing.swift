@@ -7,7 +7,7 @@ extension RESPHandler {
   @inline(never)
   func awaitsDeliveries(before result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
     guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
-    var audience = Audience()
+    var audience = DeliveringNodes()
     if clients.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
       var published: [Channel] = []
       for call in client.calls ?? [] {

@@ -131,7 +131,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
           sendMessages()
           return end(telling: [], .permissions)
         }
-        guard message.channel.name == LeaderMemory.channel else { return }
+        guard message.channel.name == LastKnownLeader.channel else { return }
       }
       if let event, !rights.maySee(event) { return }
     }
@@ -141,7 +141,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   /// The current rights of the client; nil if it has all.
-  var limitedRights: Rights? {
+  var limitedRights: UserPermissions? {
     let login = state.session.login
     let rights = access.users(for: login)?.rights(of: login)
     return rights?.isUnrestricted == true ? nil : rights
@@ -274,7 +274,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     while connection.pendingBytes < outputBytesMax || client.waiting?.isWoken == true {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, !client.isWaiting { noteWaiting() }
-      if isDismissed { client.dismiss(because: Outage.reason) }
+      if isDismissed { client.dismiss(because: LeaderOutage.reason) }
       if client.hasRequests, !client.isUnderway { updateConditions() }
       let counted = statistics.commands
       let hadOutput = client.hasOutput

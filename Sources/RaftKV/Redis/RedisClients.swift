@@ -12,7 +12,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   let waiting = WaitingClients()
   let channels = Channels()
   let confirmations = HeldConfirmations()
-  let lifetimes = AverageLifetimes()
+  let lifetimes = AverageTTLs()
   let tracking: TrackingClients
   private let feed: ChangeFeed
   /// The settings changed by CONFIG SET.
@@ -26,7 +26,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   var masterName = Topology.defaultMasterName
   /// The backups as last seen. They stand in while a long command holds the state machine.
   private(set) var backups: BackupState?
-  private var leaders = LeaderMemory()
+  private var leaders = LastKnownLeader()
   private var isWatchingLeader = false
   private var deliveries: OwnDeliveries?
   private var lastID: UInt64 = 0
@@ -63,7 +63,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func attach(to replica: KeyValueReplica) {
     guard deliveries == nil else { return }
     settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
-    settings.timer = (replica.shortcuts as? KeyValueShortcuts)?.timeCalls {
+    settings.timer = (replica.shortcuts as? KeyValueFastPaths)?.timeCalls {
       SystemClock.nanoseconds(CLOCK_MONOTONIC)
     }
     channels.attach(to: replica, settings: settings)
@@ -169,7 +169,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
       settings.cluster().redisMode.hasSentinels
     else { return }
     var round = Round()
-    deliver(Bytes(message.utf8), on: Channel(LeaderMemory.channel), about: nil, &round)
+    deliver(Bytes(message.utf8), on: Channel(LastKnownLeader.channel), about: nil, &round)
     finish(round)
   }
 

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The channels on which Sentinel clients expect news. A node speaks only on ``LeaderMemory/channel``.
+/// The channels on which Sentinel clients expect news. A node speaks only on ``LastKnownLeader/channel``.
 enum SentinelChannels {
   /// The channels, and the patterns by which libraries subscribe to them.
   private static let names = set(
@@ -15,9 +15,9 @@ enum SentinelChannels {
   static func contains(_ name: Bytes) -> Bool { names.contains(name) }
 
   /// Whether a user may have a subscription for the sake of new leaders. Libraries give up if one of theirs is refused.
-  static func admit(_ name: Bytes, isPattern: Bool, with rights: Rights) -> Bool {
+  static func admit(_ name: Bytes, isPattern: Bool, with rights: UserPermissions) -> Bool {
     var meter = WorkMeter.forRights
     return (isPattern ? patterns : names).contains(name)
-      && (try? rights.checkChannel(LeaderMemory.channel, isPattern: false, &meter)) != nil
+      && (try? rights.checkChannel(LastKnownLeader.channel, isPattern: false, &meter)) != nil
   }
 }

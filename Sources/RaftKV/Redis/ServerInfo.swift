@@ -76,7 +76,7 @@ package struct ServerInfo: Sendable {
     var memory: @Sendable () -> (usage: MemoryUsage, commandBytesMax: Int)? = { nil }
     /// The number of dropped clients for each reason.
     var droppedClients: [(String, UInt64)] = []
-    var waits: [WaitFigures] = []
+    var waits: [WaitTotals] = []
     /// The number of keys that clients wait for.
     var awaitedKeys = 0
     var leaderSilenceSeconds: UInt64?

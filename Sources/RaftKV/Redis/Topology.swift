@@ -73,7 +73,7 @@ extension Topology {
 }
 
 /// The leader that a node names to clients, even while it knows none.
-struct LeaderMemory: Sendable {
+struct LastKnownLeader: Sendable {
   /// The channel on which sentinels announce a new master.
   static let channel = Bytes("+switch-master".utf8)
   /// The time for which a node names a lost leader, in milliseconds. That bridges an election.

@@ -75,7 +75,7 @@ final class AccessControl: @unchecked Sendable {
 
   private(set) var source: Source?
   /// The replica's summary. It has the users even on an outvoted node, which must still tell its operator from strangers.
-  private var summary: KeyValueShortcuts?
+  private var summary: KeyValueFastPaths?
   let passwords = PasswordQueue()
   private let key = Digests.random(SHA256Digest.bytes)
   /// The digests of the user, password, and generation of successful logins.
@@ -124,7 +124,7 @@ final class AccessControl: @unchecked Sendable {
   /// Connects to a replica. Only the first call has an effect, because there is only one replica.
   func attach(to replica: KeyValueReplica) {
     guard source == nil else { return }
-    summary = replica.shortcuts as? KeyValueShortcuts
+    summary = replica.shortcuts as? KeyValueFastPaths
     replica.describeLogins { [summary] in summary?.users.map { $0.entry(for: .anonymous) == nil } }
     source = Source(
       loop: replica.loop, isProtected: { [weak replica] in replica?.isProtected ?? true },

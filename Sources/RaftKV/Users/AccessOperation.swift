@@ -42,7 +42,7 @@ extension AccessOperation {
   fileprivate var isRemoval: Bool { if case .remove = self { true } else { false } }
 }
 
-extension Rights {
+extension UserPermissions {
   fileprivate var mayListUsers: Bool {
     ["acl|list", "acl|users", "acl|getuser", "acl|dryrun"].contains { allows($0) }
   }

@@ -23,7 +23,7 @@ package struct Failover: Sendable {
   package mutating func note(_ error: KeyValueError) { if error.mayHaveBeenApplied { isInDoubt = true } }
 
   /// Decides what follows a failed attempt, and turns to the next node for a retry.
-  package mutating func step(after error: KeyValueError, at node: String, among nodes: inout NodeChoice)
+  package mutating func step(after error: KeyValueError, at node: String, among nodes: inout NodeSelector)
     -> Step
   {
     guard isRepeatable || !isInDoubt else { return .outcomeUnknown }

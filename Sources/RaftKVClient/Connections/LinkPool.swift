@@ -8,7 +8,7 @@ final class LinkPool: @unchecked Sendable {
   private let backend: any StoreBackend
   private let dialer: ClientDialer
   private var links: [StoreLink] = []
-  var nodes: NodeChoice
+  var nodes: NodeSelector
   /// The number of failed links to each node. If its name has several addresses, this selects one.
   private var failures: [String: Int] = [:]
   private let patienceMin: UInt64
@@ -21,7 +21,7 @@ final class LinkPool: @unchecked Sendable {
   init(_ backend: any StoreBackend, on loop: EventLoop, patience: Duration) {
     (self.backend, self.loop) = (backend, loop)
     dialer = ClientDialer(loop: loop)
-    nodes = NodeChoice(backend.addresses)
+    nodes = NodeSelector(backend.addresses)
     patienceMin = patience.millisecondsRoundedUp
     self.patience = patienceMin
   }
@@ -62,7 +62,7 @@ final class LinkPool: @unchecked Sendable {
   func leave(_ node: String) { changeNode { $0.leave(node) } }
 
   /// Lets `body` choose another node, and then closes the idle links to the former one.
-  func changeNode<Value>(_ body: (inout NodeChoice) -> Value) -> Value {
+  func changeNode<Value>(_ body: (inout NodeSelector) -> Value) -> Value {
     let former = current
     let value = body(&nodes)
     if current != former { for link in links { closeIfUnused(link) } }

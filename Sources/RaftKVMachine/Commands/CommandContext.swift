@@ -3,7 +3,7 @@ final class CommandContext: Sendable {
   /// The cache of compiled scripts.
   let scripts: CompiledScripts
   /// The rights for the commands in scripts and in bundles; nil for all rights.
-  let rights: Rights?
+  let rights: UserPermissions?
   /// The position of RANDOMKEY among the keys; nil for commands in the log.
   let walk: RandomWalk?
   /// The saved positions of scans; nil for commands in the log.
@@ -12,7 +12,7 @@ final class CommandContext: Sendable {
   let use: KeyUse?
 
   init(
-    scripts: CompiledScripts = CompiledScripts(), rights: Rights? = nil, walk: RandomWalk? = nil,
+    scripts: CompiledScripts = CompiledScripts(), rights: UserPermissions? = nil, walk: RandomWalk? = nil,
     bookmarks: ScanBookmarks? = nil, use: KeyUse? = nil
   ) {
     (self.scripts, self.rights, self.walk, self.bookmarks, self.use) = (scripts, rights, walk, bookmarks, use)
@@ -28,7 +28,7 @@ final class CommandContext: Sendable {
   }
 
   /// Returns the context with a user's rights, or with all rights for nil.
-  func limited(to rights: Rights?) -> CommandContext {
+  func limited(to rights: UserPermissions?) -> CommandContext {
     guard rights !== self.rights else { return self }
     return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks, use: use)
   }

@@ -14,7 +14,7 @@ extension CommandInfo {
       if addsData(with: request) { try keyspace.checkRoom(in: namespace) }
       return
     }
-    let databases = Rights.databases(of: request, self, in: namespace, among: keyspace.databaseCount)
+    let databases = UserPermissions.databases(of: request, self, in: namespace, among: keyspace.databaseCount)
     if case let target?? = databases.last { try keyspace.checkRoom(in: target) }
   }
 }

@@ -46,7 +46,7 @@ public final class CommandInfo: Sendable {
   let access: (first: User.KeyAccess, others: User.KeyAccess)
   let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)
   /// The further things in a request that a user needs the rights to.
-  let reach: Rights.Reach
+  let reach: UserPermissions.Reach
   /// Whether the connection layer runs the command.
   public let isConnection: Bool
   /// The subcommands, selected by the first argument. The last one is HELP.
@@ -103,7 +103,7 @@ public final class CommandInfo: Sendable {
     let effects = KeyEffect.of(name, isWrite: isWrite)
     access = (effects.first.access, effects.others.access)
     formerAccess = User.KeyAccess.formerlyNeeded(by: name, isWrite: isWrite)
-    reach = Rights.Reach(of: name)
+    reach = UserPermissions.Reach(of: name)
     self.keys = keys
     self.isConnection = isConnection
     self.subcommands =

@@ -5,7 +5,7 @@ extension FeatureLevel {
   static var ofRedisMode: UInt8 { 7 }
   /// The level from which rights follow ``KeyEffect``, and rules may name any ``RuleTarget``.
   @inlinable package static var ofKeyEffects: UInt8 { 8 }
-  /// The level from which a pipeline can have the mark ``RunMarks/resumable``.
+  /// The level from which a pipeline can have the mark ``RunFlags/resumable``.
   @inlinable package static var ofBackpressure: UInt8 { 9 }
   /// The level from which namespaces can have their own settings.
   package static var ofNamespaceSettings: UInt8 { 10 }

@@ -8,11 +8,11 @@ public enum CommandTable {
 
   /// The families of commands. Each one defines its commands next to their functions.
   private static let families: [[CommandInfo]] = [
-    ComparingCommands.all,
+    CompareAndDeleteCommands.all,
     StringCommands.all, KeyCommands.all, ExpiryCommands.all, BitCommands.all, HyperLogLogCommands.all,
     BloomFilterCommands.all, ScriptCommands.all, HashCommands.all, SetCommands.all, ListCommands.all,
-    SortedSetCommands.all, SortedRangeCommands.all, SortedUnionCommands.all, TakingCommands.all,
-    SortCommands.all, PublishCommands.all, BitOperationCommands.all, SequenceCommands.all, DumpCommands.all,
+    SortedSetCommands.all, SortedRangeCommands.all, SortedUnionCommands.all, MultiKeyPopCommands.all,
+    SortCommands.all, PublishCommands.all, BitOperationCommands.all, LCSCommands.all, DumpCommands.all,
     StreamCommands.all, StreamGroupCommands.all, StreamReadCommands.all, StreamPendingCommands.all,
     StreamInfoCommands.all, MemoryCommands.all, FunctionCommands.all, ConnectionCommands.all,
     GeoCommands.all, FieldExpiryCommands.all, FieldAccessCommands.all, StreamDeletionCommands.all,

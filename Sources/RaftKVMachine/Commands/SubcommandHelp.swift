@@ -12,7 +12,7 @@ package enum SubcommandHelp {
     var lines = ["\(info.name.uppercased()) has these subcommands. Brackets are optional, and + repeats."]
     for part in info.subcommands {
       guard let (syntax, summary) = synopsis(of: part) else { continue }
-      let purpose = (rules.isolatesNamespaces ? nil : FormerHelp.summary(of: part.name)) ?? summary
+      let purpose = (rules.isolatesNamespaces ? nil : LegacyHelp.summary(of: part.name)) ?? summary
       lines += ["\(part.name.dropFirst(info.name.count + 1).uppercased())\(syntax)", "    \(purpose)."]
     }
     return .array(lines.map { .status($0) })
@@ -37,7 +37,7 @@ package enum SubcommandHelp {
         throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
       }
       guard help.accepts(argumentCount: call.count) else { throw .arity(help.name) }
-      guard call.rules.hasOwnHelp else { return .array(FormerHelp.lines.map { .status($0) }) }
+      guard call.rules.hasOwnHelp else { return .array(LegacyHelp.lines.map { .status($0) }) }
       try store.meter.charge(WorkMeter.lookupUnits * call.info.subcommands.count)
       return reply(for: call.info, by: call.rules)
     }

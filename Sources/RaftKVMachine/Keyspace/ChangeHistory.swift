@@ -93,7 +93,7 @@ public struct ChangeHistory: Sendable {
   public private(set) var forgottenThrough: UInt64 = 0
 
   /// The calls of the latest command; nil unless they are wanted.
-  package var trail: CallTrail?
+  package var trail: ExecutedCalls?
 
   /// The kind of a change, which is its ``KeyEvent/Content`` without the bytes.
   enum Kind: UInt8, Sendable {

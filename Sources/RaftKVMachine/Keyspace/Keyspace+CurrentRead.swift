@@ -17,7 +17,7 @@ struct CurrentRead: Sendable {
 
   init() {}
 
-  init(_ moment: ReadMoment, after logTime: UInt64) {
+  init(_ moment: ReadContext, after logTime: UInt64) {
     time = moment.time
     seed = moment.seed
     isMemoryTight = moment.isMemoryTight

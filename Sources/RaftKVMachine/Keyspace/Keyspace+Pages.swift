@@ -105,7 +105,7 @@ extension Keyspace {
 
   // MARK: - Watches
 
-  var moment: FormerPages.Moment { (revision, tally.keys) }
+  var moment: ReplacedPages.Moment { (revision, tally.keys) }
 
   /// Returns the record that the history keeps for a paged value. For a string, the changes of the ``moment`` follow the
   /// head (8 bytes, little-endian). No event shows the bits of a filter.

@@ -98,7 +98,7 @@ extension Keyspace {
   mutating func rewrite(_ page: inout PageCopy, of collection: inout StoredCollection, as bytes: Bytes)
     throws(CommandError)
   {
-    let same = page.bytes.lend { former in bytes.lend { SharedEnds(former, $0) } }
+    let same = page.bytes.lend { former in bytes.lend { CommonPrefixAndSuffix(former, $0) } }
     let new = bytes[same.middle(of: bytes.count)]
     try splice(&page, of: &collection, same.middle(of: page.bytes.count), size: new.count) { $0.append(new) }
   }

@@ -42,9 +42,9 @@ extension Keyspace {
     mutating get { backend.undoLog.mark(in: surroundings) }
   }
 
-  private var surroundings: UndoLog.Surroundings {
+  private var surroundings: UndoLog.VoterLatencies {
     mutating get {
-      UndoLog.Surroundings(
+      UndoLog.VoterLatencies(
         counts: counts, changes: history.end, messages: messages.end, deeds: deeds.count,
         usage: namespaces.mark())
     }

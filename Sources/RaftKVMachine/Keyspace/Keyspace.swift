@@ -29,7 +29,7 @@ package struct Keyspace: Sendable {
   var expiries = ExpiryIndex()
   /// The latest changes.
   package var history = ChangeHistory()
-  var formerPages = FormerPages()
+  var formerPages = ReplacedPages()
   /// The latest published messages. Counter-example to having them only in ``history``: the next entry changes
   /// 20 MiB, and the history forgets a message before it's delivered.
   var messages = ChangeHistory.forMessages
@@ -43,7 +43,7 @@ package struct Keyspace: Sendable {
   var namespaces = NamespaceTable()
   var meteredSlot: Int?
   var activity = NamespaceActivity()
-  var deeds = Deeds()
+  var deeds = NotableActions()
   var replyArrays = ReplyArrays()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
   /// that says more, such as `set|expire`.

@@ -13,14 +13,14 @@ struct KeyspaceCounts: Hashable, Sendable {
   /// The number of all keys.
   private(set) var keys = 0
   /// The size of the keys and values in each numbered database, without the members of collections.
-  private var databaseBytes = Quartet(repeating: Quartet(repeating: 0))
+  private var databaseBytes = FourValues(repeating: FourValues(repeating: 0))
   /// The same size for all other namespaces together, and their number of keys.
   private var namedBytes = 0
   private var namedKeys = 0
   /// The number of keys with an expiry in each numbered database.
   var expiring: [Int] { (0..<Databases.count).map { databaseExpiring[$0 / 4][$0 % 4] } }
   /// The same numbers without an array, because each mark of the undo log copies the statistics.
-  private var databaseExpiring = Quartet(repeating: Quartet(repeating: 0))
+  private var databaseExpiring = FourValues(repeating: FourValues(repeating: 0))
   /// The number of keys that have expired since the node started.
   var expired: UInt64 = 0
   /// The number of keys that were evicted since the node started.

@@ -6,7 +6,7 @@ import RaftStore
 struct RecentPaths: Sendable {
   private static let unknown = [TreePath](repeating: TreePath(), count: 256)
 
-  private var tables = Quartet(repeating: TreePath())
+  private var tables = FourValues(repeating: TreePath())
   private var members = unknown
 
   /// Returns the position of the path to a key.

@@ -12,11 +12,11 @@ import struct RaftSystem.ByteFiller
 /// once. Otherwise, the log of a million new keys would be larger than their request.
 struct UndoLog: Sendable {
   /// The parts of a keyspace outside its backend that are undone too.
-  struct Surroundings: Sendable {
+  struct VoterLatencies: Sendable {
     var counts = KeyspaceCounts()
     /// The ``ChangeHistory/end`` of the changes, and that of the messages.
     var (changes, messages) = (0, 0)
-    /// The number of ``Deeds``.
+    /// The number of ``NotableActions``.
     var deeds = 0
     /// The ``NamespaceTable/mark()``.
     var usage = 0
@@ -25,7 +25,7 @@ struct UndoLog: Sendable {
   /// A position in the log.
   struct Mark: Sendable {
     fileprivate var actionCount = 0
-    fileprivate(set) var surroundings = Surroundings()
+    fileprivate(set) var surroundings = VoterLatencies()
   }
 
   /// The way to undo one change.
@@ -33,7 +33,7 @@ struct UndoLog: Sendable {
     /// Writes back the value of a stored key; nil if it was absent.
     case restore(Bytes, former: Bytes?)
     /// Writes back the middle of the value of a stored key.
-    indirect case patch(Bytes, SharedEnds, former: Bytes)
+    indirect case patch(Bytes, CommonPrefixAndSuffix, former: Bytes)
     /// Brings back the value that a stored key has on the disk.
     case revert(Bytes)
     /// Forgets the latest of the ``ClearedRanges``.
@@ -47,7 +47,7 @@ struct UndoLog: Sendable {
     /// The key is that of a lane. The lane's previous key has its first `shared` bytes. The rest of the previous key,
     /// and the former value, are in ``packed`` with these sizes.
     case packed(lane: UInt8, shared: UInt8, rest: UInt16, former: UInt16?)
-    /// The key, the former middle, their sizes and the ``SharedEnds`` (4 bytes each) are in ``packed``.
+    /// The key, the former middle, their sizes and the ``CommonPrefixAndSuffix`` (4 bytes each) are in ``packed``.
     case patch
     /// The action is in ``unpacked``.
     case unpacked
@@ -81,7 +81,7 @@ struct UndoLog: Sendable {
   private var round = 1
 
   /// Starts to record changes. The log must be closed.
-  mutating func open(in surroundings: Surroundings) {
+  mutating func open(in surroundings: VoterLatencies) {
     start = mark(in: surroundings)
     isOpen = true
   }
@@ -128,8 +128,8 @@ struct UndoLog: Sendable {
     -> Bool
   {
     guard former.count <= 2 * PackedMembers.bytesMax, RecordSummary(former).holdsMembers else { return false }
-    var head = SharedEnds(former.part(upTo: Self.headBytes), new.part(upTo: Self.headBytes))
-    var rest = SharedEnds(former.part(from: Self.headBytes), new.part(from: Self.headBytes))
+    var head = CommonPrefixAndSuffix(former.part(upTo: Self.headBytes), new.part(upTo: Self.headBytes))
+    var rest = CommonPrefixAndSuffix(former.part(from: Self.headBytes), new.part(from: Self.headBytes))
     head.end += former.count - Self.headBytes
     rest.start += Self.headBytes
     // The rest is undone first, which restores the length that the head's patch needs.
@@ -156,7 +156,8 @@ struct UndoLog: Sendable {
     let (sizes, ends) = (Int(numbers.littleEndian(at: 0)), Int(numbers.littleEndian(at: 8)))
     let former = packed.takeLast(sizes & 0xFFFF_FFFF)
     return .patch(
-      packed.takeLast(sizes >> 32), SharedEnds(start: ends >> 32, end: ends & 0xFFFF_FFFF), former: former)
+      packed.takeLast(sizes >> 32), CommonPrefixAndSuffix(start: ends >> 32, end: ends & 0xFFFF_FFFF),
+      former: former)
   }
 
   private mutating func pack(_ key: BorrowedBytes, former: BorrowedBytes?) {
@@ -195,7 +196,7 @@ struct UndoLog: Sendable {
   }
 
   /// Returns the current position.
-  mutating func mark(in surroundings: Surroundings) -> Mark {
+  mutating func mark(in surroundings: VoterLatencies) -> Mark {
     round += 1
     return Mark(actionCount: places.count, surroundings: surroundings)
   }

@@ -70,7 +70,7 @@ extension KeyValueMachine {
 
     /// Finds the calls that must not run.
     @inline(__always)
-    mutating func checkAll(against rights: Rights, _ meter: inout WorkMeter) {
+    mutating func checkAll(against rights: UserPermissions, _ meter: inout WorkMeter) {
       for place in position..<calls.count {
         guard let denial = rights.denial(of: place, in: calls, &meter) else { continue }
         if denials == nil { denials = [:] }

@@ -19,7 +19,7 @@ struct EquivalentCommand {
   private init(_ name: String) { (self.name, info) = (name, CommandTable.parts.first { $0.name == name }) }
 }
 
-extension Rights {
+extension UserPermissions {
   func check(_ command: EquivalentCommand) throws(Denial) {
     guard let info = command.info, allows(info) else { throw .command(command.name) }
   }

@@ -13,7 +13,7 @@ public struct KeyValueCall: ByteCodable, Hashable {
   @usableFromInline package private(set) var info: CommandInfo?
   /// Whether a query may answer it with a ``FlatReply``. This isn't part of its value.
   let takesFlatReply: Bool
-  /// Whether a command of only this call counts as ``RunMarks/resumable``. A mark would add a twentieth to the cost of a
+  /// Whether a command of only this call counts as ``RunFlags/resumable``. A mark would add a twentieth to the cost of a
   /// script. It needs feature level 9.
   package var isResumableAlone = false
 }
@@ -156,7 +156,7 @@ extension [KeyValueCall] {
   /// Whether it is one call that ``KeyValueCall/isResumableAlone``.
   var isResumableCall: Bool { count == 1 && self[0].isResumableAlone }
 
-  /// The calls that get a reply, which are all but the ``RunMarks``.
+  /// The calls that get a reply, which are all but the ``RunFlags``.
   package var answered: ArraySlice<KeyValueCall> {
     if case .commands(let first, _) = RunForm(self) { self[first...] } else { self[...] }
   }

@@ -5,7 +5,7 @@ import RaftStateMachine
 
 extension KeyValueMachine {
   /// Runs those calls that the rights allow; all if the rights are nil.
-  mutating func perform(_ calls: [KeyValueCall], watched: [WatchedKey], with rights: Rights?)
+  mutating func perform(_ calls: [KeyValueCall], watched: [WatchedKey], with rights: UserPermissions?)
     -> KeyValueOutcome
   {
     switch keyspace.rules.hasReservedCalls ? RunForm(calls) : .commands(from: 0, []) {
@@ -43,7 +43,8 @@ extension KeyValueMachine {
   }
 
   private mutating func performTrial(
-    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
+    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunFlags,
+    with rights: UserPermissions?
   ) -> KeyValueOutcome {
     // A command loads a value before it is charged for it, so failed trials would otherwise take nearly as long as the writes.
     guard !calls[first...].prefix(16).contains(where: { rewritesLongValue($0) }) else { return .replies([]) }
@@ -68,7 +69,8 @@ extension KeyValueMachine {
   }
 
   private mutating func perform(
-    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
+    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunFlags,
+    with rights: UserPermissions?
   ) -> KeyValueOutcome {
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
     if isResumable, !marks.contains(.trial) {
@@ -117,7 +119,7 @@ extension KeyValueMachine {
     return true
   }
 
-  private mutating func pipeline(_ cursor: inout CallCursor, _ marks: RunMarks) {
+  private mutating func pipeline(_ cursor: inout CallCursor, _ marks: RunFlags) {
     let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesGroups
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
     // Only connections set the mark.

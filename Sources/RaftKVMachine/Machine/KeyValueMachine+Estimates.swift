@@ -10,7 +10,7 @@ extension KeyValueMachine {
 
   /// Runs a read in the log, within a limit, although the node has found it short. Otherwise,
   /// another client makes the value huge, and every replica reads it a hundred times while all writes wait.
-  mutating func perform(_ read: LoggedRead, with rights: Rights?) -> KeyValueOutcome {
+  mutating func perform(_ read: LoggedRead, with rights: UserPermissions?) -> KeyValueOutcome {
     var allowance = ReadAllowance(
       bytes: keyspace.rules.hasBackpressure ? read.bytesMax : LoggedRead.plainBytesMax)
     guard allowance.covers(read.query, in: keyspace) else { return .changed }

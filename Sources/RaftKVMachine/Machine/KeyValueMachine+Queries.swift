@@ -99,7 +99,9 @@ extension KeyValueMachine {
   // MARK: - Calls
 
   /// Runs those calls that the rights allow; all if the rights are nil.
-  mutating func answer(_ calls: [KeyValueCall], with rights: Rights?, isBrief: Bool) -> KeyValueAnswer {
+  mutating func answer(_ calls: [KeyValueCall], with rights: UserPermissions?, isBrief: Bool)
+    -> KeyValueAnswer
+  {
     var watched: [WatchedKey]?
     switch RunForm(calls) {
     // Nodes evict by themselves, without a user.

@@ -42,13 +42,13 @@ extension KeyValueMachine {
 
   /// Returns the error for a confined user who would change limits that namespaces inherit. Until any has its own, such a user
   /// keeps that right.
-  func refusal(of changes: [SettingChange], with rights: Rights?) -> Reply? {
+  func refusal(of changes: [SettingChange], with rights: UserPermissions?) -> Reply? {
     guard keyspace.namespaces.hasSettings, rights?.allows(namespace: nil) == false else { return nil }
     return changes.contains { NamespaceSettings.supported.contains($0.setting) } ? Self.confined : nil
   }
 
   /// Changes settings of namespaces. A user who is confined to some of them must not lift their limits.
-  mutating func change(namespaces changes: [NamespaceChange], with rights: Rights?) -> Reply {
+  mutating func change(namespaces changes: [NamespaceChange], with rights: UserPermissions?) -> Reply {
     do throws(Denial) {
       try rights?.checkLogin()
       guard rights?.allows("config|set") ?? true else { throw .command("config|set") }

@@ -68,7 +68,7 @@ extension KeyValueMachine {
   }
 
   /// Answers a query other than a list of commands, if the rights allow it or are nil.
-  mutating func answer(_ query: KeyValueQuery, checking rights: Rights?) -> KeyValueAnswer {
+  mutating func answer(_ query: KeyValueQuery, checking rights: UserPermissions?) -> KeyValueAnswer {
     guard let rights, query.isOfClient, !rights.isUnrestricted else { return answer(query) }
     keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
     do throws(Denial) { try rights.check(query, &keyspace.meter) } catch {
@@ -88,7 +88,7 @@ extension KeyValueQuery {
   }
 }
 
-extension Rights {
+extension UserPermissions {
   /// Returns the reason why one of several calls must not run; nil if it may. For most, their command is enough to know.
   @inline(__always)
   func denial(of position: Int, in calls: [KeyValueCall], _ meter: inout WorkMeter) -> Denial? {

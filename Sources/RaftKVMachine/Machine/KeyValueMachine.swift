@@ -161,7 +161,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace.revision = revision
     victims = VictimChooser()
     keyspace.history.restart(after: revision)
-    keyspace.formerPages = FormerPages()
+    keyspace.formerPages = ReplacedPages()
     keyspace.messages = .forMessages
     keyspace.messages.forget(through: revision)
   }

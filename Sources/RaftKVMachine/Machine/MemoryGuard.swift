@@ -4,7 +4,7 @@ import RaftCore
 ///
 /// A node checks the size of its data before it proposes a write. A short request can create much data, so a hundred of them
 /// could pass that check together. Once such requests have created ``createdBytesMax``, further ones are *postponed*. Each
-/// node then proposes them one at a time as ``RunMarks/retry``, and so checks each against the data that the last one has left.
+/// node then proposes them one at a time as ``RunFlags/retry``, and so checks each against the data that the last one has left.
 ///
 /// A retry also names a *ceiling* for ``grownBytes``, up to which its node's check holds. Otherwise, every node could add a
 /// command of the largest size to data that is just below its limit.

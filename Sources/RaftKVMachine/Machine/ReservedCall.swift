@@ -10,7 +10,7 @@ import RaftStateMachine
 /// and kind 8 is ``KeyValueCall/transaction(of:)``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
-  case marks(RunMarks)
+  case marks(RunFlags)
   /// Changes settings: their count (4 bytes), and for each its raw value (1 byte) and number (8 bytes). The ``KeyValueCall/selectedNamespace``
   /// may follow.
   case set([SettingChange])
@@ -147,7 +147,7 @@ package enum ReservedCall: Hashable, Sendable {
   private static func read(from reader: inout ByteReader) throws(MalformedBytes) -> ReservedCall? {
     let kind = try reader.readUInt8()
     switch kind {
-    case 1: return .marks(RunMarks(rawValue: try reader.readUInt8()))
+    case 1: return .marks(RunFlags(rawValue: try reader.readUInt8()))
     case 2, startKind:
       var changes: [SettingChange] = []
       for _ in 0..<(try reader.readCount(elementBytes: 9)) {
@@ -185,39 +185,39 @@ package enum ReservedCall: Hashable, Sendable {
 }
 
 /// The ways in which a list of calls differs from a pipeline.
-package struct RunMarks: OptionSet, Hashable, Sendable {
+package struct RunFlags: OptionSet, Hashable, Sendable {
   package let rawValue: UInt8
 
   package init(rawValue: UInt8) { self.rawValue = rawValue }
 
   /// If the calls exceed a limit, all of them are undone, and the only reply is that error.
-  package static let transaction = RunMarks(rawValue: 1)
+  package static let transaction = RunFlags(rawValue: 1)
   /// The node that received them was full, so scripts must not start with a command that adds data.
-  package static let whileFull = RunMarks(rawValue: 2)
+  package static let whileFull = RunFlags(rawValue: 2)
   /// If a blocking command outside of a transaction finds nothing, the calls after it neither run nor get a reply. It
   /// needs feature level 8.
-  package static let stopsAtWait = RunMarks(rawValue: 4)
+  package static let stopsAtWait = RunFlags(rawValue: 4)
   /// Once the replies have ``AnswerLimit/pipelineBytes``, the work has ``WorkMeter/pipelineUnits``, or the entry has taken
   /// ``WorkMeter/entryMemoryBytes``, the calls after the current command or transaction neither run nor get a reply. If
   /// earlier commands have taken that memory, or the ``MemoryGuard`` postpones the calls, there are no replies at all. It
   /// needs feature level 9.
-  package static let resumable = RunMarks(rawValue: 8)
+  package static let resumable = RunFlags(rawValue: 8)
   /// The resumable calls were postponed, and their node has no other retry under way. The marks may be followed by a ceiling
   /// (8 bytes), beyond which the ``MemoryGuard`` postpones the calls again.
-  package static let retry = RunMarks(rawValue: 16)
+  package static let retry = RunFlags(rawValue: 16)
   /// The resumable calls were postponed, and run at once within the small budget of ``WorkMeter/beginTrial()``. From the first
   /// command or transaction that exceeds it, they neither run nor get a reply.
-  package static let trial = RunMarks(rawValue: 32)
+  package static let trial = RunFlags(rawValue: 32)
 }
 
 extension KeyValueCall {
   /// The content of a ``ReservedCall/marks(_:)``, read without an allocation; nil for any other call.
-  var marks: RunMarks? {
+  var marks: RunFlags? {
     guard namespace.isEmpty, kind == 1 else { return nil }
-    return arguments.withWord(0) { $0.count > 2 ? RunMarks(rawValue: $0[2]) : nil }
+    return arguments.withWord(0) { $0.count > 2 ? RunFlags(rawValue: $0[2]) : nil }
   }
 
-  /// The ceiling after the marks of a ``RunMarks/retry``; nil if there is none.
+  /// The ceiling after the marks of a ``RunFlags/retry``; nil if there is none.
   var ceiling: UInt64? {
     marks != nil && arguments.length(of: 0) == 11 ? arguments[0].littleEndian(at: 3) as UInt64 : nil
   }
@@ -226,7 +226,7 @@ extension KeyValueCall {
 /// The meaning of the calls in a ``KeyValueCommand/run(_:watched:)`` or a ``KeyValueQuery/run(_:)``.
 enum RunForm {
   /// A pipeline or a transaction, from a position on. Its calls may be bundles, or change settings.
-  case commands(from: Int, RunMarks)
+  case commands(from: Int, RunFlags)
   /// An operation that takes the place of commands, or that starts a query.
   case reserved(ReservedCall)
 
@@ -259,13 +259,13 @@ extension KeyValueQuery {
 
 extension KeyValueCommand {
   /// Returns calls with marks, which need feature level 6.
-  package static func run(_ calls: [KeyValueCall], watched: [WatchedKey] = [], marks: RunMarks) -> Self {
+  package static func run(_ calls: [KeyValueCall], watched: [WatchedKey] = [], marks: RunFlags) -> Self {
     .run(marks.isEmpty ? calls : [ReservedCall.marks(marks).call] + calls, watched: watched)
   }
 
-  /// Returns calls as a ``RunMarks/retry`` with a ceiling.
+  /// Returns calls as a ``RunFlags/retry`` with a ceiling.
   package static func retry(
-    _ calls: [KeyValueCall], watched: [WatchedKey] = [], marks: RunMarks, ceiling: UInt64
+    _ calls: [KeyValueCall], watched: [WatchedKey] = [], marks: RunFlags, ceiling: UInt64
   ) -> Self {
     var word = ReservedCall.marks(marks.union(.retry)).word
     word.append(littleEndian: ceiling)

@@ -9,11 +9,11 @@ public struct UserTable: Sendable {
   /// A user with compiled rules.
   package final class Entry: Sendable {
     package let user: User
-    package let rights: Rights
+    package let rights: UserPermissions
 
     init(_ user: User) {
       self.user = user
-      rights = Rights(user)
+      rights = UserPermissions(user)
     }
   }
 
@@ -99,8 +99,8 @@ public struct UserTable: Sendable {
     return entry
   }
 
-  /// Returns the rights of a login, which are ``Rights/beforeLogin`` if it isn't valid.
-  package func rights(of login: Login) -> Rights { entry(for: login)?.rights ?? .beforeLogin }
+  /// Returns the rights of a login, which are ``UserPermissions/beforeLogin`` if it isn't valid.
+  package func rights(of login: Login) -> UserPermissions { entry(for: login)?.rights ?? .beforeLogin }
 
   private func position(of name: Bytes) -> Int {
     var (low, high) = (0, entries.count)

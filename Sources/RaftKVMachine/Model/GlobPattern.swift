@@ -9,11 +9,11 @@ package struct GlobPattern: Hashable, Sendable {
   }
 
   private struct ByteSet: Hashable {
-    private var words = Quartet<UInt64>(repeating: 0)
+    private var words = FourValues<UInt64>(repeating: 0)
 
     static var all: ByteSet {
       var set = ByteSet()
-      set.words = Quartet(repeating: UInt64.max)
+      set.words = FourValues(repeating: UInt64.max)
       return set
     }
 

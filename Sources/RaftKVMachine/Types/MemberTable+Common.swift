@@ -8,7 +8,9 @@ extension MemberTable {
     let sets: [StoredCollection] = inputs.compactMap { $0 }
     guard sets.count == inputs.count, let smallest = sets.min(by: { $0.count < $1.count }) else { return 0 }
     if limit == 0, !sets.contains(where: \.isPacked) {
-      return try MemberSieve(common: sets.map(StoredSet.init), smallest: StoredSet(smallest), &store).count
+      return try SetIntersectionCandidates(
+        common: sets.map(StoredSet.init), smallest: StoredSet(smallest), &store
+      ).count
     }
     let others = sets.filter { $0.key != smallest.key }
     var (count, cursor) = (0, UInt64(0))

@@ -117,7 +117,9 @@ struct MemberTable {
   }
 
   /// Returns a few random members of a packed collection or a tree, without reading the others.
-  private func chosenByRank(_ count: Int, mayRepeat: Bool, _ random: inout Draws, _ store: inout Keyspace)
+  private func chosenByRank(
+    _ count: Int, mayRepeat: Bool, _ random: inout SeededRandomNumbers, _ store: inout Keyspace
+  )
     throws(CommandError) -> [(field: Bytes, value: Bytes)]
   {
     var (found, seen) = ([(field: Bytes, value: Bytes)](), Set<Int>())
@@ -196,7 +198,9 @@ struct MemberTable {
   }
 
   /// Returns a random member of the bucket that covers a place; nil if that is empty, or if some members are in none.
-  private func chosenInBucket(around place: UInt64, _ random: inout Draws, _ store: inout Keyspace)
+  private func chosenInBucket(
+    around place: UInt64, _ random: inout SeededRandomNumbers, _ store: inout Keyspace
+  )
     throws(CommandError) -> (field: Bytes, value: Bytes)?
   {
     guard !record.mayHaveLooseMembers, record.buckets.count > 0 else { return nil }
@@ -224,17 +228,17 @@ struct MemberTable {
   }
 
   /// Returns a source of random numbers, which is different for each command.
-  private static func draws(_ walk: RandomWalk?, _ store: inout Keyspace) -> Draws {
+  private static func draws(_ walk: RandomWalk?, _ store: inout Keyspace) -> SeededRandomNumbers {
     var seed: Bytes = []
     for number in [store.randomSeed, store.time, walk?.draw() ?? store.nextDraw()] {
       seed.append(littleEndian: number)
     }
-    return Draws(state: ByteHash.hash(seed, seed: 1))
+    return SeededRandomNumbers(state: ByteHash.hash(seed, seed: 1))
   }
 }
 
 /// A sequence of pseudorandom numbers with a given seed.
-private struct Draws {
+private struct SeededRandomNumbers {
   var state: UInt64
 
   mutating func next() -> UInt64 {

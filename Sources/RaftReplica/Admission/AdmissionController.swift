@@ -281,7 +281,7 @@ struct AdmissionController: Sendable {
     Resource.all.map { (reason(for: $0), waiting.count(for: $0)) } + (pause.map { [($0.reason, 1)] } ?? [])
   }
 
-  var figures: [WaitFigures] { statistics.figures(waiting: waitingCounts) }
+  var figures: [WaitTotals] { statistics.figures(waiting: waitingCounts) }
 
   /// Returns the reason for which requests have most recently waited long; nil if that is over.
   func reasonOfLongWaits(at now: Ticks) -> WaitReason? {

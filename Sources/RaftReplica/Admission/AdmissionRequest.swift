@@ -17,7 +17,7 @@ package struct RequestSource: Hashable, Sendable {
 
 /// What a client's request takes from one wait to the next, so that it has one deadline.
 @usableFromInline
-package struct RequestTerms: Sendable {
+package struct RequestWaitState: Sendable {
   package let source: RequestSource
   /// The time at which it began, by a clock that stops while default deadlines pause.
   package let start: Ticks

@@ -46,7 +46,7 @@ package enum WaitReason: String, CaseIterable, Sendable {
 }
 
 /// How much requests have waited for one reason, since the node joined its cluster or started.
-package struct WaitFigures: Hashable, Sendable {
+package struct WaitTotals: Hashable, Sendable {
   package let reason: WaitReason
   /// The number of requests that wait now.
   package internal(set) var waiting = 0
@@ -56,5 +56,5 @@ package struct WaitFigures: Hashable, Sendable {
   package internal(set) var rejected: UInt64 = 0
 
   /// The figures of all reasons before any request has waited.
-  static var initial: [WaitFigures] { WaitReason.allCases.map { WaitFigures(reason: $0) } }
+  static var initial: [WaitTotals] { WaitReason.allCases.map { WaitTotals(reason: $0) } }
 }

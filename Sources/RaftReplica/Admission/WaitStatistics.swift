@@ -2,7 +2,7 @@ import RaftCore
 
 /// The sums of the ``AdmissionController``'s waits and rejections, by reason.
 struct WaitStatistics: Sendable {
-  private var sums = WaitFigures.initial
+  private var sums = WaitTotals.initial
   /// The reason for which a request was last seen to wait long, and the time of that.
   private(set) var latestLongWait: (reason: WaitReason, time: Ticks)?
 
@@ -23,7 +23,7 @@ struct WaitStatistics: Sendable {
   }
 
   /// Returns the sums together with the numbers of the requests that wait now.
-  func figures(waiting counts: [(reason: WaitReason, count: Int)]) -> [WaitFigures] {
+  func figures(waiting counts: [(reason: WaitReason, count: Int)]) -> [WaitTotals] {
     counts.reduce(into: sums) { $0[Self.position(of: $1.reason)].waiting += $1.count }
   }
 

@@ -7,7 +7,7 @@ extension FrameKind {
 }
 
 /// A batch on its way to the leader.
-struct HandedBatch: Sendable {
+struct ForwardedBatch: Sendable {
   /// The term that the batch is meant for. Leaders of other terms ignore it. Counter-example: a node sends a
   /// batch to L, which is deposed without noticing. The node learns that the batch is lost and sends it to
   /// the next leader, which commits it. L is elected again, reads the first copy from its socket, and appends

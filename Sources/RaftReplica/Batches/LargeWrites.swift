@@ -10,7 +10,7 @@ struct LargeWrites: Sendable {
     let ticket: UInt64
     let stamp: SessionStamp
     var deadline: Deadline
-    let pieces: CommandPieces
+    let pieces: CommandChunks
   }
 
   /// The maximum size of a part in bytes, and the number of parts that may be on their way.
@@ -26,7 +26,7 @@ struct LargeWrites: Sendable {
   private(set) var bytes = 0
   /// The number of the current write's chain, and how many of its bytes are in parts.
   private var chain: UInt64
-  private var cursor = CommandPieces.Cursor()
+  private var cursor = CommandChunks.Cursor()
   private let partBytes: Int
   /// Whether the replicas hold many parts of a write that has ended.
   private var hasAbandonedChain = false
@@ -94,7 +94,7 @@ struct LargeWrites: Sendable {
   /// Starts the current write over, because its last part has found that others were missing.
   mutating func startOver() {
     chain &+= 1
-    cursor = CommandPieces.Cursor()
+    cursor = CommandChunks.Cursor()
   }
 
   private mutating func endCurrent() {

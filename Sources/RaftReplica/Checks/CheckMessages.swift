@@ -3,7 +3,7 @@ import RaftTransport
 
 // Version 0.3 ignores frames of these kinds.
 extension FrameKind {
-  /// A ``CheckNote``.
+  /// A ``CheckStatusMessage``.
   static let check = FrameKind(rawValue: 28)
   /// A ``RepairMessage``.
   static let repair = FrameKind(rawValue: 29)
@@ -42,7 +42,7 @@ struct CheckRequest: Hashable, Sendable {
 
 /// A member's part in the checks, which it sends to all others once a second and after every change. Later
 /// versions may append fields.
-struct CheckNote: Hashable, Sendable {
+struct CheckStatusMessage: Hashable, Sendable {
   /// The version that the member runs.
   var version: String
   /// The last entry that the member has applied.
@@ -56,7 +56,7 @@ struct CheckNote: Hashable, Sendable {
   var ledger: CheckLedger
 }
 
-extension CheckNote: ByteCodable {
+extension CheckStatusMessage: ByteCodable {
   func encode(into writer: inout ByteWriter) {
     writer.write(version)
     writer.write(applied.rawValue)

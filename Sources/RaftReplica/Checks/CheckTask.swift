@@ -45,7 +45,7 @@ package struct FrozenState: Sendable {
 }
 
 /// The place outside of its store where a node keeps what checks have found. Its methods may block.
-package protocol CheckShelf: Sendable {
+package protocol CheckStorage: Sendable {
   /// Replaces the record that the node starts from, durably.
   func keep(_ record: Bytes) throws(StoreError)
 
@@ -58,7 +58,7 @@ package enum CheckTask: Sendable {
   /// Computes the digest of a state.
   case digest(FrozenState)
   /// Stores the node's record.
-  case record(Bytes, any CheckShelf)
+  case record(Bytes, any CheckStorage)
   /// Writes a copy of a state for another node's repair, and holds it.
   case copy(FrozenState)
   /// Reads a chunk of that copy.

@@ -3,13 +3,13 @@ import RaftStore
 import RaftTransport
 
 extension FrameKind {
-  /// A ``HistoryNote``.
+  /// A ``HistoryMessage``.
   package static let history = FrameKind(rawValue: 44)
 }
 
 /// A node's knowledge of its history, as in its file `HISTORY`.
 struct HistoryRecord: Hashable, Sendable {
-  var lineage = Lineage()
+  var lineage = CommitFingerprints()
   /// The index of the conflict for which the node has stopped serving; nil if it hasn't.
   var stoppedAt: LogIndex?
 }
@@ -37,13 +37,13 @@ extension HistoryRecord: ByteCodable {
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
-    lineage = try Lineage(from: &reader)
+    lineage = try CommitFingerprints(from: &reader)
     stoppedAt = try UInt64?(from: &reader).map { LogIndex($0) }
   }
 }
 
 /// A node's message about its history. It is the first frame on a link, so it arrives before any entry or vote.
-struct HistoryNote: Hashable, Sendable {
+struct HistoryMessage: Hashable, Sendable {
   var record: HistoryRecord
   /// The number of voters in the sender's configuration; 0 if the sender isn't one of them.
   var voters: Int
@@ -51,7 +51,7 @@ struct HistoryNote: Hashable, Sendable {
   var denied: EntryID?
 }
 
-extension HistoryNote: ByteCodable {
+extension HistoryMessage: ByteCodable {
   func encode(into writer: inout ByteWriter) {
     record.encode(into: &writer)
     writer.write(UInt8(clamping: voters))

@@ -59,7 +59,7 @@ final class StateReader: Sendable {
 
   /// Runs `body` on this thread, and releases the state right after it.
   func read(_ state: FrozenState, _ body: @escaping @Sendable (FrozenState) -> Void) {
-    let parcel = Parcel(state)
+    let parcel = NoncopyableBox(state)
     thread.async {
       if let state = parcel.open() { body(state) }
     }

@@ -14,7 +14,7 @@ extension Cluster {
       nextAsk = nil
       return
     }
-    nextAsk = now + Neighbourhood.askMilliseconds
+    nextAsk = now + KnownPeers.askMilliseconds
     // A removed node hears of no election, so a member's hint is newer than the leader that it knows.
     let leader = (rejoins ? around.leaderAddress : nil) ?? standing?.leaderAddress ?? around.leaderAddress
     let members = around.linked.filter { $0.cluster != nil }

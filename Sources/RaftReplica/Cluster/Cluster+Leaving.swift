@@ -4,7 +4,7 @@ import RaftTransport
 // The steps by which members leave, and the notices for nodes that were removed.
 
 /// The state of a node that is leaving its cluster. Times are in milliseconds.
-struct Departure {
+struct LeaveState {
   /// The time at which the node stops in any case.
   let deadline: UInt64
   /// The time at which the node next asks to be removed.
@@ -25,7 +25,7 @@ extension Cluster {
       report(.leaveFailed(reason: "it is the only voter, so no other node would hold the data"))
       return act(.stop)
     }
-    departure = Departure(deadline: now + options.leaveMilliseconds, nextAsk: now)
+    departure = LeaveState(deadline: now + options.leaveMilliseconds, nextAsk: now)
     askToLeave()
   }
 
@@ -36,7 +36,7 @@ extension Cluster {
       self.departure = nil
       return act(.stop)
     }
-    self.departure?.nextAsk = now + Neighbourhood.askMilliseconds
+    self.departure?.nextAsk = now + KnownPeers.askMilliseconds
     if standing?.isLeader == true {
       propose([.remove(identity.node)], for: .departure)
     } else if let leader = standing?.leader {

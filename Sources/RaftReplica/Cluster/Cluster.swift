@@ -19,7 +19,7 @@ package struct Cluster: Sendable {
     /// Send this identity to all nodes in handshakes from now on.
     case identify(LocalIdentity)
     /// Write this to the member file, then call ``didWrite(isFailure:)``.
-    case write(MemberNote?)
+    case write(SavedMembership?)
     /// Become a member. Store this, start the driver, and call ``entered()``.
     case enter(Beginning)
     /// Store that this node no longer asks for its vote.
@@ -69,7 +69,7 @@ package struct Cluster: Sendable {
   /// The known state of the member file.
   package struct Record: Sendable {
     /// The content, or what is being written; nil if it names no other member.
-    var note: MemberNote?
+    var note: SavedMembership?
     /// Whether the file exists but is damaged. The node may then have been in a cluster, but can't tell which
     /// one.
     package let isDamaged: Bool
@@ -80,7 +80,7 @@ package struct Cluster: Sendable {
     /// Whether the file may be older than ``note``.
     var isBehind: Bool { writes > 0 || hasFailed }
 
-    package init(note: MemberNote?, isDamaged: Bool) {
+    package init(note: SavedMembership?, isDamaged: Bool) {
       self.note = note
       self.isDamaged = isDamaged
     }
@@ -91,25 +91,25 @@ package struct Cluster: Sendable {
   /// The identity that this node presents to others.
   package internal(set) var identity: LocalIdentity
   /// The nodes around this one.
-  var around = Neighbourhood()
+  var around = KnownPeers()
   /// The member file; nil if the node has none because its log is durable.
   var file: Record?
 
   // A node goes through these in order. It has no cluster, then enters one, then is a member.
-  var founding: Founding?
+  var founding: ClusterBootstrap?
   var beginning: Beginning?
-  var standing: Standing?
+  var standing: MembershipInputs?
   /// The leader's view of the other members.
   var peers: [PeerStatus] = []
 
   /// The cluster as it was bootstrapped, for founders that haven't learned of it.
-  var founded: Founded?
+  var founded: BootstrapNotice?
   /// Whether the program has ended the wait of ``ReplicaOptions/defersFounding``.
   var isFoundingResumed = false
   /// The addresses of the voters before `recover`, if the log still has them; otherwise, those that the node was started with.
   var formerVoters: [String] = []
   /// The state of this node's departure; nil if it isn't leaving.
-  var departure: Departure?
+  var departure: LeaveState?
   /// Whether the node is being stopped.
   package var isStopping = false
   /// The addresses in the last report about missing founders.
@@ -141,7 +141,7 @@ package struct Cluster: Sendable {
     self.file = file
     random = RandomSource(seed: seed)
     if !isMember {
-      founding = Founding(
+      founding = ClusterBootstrap(
         own: Member(id: known.node, address: known.address, store: store), peers: peers, note: file?.note,
         mustJoin: file?.isDamaged ?? false, automation: options.automation)
     }
@@ -192,7 +192,7 @@ package struct Cluster: Sendable {
   /// - Parameters:
   ///   - standing: The driver's state; nil if there is no driver.
   ///   - peers: The driver's view of the other members, if it leads.
-  package mutating func advance(to now: UInt64, _ standing: Standing?, peers: [PeerStatus] = []) {
+  package mutating func advance(to now: UInt64, _ standing: MembershipInputs?, peers: [PeerStatus] = []) {
     self.now = now
     self.peers = peers
     if standing != self.standing {
@@ -206,7 +206,7 @@ package struct Cluster: Sendable {
     if let nextAsk, nextAsk <= now { askToJoin() }
     if let departure, departure.nextAsk <= now { askToLeave() }
     if isMoveDue, nextMove <= now {
-      nextMove = now + Neighbourhood.askMilliseconds
+      nextMove = now + KnownPeers.askMilliseconds
       updateMoved()
     }
     if isWatching, nextAbsence <= now {
@@ -235,7 +235,7 @@ package struct Cluster: Sendable {
     let configuration = standing.configuration
     if configuration != around.seen {
       let gone = (around.seen?.members ?? []).filter { configuration.member($0.id) == nil }
-      around.leaving += gone.map { ($0.address, now + Neighbourhood.farewellMilliseconds) }
+      around.leaving += gone.map { ($0.address, now + KnownPeers.farewellMilliseconds) }
       endPermissions(of: gone)
       around.seen = configuration
       around.probed.removeAll { address in configuration.members.contains { $0.address == address } }
@@ -267,7 +267,7 @@ package struct Cluster: Sendable {
     if let first = recovered.entries.first, first.id.index == LogIndex(1),
       case .configuration(let configuration) = first.content, let cluster = identity.cluster
     {
-      founded = Founded(cluster: cluster, configuration: configuration)
+      founded = BootstrapNotice(cluster: cluster, configuration: configuration)
     }
     probeFormerMembers(in: recovered)
     // It remains to be seen whether the node is still a member.
@@ -308,7 +308,7 @@ package struct Cluster: Sendable {
 
   /// Records the members of a cluster if the node has a member file and they aren't in it yet.
   mutating func remember(_ former: FormerClusters, isFresh: Bool) {
-    let note = MemberNote(former, isFresh: isFresh)
+    let note = SavedMembership(former, isFresh: isFresh)
     guard let file, file.note != note || file.hasFailed else { return }
     self.file?.note = note
     self.file?.hasFailed = false

@@ -94,8 +94,8 @@ struct HealthyLearners: Sendable {
 }
 
 /// Joining nodes that have sent a request to a member, which dials them to respond.
-struct Newcomers: Sendable {
-  struct Newcomer: Hashable, Sendable {
+struct JoiningNodes: Sendable {
+  struct JoiningNode: Hashable, Sendable {
     let member: Member
     /// Whether the node is waiting for a response.
     var hasAsked: Bool
@@ -111,14 +111,14 @@ struct Newcomers: Sendable {
   /// endlessly.
   static let countMax = 64
 
-  private(set) var all: [Newcomer] = []
+  private(set) var all: [JoiningNode] = []
 
   /// Records a request. Beyond the limit, the node that asked longest ago is forgotten. A real joining node
   /// asks again before that happens, while names that a stranger makes up come and go.
   mutating func asked(_ member: Member, now: UInt64) {
     all.removeAll { $0.member.id == member.id || $0.expiresAt <= now }
     if all.count >= Self.countMax { all.removeFirst() }
-    all.append(Newcomer(member: member, hasAsked: true, expiresAt: now + Self.lifetimeMilliseconds))
+    all.append(JoiningNode(member: member, hasAsked: true, expiresAt: now + Self.lifetimeMilliseconds))
   }
 
   /// Returns the joining nodes among `linked` that are waiting for a response, and marks them as answered.

@@ -11,23 +11,23 @@ package enum PeerFrames {
     case .message: _ = try MessageCodec.decode(frame)
     case .batch:
       var reader = frame.bodyReader()
-      var batch = try BatchReader(try HandedBatch(from: &reader).payload)
+      var batch = try BatchReader(try ForwardedBatch(from: &reader).payload)
       while try batch.next() != nil {}
     case .clock: try read(ClockReading.self, frame)
-    case .founded: try read(Founded.self, frame)
-    case .vitals: try read(Vitals.self, frame)
+    case .founded: try read(BootstrapNotice.self, frame)
+    case .vitals: try read(MemberHealth.self, frame)
     case .join, .leave: try read(JoinRequest.self, frame)
     case .joinReply: try read(JoinReply.self, frame)
     case .removed: try read(RemovedNotice.self, frame)
     case .stopPhase: try read(StopPhase.self, frame)
     case .check:
       var reader = frame.bodyReader()
-      _ = try CheckNote(from: &reader)
+      _ = try CheckStatusMessage(from: &reader)
     case .counts: try read(CountUpdate.self, frame)
     case .countReceipt: try read(CountReceipt.self, frame)
     case .deliveryQuery: try read(DeliveryQuery.self, frame)
     case .deliveryReport: try read(DeliveryReport.self, frame)
-    case .history: try read(HistoryNote.self, frame)
+    case .history: try read(HistoryMessage.self, frame)
     case .repair: try read(RepairMessage.self, frame)
     default: break
     }

@@ -52,7 +52,8 @@ struct CodedStream {
     return value
   }
 
-  fileprivate mutating func write(_ value: some Encodable, at place: @autoclosure () -> CodingPlace) throws {
+  fileprivate mutating func write(_ value: some Encodable, at place: @autoclosure () -> CodingPosition) throws
+  {
     try write(ValueDraft.part(value, at: place(), isDeferring: true))
   }
 
@@ -96,11 +97,11 @@ struct CodedStream {
 
 /// A collection that writes the same bytes as its `encode(to:)` leads to, one element at a time.
 protocol StreamedCollection {
-  func write(to stream: inout CodedStream, at place: CodingPlace) throws
+  func write(to stream: inout CodedStream, at place: CodingPosition) throws
 }
 
 extension Array: StreamedCollection where Element: Encodable {
-  func write(to stream: inout CodedStream, at place: CodingPlace) throws {
+  func write(to stream: inout CodedStream, at place: CodingPosition) throws {
     stream.begin(.list, count: count)
     for position in indices {
       try stream.write(self[position], at: .below(place, PlainKey(intValue: position)))
@@ -109,7 +110,7 @@ extension Array: StreamedCollection where Element: Encodable {
 }
 
 extension Set: StreamedCollection where Element: Encodable {
-  func write(to stream: inout CodedStream, at place: CodingPlace) throws {
+  func write(to stream: inout CodedStream, at place: CodingPosition) throws {
     let members = try PackedKeys(self) { member, position, writer in
       try ValueDraft.encode(member, at: .below(place, PlainKey(intValue: position))).write(into: &writer)
     }
@@ -122,7 +123,7 @@ extension Set: StreamedCollection where Element: Encodable {
 }
 
 extension Dictionary: StreamedCollection where Key: Encodable, Value: Encodable {
-  func write(to stream: inout CodedStream, at place: CodingPlace) throws {
+  func write(to stream: inout CodedStream, at place: CodingPosition) throws {
     if Key.self is any CodingKeyRepresentable.Type { return try writeFields(to: &stream, at: place) }
     let packed = try PackedKeys(keys) { key, position, writer in
       try ValueDraft.encode(key, at: .below(place, PlainKey(intValue: 2 * position))).write(into: &writer)
@@ -135,7 +136,7 @@ extension Dictionary: StreamedCollection where Key: Encodable, Value: Encodable 
     }
   }
 
-  private func writeFields(to stream: inout CodedStream, at place: CodingPlace) throws {
+  private func writeFields(to stream: inout CodedStream, at place: CodingPosition) throws {
     func name(_ key: Key) -> any CodingKey {
       (key as? any CodingKeyRepresentable)?.codingKey ?? PlainKey(stringValue: "")
     }

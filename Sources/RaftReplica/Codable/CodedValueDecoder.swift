@@ -32,8 +32,8 @@ extension CodedValue {
 /// The state that all readers of one tree share. Afterwards, it says how well the data has fitted.
 final class DecodingAttempt {
   /// The fields that may be missing.
-  fileprivate var gaps: [Gap] = []
-  fileprivate var emptied: [(gap: Gap, name: String)] = []
+  fileprivate var gaps: [AddedField] = []
+  fileprivate var emptied: [(gap: AddedField, name: String)] = []
   /// Whether the type has a key for any of the outermost fields.
   fileprivate(set) var knowsAnyField = false
   let substitution = CodedSubstitution.current.get()
@@ -47,11 +47,11 @@ final class DecodingAttempt {
     -> DecodingAttempt
   {
     let gaps = failed?.gaps ?? []
-    guard case DecodingError.keyNotFound(let key, _) = error, !gaps.contains(Gap(key)),
-      gaps.count < Gap.countMax
+    guard case DecodingError.keyNotFound(let key, _) = error, !gaps.contains(AddedField(key)),
+      gaps.count < AddedField.countMax
     else { throw error }
     let next = DecodingAttempt()
-    next.gaps = gaps + [Gap(key)]
+    next.gaps = gaps + [AddedField(key)]
     return next
   }
 
@@ -66,7 +66,7 @@ final class DecodingAttempt {
 }
 
 /// A field that a type has gained.
-private struct Gap: Equatable {
+private struct AddedField: Equatable {
   /// Each gap costs another attempt, and a type may take the names of its keys from the data.
   static let countMax = 1_000
 
@@ -280,7 +280,7 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
     -> ValueReader
   {
     let name = key.stringValue
-    let gap = Gap(key)
+    let gap = AddedField(key)
     guard let attempt = parent.attempt, attempt.gaps.contains(gap) else {
       throw DecodingError.keyNotFound(key, parent.context("'\(name)' is missing"))
     }

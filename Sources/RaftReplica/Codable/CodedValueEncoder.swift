@@ -8,9 +8,9 @@ extension CodedValue {
 }
 
 /// The place of a value in a tree. It is a linked list, because an array of keys would be copied for every value.
-indirect enum CodingPlace {
+indirect enum CodingPosition {
   case root
-  case below(CodingPlace, any CodingKey)
+  case below(CodingPosition, any CodingKey)
 
   var path: [any CodingKey] {
     switch self {
@@ -54,7 +54,7 @@ final class ValueDraft: Encoder {
     case done(CodedValue)
     case open(ValueDraft)
     /// A collection that a ``CodedStream`` encodes when it gets there.
-    indirect case deferred(any StreamedCollection, CodingPlace)
+    indirect case deferred(any StreamedCollection, CodingPosition)
 
     var value: CodedValue {
       switch self {
@@ -65,7 +65,7 @@ final class ValueDraft: Encoder {
     }
   }
 
-  let place: CodingPlace
+  let place: CodingPosition
   let isDeferring: Bool
   /// Whether this is a whole value, which a nested container of the same name replaces instead of extending it.
   private(set) var isFinished = false
@@ -77,7 +77,7 @@ final class ValueDraft: Encoder {
   var elements: [Part]?
   var bytes: Bytes = []
 
-  init(at place: CodingPlace, isDeferring: Bool = false) {
+  init(at place: CodingPosition, isDeferring: Bool = false) {
     (self.place, self.isDeferring) = (place, isDeferring)
   }
 
@@ -118,7 +118,7 @@ final class ValueDraft: Encoder {
 
   /// Encodes a value. With `isDeferring`, the arrays, dictionaries and sets in it are left for a ``CodedStream``.
   static func part<Value: Encodable>(
-    _ value: Value, at place: @autoclosure () -> CodingPlace, isDeferring: Bool
+    _ value: Value, at place: @autoclosure () -> CodingPosition, isDeferring: Bool
   ) throws -> Part {
     guard isDeferring, Value.self != String.self, Value.self != Int.self, Value.self != Bytes.self else {
       return .done(try encode(value, at: place()))
@@ -133,7 +133,7 @@ final class ValueDraft: Encoder {
     return draft.whole ?? .open(draft)
   }
 
-  static func encode<Value: Encodable>(_ value: Value, at place: @autoclosure () -> CodingPlace) throws
+  static func encode<Value: Encodable>(_ value: Value, at place: @autoclosure () -> CodingPosition) throws
     -> CodedValue
   {
     if Value.self == String.self, let text = value as? String { return .string(text) }
@@ -251,7 +251,7 @@ private struct ElementWriter: UnkeyedEncodingContainer {
 
   var codingPath: [any CodingKey] { draft.codingPath }
   var count: Int { draft.bytes.count + (draft.elements?.count ?? 0) }
-  private var nextPlace: CodingPlace { .below(draft.place, PlainKey(intValue: count)) }
+  private var nextPlace: CodingPosition { .below(draft.place, PlainKey(intValue: count)) }
 
   private func append(_ part: ValueDraft.Part) {
     if !draft.bytes.isEmpty {

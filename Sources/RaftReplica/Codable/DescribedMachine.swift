@@ -3,7 +3,7 @@ import RaftTransport
 /// A ``CodableMachine`` as a starting replica sees it, whatever its state is.
 protocol DescribedMachine {
   /// The names by which it recognizes its folder and its peers; nil if it has no fields.
-  var outline: MachineOutline? { get }
+  var outline: MachineSchema? { get }
   var commandSchema: CommandSchema { get }
   var emptiedFields: EmptiedFields { get }
   /// The reason why no replica can run it; nil if there is none.
@@ -19,12 +19,12 @@ extension CodableMachine: DescribedMachine {
 
   var commandSchema: CommandSchema { CommandSchema(of: State.Command.self) }
 
-  var outline: MachineOutline? {
+  var outline: MachineSchema? {
     guard case .open(let draft)? = try? ValueDraft.part(state, at: .root, isDeferring: true),
       draft.whole == nil, draft.elements == nil
     else { return nil }
     // The encoding omits a field that is nil, and the mirror lacks the names in `CodingKeys`.
     let fields = draft.fields.map(\.name) + Mirror(reflecting: state).children.compactMap(\.label)
-    return fields.isEmpty ? nil : MachineOutline(type: "\(State.self)", fields: fields)
+    return fields.isEmpty ? nil : MachineSchema(type: "\(State.self)", fields: fields)
   }
 }

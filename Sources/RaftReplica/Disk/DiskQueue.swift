@@ -68,11 +68,11 @@ final class DiskQueue: @unchecked Sendable {
     let isSync = isLogSynced && task.onlyPersists
     let bytes = task.onlyPersists ? task.entries.reduce(0) { $0 + Int($1.bytes) } : Int.max
     let isShort = bytes <= Self.brief.bytes
-    let (task, begin) = (Parcel(task), loop.nanoseconds)
+    let (task, begin) = (NoncopyableBox(task), loop.nanoseconds)
     pendingCount += 1
     loop.offload(to: queue, isBrief: isShort && usualNanoseconds < Self.brief.nanoseconds) { [self] in
       guard let task = task.open() else { preconditionFailure("a job runs once") }
-      let parcel = Parcel(result(of: task, isSync: isSync))
+      let parcel = NoncopyableBox(result(of: task, isSync: isSync))
       let taken = loop.nanoseconds &- begin
       loop.async { [self] in
         // One long pause, as for a new segment, says little about the next write.
@@ -206,7 +206,7 @@ final class DiskQueue: @unchecked Sendable {
   func hold(
     reading view: MachineStateView? = nil, as work: FrozenWork? = nil,
     _ write: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot,
-    then handler: @escaping @Sendable (Result<Snapshot, HoldFailure>) -> Void
+    then handler: @escaping @Sendable (Result<Snapshot, SnapshotHoldFailure>) -> Void
   ) {
     use { store in
       store.beginSnapshot()
@@ -215,7 +215,7 @@ final class DiskQueue: @unchecked Sendable {
         return handler(.failure(.store(.failed("the store is closed"))))
       }
       inBulk(draft, reading: view, as: work, write) { [self] written in
-        use { store throws(StoreError) -> Result<Snapshot, HoldFailure> in
+        use { store throws(StoreError) -> Result<Snapshot, SnapshotHoldFailure> in
           if draft.hasMachineFailed || draft.wasInterrupted && work?.isCancelled == true,
             case .failure(let error) = written
           {
@@ -226,14 +226,16 @@ final class DiskQueue: @unchecked Sendable {
           try store.hold(snapshot, draft)
           return .success(snapshot)
         } then: { result in
-          handler(result.mapError(HoldFailure.store).flatMap { $0 })
+          handler(result.mapError(SnapshotHoldFailure.store).flatMap { $0 })
         }
       }
     }
   }
 
   /// Drops a state in the background. The store doesn't close before that, because the state keeps the directory locked.
-  func release(_ state: Parcel<MachineState?>) { run(on: bulkQueue, { _ = state.open() }, then: { _ in }) }
+  func release(_ state: NoncopyableBox<MachineState?>) {
+    run(on: bulkQueue, { _ = state.open() }, then: { _ in })
+  }
 
   /// Writes a draft in the background. Calls the handler on the loop.
   private func inBulk<Value: Sendable>(
@@ -272,7 +274,7 @@ final class DiskQueue: @unchecked Sendable {
   /// Closes the store after all pending work, and calls the handler on the loop. First writes the remaining
   /// changes of `state`, or takes `snapshot`, so that the next start has nothing to reapply. The next start doesn't depend on it.
   func close(
-    writing state: MachineState?, saving snapshot: Parcel<DiskTask>? = nil,
+    writing state: MachineState?, saving snapshot: NoncopyableBox<DiskTask>? = nil,
     then handler: @escaping @Sendable () -> Void
   ) {
     isClosing.store(true, ordering: .relaxed)
@@ -290,7 +292,7 @@ final class DiskQueue: @unchecked Sendable {
       }
     }
     let rest = state?.leftover()
-    let parcel = Parcel(state)
+    let parcel = NoncopyableBox(state)
     loop.offload(to: stateQueue) { [self] in
       // Release the state before the store closes, because callers may then reopen the folder.
       do {

@@ -54,7 +54,7 @@ package enum DiskTask: ~Copyable, Sendable {
     /// An applier in its initial state.
     let blank: any StorableApplier
     /// The current state, if it is in doubt and must be kept, and the place for it.
-    let aside: (state: FrozenState, shelf: any CheckShelf)?
+    let aside: (state: FrozenState, shelf: any CheckStorage)?
   }
 
   /// The name of the task, for traces.

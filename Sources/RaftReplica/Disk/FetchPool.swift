@@ -21,7 +21,7 @@ final class FetchPool: Sendable {
   }
 
   private struct Fetch {
-    let record: WantedRecord
+    let record: PrefetchRequest
     let cache: DeviceCache
     let group: Group
     var result: FetchedRecord?
@@ -40,19 +40,20 @@ final class FetchPool: Sendable {
   }
 
   private let loop: EventLoop
-  private let work = CrowdedMutex(Work())
+  private let work = ContendedMutex(Work())
 
   init(beside loop: EventLoop) { self.loop = loop }
 
   /// Fetches as many of the records as the queue has room for, and then calls `done` on the loop. If that is none, it
   /// only returns false.
   @discardableResult
-  func add(_ records: [WantedRecord], to cache: DeviceCache, then done: (@Sendable () -> Void)? = nil) -> Bool
+  func add(_ records: [PrefetchRequest], to cache: DeviceCache, then done: (@Sendable () -> Void)? = nil)
+    -> Bool
   {
     add(records, to: cache, in: Group(done: done))
   }
 
-  private func add(_ records: [WantedRecord], to cache: DeviceCache, in group: Group) -> Bool {
+  private func add(_ records: [PrefetchRequest], to cache: DeviceCache, in group: Group) -> Bool {
     guard !records.isEmpty else { return false }
     let threadsMax = min(Self.threadsMax, cache.concurrentFetchesMax)
     let woken = work.withLock { work -> [SerialWorker]? in
@@ -98,7 +99,7 @@ final class FetchPool: Sendable {
     for place in fetches.indices where work.withLock({ $0.whenIdle == nil }) {
       fetches[place].result = fetches[place].cache.fetch(fetches[place].record)
     }
-    loop.offload(to: worker) { [self, parcel = Parcel(fetches)] in
+    loop.offload(to: worker) { [self, parcel = NoncopyableBox(fetches)] in
       finish(parcel, of: key)
       fetchNext(on: worker)
     }
@@ -117,7 +118,7 @@ final class FetchPool: Sendable {
   }
 
   /// Keeps the results of a key's fetches, and releases their device before the worker can become idle.
-  private func finish(_ parcel: Parcel<[Fetch]>, of key: Bytes) {
+  private func finish(_ parcel: NoncopyableBox<[Fetch]>, of key: Bytes) {
     let fetches = parcel.open() ?? []
     for fetch in fetches {
       if let result = fetch.result {

@@ -123,7 +123,7 @@ extension Applier: StorableApplier {
   package func write(
     to draft: SnapshotDraft, _ configuration: IndexedConfiguration, reading view: MachineStateView?
   ) throws(StoreError) -> Snapshot {
-    let outlet = SnapshotOutlet(draft)
+    let outlet = SnapshotSink(draft)
     var writer = SnapshotWriter(to: outlet)
     snapshot(into: &writer)
     writer.finish()

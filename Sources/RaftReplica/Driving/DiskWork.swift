@@ -63,7 +63,7 @@ struct DiskWork: Sendable {
   var appends: [WaitingAppend] = []
   var isFetching = false
   /// The situation in which the last plans were made.
-  var plannedIn: DiskSituation?
+  var plannedIn: CompactionInputs?
   /// Whether the log may only be compacted up to a saved snapshot.
   let keepsLogBehindSnapshot: Bool
 
@@ -133,7 +133,7 @@ struct DiskWork: Sendable {
 }
 
 /// The inputs that determine whether a snapshot is due and how far the log can be compacted.
-struct DiskSituation: Hashable, Sendable {
+struct CompactionInputs: Hashable, Sendable {
   var base: LogIndex
   var applied: LogIndex
   var held: LogIndex

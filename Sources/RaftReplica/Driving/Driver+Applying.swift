@@ -6,7 +6,7 @@ import RaftStore
 // driver goes on with everything else: heartbeats, votes, writes to the log, and new requests.
 
 /// The driver's record of what its state machine is doing.
-struct MachineUse: Sendable {
+struct MachineActivity: Sendable {
   /// The time for which one command or query may run before the machine counts as stalled, in milliseconds.
   static let stallMilliseconds = 10_000
   /// The time by which the machine may trail that of another member before the default deadlines run again.
@@ -60,7 +60,7 @@ extension DriverCore {
   mutating func noteMachine(until ticks: Ticks) {
     guard machine.isBusy || applyingThrough != nil, ticks > now.ticks else { return }
     if let since = machine.busySince {
-      guard ticks < since + MachineUse.stallMilliseconds / options.tickMilliseconds else { return }
+      guard ticks < since + MachineActivity.stallMilliseconds / options.tickMilliseconds else { return }
       if node.isLeader { node.excuseApplier() }
     }
     if node.leader != nil { machine.pausedTicks += Int(clamping: ticks.rawValue - now.ticks.rawValue) }
@@ -74,7 +74,7 @@ extension DriverCore {
   mutating func pauseDeadlines() {
     guard machine.pausedTicks > 0 else { return }
     defer { machine.pausedTicks = 0 }
-    guard !lags(by: MachineUse.lagMilliseconds) else { return }
+    guard !lags(by: MachineActivity.lagMilliseconds) else { return }
     machine.allPausedTicks += machine.pausedTicks
     writes.pause(for: machine.pausedTicks)
     largeWrites.pause(for: machine.pausedTicks)
@@ -91,9 +91,9 @@ extension DriverCore {
   mutating func avoidLeadershipIfLagging() {
     let isLagging =
       node.unappliedBytes > UInt64(options.raft.unappliedBytesMax)
-      && lags(by: MachineUse.leaderLagMilliseconds.decline)
+      && lags(by: MachineActivity.leaderLagMilliseconds.decline)
     node.isReluctant = isWithdrawn || isLagging
-    guard isLagging, node.isLeader, lags(by: MachineUse.leaderLagMilliseconds.transfer),
+    guard isLagging, node.isLeader, lags(by: MachineActivity.leaderLagMilliseconds.transfer),
       let target = checks.fastestVoter(past: machine.goal.index, in: situation)
     else { return }
     try? node.transferLeadership(to: target, into: &outputs)

@@ -7,7 +7,7 @@ extension Driver {
   ///   - record: The bytes last passed to the shelf; nil if there are none. If they can't be read, the node
   ///     counts as outvoted until a check shows otherwise.
   ///   - shelf: The place for the record, and for states that are replaced.
-  package mutating func resumeChecks(from record: Bytes?, on shelf: any CheckShelf) {
+  package mutating func resumeChecks(from record: Bytes?, on shelf: any CheckStorage) {
     let stored = record.map { (try? CheckRecord(decoding: $0)) ?? CheckRecord(isOutvoted: true) }
     core.carryOut(core.checks.resume(from: stored, on: shelf))
     // The state may have been replaced just before the process ended.
@@ -66,7 +66,7 @@ extension Driver {
   }
 
   /// Returns the state that must be set aside before `snapshot` replaces it; nil if it isn't in doubt.
-  mutating func stateToSetAside(before snapshot: Snapshot) -> (state: FrozenState, shelf: any CheckShelf)? {
+  mutating func stateToSetAside(before snapshot: Snapshot) -> (state: FrozenState, shelf: any CheckStorage)? {
     guard core.isWithdrawn, let shelf = core.checks.shelf else { return nil }
     // No client waits for the rest of the entry.
     freeApplier.finishEntry()

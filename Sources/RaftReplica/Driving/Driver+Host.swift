@@ -16,7 +16,7 @@ extension Driver {
   @inline(__always)
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestTerms?, encoded: Bytes?, isSurelyReadable: Bool, command: (inout ByteWriter) -> Void
+    on terms: RequestWaitState?, encoded: Bytes?, isSurelyReadable: Bool, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
@@ -27,8 +27,8 @@ extension Driver {
 
   /// Accepts a write that is larger than an entry, and returns its ticket.
   mutating func submit(
-    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestTerms?
+    _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
+    on terms: RequestWaitState?
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
@@ -36,7 +36,7 @@ extension Driver {
   }
 
   @inline(__always)
-  private mutating func deadline(in milliseconds: UInt64?, on terms: RequestTerms?) -> Deadline {
+  private mutating func deadline(in milliseconds: UInt64?, on terms: RequestWaitState?) -> Deadline {
     guard let terms else { return core.requestDeadline(in: milliseconds) }
     return core.requestDeadline(since: terms.start)
   }
@@ -60,7 +60,7 @@ extension Driver {
   var hasLargeWrites: Bool { mutating get { !core.largeWrites.isEmpty } }
 
   /// Returns the inputs of a query that starts now.
-  mutating func readMoment() -> ReadMoment { core.readMoment() }
+  mutating func readMoment() -> ReadContext { core.readMoment() }
 
   /// Whether reads wait for a tick that hasn't been proposed yet.
   var needsTick: Bool { mutating get { core.reads.needsTick } }
@@ -157,7 +157,7 @@ extension Driver {
   }
 
   /// The timeouts that follow from the measured delays.
-  var pace: Pace {
+  var pace: MeasuredDelays {
     mutating get { core.node.pace }
     set { core.node.pace = newValue }
   }
@@ -189,7 +189,7 @@ extension Driver {
   mutating func didLoseBulkLink() { core.didLoseFrames(isFull: false) }
 
   /// Handles a frame that is still arriving.
-  mutating func note(_ arrival: Arrival) { core.note(arrival) }
+  mutating func note(_ arrival: PartialFrameArrival) { core.note(arrival) }
 }
 
 // MARK: - Histories
@@ -202,12 +202,12 @@ extension Driver {
   var isStateInDoubt: Bool { mutating get { core.isWithdrawn && !core.history.isStopped } }
 
   /// The histories of nodes that weren't known to belong to the cluster when they sent them.
-  var earlyHistories: [(node: NodeID, boot: UInt64, note: HistoryNote)] {
+  var earlyHistories: [(node: NodeID, boot: UInt64, note: HistoryMessage)] {
     mutating get { core.history.early }
   }
 
   /// Continues from the record of an earlier process. Call this before any input.
-  mutating func resumeHistory(from record: HistoryRecord, on shelf: (any CheckShelf)?) {
+  mutating func resumeHistory(from record: HistoryRecord, on shelf: (any CheckStorage)?) {
     core.resumeHistory(from: record, on: shelf)
   }
 
@@ -217,7 +217,7 @@ extension Driver {
   /// Adds a history to ``earlyHistories``.
   mutating func holdHistory(_ frame: Frame, from peer: NodeID) { core.holdHistory(frame, from: peer) }
 
-  mutating func compareHistory(with note: HistoryNote, of peer: NodeID, boot: UInt64) {
+  mutating func compareHistory(with note: HistoryMessage, of peer: NodeID, boot: UInt64) {
     core.compareHistory(with: note, of: peer, boot: boot)
   }
 }

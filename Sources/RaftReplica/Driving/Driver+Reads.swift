@@ -53,7 +53,7 @@ extension DriverCore {
   /// longer for a view. Otherwise, the last of thirty long reads from a slow disk would wait for many minutes.
   mutating func expireQueuedReads() {
     let now = now.ticks
-    let stall = machine.busySince.map { $0 + MachineUse.stallMilliseconds / options.tickMilliseconds }
+    let stall = machine.busySince.map { $0 + MachineActivity.stallMilliseconds / options.tickMilliseconds }
     let patience = Int(min(options.requestMilliseconds, 1 << 40)) / options.tickMilliseconds
     let queuedMax = patience + 60_000 / options.tickMilliseconds
     readQueue.fail(with: .deadline) { read in
@@ -64,8 +64,8 @@ extension DriverCore {
   }
 
   /// Returns the inputs of a query that starts now.
-  mutating func readMoment() -> ReadMoment {
-    ReadMoment(time: time.proposalTime, seed: reads.nextSeed())
+  mutating func readMoment() -> ReadContext {
+    ReadContext(time: time.proposalTime, seed: reads.nextSeed())
   }
 
   /// Makes the read whose query has just run wait for a tick. Call this before ``Driver/takeBack(_:hasAnswer:)``.
@@ -105,7 +105,7 @@ extension DriverCore {
   /// acknowledges no write.
   mutating func takeReadAction(after milliseconds: UInt64) -> ReadAction? {
     if let failure = readQueue.takeFailure() { return failure }
-    guard !machine.isBusy, milliseconds < MachineUse.sliceMilliseconds else { return nil }
+    guard !machine.isBusy, milliseconds < MachineActivity.sliceMilliseconds else { return nil }
     return readQueue.start(at: now.ticks, isWithdrawn: isWithdrawn)
   }
 }

@@ -21,7 +21,7 @@ extension DriverCore {
 
   // MARK: - One deadline
 
-  /// The time for ``RequestTerms/start``.
+  /// The time for ``RequestWaitState/start``.
   var requestClock: Ticks { mutating get { Ticks(now.ticks.rawValue &- UInt64(machine.allPausedTicks)) } }
 
   private var timeoutTicks: Int { mutating get { Int(deadline(in: nil).rawValue - now.ticks.rawValue) } }
@@ -52,7 +52,7 @@ extension DriverCore {
   // MARK: - The requests of a server
 
   /// Returns nil if the request is admitted. Otherwise, its ticket is admitted later, or completed with an error.
-  mutating func requestTurn(for request: AdmissionRequest, on terms: RequestTerms) -> UInt64? {
+  mutating func requestTurn(for request: AdmissionRequest, on terms: RequestWaitState) -> UInt64? {
     let (ticket, end) = (takeTicket(), endOfWaiting(for: request.bytes, since: terms.start))
     switch admission.submit(request, from: terms.source, ticket: ticket, deadline: Deadline(ticks: end)) {
     case .admit: return nil
@@ -87,7 +87,7 @@ extension DriverCore {
 
   /// A program's default deadline moves while any large write makes progress. That of a client ends its wait in any case,
   /// because the client can be told to try again.
-  mutating func requestTurn(for write: LargeWrites.Write, on terms: RequestTerms?) {
+  mutating func requestTurn(for write: LargeWrites.Write, on terms: RequestWaitState?) {
     var deadline = write.deadline
     if let terms { deadline = Deadline(ticks: endOfWaiting(for: write.pieces.bytes, since: terms.start)) }
     sampleLoad()
@@ -130,7 +130,7 @@ extension DriverCore {
 
 extension Driver {
   var requestClock: Ticks { mutating get { core.requestClock } }
-  var waitFigures: [WaitFigures] { mutating get { core.admission.figures } }
+  var waitFigures: [WaitTotals] { mutating get { core.admission.figures } }
   /// Whether no request waits for its turn, and none holds one.
   var isAdmissionIdle: Bool { mutating get { !core.admission.hasWaiters && !core.admission.hasGrants } }
 
@@ -148,7 +148,7 @@ extension Driver {
   }
 
   mutating func requestTurn(
-    for request: AdmissionRequest, on terms: RequestTerms, under server: ServerConditions
+    for request: AdmissionRequest, on terms: RequestWaitState, under server: ServerConditions
   )
     -> UInt64?
   {

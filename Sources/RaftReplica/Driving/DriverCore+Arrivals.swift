@@ -31,7 +31,7 @@ extension DriverCore {
   /// The time from which a frame of the leader explains why this node's writes haven't come back yet.
   private static var slowFrameMilliseconds: UInt64 { 100 }
 
-  mutating func note(_ arrival: Arrival) {
+  mutating func note(_ arrival: PartialFrameArrival) {
     let peer = arrival.peer
     beat(from: peer)
     guard !history.shuns(peer, boot: arrival.boot) else { return }

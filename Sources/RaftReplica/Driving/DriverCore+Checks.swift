@@ -5,8 +5,8 @@ import RaftTransport
 
 extension DriverCore {
   /// The getter is inlined, so that callers don't copy the driver for it.
-  @inline(__always) var situation: CheckSituation {
-    CheckSituation(
+  @inline(__always) var situation: CheckInputs {
+    CheckInputs(
       now: now.ticks, tickMilliseconds: options.tickMilliseconds, time: time.proposalTime,
       timeOffset: time.offset, term: node.term,
       applied: lastApplied, configuration: node.configuration, links: links, isWithdrawn: isWithdrawn)

@@ -12,7 +12,7 @@ extension DriverCore {
   /// flushed and the log never compacted.
   mutating func hasDiskTask() -> Bool {
     if disk.newest != nil { planWithdrawal() }
-    let situation = DiskSituation(
+    let situation = CompactionInputs(
       base: node.baseIndex, applied: lastApplied.index, held: node.compactableIndex,
       snapshot: disk.newest?.last.index ?? .zero,
       flushed: disk.flushed, backedUp: compactor.backedUp)

@@ -1,11 +1,11 @@
 import RaftCore
 import RaftTransport
 
-// The driver keeps its ``HistoryWatch`` up to date, and acts on its findings.
+// The driver keeps its ``HistoryConflictDetector`` up to date, and acts on its findings.
 
 extension DriverCore {
   /// Continues from the record of an earlier process. Call this before any input.
-  mutating func resumeHistory(from record: HistoryRecord, on shelf: (any CheckShelf)?) {
+  mutating func resumeHistory(from record: HistoryRecord, on shelf: (any CheckStorage)?) {
     (history.record, history.shelf, history.unsavedFrom) = (record, shelf, node.baseIndex.next)
     if history.isStopped { stopServing() }
   }
@@ -36,7 +36,7 @@ extension DriverCore {
   mutating func tellHistory(to peer: NodeID) {
     extendLineage()
     let voters = node.configuration.isVoter(id) ? node.configuration.voters.count : 0
-    let note = HistoryNote(record: history.record, voters: voters, denied: history.rival(peer)?.denied)
+    let note = HistoryMessage(record: history.record, voters: voters, denied: history.rival(peer)?.denied)
     send(note, .history, .consensus, to: peer)
   }
 
@@ -46,19 +46,19 @@ extension DriverCore {
   /// back, it takes that leader's entries without having compared the histories.
   mutating func holdHistory(_ frame: Frame, from peer: NodeID) {
     var reader = frame.bodyReader()
-    guard let note = try? HistoryNote(from: &reader) else { return }
+    guard let note = try? HistoryMessage(from: &reader) else { return }
     history.early.removeAll { $0.node == peer }
-    if history.early.count == HistoryWatch.earlyMax { history.early.removeFirst() }
+    if history.early.count == HistoryConflictDetector.earlyMax { history.early.removeFirst() }
     history.early.append((peer, frame.header.boot, note))
   }
 
   mutating func receiveHistory(_ frame: Frame, from peer: NodeID) throws(MalformedBytes) {
     var reader = frame.bodyReader()
-    let note = try HistoryNote(from: &reader)
+    let note = try HistoryMessage(from: &reader)
     compareHistory(with: note, of: peer, boot: frame.header.boot)
   }
 
-  mutating func compareHistory(with note: HistoryNote, of peer: NodeID, boot: UInt64) {
+  mutating func compareHistory(with note: HistoryMessage, of peer: NodeID, boot: UInt64) {
     history.early.removeAll { $0.node == peer }
     extendLineage()
     let (wasStopped, wasRival) = (history.isStopped, history.rival(peer) != nil)
@@ -105,7 +105,7 @@ extension DriverCore {
   }
 }
 
-extension Lineage {
+extension CommitFingerprints {
   /// The node is `inout` only so that it isn't copied.
   fileprivate mutating func extend(with node: inout RaftNode<Bytes>) -> Bool {
     extend(from: node.baseIndex, through: node.commitIndex) {

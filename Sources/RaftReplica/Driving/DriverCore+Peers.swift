@@ -141,7 +141,7 @@ extension DriverCore {
     return status
   }
 
-  private func status(of member: Member, _ known: RaftStatus, _ situation: CheckSituation)
+  private func status(of member: Member, _ known: RaftStatus, _ situation: CheckInputs)
     -> NodeStatus.MemberStatus
   {
     var status = NodeStatus.MemberStatus()

@@ -13,12 +13,12 @@ extension DriverCore {
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestTerms? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
+    on terms: RequestWaitState? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
       return submit(
-        CommandPieces(encoded[...], isKeyed: kind.isKeyed), session: session, level: level, version: version,
+        CommandChunks(encoded[...], isKeyed: kind.isKeyed), session: session, level: level, version: version,
         deadline: deadline, on: terms)
     }
     let ticket = takeTicket()
@@ -31,7 +31,7 @@ extension DriverCore {
     case .added: break
     case .unreadable: endings.append((ticket, .notExecuted(.unreadable)))
     case .large(let bytes):
-      let pieces = CommandPieces(bytes, isKeyed: kind.isKeyed)
+      let pieces = CommandChunks(bytes, isKeyed: kind.isKeyed)
       submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces), on: terms)
     }
     return ticket
@@ -39,8 +39,8 @@ extension DriverCore {
 
   /// Accepts a write that is known to be larger than an entry, and returns its ticket.
   mutating func submit(
-    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestTerms? = nil
+    _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
+    on terms: RequestWaitState? = nil
   ) -> UInt64 {
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
@@ -68,7 +68,7 @@ extension DriverCore {
 
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
-  private mutating func submit(_ write: LargeWrites.Write, on terms: RequestTerms?) {
+  private mutating func submit(_ write: LargeWrites.Write, on terms: RequestWaitState?) {
     if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
@@ -134,7 +134,7 @@ extension DriverCore {
     let header = FrameHeader(kind: .batch, trafficClass: .bulk, target: leader, sender: id, boot: boot)
     let (term, since) = (writes.term, writes.since ?? .zero)
     effects.write(to: leader, .bulk) { writer in
-      writer.writeFrame(header) { HandedBatch.write(batch, term: term, since: since, into: &$0) }
+      writer.writeFrame(header) { ForwardedBatch.write(batch, term: term, since: since, into: &$0) }
     }
   }
 
@@ -173,7 +173,7 @@ extension DriverCore {
   }
 
   /// Handles a batch of client writes from another node.
-  mutating func receive(_ handed: HandedBatch, from peer: NodeID) throws(MalformedBytes) {
+  mutating func receive(_ handed: ForwardedBatch, from peer: NodeID) throws(MalformedBytes) {
     guard node.isLeader, handed.term == node.term else { return }
     let batch = try BatchReader(handed.payload)
     guard let source = batch.source, source.node == peer else {

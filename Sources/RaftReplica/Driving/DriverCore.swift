@@ -54,7 +54,7 @@ struct DriverCore: Sendable {
   /// Whether the state machine waits until the log is written, because its state will be stored when the node
   /// stops.
   var isStopping = false
-  var machine = MachineUse()
+  var machine = MachineActivity()
 
   // Reads.
   var reads: ReadBatches
@@ -72,8 +72,8 @@ struct DriverCore: Sendable {
   var checks: StateChecks
   var checkPlan = CheckPlan()
   var repair = StateRepair()
-  var lender: StateLender
-  var history = HistoryWatch()
+  var lender: RepairSource
+  var history = HistoryConflictDetector()
   /// Whether the node serves no clients and no snapshots, because it is outvoted, being repaired, or has another history.
   var isWithdrawn = false
   /// The earliest time at which a withdrawn leader tries again to transfer leadership.
@@ -108,7 +108,7 @@ struct DriverCore: Sendable {
     links = LinkTable(options)
     compactor = LogCompactor(options, hasResumed: applied.index > .zero)
     checks = StateChecks(id: id, options: options)
-    lender = StateLender(chunkBytes: UInt64(options.raft.snapshotChunkBytes))
+    lender = RepairSource(chunkBytes: UInt64(options.raft.snapshotChunkBytes))
     pacing = SnapshotPacing(
       bytesPerSecond: options.snapshotBytesPerSecond, tickMilliseconds: options.tickMilliseconds)
     node = try RaftNode(id: id, recovered: recovered, options: options.raft, seed: seed, now: now.ticks)
@@ -181,7 +181,7 @@ struct DriverCore: Sendable {
         collectPieces(received.chunk)
       case .batch:
         var reader = frame.bodyReader()
-        try receive(try HandedBatch(from: &reader), from: peer)
+        try receive(try ForwardedBatch(from: &reader), from: peer)
       case .beat: beat(from: peer)
       case .receipt: receive(try decode(Receipt.self, from: frame), from: peer)
       case .clock:
@@ -189,7 +189,7 @@ struct DriverCore: Sendable {
         if let ahead { effects.report(.clockDiffers(address: name(of: peer), milliseconds: ahead)) }
       case .check:
         var reader = frame.bodyReader()
-        carryOut(checks.receive(try CheckNote(from: &reader), from: peer, in: situation))
+        carryOut(checks.receive(try CheckStatusMessage(from: &reader), from: peer, in: situation))
       case .history: try receiveHistory(frame, from: peer)
       case .repair: receive(try decode(RepairMessage.self, from: frame), from: peer)
       default:

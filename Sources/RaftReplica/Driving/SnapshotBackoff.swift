@@ -68,7 +68,7 @@ extension DriverCore {
     }
     let excessBytes = disk.saving.excessBytes(of: machine.dataBytes)
     guard disk.saving.failures(at: now.ticks) > 1, excessBytes > 0 else { return [] }
-    let excess = Prose.bytes(UInt64(max(excessBytes, 1_000_000) + 999_999))
+    let excess = TextFormatting.bytes(UInt64(max(excessBytes, 1_000_000) + 999_999))
     return status.members.filter { $0.isReachable && $0.snapshot != nil && $0.snapshot?.bytes == nil }.map {
       Problem(
         .snapshotFailing, at: $0.address,

@@ -32,9 +32,9 @@ package final class AdmissionGate {
     return lastClient
   }
 
-  /// The current time for ``RequestTerms/start``.
+  /// The current time for ``RequestWaitState/start``.
   package var clock: Ticks { running?.driver.requestClock ?? .zero }
-  package var figures: [WaitFigures] { running?.driver.waitFigures ?? WaitFigures.initial }
+  package var figures: [WaitTotals] { running?.driver.waitFigures ?? WaitTotals.initial }
   /// Whether no request waits, and every grant has been returned.
   package var isIdle: Bool { waiting.isEmpty && running?.driver.isAdmissionIdle ?? true }
 
@@ -54,7 +54,9 @@ package final class AdmissionGate {
   ///
   /// - Returns: The ticket for ``withdraw(_:)``; nil if the handler has run.
   @discardableResult
-  package func request(_ request: AdmissionRequest, on terms: RequestTerms, then handler: @escaping Handler)
+  package func request(
+    _ request: AdmissionRequest, on terms: RequestWaitState, then handler: @escaping Handler
+  )
     -> UInt64?
   {
     let (grant, server) = (Grant(request: request, driver: driverNumber), sampleServer())

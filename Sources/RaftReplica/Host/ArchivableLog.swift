@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 
 /// The part of a node that stores its log with the backups. Both calls end within a deadline, and on the replica's loop.
-package protocol LogKeeper: AnyObject {
+package protocol LogArchiver: AnyObject {
   /// Stores the applied entries that are not stored yet, because the node stops.
   func storeRestBeforeStop(then done: @escaping () -> Void)
   /// Does the same for a schedule that has just ended or moved.
@@ -11,7 +11,7 @@ package protocol LogKeeper: AnyObject {
 
 /// The applied entries of a replica, for storing them with its backups. Use it on the replica's loop.
 package protocol AppliedLog: AnyObject {
-  var keeper: (any LogKeeper)? { get set }
+  var keeper: (any LogArchiver)? { get set }
   /// The entries after which the log can be read, up to the last applied one; nil unless the replica runs.
   var readableRange: ClosedRange<LogIndex>? { get }
   /// Keeps the entries after an index from being compacted, within limits.
@@ -47,7 +47,7 @@ final class ArchivableLog: AppliedLog, @unchecked Sendable {
     self.shutdown = shutdown
   }
 
-  var keeper: (any LogKeeper)? {
+  var keeper: (any LogArchiver)? {
     get { shutdown.keeper }
     set { shutdown.keeper = newValue }
   }

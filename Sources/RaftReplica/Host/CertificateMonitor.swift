@@ -40,7 +40,7 @@ final class CertificateMonitor {
       return nil
     }
     let isOwn = ending.certificate === context.transport.certificate
-    let left = Prose.time(UInt64(ending.seconds.upperBound - now) * 1_000)
+    let left = TextFormatting.time(UInt64(ending.seconds.upperBound - now) * 1_000)
     return Problem(
       .certificateExpiring, at: address,
       "The \(isOwn ? "certificate" : "authority '\(ending.certificate.commonName)'") of \(address) expires in \(left).",

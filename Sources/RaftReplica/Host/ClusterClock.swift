@@ -31,12 +31,12 @@ final class ClusterClock {
     let canCorrect = context.running?.driver.configuration.level ?? 0 >= FeatureLevel.ofTimeOffsets
     return Problem(
       .clusterTime, at: nil,
-      "The cluster's time is \(Prose.time(error.magnitude)) \(distance) the clocks of its members, "
+      "The cluster's time is \(TextFormatting.time(error.magnitude)) \(distance) the clocks of its members, "
         + "so whatever expires at a given date does so too \(harm).",
       advice: "If the clocks are wrong, set them. If they are right, "
         + (canCorrect ? "" : "finish the upgrade to feature level \(FeatureLevel.ofTimeOffsets), and ")
         + "correct the cluster's time; \(effect):",
-      commands: [Prose.command("raftnode", "clock", "correct", "--ip", status.address)])
+      commands: [TextFormatting.command("raftnode", "clock", "correct", "--ip", status.address)])
   }
 
   /// Returns the offset that sets the cluster's time of day to the clocks that most members agree on; nil if the time is

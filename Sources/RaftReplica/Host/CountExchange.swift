@@ -24,7 +24,7 @@ final class CountExchange: @unchecked Sendable {
     }
     ownDeliveries.send = { [weak self] in self?.send(.deliveryReport, $0, to: $1) }
     peerDeliveries.send = { [weak self] in self?.send(.deliveryQuery, $0, to: $1) }
-    let alarm = Alarm()
+    let alarm = ReusableTimer()
     alarm.action = { [weak self] _ in
       if let self { peerDeliveries.beat(at: context.loop.milliseconds) }
     }

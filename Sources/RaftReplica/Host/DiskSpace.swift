@@ -10,7 +10,7 @@ final class DiskSpace: @unchecked Sendable {
   let dataSize = DataSize()
   /// The space on the file system of the node's directory.
   private(set) var volume: VolumeSpace?
-  private(set) var room = DiskRoom()
+  private(set) var room = DiskDataCapacity()
   private let options: ReplicaOptions
   private let loop: EventLoop
   private let report: (ReplicaEvent) -> Void
@@ -32,7 +32,7 @@ final class DiskSpace: @unchecked Sendable {
   func watch(_ path: String, then handler: @escaping @Sendable (UInt64) -> Void) {
     isWatching.store(true, ordering: .relaxed)
     DispatchQueue(label: "raftnode.space").async { [weak self, loop] in
-      let usage = FolderUsage(at: path)
+      let usage = DirectoryUsage(at: path)
       let (used, space) = (usage.bytes, usage.space)
       loop.async { [weak self] in
         guard let self, !isStopped else { return }
@@ -51,7 +51,7 @@ final class DiskSpace: @unchecked Sendable {
   }
 
   /// Records a member's room; nil if it has no disk.
-  func note(room size: DiskRoom.Size?, of member: NodeID, in configuration: Configuration) {
+  func note(room size: DiskDataCapacity.Size?, of member: NodeID, in configuration: Configuration) {
     room.note(size, of: member, in: configuration)
     dataSize.limit = options.dataBytesMax ?? room.limit?.current
     dataSize.lastingLimit = options.dataBytesMax ?? room.limit?.lasting

@@ -45,9 +45,10 @@ final class DriverFactory {
     driver.adaptToRealLinks()
     driver.setVolumeSpace(space)
     driver.checkReplay(with: replayCheck.take())
-    driver.resumeHistory(from: history, on: CheckFolder(forHistoryIn: directory, of: identity.node, cluster))
+    driver.resumeHistory(
+      from: history, on: CheckDirectory(forHistoryIn: directory, of: identity.node, cluster))
     guard let path = context.options.checks?.folder, let cluster else { return }
-    let folder = CheckFolder(
+    let folder = CheckDirectory(
       path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
     driver.resumeChecks(from: folder.record(), on: folder)
   }

@@ -4,12 +4,12 @@ import RaftTransport
 
 /// Dials the peers, and watches the handshakes for a second cluster, or for a second process under one ID.
 final class DuplicateDetector {
-  private var strangers: Strangers
+  private var strangers: ForeignNodes
   private let context: HostContext
 
   init(_ context: HostContext) {
     self.context = context
-    strangers = Strangers(context.options.transport)
+    strangers = ForeignNodes(context.options.transport)
   }
 
   /// Dials the peers. A member that starts at a new address first dials only its former one, and so sends nothing to others.

@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 
 extension FrameKind {
-  /// A beat, the liveness message between any two nodes. Its body has the sender's ``DiskRoom``, if it has a disk.
+  /// A beat, the liveness message between any two nodes. Its body has the sender's ``DiskDataCapacity``, if it has a disk.
   package static let beat = FrameKind(rawValue: 25)
 }
 
@@ -52,14 +52,14 @@ struct Heartbeats {
 
   func receive(_ frame: Frame, from peer: NodeID) {
     var reader = frame.bodyReader()
-    note(room: DiskRoom.Size(from: &reader), of: peer)
+    note(room: DiskDataCapacity.Size(from: &reader), of: peer)
     _ = context.withDriver { $0.receive(frame, from: peer) }
   }
 
   /// Counts the room that this node announces toward the limit on the data.
   func noteOwnRoom() { note(room: space.room.own, of: context.identity.node) }
 
-  private func note(room: DiskRoom.Size?, of member: NodeID) {
+  private func note(room: DiskDataCapacity.Size?, of member: NodeID) {
     if let running = context.running { space.note(room: room, of: member, in: running.driver.configuration) }
   }
 }

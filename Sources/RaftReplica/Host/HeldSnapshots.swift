@@ -20,7 +20,7 @@ public struct HeldSnapshot: Hashable, Sendable {
 /// `@unchecked Sendable`: confined to the replica's loop.
 final class HeldSnapshots: @unchecked Sendable {
   typealias TakenHandler = (Result<HeldSnapshot, ReplicaError>) -> Void
-  typealias PieceHandler = (Result<Bytes?, ReplicaError>) -> Void
+  typealias ChunkHandler = (Result<Bytes?, ReplicaError>) -> Void
 
   /// The maximum number of copies held or being taken at a time. Each may be as large as the data.
   private static let countMax = 2
@@ -32,7 +32,7 @@ final class HeldSnapshots: @unchecked Sendable {
   /// The copies, each with its expiry time and the number of callers that haven't released it yet.
   private var list: [(snapshot: HeldSnapshot, until: UInt64, takers: Int)] = []
   private var takers: [UInt64: TakenHandler] = [:]
-  private var readers: [UInt64: PieceHandler] = [:]
+  private var readers: [UInt64: ChunkHandler] = [:]
   private var lastNumber: UInt64 = 0
   private var timer: LoopTimer?
   private var isStopped = false
@@ -68,7 +68,8 @@ final class HeldSnapshots: @unchecked Sendable {
   }
 
   private func didHold(
-    _ result: Result<Snapshot, HoldFailure>, of cluster: ClusterID, _ number: UInt64, wasCancelled: Bool
+    _ result: Result<Snapshot, SnapshotHoldFailure>, of cluster: ClusterID, _ number: UInt64,
+    wasCancelled: Bool
   ) {
     guard let handler = takers.removeValue(forKey: number) else { return }
     guard !isStopped else { return handler(.failure(.notExecuted(.stopping))) }
@@ -97,7 +98,7 @@ final class HeldSnapshots: @unchecked Sendable {
   }
 
   /// Reads a chunk of a held copy, up to the size limit. Returns nil if there is no such copy.
-  func read(_ id: UInt64, from offset: UInt64, then handler: @escaping PieceHandler) {
+  func read(_ id: UInt64, from offset: UInt64, then handler: @escaping ChunkHandler) {
     guard let place = list.firstIndex(where: { $0.snapshot.id == id }) else { return handler(.success(nil)) }
     list[place].until = loop.milliseconds + Self.idleMilliseconds
     let bytes = list[place].snapshot.bytes

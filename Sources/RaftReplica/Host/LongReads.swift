@@ -26,7 +26,7 @@ final class LongReads: @unchecked Sendable {
   /// Runs a query on another thread. Then releases the query and its view, and calls the handler on the loop with the
   /// view's failure.
   func start(
-    _ frozen: Parcel<(@Sendable () -> Void, MachineStateView?)>, as long: LongQuery, ticket: UInt64,
+    _ frozen: NoncopyableBox<(@Sendable () -> Void, MachineStateView?)>, as long: LongQuery, ticket: UInt64,
     then handler: @escaping @Sendable (StoreError?) -> Void
   ) {
     let thread =

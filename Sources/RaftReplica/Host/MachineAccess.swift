@@ -28,7 +28,7 @@ protocol HostedMachine: AnyObject, Sendable {
   /// Returns whether an encoded command is one that even an idle cluster proposes.
   func isHousekeeping(_ command: ByteReader) -> Bool
   /// Returns the records that an encoded command will probably read.
-  func wantedRecords(of command: ByteReader) -> [WantedRecord]
+  func wantedRecords(of command: ByteReader) -> [PrefetchRequest]
   /// Returns an empty store in memory, and the applier for it.
   func openAfresh(as node: NodeID, at address: String) throws(StoreError) -> (
     any LogStore & SnapshotStore, any DrivenApplier
@@ -76,7 +76,7 @@ final class MachineAccess<Machine: StateMachine>: HostedMachine, @unchecked Send
 
   func isHousekeeping(_ command: ByteReader) -> Bool { ownBackups?.isHousekeeping(command) == true }
 
-  func wantedRecords(of command: ByteReader) -> [WantedRecord] {
+  func wantedRecords(of command: ByteReader) -> [PrefetchRequest] {
     var reader = command
     guard let shortcuts, let command = try? Machine.Command(from: &reader) else { return [] }
     return shortcuts.wantedRecords(of: command)

@@ -9,16 +9,16 @@ import RaftTransport
 /// before its first snapshot, applies the log, and later replaces it with a snapshot of its own.
 struct MachineFile {
   private let path: String
-  private let own: MachineOutline
-  private let stored: MachineOutline?
+  private let own: MachineSchema
+  private let stored: MachineSchema?
 
   /// Reads the file. Returns nil if the store has no folder, or the machine no outline.
   ///
   /// - Throws: `StoreError` if the folder is that of another machine.
-  init?(in store: ReplicaStore, for outline: MachineOutline?, keepsState: Bool) throws(StoreError) {
+  init?(in store: ReplicaStore, for outline: MachineSchema?, keepsState: Bool) throws(StoreError) {
     guard case .durable(let volume) = store else { return nil }
     let path = "\(volume.path)/MACHINE"
-    let stored = SystemFile.text(of: path, upTo: MachineOutline.bytesMax + 1).flatMap { MachineOutline($0) }
+    let stored = SystemFile.text(of: path, upTo: MachineSchema.bytesMax + 1).flatMap { MachineSchema($0) }
     if let stored, outline.map({ !stored.fits($0) }) ?? keepsState {
       throw .failed(
         "the directory \(volume.path) belongs to the state machine \(stored), and this "

@@ -3,7 +3,7 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-/// The file in which a node without stable storage keeps its ``MemberNote``. After a restart, the node uses
+/// The file in which a node without stable storage keeps its ``SavedMembership``. After a restart, the node uses
 /// it to find the other members instead of bootstrapping a cluster of its own.
 ///
 /// Counter-example that this prevents: node A is started alone, B and C join it, and A is killed and
@@ -15,7 +15,7 @@ final class MemberFile: Sendable {
   /// The path of the file.
   let path: String
   /// The file's content at startup; nil if it names no other member.
-  let note: MemberNote?
+  let note: SavedMembership?
   /// Whether the file exists but is damaged. The node may then have been in a cluster, but can't tell which
   /// one.
   let isDamaged: Bool
@@ -36,14 +36,16 @@ final class MemberFile: Sendable {
       (note, isDamaged) = (nil, false)
       return
     }
-    let content = MemberNote.read(text, for: own)
+    let content = SavedMembership.read(text, for: own)
     note = content?.note
     isDamaged = content == nil
   }
 
   /// Replaces the content with `note` without blocking the loop. Calls `done` on the loop, with the error if
   /// the write failed.
-  func write(_ note: MemberNote?, on loop: EventLoop, then done: @escaping @Sendable (StoreError?) -> Void) {
+  func write(
+    _ note: SavedMembership?, on loop: EventLoop, then done: @escaping @Sendable (StoreError?) -> Void
+  ) {
     queue.async { [path, own] in
       var failure: StoreError?
       do throws(StoreError) {
@@ -57,10 +59,10 @@ final class MemberFile: Sendable {
 
   private static func replace(_ path: String, with text: String?) throws(StoreError) {
     if let text {
-      try VolumeFolder.makeFolder(PrivateFile.folder(of: path))
+      try VolumeDirectory.makeFolder(PrivateFile.folder(of: path))
       try PrivateFile.replace(path, with: text)
     } else if unlink(path) == 0 {
-      try VolumeFolder.syncFolder(PrivateFile.folder(of: path))
+      try VolumeDirectory.syncFolder(PrivateFile.folder(of: path))
     }
   }
 }

@@ -28,7 +28,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.kind = kind
     self.folder = folder
     var recovered: RecoveredState<Bytes>?
-    if var sparing = store as? any SparingStore {
+    if var sparing = store as? any LazyLogStore {
       recovered = try sparing.recover(isSparing: Machine.self is any StoredStateMachine.Type)
       store = sparing
     } else {
@@ -57,7 +57,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
     self.store = store
     guard let recovered else { return }
-    let stored = CheckFolder(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
+    let stored = CheckDirectory(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
     history = HistoryRecord(stored, continuedBy: recovered, in: store)
   }
 

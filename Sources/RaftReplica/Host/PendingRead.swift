@@ -18,11 +18,11 @@ class PendingRead: @unchecked Sendable {
   init() {}
 
   /// Runs the query within the small budget, and keeps the answer.
-  func run(on applier: inout any DrivenApplier, at moment: ReadMoment) -> ReadAttempt { .answered }
+  func run(on applier: inout any DrivenApplier, at moment: ReadContext) -> ReadAttempt { .answered }
 
   /// Returns a function that does the same on a frozen copy, without that budget; nil if the machine has no such copies.
   func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadMoment
+    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadContext
   ) -> (@Sendable () -> Void)? { nil }
 
   /// Passes the answer to the caller.
@@ -64,7 +64,7 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
 {
   @usableFromInline let query: Machine.Query
   /// The way to answer within a budget or on a view; nil if the machine itself must answer, however long that takes.
-  var shortcuts: (any MachineShortcuts<Machine>)?
+  var shortcuts: (any MachineFastPaths<Machine>)?
 
   @inlinable
   init(_ query: Machine.Query, _ handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void) {
@@ -72,7 +72,7 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
     super.init(result: .failure(.notExecuted(.stopping)), handler: handler)
   }
 
-  override func run(on applier: inout any DrivenApplier, at moment: ReadMoment) -> ReadAttempt {
+  override func run(on applier: inout any DrivenApplier, at moment: ReadContext) -> ReadAttempt {
     var attempt = ReadAttempt.answered
     if let shortcuts {
       applier.lendMachine(as: Machine.self) { machine, _ in
@@ -85,7 +85,7 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
   }
 
   override func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadMoment
+    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadContext
   ) -> (@Sendable () -> Void)? {
     guard let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, in: view, for: long) else {
       return nil
@@ -105,7 +105,7 @@ final class InspectionWaiter<Machine: StateMachine, Value>: ResultWaiter<Value?>
     super.init(result: nil, handler: handler)
   }
 
-  override func run(on applier: inout any DrivenApplier, at moment: ReadMoment) -> ReadAttempt {
+  override func run(on applier: inout any DrivenApplier, at moment: ReadContext) -> ReadAttempt {
     applier.lendMachine(as: Machine.self) { machine, _ in result = look(&machine) }
     return .answered
   }

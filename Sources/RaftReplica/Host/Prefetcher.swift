@@ -57,7 +57,7 @@ final class Prefetcher {
     guard max(applied, readAhead.through) < end,
       let entries = running.driver.withNode({ $0.entries(after: applied, through: end) })
     else { return }
-    var records: [WantedRecord] = []
+    var records: [PrefetchRequest] = []
     var bytes = 0
     for entry in entries where bytes < Self.aheadMax.bytes {
       bytes += Int(entry.bytes)
@@ -73,13 +73,14 @@ final class Prefetcher {
     if let cache = readAhead.cache { readAhead.pool.add(missing(records, in: cache, running), to: cache) }
   }
 
-  private func missing(_ records: [WantedRecord], in cache: DeviceCache, _ running: Running) -> [WantedRecord]
+  private func missing(_ records: [PrefetchRequest], in cache: DeviceCache, _ running: Running)
+    -> [PrefetchRequest]
   {
     cache.missing(records, above: running.driver.isMachineBusy ? nil : running.driver.ownApplier.state)
   }
 
   /// Starts to fetch those records that aren't in memory. Returns whether there are any; only then does it call `resume`.
-  func fetch(_ records: [WantedRecord], within milliseconds: UInt64 = .max, then resume: (() -> Void)?)
+  func fetch(_ records: [PrefetchRequest], within milliseconds: UInt64 = .max, then resume: (() -> Void)?)
     -> Bool
   {
     guard let running = context.running else { return false }
@@ -88,8 +89,8 @@ final class Prefetcher {
     let missing = missing(records, in: cache, running)
     guard !missing.isEmpty else { return false }
     guard let resume else { return readAhead.pool.add(missing, to: cache) }
-    let waiter = Parcel(resume)
-    let timer = Parcel(
+    let waiter = NoncopyableBox(resume)
+    let timer = NoncopyableBox(
       context.loop.schedule(after: min(milliseconds, Self.fetchMillisecondsMax)) { waiter.open()?() })
     let isAdded = readAhead.pool.add(missing, to: cache) {
       guard let resume = waiter.open() else { return }

@@ -23,10 +23,10 @@ extension ReplicaHost {
     summarizeRarely(running, at: begin)
     if isObserved { running.driver.freeApplier.beginRecord() }
     running.driver.lend(to: &running.job)
-    useMachine { running.job.run { loop.milliseconds >= begin + MachineUse.sliceMilliseconds } }
+    useMachine { running.job.run { loop.milliseconds >= begin + MachineActivity.sliceMilliseconds } }
     guard self.running === running else { return false }
     let taken = readClock() - begin
-    if taken >= MachineUse.sliceMilliseconds { running.driver.advance(to: moment) }
+    if taken >= MachineActivity.sliceMilliseconds { running.driver.advance(to: moment) }
     let counted = taken > 0 && options.flushes.savesWrites ? applyClock.count(taken) : taken
     let isKept = running.driver.takeBack(&running.job, after: Int(counted))
     summarize(running)

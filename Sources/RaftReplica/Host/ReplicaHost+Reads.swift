@@ -160,7 +160,7 @@ extension ReplicaHost {
       return
     }
     // The view is released before the loop learns of the end, because the store may then be closed.
-    let frozen = Parcel((consume query, view))
+    let frozen = NoncopyableBox((consume query, view))
     longReads.start(frozen, as: long, ticket: ticket) { [self, driver = driversEnded] failure in
       if let failure, !isStopped { fail(failure) }
       if driver == driversEnded, self.running?.driver.didReadOnView(ticket) == true {

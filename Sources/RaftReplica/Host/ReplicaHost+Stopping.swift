@@ -48,7 +48,7 @@ extension ReplicaHost {
 
   /// Stops gracefully. Unless `awaitsMachine`, also calls the handler if only the state machine keeps the store open.
   func stop(within milliseconds: UInt64, awaitsMachine: Bool, then done: @escaping @Sendable () -> Void) {
-    let handler = Parcel(done)
+    let handler = NoncopyableBox(done)
     stopGracefully(within: milliseconds) { handler.open()?() }
     if !awaitsMachine {
       shutdown.watch(from: min(milliseconds, 1 << 40) + 1_000, on: loop) { [weak self] in
@@ -89,8 +89,8 @@ extension ReplicaHost {
     // The same goes for a state that is ahead of the log.
     let isKept = !isFailing && running?.driver.isStorableAtStop == true
     let state = isKept ? running?.driver.freeApplier.state : nil
-    var snapshot: Parcel<DiskTask>?
-    if isKept, let running, let task = running.driver.makeLastSnapshot() { snapshot = Parcel(task) }
+    var snapshot: NoncopyableBox<DiskTask>?
+    if isKept, let running, let task = running.driver.makeLastSnapshot() { snapshot = NoncopyableBox(task) }
     endDriver()
     (driverFactory.applier, driverFactory.replayCheck) = (nil, nil)
     if let left = shutdown.whenLeft.take() { shutdown.whenClosed(left) }
@@ -100,7 +100,7 @@ extension ReplicaHost {
   }
 
   /// Closes the store as soon as no command, query or fetch uses it any more.
-  private func close(writing state: MachineState?, saving snapshot: Parcel<DiskTask>?) {
+  private func close(writing state: MachineState?, saving snapshot: NoncopyableBox<DiskTask>?) {
     guard !isMachineBusy, longReads.count == 0 else {
       return awaitingMachine.append { [self] in close(writing: state, saving: snapshot) }
     }

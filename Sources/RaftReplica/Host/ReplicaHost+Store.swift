@@ -76,7 +76,7 @@ extension ReplicaHost {
     guard loop.world == nil, let running, !running.driver.isMachineBusy,
       let state = running.driver.freeApplier.state, state !== running.retainedState, state.cache != nil
     else { return }
-    disk.release(Parcel(exchange(&running.retainedState, with: state)))
+    disk.release(NoncopyableBox(exchange(&running.retainedState, with: state)))
   }
 
   // MARK: - Tasks

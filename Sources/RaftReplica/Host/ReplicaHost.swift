@@ -23,7 +23,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   /// The cluster's membership and its changes.
   var cluster: Cluster
   let disk: DiskQueue
-  var appliedNote: AppliedNote?
+  var appliedNote: AppliedIndexRecorder?
   let measurements = Measurements()
   let activity = RecentActivity()
   let ownDeliveries = OwnDeliveries()
@@ -31,7 +31,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
   let memberFile: MemberFile?
-  let clusterAlarm = Alarm()
+  let clusterAlarm = ReusableTimer()
   /// The progress of reapplying the log after a restart; nil once that is done.
   var replay: Replay? { didSet { noticeAvailability() } }
   private(set) var accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
@@ -55,7 +55,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   var dataPolicy = DataPolicy()
   var isTestingBackups = false
 
-  let progress = ProgressWatch()
+  let progress = ProgressObservers()
   /// The revision of the write whose handler is running.
   private(set) var endingRevision: UInt64?
 
@@ -81,7 +81,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   private lazy var scheduledFlush: @Sendable () -> Void = { [weak self] in self?.flushAsScheduled() }
   /// The actions that submit the requests which servers have gathered in this turn.
   var gatherers: [() -> Void] = []
-  let flushAlarm = Alarm()
+  let flushAlarm = ReusableTimer()
 
   // The parts.
   let context: HostContext
@@ -97,14 +97,14 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   private let shedder: MemoryShedder
   let members: MemberAdministration
   let prefetcher: Prefetcher
-  let readiness: ReadinessWatch
+  let readiness: ReadinessTracker
   let recorder: ActivityRecorder
   let reporter: StatusReporter
   let safeStop: SafeStopCoordinator
   let schemas: MemberSchemas?
   let snapshots: SnapshotExporter
   let timeouts: TimeoutTuner
-  let vitals: VitalsExchange
+  let vitals: MemberHealthExchange
 
   var status: NodeStatus { reporter.status(in: cluster, dataPolicy: dataPolicy) }
   var isStopped: Bool { shutdown.isStopped }
@@ -125,7 +125,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
       if $0 == .stopped { machine.endChanges() }
     }
     self.machine = machine
-    appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedNote(in: $0) } : nil
+    appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedIndexRecorder(in: $0) } : nil
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     var random = random
     // Two lives of a real node must differ, even with a fixed seed.
@@ -154,7 +154,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     shedder = MemoryShedder(context, budget: memory.budget)
     members = MemberAdministration(context, measurements: measurements)
     prefetcher = Prefetcher(context, readAhead: readAhead, machine: machine)
-    readiness = ReadinessWatch(context)
+    readiness = ReadinessTracker(context)
     recorder = ActivityRecorder(
       context, activity: activity, measurements: measurements, space: space, memory: memory,
       notable: observers.notable)
@@ -163,7 +163,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     snapshots = SnapshotExporter(
       context, shutdown: shutdown, held: HeldSnapshots(disk, loop: loop, notices: observers.checks))
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
-    vitals = VitalsExchange(context, measurements: measurements, space: space, readiness: readiness)
+    vitals = MemberHealthExchange(context, measurements: measurements, space: space, readiness: readiness)
     reporter = StatusReporter(
       context, measurements: measurements, disk: disk, space: space, clock: clock, vitals: vitals,
       duplicates: duplicates, safeStop: safeStop, certificates: certificates, timeouts: timeouts)
@@ -215,7 +215,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, on terms: RequestTerms? = nil, clients: Int = 1, encoded: Bytes? = nil,
+    within milliseconds: UInt64?, on terms: RequestWaitState? = nil, clients: Int = 1, encoded: Bytes? = nil,
     isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
@@ -241,8 +241,8 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   /// Accepts a command that is larger than an entry.
   func write(
-    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestTerms? = nil, then handler: @escaping WriteHandler
+    _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
+    on terms: RequestWaitState? = nil, then handler: @escaping WriteHandler
   ) {
     loop.preconditionOnLoop()
     guard refusal == nil, let running else {

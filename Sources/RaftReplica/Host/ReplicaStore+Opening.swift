@@ -92,7 +92,7 @@ extension ReplicaStore {
       }
       try machineFile?.claim(holding: opened.recovered)
       if case .durable(let volume) = self, let log = opened.recovered {
-        opened.applier.witness = ApplyWitness(
+        opened.applier.witness = ApplyRecorder(
           in: volume.path, applied: opened.applier.last.index,
           end: log.base.index.advanced(by: log.entries.count)
         ) { StandardError.write("raftnode: \($0)") }
@@ -104,11 +104,12 @@ extension ReplicaStore {
       ) { StandardError.write("raftnode: \($0)") }
       return opened
     }
-    let parcel: Parcel<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation { done in
+    let parcel: NoncopyableBox<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation {
+      done in
       DispatchQueue(label: "raftnode.start").async {
         // Counter-example to keeping the store until this block ends: the thread waits for a processor while the
         // replica runs and stops, and the folder is still locked when `stop()` returns.
-        let parcel = Parcel(Result { try recover() })
+        let parcel = NoncopyableBox(Result { try recover() })
         done.resume(returning: parcel)
       }
     }

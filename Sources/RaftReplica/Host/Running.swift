@@ -15,7 +15,7 @@ final class Running {
   /// The same for the memory of the idempotency keys.
   var idempotencyKeys: IdempotencyKeyUsage?
   /// The mark of the standing that the cluster knows; nil unless that is settled.
-  var settledMark: Standing.Mark?
+  var settledMark: MembershipInputs.Mark?
   /// The state in a database as of the last second, so that replacing it never drops its last reference on the loop.
   var retainedState: MachineState?
 

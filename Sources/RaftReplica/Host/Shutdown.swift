@@ -15,7 +15,7 @@ final class Shutdown {
   var whenLeft: Handler?
   /// The handlers to call when the store is closed; nil once it is.
   private var waiting: [Handler]? = []
-  weak var keeper: (any LogKeeper)?
+  weak var keeper: (any LogArchiver)?
   /// The time until which the keeper may hold up the stop.
   var keeperDeadline = UInt64.max
   private var hasAskedKeeper = false

@@ -44,7 +44,7 @@ final class SnapshotExporter {
     held.hold(state, of: cluster, label: label, then: handler)
   }
 
-  func read(_ id: UInt64, from offset: UInt64, then handler: @escaping HeldSnapshots.PieceHandler) {
+  func read(_ id: UInt64, from offset: UInt64, then handler: @escaping HeldSnapshots.ChunkHandler) {
     context.loop.preconditionOnLoop()
     guard !shutdown.isDraining else { return handler(.failure(.notExecuted(.stopping))) }
     guard !isStateInDoubt else { return handler(.failure(.notExecuted(.notReady))) }

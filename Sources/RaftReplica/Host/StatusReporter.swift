@@ -9,7 +9,7 @@ final class StatusReporter {
   private let disk: DiskQueue
   private let space: DiskSpace
   private let clock: ClusterClock
-  private let vitals: VitalsExchange
+  private let vitals: MemberHealthExchange
   private let duplicates: DuplicateDetector
   private let safeStop: SafeStopCoordinator
   private let certificates: CertificateMonitor
@@ -17,7 +17,7 @@ final class StatusReporter {
 
   init(
     _ context: HostContext, measurements: Measurements, disk: DiskQueue, space: DiskSpace,
-    clock: ClusterClock, vitals: VitalsExchange, duplicates: DuplicateDetector,
+    clock: ClusterClock, vitals: MemberHealthExchange, duplicates: DuplicateDetector,
     safeStop: SafeStopCoordinator, certificates: CertificateMonitor, timeouts: TimeoutTuner
   ) {
     self.context = context

@@ -21,7 +21,7 @@ final class TimeoutTuner {
   func adapt(to status: NodeStatus) {
     guard let running = context.running else { return }
     let configuration = running.driver.configuration
-    var placement = Placement(syncMilliseconds: UInt32(clamping: disk.syncs.milliseconds))
+    var placement = LeaderFitness(syncMilliseconds: UInt32(clamping: disk.syncs.milliseconds))
     if let wanted = context.options.priority.map(UInt8.init(clamping:)),
       let own = configuration.member(context.identity.node), own.priority != wanted
     {
@@ -31,7 +31,7 @@ final class TimeoutTuner {
     let around =
       measurements.vitals.hasDelays || placement.isWorthTelling
       ? surroundings(status, configuration, own: placement) : nil
-    running.driver.pace = around?.pace(tick: context.options.tickMilliseconds) ?? Pace()
+    running.driver.pace = around?.pace(tick: context.options.tickMilliseconds) ?? MeasuredDelays()
     problems = around?.problems(at: context.address) ?? []
     if disk.syncs.areSlow {
       problems.append(.slowSyncs(at: context.address, milliseconds: disk.syncs.milliseconds))
@@ -40,20 +40,20 @@ final class TimeoutTuner {
     if placement.isWorthTelling { context.broadcast(.placement) { placement.encode(into: &$0) } }
   }
 
-  private func surroundings(_ status: NodeStatus, _ configuration: Configuration, own: Placement)
-    -> Surroundings
+  private func surroundings(_ status: NodeStatus, _ configuration: Configuration, own: LeaderFitness)
+    -> VoterLatencies
   {
     let voters = status.members.filter(\.isVoter)
-    let reached = voters.compactMap { voter -> Surroundings.Voter? in
+    let reached = voters.compactMap { voter -> VoterLatencies.Voter? in
       guard voter.isReachable, let member = configuration.member(voter.id) else { return nil }
       if member.id == context.identity.node { return .init(member: member, placement: own) }
       let peer = measurements.vitals.peer(member.id)
       return .init(
-        member: member, placement: peer?.placement?.value ?? Placement(),
+        member: member, placement: peer?.placement?.value ?? LeaderFitness(),
         roundTrip: peer?.recent.current ?? 0,
         lastingRoundTrip: peer?.recent.lasting)
     }
-    return Surroundings(
+    return VoterLatencies(
       own: context.identity.node, leaderID: context.running?.driver.leader, voters: reached,
       majority: voters.count / 2 + 1, electionTimeout: UInt64(context.options.electionMilliseconds))
   }
@@ -61,7 +61,7 @@ final class TimeoutTuner {
   func receive(_ frame: Frame, from peer: NodeID) {
     do throws(MalformedBytes) {
       var reader = frame.bodyReader()
-      let placement = try Placement(from: &reader)
+      let placement = try LeaderFitness(from: &reader)
       measurements.vitals.take(placement, from: peer, now: context.loop.nanoseconds)
       if let priority = placement.priority { setPriority(priority, of: peer) }
     } catch {
@@ -77,9 +77,9 @@ final class TimeoutTuner {
   }
 
   /// Handles a frame from a node of the cluster that is still arriving.
-  func note(_ arrival: Arrival) {
+  func note(_ arrival: PartialFrameArrival) {
     _ = context.withDriver { $0.note(arrival) }
-    guard arrival.trafficClass == .consensus, arrival.milliseconds >= Surroundings.slowLinkMilliseconds,
+    guard arrival.trafficClass == .consensus, arrival.milliseconds >= VoterLatencies.slowLinkMilliseconds,
       let sender = context.running?.driver.configuration.name(of: arrival.peer)
     else { return }
     let problem = Problem.slowLink(from: sender, to: context.address, milliseconds: arrival.milliseconds)

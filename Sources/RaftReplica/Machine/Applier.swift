@@ -35,7 +35,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The way to change a machine that lives in its own files; nil for any other.
   package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
   /// The witness of the entries that the node had when it started; nil once they are applied.
-  var witness: ApplyWitness?
+  var witness: ApplyRecorder?
   /// The check of outcomes while a job runs; nil if there is none.
   var replayCheck: ReplayCheck?
   /// The commands that are decoded already, which all copies share; nil if decoding is cheap.

@@ -4,7 +4,7 @@ import RaftStore
 /// The ``StateMachine`` that runs a ``DurableStateMachine``. Start a replica of it with ``ReplicaStore/folder(_:)``.
 ///
 /// Only a replica may call its methods, because it has no files until a replica opens them.
-public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, MachineInFolder {
+public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, MachineInDirectory {
   package let open: @Sendable (String) throws -> Machine
   private var files: OpenMachine<Machine>?
   private var writeFrozen: (@Sendable (inout SnapshotWriter) -> Void)?

@@ -27,7 +27,7 @@ enum FileOrigin {
     of machine: inout Machine?, in path: String, _ open: (String) throws -> Machine
   ) throws {
     let probe = "raft-probe"
-    func isUnused() throws -> Bool { try VolumeFolder.names(in: path).allSatisfy { $0 == probe } }
+    func isUnused() throws -> Bool { try VolumeDirectory.names(in: path).allSatisfy { $0 == probe } }
     func store(_ record: Bytes?) throws {
       try machine?.begin()
       try machine?.setRecord(record, for: key)
@@ -41,13 +41,13 @@ enum FileOrigin {
       // Counter-example to leaving it open: the second machine waits forever for its lock on a fixed path.
       weak let former = machine
       machine = nil
-      try VolumeFolder.makeFolder("\(path)/\(probe)")
+      try VolumeDirectory.makeFolder("\(path)/\(probe)")
       do {
         if try !open("\(path)/\(probe)").records().isEmpty { sign = "finds the same data in a new one" }
       } catch {
         sign = "fails in a second one (\(error))"
       }
-      try FolderImage.remove("\(path)/\(probe)")
+      try DirectoryImage.remove("\(path)/\(probe)")
       machine = try former ?? open(path)
     }
     if isNew { try store(nil) }

@@ -13,19 +13,19 @@ package protocol MachineTransactions<Command, Outcome>: AnyObject, Sendable {
   func commit()
 }
 
-/// A state machine that needs a `MachineFolder`.
-package protocol MachineInFolder: StoredStateMachine {
+/// A state machine that needs a `MachineDirectory`.
+package protocol MachineInDirectory: StoredStateMachine {
   /// Its ``MachineTransactions``; nil until it is kept in a state.
   var opened: AnyObject? { get }
 }
 
 extension StateMachine {
   /// Whether the machine lives in its own files.
-  package static var hasOwnFiles: Bool { self is any MachineInFolder.Type }
+  package static var hasOwnFiles: Bool { self is any MachineInDirectory.Type }
 
   /// The transactions of such a machine; nil for any other.
   package var transactions: (any MachineTransactions<Command, Outcome>)? {
-    (self as? any MachineInFolder)?.opened as? any MachineTransactions<Command, Outcome>
+    (self as? any MachineInDirectory)?.opened as? any MachineTransactions<Command, Outcome>
   }
 }
 
@@ -35,7 +35,7 @@ extension StateMachine {
 final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
   let machine: Machine
   private let state: MachineState
-  private let folder: MachineFolder
+  private let folder: MachineDirectory
   private var isInTransaction = false
   /// Whether the files had a state when they were opened.
   private let hadState: Bool

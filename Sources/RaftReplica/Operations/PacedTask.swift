@@ -18,7 +18,7 @@ package final class PacedTask: @unchecked Sendable {
   private let loop: EventLoop
   private let period: UInt64
   private let work: () -> Void
-  private let alarm = Alarm()
+  private let alarm = ReusableTimer()
 
   /// Schedules the first run. The work runs for as long as this object exists.
   ///

@@ -9,7 +9,7 @@ extension Replica {
 
   /// Starts to read those records from the disk that aren't in memory. Returns whether there are any; only then does it
   /// call `resume`, in a later turn.
-  package func fetch(_ records: [WantedRecord], then resume: (() -> Void)? = nil) -> Bool {
+  package func fetch(_ records: [PrefetchRequest], then resume: (() -> Void)? = nil) -> Bool {
     host.prefetcher.fetch(records, then: resume)
   }
 
@@ -18,7 +18,7 @@ extension Replica {
   func fetchAndSubmit(_ waiter: ReadWaiter<Machine>, isLinearizable: Bool, within milliseconds: UInt64?) -> ()
     -> Void
   {
-    let (held, begin) = (Parcel(waiter), loop.milliseconds)
+    let (held, begin) = (NoncopyableBox(waiter), loop.milliseconds)
     var ticket: UInt64?
     let start = { [self] in
       guard let waiter = held.open() else { return }

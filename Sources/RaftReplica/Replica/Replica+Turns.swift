@@ -59,5 +59,5 @@ extension Replica {
 
   /// The machine's shortcuts with its latest summary, even while the replica is withdrawn; nil if it has none. The object
   /// stays the same for the life of the replica.
-  package var shortcuts: (any MachineShortcuts<Machine>)? { access.shortcuts }
+  package var shortcuts: (any MachineFastPaths<Machine>)? { access.shortcuts }
 }

@@ -116,7 +116,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
       random: random, loop: loop)
     described?.emptiedFields.warn { [notices = replica.host.observers.checks] in notices.send($0) }
     loop.async { replica.host.transport.freePort = port }
-    if let transport { try await GuestLinks.start(transport, for: replica.host.transport, at: listening) }
+    if let transport {
+      try await CustomTransportLinks.start(transport, for: replica.host.transport, at: listening)
+    }
     try await replica.listen(on: listening, opened, since: start, security, clients: clients)
     if case .durable(let volume) = store { replica.host.watchSpace(of: volume.path) }
     return replica
@@ -367,7 +369,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   @usableFromInline
   package func submit(
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
-    on terms: RequestTerms?, then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
+    on terms: RequestWaitState?, then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
   ) {
     guard rejection(of: command) == nil else { return done(.failure(.notExecuted(.notSupportedYet))) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))

@@ -54,7 +54,7 @@ final class ApplyingFile: Sendable {
     /// The operation that was running when an earlier run ended. That alone proves nothing, because a kill from outside
     /// hits any operation.
     case suspect
-    /// The furthest entry that any run is known to have applied; see ``AppliedNote``.
+    /// The furthest entry that any run is known to have applied; see ``AppliedIndexRecorder``.
     case applied
   }
 

@@ -93,16 +93,16 @@ package struct ClusterVerdict: Hashable, Sendable {
       $0.address == status.leaderAddress && $0.id != status.id && $0.isReachable
     }
     guard !voters.isEmpty, heard < quorum, !follows else { return [] }
-    let names = Prose.list(missing.map(\.address))
+    let names = TextFormatting.list(missing.map(\.address))
     let needed = quorum - heard < missing.count ? "at least \(quorum - heard) of \(names)" : names
     return [
       Problem(
         .noQuorum, at: nil,
-        "There is no majority: \(status.address) reaches \(heard) of \(Prose.count(voters.count, "voter")), so it cannot serve reads or writes.",
+        "There is no majority: \(status.address) reaches \(heard) of \(TextFormatting.count(voters.count, "voter")), so it cannot serve reads or writes.",
         advice: missing.allSatisfy { $0.store == .durable }
           ? "Start \(needed) again, or repair the network. If that is not possible, run:"
           : "Reconnect \(needed). An in-memory node loses its data when it stops, so keep this one running, and run:",
-        commands: [Prose.command("raftnode", "status", "--ip", status.address)])
+        commands: [TextFormatting.command("raftnode", "status", "--ip", status.address)])
     ]
   }
 
@@ -149,7 +149,7 @@ package struct ClusterVerdict: Hashable, Sendable {
       problems.append(
         Problem(
           .mixedStores, at: isOne ? memory[0] : nil,
-          "\(Prose.list(memory)) \(isOne ? "keeps its" : "keep their") data in memory, but "
+          "\(TextFormatting.list(memory)) \(isOne ? "keeps its" : "keep their") data in memory, but "
             + "the other voters are disk-backed: a power failure can lose acknowledged writes.",
           advice:
             "Restart \(isOne ? "it" : "them, one at a time,") with --store database and an empty --volume."))
@@ -168,7 +168,7 @@ package struct ClusterVerdict: Hashable, Sendable {
     let wrong = Self.wrongClocks(among: clocks).map { address, error in
       Problem(
         .clock, at: address,
-        "The clock of \(address) is \(Prose.time(error.magnitude)) \(error > 0 ? "ahead of" : "behind") the others.",
+        "The clock of \(address) is \(TextFormatting.time(error.magnitude)) \(error > 0 ? "ahead of" : "behind") the others.",
         advice:
           "Set it from the same time server as the others. Until then, keys may expire too early or too late."
       )

@@ -16,7 +16,7 @@ extension NodeStatus {
   package func problem(lacking entries: Int) -> Problem {
     Problem(
       .behind, at: address,
-      "\(address) is \(Prose.count(entries, "entry", "entries")) behind, and is not catching up.",
+      "\(address) is \(TextFormatting.count(entries, "entry", "entries")) behind, and is not catching up.",
       advice:
         "If it needs a snapshot, the leader may still be checking the files. Otherwise, its machine or its disk is too slow, "
         + "or hangs: check the end of its log, and what else runs there.")
@@ -26,7 +26,7 @@ extension NodeStatus {
     guard isDiskHanging, let writeMilliseconds else { return nil }
     return Problem(
       .slowDisk, at: address,
-      "The disk of \(address) hangs: a write has been pending for \(Prose.time(writeMilliseconds)).",
+      "The disk of \(address) hangs: a write has been pending for \(TextFormatting.time(writeMilliseconds)).",
       advice: "Check that disk, and what else uses it. Until it recovers, the node neither votes nor leads.")
   }
 
@@ -34,7 +34,7 @@ extension NodeStatus {
     guard let limit = dataBytesMax, isDataFull else { return nil }
     return Problem(
       .dataFull, at: address,
-      "The data of \(address) has reached its limit of \(Prose.bytes(UInt64(clamping: limit))): writes that add data are rejected.",
+      "The data of \(address) has reached its limit of \(TextFormatting.bytes(UInt64(clamping: limit))): writes that add data are rejected.",
       advice: space == nil
         ? "Delete some data, raise maxmemory if it is set, or restart the node with a larger --data-bytes-max."
         : "Delete some data, enlarge the disks, or let a cache evict with maxmemory-policy. Unless maxmemory or "
@@ -48,7 +48,7 @@ extension VolumeSpace {
     guard isLow else { return nil }
     return Problem(
       .diskAlmostFull, at: address,
-      "The disk of \(address) is almost full: \(Prose.bytes(freeBytes)) of \(Prose.bytes(bytes)) are free. "
+      "The disk of \(address) is almost full: \(TextFormatting.bytes(freeBytes)) of \(TextFormatting.bytes(bytes)) are free. "
         + "The node stops at the first write that does not fit.",
       advice:
         "Free space on the disk of its --volume, outside of that directory, or move the directory to a larger disk."

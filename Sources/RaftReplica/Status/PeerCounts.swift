@@ -43,8 +43,8 @@ package final class PeerCounts {
   /// Returns the reachable peers that have a wanted key, or whose counts have changed recently.
   ///
   /// - Parameter hasWantedKey: Is called for each peer, with a function that says whether that peer has a key.
-  package func audience(where hasWantedKey: ((Bytes) -> Bool) -> Bool) -> Audience {
-    var audience = Audience()
+  package func audience(where hasWantedKey: ((Bytes) -> Bool) -> Bool) -> DeliveringNodes {
+    var audience = DeliveringNodes()
     for copy in copies where copy.isReachable {
       if hasWantedKey({ copy.table.counts[$0] != nil }) {
         audience.subscribed.append(copy.peer)

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The nodes that may deliver the messages of a command.
-package struct Audience {
+package struct DeliveringNodes {
   /// The peers with a matching subscriber.
   var subscribed: [NodeID] = []
   /// The other peers whose subscriptions have changed recently. They may have had such a subscriber, or be about to.
@@ -80,7 +80,7 @@ package final class PeerDeliveries {
 
   /// Asks peers about a command. Returns whether the caller must wait; only then is the handler called, in a later turn.
   package func ask(
-    _ audience: Audience, about revision: UInt64, begunAt begin: UInt64, now: UInt64,
+    _ audience: DeliveringNodes, about revision: UInt64, begunAt begin: UInt64, now: UInt64,
     then handler: @escaping (DeliveryTally) -> Void
   ) -> Bool {
     if !exchange(&isFlushScheduled, with: true) { scheduleFlush() }

@@ -9,7 +9,7 @@ extension Problem {
   }
 
   package static func staleSnapshotCommand(at address: String) -> String {
-    Prose.command("raftnode", "snapshot", "save", "rescued.snapshot", "--stale", "--ip", address)
+    TextFormatting.command("raftnode", "snapshot", "save", "rescued.snapshot", "--stale", "--ip", address)
   }
 
   /// - Parameters:
@@ -19,7 +19,8 @@ extension Problem {
     -> Problem
   {
     let replace = contact.flatMap {
-      store == .durable ? Prose.command("raftnode", "member", "replace", address, address, "--ip", $0) : nil
+      store == .durable
+        ? TextFormatting.command("raftnode", "member", "replace", address, address, "--ip", $0) : nil
     }
     let revival =
       store == .memory
@@ -38,7 +39,7 @@ extension Problem {
   static func openConflict(of address: String, with others: [String], near index: LogIndex) -> Problem {
     Problem(
       .conflictingHistory, at: nil,
-      "From about entry \(index) on, \(address) has committed different entries than \(Prose.list(others)), so they ignore each other.",
+      "From about entry \(index) on, \(address) has committed different entries than \(TextFormatting.list(others)), so they ignore each other.",
       advice:
         "Keep all directories, and start and connect all members: those in the minority then stop serving. If no side has a "
         + "majority, stop all nodes, run raftnode recover --force-new-cluster on the one whose data you keep, and start the others "
@@ -54,10 +55,12 @@ extension Problem {
   static func secondCluster(at others: [String], besides address: String, members: [String]) -> Problem {
     Problem(
       .secondCluster, at: nil,
-      "\(Prose.list(others)) \(others.count == 1 ? "is" : "are") not in the cluster of \(address), although one side has the "
+      "\(TextFormatting.list(others)) \(others.count == 1 ? "is" : "are") not in the cluster of \(address), although one side has the "
         + "other as a peer: each cluster has its own data and locks, as after nodes were first started alone, or recovered.",
       advice: wayToOneCluster + (members.isEmpty ? "" : " To keep the cluster of \(address), finally run:"),
-      commands: members.map { Prose.command("raftnode", "member", "replace", $0, $0, "--ip", address) })
+      commands: members.map {
+        TextFormatting.command("raftnode", "member", "replace", $0, $0, "--ip", address)
+      })
   }
 
   static func duplicate(at address: String, of original: String) -> Problem {

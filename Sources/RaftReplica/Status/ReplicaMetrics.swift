@@ -61,11 +61,11 @@ public struct PeerMetrics: Hashable, Sendable {
 /// It is an object so that closures waiting for a response can hold it without holding the replica.
 final class Measurements {
   var metrics = ReplicaMetrics()
-  var board = ProblemBoard()
-  var harm = HarmWatch()
+  var board = ActiveProblems()
+  var harm = DegradationMonitor()
   /// Returns whether clients must log in; nil without a server that has users.
   var needsLogin: (() -> Bool?)?
-  var vitals = VitalsTable()
+  var vitals = MemberHealthTable()
   var clientAddresses = ClientAddresses()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?

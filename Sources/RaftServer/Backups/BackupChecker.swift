@@ -12,14 +12,14 @@ final class BackupChecker: @unchecked Sendable {
   private final class Lane: @unchecked Sendable {
     let place: String
     let worker: BackupWorker
-    let survey: ChainSurvey
+    let survey: RestorabilityScan
     var store: (any BackupStore)?
     var waitsUntil: UInt64 = 0
     /// The time of this node's last check.
     var checkedAt: UInt64?
 
     init(place: String, of cluster: ClusterID, beside loop: EventLoop) {
-      (self.place, survey) = (place, ChainSurvey(of: cluster))
+      (self.place, survey) = (place, RestorabilityScan(of: cluster))
       worker = BackupWorker(label: "raftnode.backup.check", beside: loop)
     }
   }
@@ -63,7 +63,7 @@ final class BackupChecker: @unchecked Sendable {
   }
 
   /// Looks at the destination, and at all of it if the check has no due time. This runs on the worker.
-  private static func complete(_ check: BackupCheck, of claim: ChainSurvey.Claim, on lane: Lane)
+  private static func complete(_ check: BackupCheck, of claim: RestorabilityScan.Claim, on lane: Lane)
     -> BackupCheck
   {
     var check = check
@@ -89,7 +89,7 @@ final class BackupChecker: @unchecked Sendable {
   private func report(_ check: BackupCheck, of history: BackupHistory, on lane: Lane, after duration: UInt64)
   {
     guard let replica, !replica.isStopped else { return }
-    let note = BackupNote.checked(span: history.span.id, from: history.span.from, check)
+    let note = BackupHistoryChange.checked(span: history.span.id, from: history.span.from, check)
     replica.changeBackups(BackupChange(note), within: 5_000) { [self] _ in
       // A slow destination needs most of its time for the uploads.
       let pause =
@@ -106,12 +106,12 @@ final class BackupChecker: @unchecked Sendable {
 
 extension BackupState {
   /// Returns what the destination should have; nil until the schedule has stored something that can be restored.
-  func claim(at now: UInt64) -> ChainSurvey.Claim? {
+  func claim(at now: UInt64) -> RestorabilityScan.Claim? {
     guard let history, let next, let success, !isPaused else { return nil }
     let audit = history.audit ?? BackupAudit()
     // The writer is also unknown after an upgrade, but then no backup is under way.
     guard audit.writer != nil || audit.check != nil || run == nil && next > now else { return nil }
-    var claim = ChainSurvey.Claim(backup: success.name)
+    var claim = RestorabilityScan.Claim(backup: success.name)
     if let span = storedSpan {
       guard span.from > 0, span.stored > span.start else { return nil }
       (claim.stored, claim.from) = (span.stored, audit.isConfirmed ? span.from : nil)
@@ -125,7 +125,7 @@ extension BackupState {
   }
 
   /// Returns a check that hasn't read anything yet.
-  func beginCheck(of claim: ChainSurvey.Claim, by node: String, at now: UInt64) -> BackupCheck {
+  func beginCheck(of claim: RestorabilityScan.Claim, by node: String, at now: UInt64) -> BackupCheck {
     let former = history?.audit?.check
     var check = BackupCheck(by: node)
     check.time = max(now, (former?.time ?? 0) &+ 1)

@@ -3,7 +3,7 @@ import RaftBackup
 import RaftTransport
 
 /// A simulated system in which a replica may make backups.
-package protocol BackupWorld: LoopWorld {
+package protocol BackupEnvironment: LoopEnvironment {
   var backups: (any BackupSystem)? { get }
 }
 
@@ -31,7 +31,7 @@ package final class BackupWorker: Sendable {
     queue = isInBackground ? nil : DispatchQueue(label: label)
   }
 
-  private var world: (any BackupSystem)? { (loop.world as? any BackupWorld)?.backups }
+  private var world: (any BackupSystem)? { (loop.world as? any BackupEnvironment)?.backups }
 
   func async(_ job: @escaping @Sendable () -> Void) {
     if let world { return world.run(on: self, job) }

@@ -9,7 +9,7 @@ package final class LogReplay {
   private static var unwrittenBytesMax: Int { 32 << 20 }
 
   package let base: BackupPosition
-  private let log: StoredLog
+  private let log: LogArchive
   private let point: RestorePoint
   /// The last entry, and the time and revision of the last command, that were applied.
   package private(set) var reached: (index: UInt64, time: UInt64, revision: UInt64)
@@ -23,7 +23,8 @@ package final class LogReplay {
   package var progress: (UInt64) -> Void = { _ in }
 
   /// Plans a replay, by default from the newest backup before the moment.
-  package init(_ log: StoredLog, from base: BackupPosition? = nil, to point: RestorePoint) throws(BackupError)
+  package init(_ log: LogArchive, from base: BackupPosition? = nil, to point: RestorePoint)
+    throws(BackupError)
   {
     var base = base
     if base == nil { base = try log.newestBackup(where: point.includes) }
@@ -91,7 +92,7 @@ package final class LogReplay {
         return entries
       }
     } catch {
-      let isGap = error.code == StoredLog.gapCode
+      let isGap = error.code == LogArchive.gapCode
       // A time isn't enough here, because the missing piece may begin in the same millisecond.
       if isGap, !point.includes(revision: reached.revision &+ 1, time: 0) { return [] }
       failure = error

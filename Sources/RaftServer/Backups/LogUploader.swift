@@ -20,10 +20,10 @@ final class LogUploader: @unchecked Sendable {
   private weak let replica: (any BackupSource)?
   private let loop: EventLoop
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
-  private var lane: LogLane
+  private var lane: ArchiveUploadQueue
   /// The state at the last look.
   private var known = BackupState()
-  private var rests: [LogRest] = []
+  private var rests: [UnarchivedEntries] = []
   /// The callers that wait for the rests, and the timer that serves them.
   private var waiters: [(deadline: UInt64, done: () -> Void)] = []
   private var timer: LoopTimer?
@@ -38,7 +38,7 @@ final class LogUploader: @unchecked Sendable {
 
   init(of replica: any BackupSource, tell: @escaping @Sendable (String, Bool) -> Void) {
     (self.replica, loop, self.tell) = (replica, replica.loop, tell)
-    lane = LogLane(place: "", beside: loop)
+    lane = ArchiveUploadQueue(place: "", beside: loop)
   }
 
   /// Takes the next step, if one is due.
@@ -114,7 +114,7 @@ final class LogUploader: @unchecked Sendable {
     report(.failed(span: span.id, reason: reason))
   }
 
-  private func report(_ note: BackupNote) {
+  private func report(_ note: BackupHistoryChange) {
     guard let replica, !replica.isStopped else { return }
     reportCount += 1
     replica.changeBackups(BackupChange(note), within: 5_000) { [self] result in
@@ -132,7 +132,7 @@ final class LogUploader: @unchecked Sendable {
 
 // MARK: - The end of the storing
 
-extension LogUploader: LogKeeper {
+extension LogUploader: LogArchiver {
   /// The time between the uploads of members that stop together, so that they find each other's pieces.
   private static var turnMilliseconds: UInt64 { 100 }
 
@@ -141,13 +141,13 @@ extension LogUploader: LogKeeper {
     guard let replica, let state = replica.latestBackups else { return done() }
     isStopping = true
     follow(state, replica)
-    if let rest = LogRest(of: state, on: lane, replica) {
+    if let rest = UnarchivedEntries(of: state, on: lane, replica) {
       let status = replica.currentStatus
       let turn = status.members.count { $0.id < status.id }
       rest.begin(at: loop.milliseconds + UInt64(turn) * Self.turnMilliseconds)
       rests.append(rest)
     }
-    waiters.append((loop.milliseconds + LogRest.waitMilliseconds, done))
+    waiters.append((loop.milliseconds + UnarchivedEntries.waitMilliseconds, done))
     advanceRests()
   }
 
@@ -157,7 +157,7 @@ extension LogUploader: LogKeeper {
     loop.async { [self] in
       if let replica, let state = replica.latestBackups { follow(state, replica) }
       for rest in rests { rest.begin(at: 0) }
-      waiters.append((loop.milliseconds + LogRest.waitMilliseconds, done))
+      waiters.append((loop.milliseconds + UnarchivedEntries.waitMilliseconds, done))
       advanceRests()
     }
   }
@@ -168,14 +168,16 @@ extension LogUploader: LogKeeper {
       if let span = state.history?.span, span.id == known.storedSpan?.id { known.history?.span = span }
       // A span that has dropped entries ends too, but the place couldn't take them.
       if state.history?.droppedAt ?? 0 <= known.history?.droppedAt ?? 0,
-        let rest = LogRest(of: known, on: lane, replica)
+        let rest = UnarchivedEntries(of: known, on: lane, replica)
       {
         rests.append(rest)
-        lane = LogLane(place: lane.place, beside: loop)
+        lane = ArchiveUploadQueue(place: lane.place, beside: loop)
       }
     }
     known = state
-    if let place = state.history?.place, place != lane.place { lane = LogLane(place: place, beside: loop) }
+    if let place = state.history?.place, place != lane.place {
+      lane = ArchiveUploadQueue(place: place, beside: loop)
+    }
     if !rests.isEmpty { advanceRests() }
     let stored = state.storedSpan.map { [LogIndex($0.stored)] } ?? []
     replica.appliedLog.retainEntries(after: (stored + rests.map(\.stored)).min())

@@ -189,7 +189,7 @@ package struct MetricsText: Sendable {
     }
   }
 
-  mutating func write(waits: [WaitFigures]) {
+  mutating func write(waits: [WaitTotals]) {
     write(
       "raftnode_waiting_requests", .gauge, "Requests that wait for their turn.", by: "reason",
       waits.map { ($0.reason.rawValue, $0.waiting) })

@@ -81,7 +81,7 @@ extension Replica {
   ) async throws {
     let identity = NodeIdentity(foundingAt: try Endpoint(address).description)
     try await onFileThread {
-      let log = try StoredLog(at: BackupAddress(place))
+      let log = try LogArchive(at: BackupAddress(place))
       let replay = try LogReplay(log, to: point)
       let copy = try WrittenFile(draft: RestoredVolume.downloadPath(beside: folder))
       defer { unlink(copy.path) }

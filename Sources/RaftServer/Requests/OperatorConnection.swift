@@ -30,7 +30,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
     }
   }
 
-  private var rights: OperatorRights {
+  private var rights: OperatorPermissions {
     guard replica.isProtected else { return .managing }
     return connection.certificate.map { $0.isForNodes ? .managing : .watching } ?? .probing
   }

@@ -17,7 +17,7 @@ struct OperatorRequest: RequestFields {
 
   /// Runs the request on the replica's loop. Unless it throws, it calls `send` once, with the line of the reply.
   func carryOut(
-    on replica: any OperatedReplica, with rights: OperatorRights, from address: String,
+    on replica: any OperatedReplica, with rights: OperatorPermissions, from address: String,
     then send: @escaping @Sendable (Bytes) -> Void
   ) throws(RequestRefusal) {
     @Sendable func reply(_ write: (inout JSONWriter) -> Void) {
@@ -77,7 +77,7 @@ struct OperatorRequest: RequestFields {
 }
 
 /// The rights of a connection to a replica that has no users.
-enum OperatorRights: Comparable {
+enum OperatorPermissions: Comparable {
   /// The right to health probes only.
   case probing
   /// The right to see the state of the cluster, but not its data.

@@ -69,7 +69,7 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
       var schedule = try BackupState.Schedule(from: &reader)
       schedule.logSeconds = try reader.readUInt32()
       self = .schedule(schedule)
-    case 9: self.init(try BackupNote(from: &reader))
+    case 9: self.init(try BackupHistoryChange(from: &reader))
     default: throw MalformedBytes("unknown change of backups \(kind)", offset: reader.offset - 1)
     }
   }

@@ -107,7 +107,7 @@ extension BackupState {
   }
 
   /// Applies a note. Returns false if it is outdated.
-  package mutating func apply(_ note: BackupNote, at revision: UInt64, _ time: UInt64) -> Bool {
+  package mutating func apply(_ note: BackupHistoryChange, at revision: UInt64, _ time: UInt64) -> Bool {
     guard var history else { return false }
     switch note {
     case .dismiss:

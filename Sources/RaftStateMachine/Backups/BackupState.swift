@@ -73,7 +73,7 @@ public struct BackupState: Hashable, Sendable {
     public var time: UInt64
     /// The reason.
     public var reason: String
-    package var note: BackupNote?
+    package var note: BackupHistoryChange?
 
     package init(node: String, time: UInt64, reason: String) {
       (self.node, self.time, self.reason) = (node, time, reason)

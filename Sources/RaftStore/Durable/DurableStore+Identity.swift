@@ -24,7 +24,7 @@ extension DurableStore {
   }
 
   func tellStatesOfCluster() throws(StoreError) {
-    if let home = states as? any ClusterStateHome, let cluster = try identity()?.cluster {
+    if let home = states as? any ClusterStateStorage, let cluster = try identity()?.cluster {
       try home.enter(cluster)
     }
   }

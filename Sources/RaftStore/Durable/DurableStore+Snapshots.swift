@@ -73,7 +73,7 @@ extension DurableStore: SnapshotStore {
   public mutating func receive(_ piece: InstallSnapshot, bytes: Bytes) throws(StoreError) -> Bool {
     if piece.offset == 0 {
       try dropReception()
-      reception = try beginReception(piece, FolderReception.isMeant(by: bytes))
+      reception = try beginReception(piece, DirectorySnapshotReceiver.isMeant(by: bytes))
     }
     guard let receiving = reception, receiving.progress.continues(with: piece, bytes) else {
       try dropReception()
@@ -97,12 +97,12 @@ extension DurableStore: SnapshotStore {
 
   private mutating func beginReception(
     _ piece: InstallSnapshot, _ isOfFiles: Bool
-  ) throws(StoreError) -> Reception {
-    if isOfFiles, let home = states as? any FileStateHome {
-      return Reception(progress: SnapshotReception(piece), files: try home.receive(bytes: piece.bytes))
+  ) throws(StoreError) -> SnapshotReceiver {
+    if isOfFiles, let home = states as? any DatabaseStateStorage {
+      return SnapshotReceiver(progress: SnapshotReception(piece), files: try home.receive(bytes: piece.bytes))
     }
     lastGeneration += 1
-    return Reception(progress: SnapshotReception(piece), generation: lastGeneration)
+    return SnapshotReceiver(progress: SnapshotReception(piece), generation: lastGeneration)
   }
 
   /// Finishes a complete snapshot. Returns whether it matches the announcement.
@@ -127,7 +127,7 @@ extension DurableStore: SnapshotStore {
   ///
   /// - Throws: ``StoreError``.
   public mutating func receivedState(_ snapshot: Snapshot) throws(StoreError) -> MachineState? {
-    guard let home = states as? any FileStateHome, let folder = reception?.folder,
+    guard let home = states as? any DatabaseStateStorage, let folder = reception?.folder,
       reception?.progress.fingerprint == snapshot.fingerprint
     else { return nil }
     lastState += 1

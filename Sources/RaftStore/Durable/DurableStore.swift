@@ -35,7 +35,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   var held: [(generation: UInt64, snapshot: Snapshot)] = []
   /// Snapshots that consist of the files of a state.
   var folders: [(folder: SnapshotFolder, snapshot: Snapshot)] = []
-  var reception: Reception?
+  var reception: SnapshotReceiver?
   var lastGeneration: UInt64 = 0
   /// The location of the state machine's states, or nil if it starts from snapshots.
   let states: (any StateHome)?

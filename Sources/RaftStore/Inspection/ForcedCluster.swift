@@ -34,7 +34,7 @@ package enum ForcedCluster {
     at path: String, _ body: (inout DurableStore<RocksBackend>) throws(StoreError) -> Value
   ) throws(VolumeRefusal) -> Value {
     // Opening a volume would create one if it is missing.
-    _ = try VolumeFolder(reading: path)
+    _ = try VolumeDirectory(reading: path)
     do throws(StoreError) {
       var store = try Volume.open(VolumeOptions(path: path))
       return try body(&store)

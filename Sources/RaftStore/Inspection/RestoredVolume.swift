@@ -31,8 +31,8 @@ package enum RestoredVolume {
       let level: UInt8
       do throws(StoreError) { level = try fill(state) } catch {
         // The folder was empty, and is still locked. This lets the operator try another moment in it.
-        for name in (try? VolumeFolder.names(in: path)) ?? [] where name != "lost+found" {
-          VolumeFolder.removeTree("\(path)/\(name)")
+        for name in (try? VolumeDirectory.names(in: path)) ?? [] where name != "lost+found" {
+          VolumeDirectory.removeTree("\(path)/\(name)")
         }
         throw error
       }
@@ -69,16 +69,18 @@ package enum RestoredVolume {
     var folder = volume[...]
     while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
     let isInside = access("\(folder)", W_OK) == 0 && access("\(folder)/..", W_OK) != 0
-    return isInside ? "\(folder)/\(VolumeFolder.download)" : "\(folder).fetched"
+    return isInside ? "\(folder)/\(VolumeDirectory.download)" : "\(folder).fetched"
   }
 
   private static func inEmptyFolder(_ path: String, _ write: () throws(StoreError) -> Void)
     throws(VolumeRefusal)
   {
-    if VolumeFolder.isFolder(path) {
+    if VolumeDirectory.isFolder(path) {
       let names: [String]
-      do throws(StoreError) { names = try VolumeFolder.names(in: path) } catch { throw .failed("\(error)") }
-      if let name = names.first(where: { $0 != "lost+found" && $0 != VolumeFolder.download }) {
+      do throws(StoreError) { names = try VolumeDirectory.names(in: path) } catch {
+        throw .failed("\(error)")
+      }
+      if let name = names.first(where: { $0 != "lost+found" && $0 != VolumeDirectory.download }) {
         throw .noVolume(
           "\(path) is not empty, it holds '\(name)': use a directory that is empty or doesn't exist")
       }

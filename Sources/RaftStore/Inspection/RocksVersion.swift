@@ -15,7 +15,7 @@ package struct RocksVersion: Equatable {
   /// Finds the version that has last opened the state in a data directory.
   package init?(inVolume path: String) {
     func latest(_ prefix: String, in folder: String) -> String? {
-      let names = (try? VolumeFolder.names(in: folder)) ?? []
+      let names = (try? VolumeDirectory.names(in: folder)) ?? []
       return names.filter { $0.hasPrefix(prefix) && Int($0.dropFirst(prefix.count)) != nil }
         .max { ($0.count, $0) < ($1.count, $1) }
     }

@@ -5,7 +5,7 @@ package struct VolumeCheck {
   /// Returns the last entry applied to a kept state.
   package typealias Progress = (MachineState) throws(StoreError) -> EntryID?
 
-  private let folder: VolumeFolder
+  private let folder: VolumeDirectory
   private let progress: Progress
   private let tell: (String) -> Void
   private var report: VolumeReport
@@ -29,14 +29,15 @@ package struct VolumeCheck {
   package static func report(
     on path: String, progress: @escaping Progress, tell: @escaping (String) -> Void = { _ in }
   ) throws(VolumeRefusal) -> VolumeReport {
-    let folder = try VolumeFolder(reading: path)
+    let folder = try VolumeDirectory(reading: path)
     do throws(StoreError) { try Volume.expectReadable(folder) } catch { throw .failed("\(error)") }
     var check = VolumeCheck(folder, progress, tell)
     check.run()
     return check.report
   }
 
-  private init(_ folder: VolumeFolder, _ progress: @escaping Progress, _ tell: @escaping (String) -> Void) {
+  private init(_ folder: VolumeDirectory, _ progress: @escaping Progress, _ tell: @escaping (String) -> Void)
+  {
     self.folder = folder
     self.progress = progress
     self.tell = tell
@@ -59,11 +60,11 @@ package struct VolumeCheck {
 
   private mutating func countFiles() {
     do throws(StoreError) {
-      report.files.append(.init(name: ".", try VolumeFolder.sizes(in: folder.path)))
+      report.files.append(.init(name: ".", try VolumeDirectory.sizes(in: folder.path)))
       // At a mount point, `lost+found` belongs to the file system, and only root may read it.
-      for name in try VolumeFolder.names(in: folder.path)
-      where name != "lost+found" && VolumeFolder.isFolder("\(folder.path)/\(name)") {
-        report.files.append(.init(name: name, try VolumeFolder.sizes(in: "\(folder.path)/\(name)")))
+      for name in try VolumeDirectory.names(in: folder.path)
+      where name != "lost+found" && VolumeDirectory.isFolder("\(folder.path)/\(name)") {
+        report.files.append(.init(name: name, try VolumeDirectory.sizes(in: "\(folder.path)/\(name)")))
       }
     } catch { report.note(error) }
   }
@@ -72,7 +73,7 @@ package struct VolumeCheck {
     tell("the files in consensus")
     var ending: SegmentLog.Ending?
     do throws(StoreError) {
-      let log = try SegmentLog(in: SystemFolder(path: "\(folder.path)/consensus")) { _, found in
+      let log = try SegmentLog(in: SystemDirectory(path: "\(folder.path)/consensus")) { _, found in
         ending = found
         return false
       }
@@ -90,7 +91,7 @@ package struct VolumeCheck {
 
   private mutating func openChunks() -> ChunkFiles? {
     do throws(StoreError) {
-      return try ChunkFiles(in: SystemFolder(path: "\(folder.path)/snapshots"))
+      return try ChunkFiles(in: SystemDirectory(path: "\(folder.path)/snapshots"))
     } catch {
       report.note(error)
       return nil
@@ -99,7 +100,7 @@ package struct VolumeCheck {
 
   private mutating func open(_ name: String) -> RocksDatabase? {
     let path = "\(folder.path)/\(name)"
-    guard VolumeFolder.isFolder(path) else {
+    guard VolumeDirectory.isFolder(path) else {
       report.note("the directory \(path) is missing", "Put it back. \(VolumeReport.replace)")
       return nil
     }
@@ -214,7 +215,7 @@ package struct VolumeCheck {
 
   private mutating func checkSynced() {
     let writes = state?.writes ?? 0
-    guard let synced = VolumeFolder.syncedCount(in: folder.path), synced > writes else { return }
+    guard let synced = VolumeDirectory.syncedCount(in: folder.path), synced > writes else { return }
     report.note(
       "the last \(synced - writes) of \(synced) writes to the log are gone, though they were synced: \(shortLogCause)"
     )
@@ -242,8 +243,8 @@ package struct VolumeCheck {
       report.notes.append("the newest configuration does not name this node: it is joining, or was removed")
     }
     if let applied = report.applied { checkFit(applied, base.base, last) }
-    let files = "\(MachineFolders.prefix)\(max(base.state, 1))"
-    guard !VolumeFolder.isFolder("\(folder.path)/\(files)") else {
+    let files = "\(MachineDirectories.prefix)\(max(base.state, 1))"
+    guard !VolumeDirectory.isFolder("\(folder.path)/\(files)") else {
       return report.notes.append(
         "\(files) holds the state machine's own files, which only its program can check")
     }
@@ -275,7 +276,7 @@ package struct VolumeCheck {
       report.notes.append(
         "\(files.name) is obsolete data, or a partly received snapshot: the next start removes it")
     }
-    guard VolumeFolder.isFolder(path), let database = open("data-\(generation)") else { return }
+    guard VolumeDirectory.isFolder(path), let database = open("data-\(generation)") else { return }
     let state = MachineState(database, generation: generation)
     do throws(StoreError) {
       report.applied = try progress(state)

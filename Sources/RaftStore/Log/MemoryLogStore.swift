@@ -158,7 +158,8 @@ extension MemoryLogStore {
     if piece.offset == 0 {
       // This store cannot give a state machine the files of a database. The leader will find that out too.
       reception =
-        FolderReception.isMeant(by: bytes) ? nil : (SnapshotReception(piece), MemorySnapshot(within: budget))
+        DirectorySnapshotReceiver.isMeant(by: bytes)
+        ? nil : (SnapshotReception(piece), MemorySnapshot(within: budget))
     }
     guard reception?.progress.continues(with: piece, bytes) == true, reception?.bytes.hasRoomToGrow == true
     else {

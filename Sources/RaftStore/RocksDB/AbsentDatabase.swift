@@ -5,14 +5,14 @@ import RaftCore
 /// compiles unchanged and fails with a single error.
 package final class RocksDatabase {
   let path = ""
-  let place = DatabasePlace("", holding: nil)
+  let place = DatabaseDirectory("", holding: nil)
   let writeBufferBytes = 0
   let flushBytes = 0
   let memoryBytes = 0
-  let copies: CopyFolders? = nil
+  let copies: SnapshotDirectories? = nil
 
   init(
-    at path: String, _ settings: Options, holding folder: (any Sendable)?, _ copies: CopyFolders?
+    at path: String, _ settings: Options, holding folder: (any Sendable)?, _ copies: SnapshotDirectories?
   ) throws(StoreError) {
     throw Volume.unsupported
   }

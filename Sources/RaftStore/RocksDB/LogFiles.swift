@@ -22,7 +22,7 @@ struct LogFiles {
 
   init(in folder: String) throws(StoreError) {
     self.folder = folder
-    names = try VolumeFolder.names(in: folder)
+    names = try VolumeDirectory.names(in: folder)
   }
 
   /// A description of a required file that is missing, or nil if none is known to be missing.
@@ -65,14 +65,14 @@ struct LogFiles {
   /// Opens a database. If that fails because of damage, adds the name of a table file that has lost its end.
   /// RocksDB names only the manifest if just a few bytes are missing.
   static func openDatabase(
-    at folder: String, _ options: RocksDatabase.Options, holding volume: VolumeFolder? = nil,
-    _ copies: CopyFolders? = nil
+    at folder: String, _ options: RocksDatabase.Options, holding volume: VolumeDirectory? = nil,
+    _ copies: SnapshotDirectories? = nil
   ) throws(StoreError) -> RocksDatabase {
     do throws(StoreError) {
       return try RocksDatabase(at: folder, options, holding: volume, copies)
     } catch {
       guard case .corrupt(let reason) = error, reason.contains("MANIFEST-"), !reason.contains(".sst"),
-        let table = try? VolumeFolder.names(in: folder).first(where: { isCutTable("\(folder)/\($0)") })
+        let table = try? VolumeDirectory.names(in: folder).first(where: { isCutTable("\(folder)/\($0)") })
       else { throw error }
       throw .corrupt("\(folder)/\(table) has been truncated, or was never finished; \(reason)")
     }

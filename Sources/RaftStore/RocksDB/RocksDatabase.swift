@@ -28,9 +28,9 @@ package final class RocksDatabase: @unchecked Sendable {
   private let reading: OpaquePointer
   private var batch: OpaquePointer
   private let lock = Mutex(())
-  let place: DatabasePlace
+  let place: DatabaseDirectory
   /// The location for copies of its files, or nil if none are made.
-  let copies: CopyFolders?
+  let copies: SnapshotDirectories?
   let compactor: Compactor
   /// The tombstones that a ``CheckedScan`` of the current contents has passed again. Counter-example to counting them as
   /// skipped: all those of a stretch seem to lie at its end, and each stretch leaves a removed range that holds nothing.
@@ -38,9 +38,9 @@ package final class RocksDatabase: @unchecked Sendable {
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.
   init(
-    at path: String, _ settings: Options, holding folder: (any Sendable)?, _ copies: CopyFolders?
+    at path: String, _ settings: Options, holding folder: (any Sendable)?, _ copies: SnapshotDirectories?
   ) throws(StoreError) {
-    place = DatabasePlace(path, holding: folder)
+    place = DatabaseDirectory(path, holding: folder)
     self.copies = copies
     (recordBytes, writeBufferBytes) = (settings.recordBytes, settings.writeBufferBytes)
     cacheBytes = settings.cacheBytes - settings.recordBytes
@@ -58,7 +58,7 @@ package final class RocksDatabase: @unchecked Sendable {
     // Each flush adds to the manifest, which by default starts anew only at 1 GiB.
     rocksdb_options_set_max_manifest_file_size(options, min(writeBufferBytes / 4, 4 << 20))
     rocksdb_options_set_keep_log_file_num(options, 4)
-    if let tables = FileShares.claim().tables {
+    if let tables = OpenFileQuotas.claim().tables {
       // The library takes ten for its other files, and rounds the rest up for each shard.
       rocksdb_options_set_max_open_files(options, Int32(tables + 10))
       rocksdb_options_set_table_cache_numshardbits(options, 0)
@@ -93,7 +93,7 @@ package final class RocksDatabase: @unchecked Sendable {
       throw Self.adding(settings.remedy, to: error)
     }
     compactor = Compactor(of: handle, at: path, settings, limits: limits)
-    ExitGate.install()
+    ExitLock.install()
     if !settings.hasLog, !settings.isReadOnly { loadLongestRecord() }
   }
 
@@ -157,7 +157,7 @@ package final class RocksDatabase: @unchecked Sendable {
     if let missing = (try? LogFiles(in: path))?.missing {
       throw .corrupt("the file \(missing) is missing: put it back, or replace this member")
     }
-    try VolumeFolder.makePrivateFolder(path)
+    try VolumeDirectory.makePrivateFolder(path)
     unlink("\(path)/\(draftName)")
     var fault: UnsafeMutablePointer<CChar>?
     if let handle = rocksdb_open(options, path, &fault) { return handle }
@@ -173,7 +173,7 @@ package final class RocksDatabase: @unchecked Sendable {
     return handle
   }
 
-  deinit { ExitGate.shared.pass { shutDown() } }
+  deinit { ExitLock.shared.pass { shutDown() } }
 
   private func shutDown() {
     compactor.stop()
@@ -358,7 +358,7 @@ package final class RocksDatabase: @unchecked Sendable {
     // would lack it.
     rocksdb_checkpoint_create(checkpoint, folder, 0, &fault)
     try check(fault, "copying")
-    try VolumeFolder.makePrivateFolder(folder)
+    try VolumeDirectory.makePrivateFolder(folder)
   }
 
   package func syncLog() throws(StoreError) {

@@ -26,7 +26,7 @@ struct SegmentContents {
   ///   - next: The head of the next segment, or nil if this is the newest. Only the newest may end in an
   ///     interrupted write that no head accounts for.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of the file, if anything is damaged that was synced.
-  init(_ number: UInt64, in folder: any SegmentFolder, before next: SegmentHead?) throws(StoreError) {
+  init(_ number: UInt64, in folder: any SegmentDirectory, before next: SegmentHead?) throws(StoreError) {
     path = "\(folder.path)/\(SegmentName.of(number))"
     bytes = try folder.read(SegmentName.of(number), 0..<(next?.previousEnd ?? .max))
     guard let head = SegmentHead(of: bytes), head.number == number else {

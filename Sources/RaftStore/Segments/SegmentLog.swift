@@ -12,7 +12,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   /// The default length from which the next write begins a new segment.
   package static let segmentBytes = 8 << 20
 
-  private let folder: any SegmentFolder
+  private let folder: any SegmentDirectory
   private let segmentBytes: Int
   private var index = SegmentIndex()
   /// The newest segment; nil if the log is only read.
@@ -22,7 +22,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
 
   /// Creates a log with the pairs of `source`, and makes it durable. It replaces all segments in the folder.
   package init(
-    copying source: some OrderedView, to folder: any SegmentFolder,
+    copying source: some OrderedView, to folder: any SegmentDirectory,
     segmentBytes: Int = SegmentLog.segmentBytes
   ) throws(StoreError) {
     self.folder = folder
@@ -59,7 +59,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   ///   - accept: Gets the log and its newest segment. Returns whether to open it for writing.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of a file that is damaged or missing.
   package init(
-    in folder: any SegmentFolder, segmentBytes: Int = SegmentLog.segmentBytes,
+    in folder: any SegmentDirectory, segmentBytes: Int = SegmentLog.segmentBytes,
     accept: (SegmentLog, Ending) throws(StoreError) -> Bool = { _, _ in true }
   ) throws(StoreError) {
     self.folder = folder
@@ -107,7 +107,8 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   }
 
   /// Removes all drafts, and the segments before a number.
-  static func removeSegments(in folder: any SegmentFolder, before number: UInt64 = .max) throws(StoreError) {
+  static func removeSegments(in folder: any SegmentDirectory, before number: UInt64 = .max) throws(StoreError)
+  {
     for name in try folder.names()
     where SegmentName.number(in: name).map({ $0 < number }) ?? SegmentName.isDraft(name) {
       try folder.remove(name)

@@ -23,7 +23,7 @@ struct SegmentWriter {
   /// Creates the next segment, with `first` as its first frame. It is durable before it gets its name, so
   /// a segment without a sound beginning is always damaged.
   init(
-    _ head: SegmentHead, first: WriteBatch, oldest: UInt64, in folder: any SegmentFolder
+    _ head: SegmentHead, first: WriteBatch, oldest: UInt64, in folder: any SegmentDirectory
   ) throws(StoreError) {
     let (draft, name) = (SegmentName.draft(of: head.number), SegmentName.of(head.number))
     let frame = OutgoingFrame(first, at: SegmentHead.bytes, salt: head.salt, durable: 0, oldest: oldest)
@@ -39,7 +39,7 @@ struct SegmentWriter {
   }
 
   /// Continues a segment after a restart, and makes everything in it durable.
-  init(continuing contents: SegmentContents, in folder: any SegmentFolder) throws(StoreError) {
+  init(continuing contents: SegmentContents, in folder: any SegmentDirectory) throws(StoreError) {
     let old = try folder.open(SegmentName.of(contents.head.number), isNew: false)
     // Counter-example to only syncing: the former process ended because its sync failed. The system still has
     // the frame in its cache, but regards it as written.

@@ -51,13 +51,13 @@ package struct ChunkFiles: OrderedStore {
   /// The log waits for a flush, so a flush must never have a whole snapshot left to write.
   private static let unsyncedBytesMax = 4 << 20
 
-  private let folder: any SegmentFolder
+  private let folder: any SegmentDirectory
   /// In ascending order.
   private var generations: [Generation] = []
 
   /// Finds the chunks in a folder, without changing it. A file ends before its first incomplete record; the
   /// ``DurableStore`` notices if its snapshot is too short.
-  package init(in folder: any SegmentFolder) throws(StoreError) {
+  package init(in folder: any SegmentDirectory) throws(StoreError) {
     self.folder = folder
     for number in try Self.numbers(in: folder) {
       var generation = Generation(number: number)
@@ -69,7 +69,7 @@ package struct ChunkFiles: OrderedStore {
   }
 
   /// Creates a durable store with the chunks of `source`, in a folder that has no such files.
-  init(copying source: some OrderedView, to folder: any SegmentFolder) throws(StoreError) {
+  init(copying source: some OrderedView, to folder: any SegmentDirectory) throws(StoreError) {
     self.folder = folder
     var fault: StoreError?
     try source.scan(from: [], to: nil) { key, record in
@@ -81,14 +81,14 @@ package struct ChunkFiles: OrderedStore {
   }
 
   /// Returns the generations that have a file in a folder, in ascending order.
-  static func numbers(in folder: any SegmentFolder) throws(StoreError) -> [UInt64] {
+  static func numbers(in folder: any SegmentDirectory) throws(StoreError) -> [UInt64] {
     try folder.names().compactMap { name in
       UInt64(name.dropLast(suffix.count)).flatMap { Generation(number: $0).name == name ? $0 : nil }
     }.sorted()
   }
 
   /// Removes the files of all generations, and nothing else in their folder.
-  static func remove(from folder: any SegmentFolder) throws(StoreError) {
+  static func remove(from folder: any SegmentDirectory) throws(StoreError) {
     for number in try numbers(in: folder) { try folder.remove(Generation(number: number).name) }
   }
 

@@ -17,7 +17,7 @@ public final class SnapshotFolder: @unchecked Sendable {
   private let starts: [UInt64]
   /// The file that was read last. It stays open because chunks are read in order.
   private let opened = Mutex<OpenedFile?>(nil)
-  private let owner: VolumeFolder
+  private let owner: VolumeDirectory
 
   /// The size of the snapshot in bytes.
   public let bytes: UInt64
@@ -25,7 +25,7 @@ public final class SnapshotFolder: @unchecked Sendable {
   public private(set) var fingerprint: UInt64 = 0
 
   /// Takes ownership of a folder whose files do not change.
-  init(_ files: SnapshotFileList, at path: String, of owner: VolumeFolder) {
+  init(_ files: SnapshotFileList, at path: String, of owner: VolumeDirectory) {
     self.path = path
     self.files = files
     self.owner = owner
@@ -43,7 +43,7 @@ public final class SnapshotFolder: @unchecked Sendable {
 
   /// Takes ownership of a received folder whose bytes match their fingerprint.
   convenience init(
-    _ files: SnapshotFileList, at path: String, of owner: VolumeFolder, verified fingerprint: UInt64
+    _ files: SnapshotFileList, at path: String, of owner: VolumeDirectory, verified fingerprint: UInt64
   ) {
     self.init(files, at: path, of: owner)
     self.fingerprint = fingerprint
@@ -51,7 +51,7 @@ public final class SnapshotFolder: @unchecked Sendable {
 
   deinit {
     // If part of it remains, the next start removes it.
-    try? VolumeFolder.removeFolder(path)
+    try? VolumeDirectory.removeFolder(path)
   }
 
   /// Returns the state in the files, for reading.
@@ -142,7 +142,7 @@ public final class SnapshotFolder: @unchecked Sendable {
         try written.sync()
       }
     }
-    try VolumeFolder.syncFolder(target)
+    try VolumeDirectory.syncFolder(target)
   }
 }
 
@@ -166,7 +166,7 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
   /// Lists the files in a folder.
   init(of path: String) throws(StoreError) {
     files = []
-    for name in try VolumeFolder.names(in: path) {
+    for name in try VolumeDirectory.names(in: path) {
       files.append(File(name: name, bytes: try OpenedFile(name, in: path).size()))
     }
   }

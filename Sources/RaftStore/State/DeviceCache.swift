@@ -62,11 +62,11 @@ package final class DeviceCache: Sendable {
 
   let records: RecordCache
   private let device: any CachingDevice
-  private let evidence = CrowdedMutex(Evidence())
+  private let evidence = ContendedMutex(Evidence())
   /// The hashes of keys that have had a long value.
-  private let longKeys = CrowdedMutex(Set<UInt32>())
+  private let longKeys = ContendedMutex(Set<UInt32>())
   /// The number of rehearsals of each topic since one has waited, including the skipped ones.
-  private let needless = CrowdedMutex([UInt32: Int]())
+  private let needless = ContendedMutex([UInt32: Int]())
 
   init(of device: any CachingDevice) {
     (self.device, records) = (device, RecordCache(bytesMax: device.cacheShares.records))
@@ -92,8 +92,8 @@ package final class DeviceCache: Sendable {
   /// Returns those of the records, and of the ones that they lead to, which only the device has.
   ///
   /// - Parameter state: The state with its changes in memory; nil if another thread is using it.
-  package func missing(_ wanted: [WantedRecord], above state: MachineState?) -> [WantedRecord] {
-    var (absent, further) = ([WantedRecord](), [WantedRecord]())
+  package func missing(_ wanted: [PrefetchRequest], above state: MachineState?) -> [PrefetchRequest] {
+    var (absent, further) = ([PrefetchRequest](), [PrefetchRequest]())
     for record in wanted {
       func follow(_ value: UnsafeRawBufferPointer) { further += record.records(behind: value) }
       if let topic = record.rehearsal?.topic {
@@ -107,7 +107,7 @@ package final class DeviceCache: Sendable {
   }
 
   /// Reads a record from the device, or runs a rehearsal. Pass the result to ``keep(_:)``.
-  package func fetch(_ record: WantedRecord) -> FetchedRecord {
+  package func fetch(_ record: PrefetchRequest) -> FetchedRecord {
     var fetched = FetchedRecord()
     if let (topic, run) = record.rehearsal {
       let source = useDevice {
@@ -151,7 +151,7 @@ package final class DeviceCache: Sendable {
   @discardableResult
   private func useDevice(_ read: () -> Void) -> ReadSource {
     var source = ReadSource.memory
-    ExitGate.shared.pass { source = device.source(of: read) }
+    ExitLock.shared.pass { source = device.source(of: read) }
     // A needless fetch costs much more than a lookup in memory.
     evidence.withLock { [source] in $0.note(source, hits: 32) }
     return source

@@ -24,7 +24,7 @@ public final class MachineState: @unchecked Sendable {
   /// The device's cache; nil if it has none.
   package let cache: DeviceCache?
   /// The function that passes records to the threads that fetch them.
-  package var fetcher: (([WantedRecord], DeviceCache) -> Void)?
+  package var fetcher: (([PrefetchRequest], DeviceCache) -> Void)?
   /// The number of the device's reads until one is measured.
   private var readsUntilSample = 1
   private var tombstoneDebt = 0
@@ -140,7 +140,7 @@ public final class MachineState: @unchecked Sendable {
   /// If the disk is slow, starts to fetch keys that the state machine is about to read.
   package func fetchSoon(_ keys: @autoclosure () -> [Bytes]) {
     guard let fetcher, let cache, cache.isDiskSlow else { return }
-    fetcher(cache.missing(keys().map { WantedRecord($0) }, above: self), cache)
+    fetcher(cache.missing(keys().map { PrefetchRequest($0) }, above: self), cache)
   }
 
   /// Lends the whole value of `key` to `body`, which must not use the state.
@@ -217,7 +217,7 @@ public final class MachineState: @unchecked Sendable {
   // MARK: - For its owner
 
   /// The device, if the state machine lives in its own files.
-  package var folder: MachineFolder? { device as? MachineFolder }
+  package var folder: MachineDirectory? { device as? MachineDirectory }
 
   /// Records a failure of those files.
   package func fail(_ error: StoreError) { failure = failure ?? error }

@@ -7,7 +7,7 @@ import Synchronization
 /// A copy is out of date only between a write to the device and the end of ``didWrite(_:)``. During that time, the state
 /// finds the key among its changes, and doesn't look here.
 final class RecordCache: Sendable {
-  private typealias Part = CrowdedMutex<RecordShard>
+  private typealias Part = ContendedMutex<RecordShard>
 
   private static var shardBytes: Int { 2 << 20 }
   /// The number of writes with removed ranges during which each shard is swept once. Counter-example to sweeping all

@@ -39,10 +39,10 @@ public protocol StateHome: Sendable {
 }
 
 /// Storage whose states are databases, so that their files can serve as snapshots.
-protocol FileStateHome: StateHome {
+protocol DatabaseStateStorage: StateHome {
   /// Opens a new generation with the files of a snapshot.
   func open(_ generation: UInt64, sharing files: SnapshotFolder) throws(StoreError) -> any StateDevice
 
   /// Begins to receive the files of a snapshot. `bytes` is the total size, including the file list.
-  func receive(bytes: UInt64) throws(StoreError) -> FolderReception
+  func receive(bytes: UInt64) throws(StoreError) -> DirectorySnapshotReceiver
 }

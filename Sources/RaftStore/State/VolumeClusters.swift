@@ -12,7 +12,7 @@ package final class VolumeClusters: Sendable {
 }
 
 /// A home of states that could be taken for those of another cluster.
-protocol ClusterStateHome: StateHome {
+protocol ClusterStateStorage: StateHome {
   /// Records the node's cluster durably.
   func enter(_ cluster: ClusterID) throws(StoreError)
 }

@@ -11,7 +11,7 @@ enum ConsensusDatabase {
     at path: String, _ options: RocksDatabase.Options, against synced: any SyncedCount
   ) throws(StoreError) {
     guard synced.value > 0 else { return }
-    let files = VolumeFolder.isFolder(path) ? try LogFiles(in: path) : nil
+    let files = VolumeDirectory.isFolder(path) ? try LogFiles(in: path) : nil
     let ending = files?.ending ?? "the directory \(path) is missing"
     guard let files, !files.isEmpty else { return try synced.expectAll(in: MemoryBackend(), ending) }
     let database = try read(path, options, files)
@@ -35,7 +35,7 @@ enum ConsensusDatabase {
   }
 
   /// Removes the files of a closed database, and nothing else in their folder.
-  static func remove(from folder: any SegmentFolder) throws(StoreError) {
+  static func remove(from folder: any SegmentDirectory) throws(StoreError) {
     for name in try folder.names()
     where ["CURRENT", "IDENTITY", "LOCK", "LOG"].contains(name)
       || ["LOG.old.", "MANIFEST-", "OPTIONS-"].contains(where: name.hasPrefix)

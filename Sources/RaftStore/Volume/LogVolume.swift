@@ -5,9 +5,9 @@ package protocol LogVolume: Sendable {
   /// The path of the volume, for messages.
   var path: String { get }
   /// The format at the time of opening.
-  var format: VolumeFolder.Format { get }
+  var format: VolumeDirectory.Format { get }
   /// The folder with the files of the database, or the segments, or both during a move.
-  var logFolder: any SegmentFolder { get }
+  var logFolder: any SegmentDirectory { get }
   /// Whether that folder exists.
   var hasLogFolder: Bool { get }
   /// The length from which the next write begins a new segment.
@@ -20,7 +20,7 @@ package protocol LogVolume: Sendable {
   func openDatabase() throws(StoreError) -> any LogDatabase
 
   /// Changes the format atomically and durably.
-  func mark(as format: VolumeFolder.Format) throws(StoreError)
+  func mark(as format: VolumeDirectory.Format) throws(StoreError)
 
   /// Makes the format durable.
   func syncMark() throws(StoreError)
@@ -39,13 +39,13 @@ extension RocksDatabase: LogDatabase {}
 
 /// A volume in the file system.
 struct SystemVolume: LogVolume {
-  let folder: VolumeFolder
+  let folder: VolumeDirectory
   let writeBufferBytes: Int
 
   var path: String { folder.path }
-  var format: VolumeFolder.Format { folder.format }
-  var logFolder: any SegmentFolder { SystemFolder(path: logPath) }
-  var hasLogFolder: Bool { VolumeFolder.isFolder(logPath) }
+  var format: VolumeDirectory.Format { folder.format }
+  var logFolder: any SegmentDirectory { SystemDirectory(path: logPath) }
+  var hasLogFolder: Bool { VolumeDirectory.isFolder(logPath) }
   var segmentBytes: Int { SegmentLog.segmentBytes }
 
   private var logPath: String { "\(path)/consensus" }
@@ -57,15 +57,15 @@ struct SystemVolume: LogVolume {
   /// Gives a new volume of format 3 its empty log. The folder `snapshots` is made afterwards, so a volume that has it
   /// and no log has lost the log.
   func beginLog(_ synced: any SyncedCount) throws(StoreError) {
-    guard format == .files, synced.value == 0, !VolumeFolder.isFolder(snapshotsPath) else { return }
-    try VolumeFolder.makePrivateFolder(logPath)
+    guard format == .files, synced.value == 0, !VolumeDirectory.isFolder(snapshotsPath) else { return }
+    try VolumeDirectory.makePrivateFolder(logPath)
     guard try logFolder.names().allSatisfy({ SegmentName.number(in: $0) == nil }) else { return }
     _ = try SegmentLog(copying: MemoryBackend(), to: logFolder)
   }
 
   func openSnapshots() throws(StoreError) -> VolumeSnapshots {
-    try VolumeFolder.makePrivateFolder(snapshotsPath)
-    return try VolumeSnapshots(in: self, SystemFolder(path: snapshotsPath)) { () throws(StoreError) in
+    try VolumeDirectory.makePrivateFolder(snapshotsPath)
+    return try VolumeSnapshots(in: self, SystemDirectory(path: snapshotsPath)) { () throws(StoreError) in
       try openSnapshotDatabase()
     }
   }
@@ -85,7 +85,7 @@ struct SystemVolume: LogVolume {
     try LogFiles.openDatabase(at: logPath, options, holding: folder)
   }
 
-  func mark(as format: VolumeFolder.Format) throws(StoreError) { try folder.mark(as: format) }
+  func mark(as format: VolumeDirectory.Format) throws(StoreError) { try folder.mark(as: format) }
 
-  func syncMark() throws(StoreError) { try VolumeFolder.syncFolder(path) }
+  func syncMark() throws(StoreError) { try VolumeDirectory.syncFolder(path) }
 }

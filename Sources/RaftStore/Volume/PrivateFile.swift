@@ -66,7 +66,7 @@ package enum PrivateFile {
       try file.append(ArraySlice(text.utf8))
       try file.sync()
       // Some network drives can't sync a folder.
-      try? VolumeFolder.syncFolder(folder(of: path))
+      try? VolumeDirectory.syncFolder(folder(of: path))
     } catch {
       unlink(path)
       throw error

@@ -48,7 +48,7 @@ public enum Volume {
     "this build has no disk-backed store: build it with the package trait RocksDB, or use the memory store")
 
   /// Throws if a volume has a format for which this build lacks RocksDB.
-  static func expectReadable(_ folder: VolumeFolder) throws(StoreError) {
+  static func expectReadable(_ folder: VolumeDirectory) throws(StoreError) {
     guard !isSupported, folder.format != .files else { return }
     throw .failed(
       "\(folder.path) is of format \(folder.format.rawValue), which needs the package trait RocksDB: build with that trait. "
@@ -68,7 +68,7 @@ public enum Volume {
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     let needsDatabase = keepsState && !options.hasMachineFiles
     guard isSupported || !needsDatabase else { throw unsupported }
-    let folder = try VolumeFolder(
+    let folder = try VolumeDirectory(
       at: options.path, needsLinks: needsDatabase,
       newFormat: needsDatabase || options.beginsWithDatabases && isSupported ? .database : .files)
     try expectReadable(folder)
@@ -79,10 +79,11 @@ public enum Volume {
     // A volume whose state is a database gains nothing from a move.
     let snapshots = needsDatabase && folder.format != .files ? nil : try volume.openSnapshots()
     let data = if let snapshots { RocksBackend(snapshots) } else { try volume.openSnapshotDatabase() }
-    try VolumeFolder.syncFolder(options.path)
+    try VolumeDirectory.syncFolder(options.path)
     var states: (any StateHome)?
     if keepsState {
-      states = options.hasMachineFiles ? MachineFolders(in: folder) : try StateFolders(in: folder, options)
+      states =
+        options.hasMachineFiles ? MachineDirectories(in: folder) : try StateDirectories(in: folder, options)
     }
     var store = DurableStore(
       consensus: RocksBackend(log), data: data,
@@ -105,7 +106,7 @@ extension DurableStore<RocksBackend> {
   ///   - progress: Returns the last entry applied to a state.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of the manifest.
   package func expectState(in path: String, progress: VolumeCheck.Progress) throws(StoreError) {
-    guard states is StateFolders, let base = try BaseRecord.read(in: consensus), base.base.index > .zero
+    guard states is StateDirectories, let base = try BaseRecord.read(in: consensus), base.base.index > .zero
     else {
       return
     }
@@ -130,21 +131,21 @@ extension DurableStore<RocksBackend> {
 }
 
 /// The states of a node's state machine, each in its own database: `data-1`, and so on.
-private final class StateFolders: FileStateHome {
-  private let folder: VolumeFolder
+private final class StateDirectories: DatabaseStateStorage {
+  private let folder: VolumeDirectory
   private let options: VolumeOptions
-  private let copies: CopyFolders
+  private let copies: SnapshotDirectories
   private let open = Mutex<[Weak]>([])
 
   /// A reference that does not keep a folder in use. One to the database itself would slow all its reference counting.
   private struct Weak {
-    weak var place: DatabasePlace?
+    weak var place: DatabaseDirectory?
   }
 
-  init(in folder: VolumeFolder, _ options: VolumeOptions) throws(StoreError) {
+  init(in folder: VolumeDirectory, _ options: VolumeOptions) throws(StoreError) {
     self.folder = folder
     self.options = options
-    copies = try CopyFolders(in: folder)
+    copies = try SnapshotDirectories(in: folder)
   }
 
   private func path(of generation: UInt64) -> String { "\(folder.path)/data-\(generation)" }
@@ -154,7 +155,7 @@ private final class StateFolders: FileStateHome {
       hasLog: false, cacheBytes: options.cacheBytes, writeBufferBytes: options.writeBufferBytes)
     settings.flushBytes = options.flushBytes
     let database = try LogFiles.openDatabase(at: path(of: generation), settings, holding: folder, copies)
-    try VolumeFolder.syncFolder(folder.path)
+    try VolumeDirectory.syncFolder(folder.path)
     open.withLock { $0.append(Weak(place: database.place)) }
     return database
   }
@@ -164,21 +165,23 @@ private final class StateFolders: FileStateHome {
     return try open(generation)
   }
 
-  func receive(bytes: UInt64) throws(StoreError) -> FolderReception { try copies.receive(bytes: bytes) }
+  func receive(bytes: UInt64) throws(StoreError) -> DirectorySnapshotReceiver {
+    try copies.receive(bytes: bytes)
+  }
 
   func removeAll(but generation: UInt64) throws(StoreError) {
     let used = open.withLock { open in
       open.removeAll { $0.place == nil }
       return open.compactMap(\.place)
     }
-    for name in try VolumeFolder.names(in: folder.path) {
+    for name in try VolumeDirectory.names(in: folder.path) {
       guard name.hasPrefix("data-"), let found = UInt64(name.dropFirst(5)), found != generation else {
         continue
       }
       if let place = used.first(where: { $0.path == path(of: found) }) {
         place.leave()
       } else {
-        try VolumeFolder.removeFolder(path(of: found))
+        try VolumeDirectory.removeFolder(path(of: found))
       }
     }
   }

@@ -47,7 +47,8 @@ package final class VolumeLog: Sendable {
     return log
   }
 
-  private static func expectDatabase(in folder: any SegmentFolder, _ volume: any LogVolume) throws(StoreError)
+  private static func expectDatabase(in folder: any SegmentDirectory, _ volume: any LogVolume)
+    throws(StoreError)
   {
     let names = try folder.names()
     // Without the database, the segments are the only log.

@@ -5,12 +5,12 @@ import Synchronization
 /// ``ChunkFiles`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
 package final class VolumeSnapshots: Sendable {
   private let volume: any LogVolume
-  private let folder: any SegmentFolder
+  private let folder: any SegmentDirectory
   private let storage: Mutex<any OrderedStore>
 
   /// Opens the store, and removes what an interrupted move has left.
   package init(
-    in volume: any LogVolume, _ folder: any SegmentFolder,
+    in volume: any LogVolume, _ folder: any SegmentDirectory,
     openDatabase: () throws(StoreError) -> any OrderedStore
   ) throws(StoreError) {
     let opened: any OrderedStore

@@ -69,7 +69,7 @@ package final class WrittenFile {
   package func finish(as name: String, needsFolderSync: Bool = true) throws(StoreError) {
     try sync()
     guard rename(path, name) == 0 else { throw .failed("\(path) cannot be renamed: \(systemReason())") }
-    do { try VolumeFolder.syncFolder(PrivateFile.folder(of: name)) } catch {
+    do { try VolumeDirectory.syncFolder(PrivateFile.folder(of: name)) } catch {
       if needsFolderSync { throw error }
     }
   }

@@ -240,7 +240,7 @@ extension LocalIdentity {
       node: header.sender, boot: header.boot, cluster: cluster == 0 ? nil : ClusterID(cluster),
       address: address, founders: founders, store: store, former: former, level: level)
     if reader.remaining >= 4 { machineVersion = max(try reader.readUInt32(), 1) }
-    if reader.remaining >= 4 { machineOutline = MachineOutline(try reader.readString()) }
+    if reader.remaining >= 4 { machineOutline = MachineSchema(try reader.readString()) }
     if reader.remaining >= 4 { clusterName = try ClusterName.read(from: &reader) }
     if reader.remaining >= 4 {
       // The field is empty if only further fields are set.

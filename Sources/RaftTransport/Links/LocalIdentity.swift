@@ -45,7 +45,7 @@ public struct LocalIdentity: Hashable, Sendable {
   /// The highest version of the state machine that the node runs.
   package var machineVersion: UInt32 = 1
   /// The names in that machine; nil if it, or the version of the node, doesn't reveal them.
-  package var machineOutline: MachineOutline?
+  package var machineOutline: MachineSchema?
   /// The name that the operator has given to the node's cluster; nil if there is none.
   package var clusterName: String?
   /// The address that the node announces for clients; nil if they use ``address``.

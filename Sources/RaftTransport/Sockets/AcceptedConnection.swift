@@ -24,7 +24,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   /// An empty list, kept for its memory.
   private var spareEffects: [InboundLink.Effect] = []
   private var timer: LoopTimer?
-  private var arrivals = ArrivalWatch()
+  private var arrivals = FrameArrivalMonitor()
   private var idleClock = IdleClock()
   private var isOver = false
   /// Whether a TLS handshake is in progress.
@@ -247,7 +247,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     guard arrivals.isDue(at: now), let peer, let trafficClass else { return }
     let milliseconds = arrivals.report(at: now, frameBegan: link?.frameBegan ?? now)
     owner?.whileArriving?(
-      Arrival(peer: peer.node, boot: peer.boot, trafficClass: trafficClass, milliseconds: milliseconds))
+      PartialFrameArrival(
+        peer: peer.node, boot: peer.boot, trafficClass: trafficClass, milliseconds: milliseconds))
   }
 
   private func perform(_ effect: InboundLink.Effect) {

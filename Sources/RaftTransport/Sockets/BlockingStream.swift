@@ -4,7 +4,7 @@ import RaftSystem
 /// A client's connection, plain or encrypted, whose calls wait. Never use it on an event loop.
 package final class BlockingStream {
   /// The limit for waiting.
-  package enum Patience {
+  package enum WaitTimeouts {
     /// All waits end at this value of `SystemClock.milliseconds`.
     case until(Int)
     /// Each wait may take this long.
@@ -36,11 +36,11 @@ package final class BlockingStream {
 
   /// The socket, which doesn't block.
   package let descriptor: Int32
-  package var patience: Patience
+  package var patience: WaitTimeouts
   /// The encryptions, the outermost first. A tunnel through an encrypted proxy has two.
   package private(set) var sessions: [TLSSession] = []
 
-  package init(host: String, port: UInt16, _ patience: Patience) throws(Failure) {
+  package init(host: String, port: UInt16, _ patience: WaitTimeouts) throws(Failure) {
     self.patience = patience
     descriptor = try Self.connect(toOneOf: try Self.addresses(host: host, port: port), patience).descriptor
   }
@@ -59,9 +59,11 @@ package final class BlockingStream {
   /// Returns a socket that doesn't block, and the index of the first address that has accepted it.
   ///
   /// Counter-example to giving the first address all the time: a name has an IPv6 address, and a firewall drops IPv6.
-  package static func connect(toOneOf addresses: [SocketAddress], _ patience: Patience) throws(Failure) -> (
-    descriptor: Int32, index: Int
-  ) {
+  package static func connect(toOneOf addresses: [SocketAddress], _ patience: WaitTimeouts) throws(Failure)
+    -> (
+      descriptor: Int32, index: Int
+    )
+  {
     var reason = EHOSTUNREACH
     for (index, address) in addresses.enumerated() {
       guard let descriptor = address.beginConnecting() else {

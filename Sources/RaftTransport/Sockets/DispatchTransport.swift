@@ -21,13 +21,13 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   /// The receiver of events.
   public weak var delegate: (any TransportDelegate)?
   /// Called up to 50 times a second for each link on which a frame is arriving in pieces.
-  package var whileArriving: ((Arrival) -> Void)?
+  package var whileArriving: ((PartialFrameArrival) -> Void)?
   /// This node's identity, or nil until ``setIdentity(_:)`` is called. Peers that dial earlier are turned
   /// away and try again.
   public private(set) var identity: LocalIdentity?
 
   /// A program's own transport, which then has all links to peers. This one opens no socket.
-  package var guest: GuestLinks?
+  package var guest: CustomTransportLinks?
 
   /// The protection of connections, or nil for plain text.
   private(set) var security: TransportSecurity?
@@ -52,7 +52,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   private var outbound: [OutboundPeer] = []
   private var accepted: [ObjectIdentifier: AcceptedConnection] = [:]
   private var connections: [ObjectIdentifier: StreamConnection] = [:]
-  private var clients = ClientPlaces()
+  private var clients = ClientConnectionSlots()
   /// Connections that speak the peer protocol, in order of arrival.
   private var peers: [AcceptedConnection] = []
   /// Connections accepted beyond the client limit that are not known to be peers or are about to close. The
@@ -60,7 +60,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   private var reserve: [AcceptedConnection] = []
   /// The number of connections that the process has descriptors for.
   private var room = Int.max
-  private var shares: ConnectionShares { ConnectionShares(room: room, links: outbound.count, options) }
+  private var shares: ConnectionQuotas { ConnectionQuotas(room: room, links: outbound.count, options) }
   package var clientConnectionsMax: Int { shares.clients }
   /// The number of rejected connections, by reason.
   public internal(set) var refusals = ConnectionRefusals()
@@ -111,7 +111,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
       }
       accept(descriptor, from: remote)
     }
-    room = FileShares.claim().connections
+    room = OpenFileQuotas.claim().connections
   }
 
   /// Sets this node's identity. If it differs from the current one, every link is dropped and dialed again

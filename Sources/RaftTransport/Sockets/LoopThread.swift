@@ -26,16 +26,16 @@ final class LoopThread: @unchecked Sendable {
   }
 
   private let label: String
-  private let world: (any LoopWorld)?
+  private let world: (any LoopEnvironment)?
   let poller: SocketPoller
   var timers = TimerHeap()
-  private let mailbox = CrowdedMutex(Mailbox())
+  private let mailbox = ContendedMutex(Mailbox())
   /// The id of the thread that runs the loop, or 0 while none does.
   private let name = Atomic<UInt>(0)
   /// The posted work of the current turn, and the position of the first that hasn't begun.
   private var taken: [@Sendable () -> Void] = []
   private var takenPosition = 0
-  private var standIn: StandIn?
+  private var standIn: StandbyLoopThread?
   private var state = LoopState.unowned
   /// The action with which the stand-in begins.
   var whenStandingIn: (() -> Void)?
@@ -50,7 +50,7 @@ final class LoopThread: @unchecked Sendable {
   private static let waitMax: UInt64 = 60_000
 
   /// Starts a thread that appears as `label` in a debugger, unless a world runs the loop.
-  init(label: String, world: (any LoopWorld)? = nil) {
+  init(label: String, world: (any LoopEnvironment)? = nil) {
     (self.label, self.world) = (label, world)
     poller = SocketPoller(world ?? Readinesses.makeQueue())
     if world == nil { SystemThread.startOrBorrow(label: label) { self.runAsFirst() } }
@@ -243,8 +243,8 @@ final class LoopThread: @unchecked Sendable {
     standIn.endWork(waking: poller)
   }
 
-  private func offerLoop() -> StandIn {
-    let watching = standIn ?? StandIn(label: label) { self.serve(as: $0) }
+  private func offerLoop() -> StandbyLoopThread {
+    let watching = standIn ?? StandbyLoopThread(label: label) { self.serve(as: $0) }
     if standIn == nil { standIn = watching }
     watching.beginWork()
     return watching
@@ -258,7 +258,7 @@ final class LoopThread: @unchecked Sendable {
 
   /// Runs the loop on the stand-in's thread. It begins with the rest of the interrupted turn. Counter-example to
   /// beginning a new one: work that was posted earlier waits for the long work, and runs out of order.
-  private func serve(as standIn: StandIn) {
+  private func serve(as standIn: StandbyLoopThread) {
     guard state != .inlineJob else { return succeed() }
     beginStandingIn()
     while !standIn.isWanted, standInTurn() {}

@@ -15,7 +15,7 @@ final class StreamListener: PollTarget, @unchecked Sendable {
   private static let backlog: Int32 = 4_096
   /// The maximum number of connections to accept in one turn. Those that are closed to make room for them keep
   /// their descriptors until the next turn. Counter-example to a fixed number: it exceeds a low limit of open files.
-  private let acceptsPerTurn = min(64, max(1, FileShares.claim().connections / 64))
+  private let acceptsPerTurn = min(64, max(1, OpenFileQuotas.claim().connections / 64))
   /// The pause in accepting when the system has no descriptors left, in milliseconds. The waiting connection
   /// stays readable, so retrying at once would spin.
   private static let restMilliseconds: UInt64 = 100

@@ -3,7 +3,7 @@ import RaftStore
 
 /// Splits a stream into parts of equal length. Object stores accept at most 10,000 parts, and some require
 /// them to be equal.
-package struct PartCutter: Sendable {
+package struct MultipartSplitter: Sendable {
   package let partBytes: Int
   private var pending: Bytes = []
 
@@ -81,7 +81,7 @@ package struct BackupUpload {
   ) throws(BackupError) {
     var encoder = SnapshotFileEncoder(head)
     let length = encoder.fileBytes
-    var cutter = PartCutter(length: length)
+    var cutter = MultipartSplitter(length: length)
     cutter.add(encoder.begin())
     if length <= UInt64(cutter.partBytes) {
       while encoder.bytes < head.bytes { cutter.add(encoder.add(try next(encoder.bytes))) }

@@ -19,7 +19,7 @@ package struct ImportCommand: OperatorCommand {
       "A snapshot file; a backup destination; an RDB or append-only file, also in gzip; an appendonlydir; "
         + "- for standard input; or redis://[[USER]:PASSWORD@]HOST[:PORT], with rediss:// for TLS. "
         + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file(),
-    transform: TypedText.path)
+    transform: ArgumentText.path)
   var source: String
 
   @Flag(
@@ -45,13 +45,13 @@ package struct ImportCommand: OperatorCommand {
     help: ArgumentHelp(
       "The certificate authorities that signed the source's certificate. (default: those of the system)",
       valueName: "file"),
-    completion: .file(), transform: TypedText.path)
+    completion: .file(), transform: ArgumentText.path)
   var sourceAuthority: String?
 
   @Option(
     help: ArgumentHelp(
       "A client certificate to present to the source, with its private key.", valueName: "file"),
-    completion: .file(), transform: TypedText.path)
+    completion: .file(), transform: ArgumentText.path)
   var sourceCertificate: String?
 
   @OptionGroup var backup: BackupImport

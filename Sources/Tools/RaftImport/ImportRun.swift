@@ -28,7 +28,7 @@ struct ImportRun {
 
   func take(_ server: RedisSource) throws -> Bool {
     let source = try SourceShards(
-      server, SourcePatience(seconds: command.node.patience, announce: target.announce), line)
+      server, SourceRetrier(seconds: command.node.patience, announce: target.announce), line)
     do {
       guard command.follow || command.compare else { return try copy(source) }
       try source.addOtherShards()
@@ -47,7 +47,7 @@ struct ImportRun {
     ImportCommand.say(
       command.node.json
         ? JSONLine.text(["compared": comparison.keys, "differences": comparison.differences])
-        : "compared: \(Prose.count(comparison.keys, "key")); differences: \(comparison.differences)")
+        : "compared: \(TextFormatting.count(comparison.keys, "key")); differences: \(comparison.differences)")
     return comparison.differences == 0
   }
 
@@ -96,7 +96,8 @@ struct ImportRun {
       let scans = try target.usableDatabases(source.databaseCount).map { ($0, [Bytes](command: "SCAN 0")) }
       for answer in try target.run(scans) { try answer.granted("SCAN in the cluster") }
     }
-    let following = Following(source, try loadAndKeepFeeds(source), loader, line, isJSON: command.node.json)
+    let following = SourceFollower(
+      source, try loadAndKeepFeeds(source), loader, line, isJSON: command.node.json)
     return try following.run() && loader.isComplete
   }
 
@@ -147,7 +148,7 @@ struct ImportRun {
     ImportCommand.say(
       command.node.json
         ? JSONLine.text(fields)
-        : "imported: \(Prose.count(keys, "key")), \(Prose.count(libraries, "library", "libraries")); already expired: \(loader.expired); not imported: \(failures)"
+        : "imported: \(TextFormatting.count(keys, "key")), \(TextFormatting.count(libraries, "library", "libraries")); already expired: \(loader.expired); not imported: \(failures)"
     )
     if !command.node.json, !isCluster { try adviseOnMode() }
     return failures == 0

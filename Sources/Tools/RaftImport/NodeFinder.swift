@@ -16,7 +16,7 @@ struct NodeFinder {
   /// Connects to the first node that answers, or to its leader, and logs in.
   mutating func connect(count: Int) throws(NodeError) -> [RedisLink] {
     guard !endpoints.isEmpty else { throw .senseless("--ip names no node") }
-    var (nodes, failover) = (NodeChoice(endpoints.map(\.description)), Failover(isRepeatable: true))
+    var (nodes, failover) = (NodeSelector(endpoints.map(\.description)), Failover(isRepeatable: true))
     return try NodeLink.withNode(among: &nodes, &failover) { address throws(NodeError) in
       try connect(to: address, count: count)
     }

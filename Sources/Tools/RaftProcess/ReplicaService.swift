@@ -28,7 +28,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
   package func run(at place: String, until signals: AsyncStream<Int32>) async -> ExitStatus {
     // The node is ready even without a leader. Otherwise, the first of three machines would wait for the
     // others, and appear to hang.
-    Supervisor.tell([("READY", "1"), ("STATUS", "listens at \(place)")])
+    ServiceManagerNotifier.tell([("READY", "1"), ("STATUS", "listens at \(place)")])
     let watching = Task { await security?.follow { await replica.offer($0) } }
     let stopping = Task { await stop(on: signals) }
     Task { await logger.follow(replica.checkNotices) }
@@ -57,7 +57,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
       // `_exit` skips all cleanup, because other threads still use what it would release.
       guard !isStopping else { _exit(128 + number) }
       isStopping = true
-      Supervisor.tell([("STOPPING", "1")])
+      ServiceManagerNotifier.tell([("STOPPING", "1")])
       let extending = Task { await extendStopTimeout() }
       replica.whenSafeToStop {
         extending.cancel()
@@ -73,7 +73,9 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
   private func extendStopTimeout() async {
     while (try? await Task.sleep(for: .milliseconds(500))) != nil {
       let wait = await replica.status().problems.first { $0.kind == .stopWaits }
-      Supervisor.tell([Supervisor.timeoutExtension, ("STATUS", wait?.what ?? "stopping")])
+      ServiceManagerNotifier.tell([
+        ServiceManagerNotifier.timeoutExtension, ("STATUS", wait?.what ?? "stopping"),
+      ])
     }
   }
 
@@ -82,7 +84,9 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
     var status = ExitStatus.success
     var log = EventLog()
     for await event in replica.events {
-      if let text = Supervisor.status(after: event) { Supervisor.tell([("STATUS", text)]) }
+      if let text = ServiceManagerNotifier.status(after: event) {
+        ServiceManagerNotifier.tell([("STATUS", text)])
+      }
       if case .removed = event {
         // The reason for the exit is printed at every log level.
         if status == .success { StandardError.write("raftnode: \(event)") }

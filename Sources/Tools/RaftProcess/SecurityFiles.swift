@@ -29,18 +29,18 @@ package struct SecurityFiles: Hashable, Sendable {
         throw UsageError("--revoked requires --key or --certificate")
       }
       return nil
-    case (let key?, nil, nil): proof = .key(try TypedText.path(key))
+    case (let key?, nil, nil): proof = .key(try ArgumentText.path(key))
     case (nil, let certificate?, let authority?):
       proof = .certificate(
-        try TypedText.path(certificate), key: try certificateKey.map(TypedText.path),
-        authority: try TypedText.path(authority))
+        try ArgumentText.path(certificate), key: try certificateKey.map(ArgumentText.path),
+        authority: try ArgumentText.path(authority))
     case (.some, _, _):
       throw UsageError(
         "--key replaces --certificate and --authority; use either --key or the other two. The private key of a "
           + "certificate belongs in --certificate-key")
     default: throw UsageError("--certificate and --authority belong together; use both, or --key")
     }
-    self.revoked = try revoked.map(TypedText.path)
+    self.revoked = try revoked.map(ArgumentText.path)
   }
 
   /// Returns the bytes of the files. Callers compare them to detect changes.

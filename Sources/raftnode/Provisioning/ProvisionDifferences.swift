@@ -19,7 +19,8 @@ struct ProvisionDifferences {
   {
     differingSince = outcome.otherNodes.isEmpty ? nil : differingSince ?? now
     guard !outcome.differing.isEmpty else { return nil }
-    let other = outcome.otherNodes.isEmpty ? "the cluster" : "the copy at \(Prose.list(outcome.otherNodes))"
+    let other =
+      outcome.otherNodes.isEmpty ? "the cluster" : "the copy at \(TextFormatting.list(outcome.otherNodes))"
     return Finding(
       what:
         "its copy \(outcome.isHeld ? "is held back, because it may be stale. It " : "")differs from \(other) in "

@@ -16,10 +16,10 @@ struct RestoreStaging: Sendable {
 
   func begin() throws(StoreError) {
     discard()
-    try VolumeFolder.makeFolder(partial)
+    try VolumeDirectory.makeFolder(partial)
   }
 
-  func discard() { VolumeFolder.removeTree(partial) }
+  func discard() { VolumeDirectory.removeTree(partial) }
 
   /// Call this only after the empty replica has stopped.
   func commit() throws(StoreError) {
@@ -30,11 +30,11 @@ struct RestoreStaging: Sendable {
   /// Moves the files of a committed restore into place. Returns whether the other initial nodes have yet to join.
   func install() throws(StoreError) -> Bool {
     guard access(complete, F_OK) == 0 else { return false }
-    for name in try VolumeFolder.names(in: complete) {
-      VolumeFolder.removeTree("\(volume)/\(name)")
+    for name in try VolumeDirectory.names(in: complete) {
+      VolumeDirectory.removeTree("\(volume)/\(name)")
       try move("\(complete)/\(name)", to: "\(volume)/\(name)")
     }
-    try VolumeFolder.syncFolder(complete)
+    try VolumeDirectory.syncFolder(complete)
     return true
   }
 
@@ -42,6 +42,6 @@ struct RestoreStaging: Sendable {
 
   private func move(_ source: String, to target: String) throws(StoreError) {
     guard rename(source, target) == 0 else { throw .file(source, cannotBe: "renamed") }
-    try VolumeFolder.syncFolder(volume)
+    try VolumeDirectory.syncFolder(volume)
   }
 }

@@ -6,13 +6,13 @@ import RaftServer
 /// Sends the requests of `raftnode backup`, and the writes of a client.
 final class BackupOperator {
   private let cluster: SimulatedCluster
-  private let stage: BackupStage
+  private let stage: BackupRunContext
   private(set) var schedule: BackupState.Schedule
   /// The node that is cut off, which nobody asks.
   var avoided: Int?
   private var writeCount = 0
 
-  init(of cluster: SimulatedCluster, on stage: BackupStage, with schedule: BackupState.Schedule) {
+  init(of cluster: SimulatedCluster, on stage: BackupRunContext, with schedule: BackupState.Schedule) {
     (self.cluster, self.stage, self.schedule) = (cluster, stage, schedule)
   }
 

@@ -7,9 +7,9 @@ import RaftServer
 package final class BackupSimulation {
   private let plan: BackupScenario
   private let cluster: SimulatedCluster
-  private let stage: BackupStage
+  private let stage: BackupRunContext
   private let person: BackupOperator
-  private let judge: ReportJudge
+  private let judge: BackupReportChecker
 
   /// Runs a scenario.
   ///
@@ -24,11 +24,11 @@ package final class BackupSimulation {
   private init(_ plan: BackupScenario, log: ((String) -> Void)?) {
     self.plan = plan
     cluster = SimulatedCluster(hosts: plan.hosts, hasDisks: plan.hasDisks, seed: plan.seed, log: log)
-    stage = BackupStage(plan, on: cluster.timeline)
+    stage = BackupRunContext(plan, on: cluster.timeline)
     var schedule = BackupState.Schedule(place: stage.buckets[0].place, seconds: plan.every, keep: 3)
     schedule.logSeconds = plan.lag
     person = BackupOperator(of: cluster, on: stage, with: schedule)
-    judge = ReportJudge(of: cluster, on: stage, asking: person)
+    judge = BackupReportChecker(of: cluster, on: stage, asking: person)
     // A run lasts for minutes, in which heartbeats and statuses would take most of the processor's time.
     cluster.hosts.statusMilliseconds = 1_000
     for machine in cluster.machines {
@@ -182,7 +182,7 @@ package final class BackupSimulation {
   }
 
   /// Removes objects behind the cluster's back.
-  private func lose(_ choose: (ObjectFolder) -> [String]) {
+  private func lose(_ choose: (InMemoryObjects) -> [String]) {
     recover()
     guard stage.isSound else { return }
     let destination = person.destination

@@ -5,12 +5,12 @@ import RaftCore
 final class SimulatedDestination {
   let place: String
   /// One folder for all hosts, or one for each.
-  let folders: [ObjectFolder]
+  let folders: [InMemoryObjects]
   /// The objects as they were before something other than a node removed or damaged them.
   var lost: [String: Bytes] = [:]
 
   init(_ place: String, folders count: Int = 1) {
-    (self.place, folders) = (place, (0..<count).map { _ in ObjectFolder() })
+    (self.place, folders) = (place, (0..<count).map { _ in InMemoryObjects() })
   }
 }
 
@@ -28,11 +28,11 @@ enum DestinationFault: Equatable {
 /// A destination as one process reaches it.
 final class DestinationAccess: WholeObjectStore {
   let destination: SimulatedDestination
-  let folder: ObjectFolder
+  let folder: InMemoryObjects
   private let workers: SimulatedWorkers
-  private let stage: BackupStage
+  private let stage: BackupRunContext
 
-  init(to destination: SimulatedDestination, by workers: SimulatedWorkers, on stage: BackupStage) {
+  init(to destination: SimulatedDestination, by workers: SimulatedWorkers, on stage: BackupRunContext) {
     (self.destination, self.workers, self.stage) = (destination, workers, stage)
     folder = destination.folders[workers.host % destination.folders.count]
   }

@@ -1,5 +1,5 @@
 import RaftServer
 
-extension SimulatedThread: BackupWorld {
+extension SimulatedThread: BackupEnvironment {
   package var backups: (any BackupSystem)? { system.backups as? any BackupSystem }
 }

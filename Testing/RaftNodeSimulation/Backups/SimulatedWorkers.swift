@@ -8,12 +8,12 @@ final class SimulatedWorkers: BackupSystem, @unchecked Sendable {
   let host: Int
   /// Whether the process has ended. Its jobs then fail at every step, until their threads end too.
   private(set) var hasEnded = false
-  private let stage: BackupStage
+  private let stage: BackupRunContext
   /// The unfinished jobs. Only the first of each worker has begun.
   private var jobs: [(worker: BackupWorker, job: BlockingJob)] = []
   private var running: BlockingJob?
 
-  init(host: Int, on stage: BackupStage) { (self.host, self.stage) = (host, stage) }
+  init(host: Int, on stage: BackupRunContext) { (self.host, self.stage) = (host, stage) }
 
   func openDestination(_ place: BackupAddress) throws(BackupError) -> any BackupStore {
     guard let destination = stage.destination(at: place.description) else {
@@ -21,7 +21,7 @@ final class SimulatedWorkers: BackupSystem, @unchecked Sendable {
     }
     let store = DestinationAccess(to: destination, by: self, on: stage)
     guard let bug = stage.bug else { return store }
-    return PlantedStore(bug, around: store, on: stage)
+    return BuggyBackupStore(bug, around: store, on: stage)
   }
 
   func run(on worker: BackupWorker, _ work: @escaping @Sendable () -> Void) {

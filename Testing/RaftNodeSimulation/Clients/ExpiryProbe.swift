@@ -6,7 +6,7 @@ import RaftCore
 /// read would begin after a deadline that passes during it.
 final class ExpiryProbe {
   private(set) var clients: [SimulatedClient] = []
-  private let stage: ClientStage
+  private let stage: ClientRunContext
   private let firstNumber: Int
   private var random: RandomSource
   private var keyCount = 0
@@ -16,7 +16,7 @@ final class ExpiryProbe {
   var isBusy: Bool { pendingCount > 0 }
   private var timeline: Timeline { stage.timeline }
 
-  init(numberingClientsFrom firstNumber: Int, on stage: ClientStage, random: RandomSource) {
+  init(numberingClientsFrom firstNumber: Int, on stage: ClientRunContext, random: RandomSource) {
     self.firstNumber = firstNumber
     self.stage = stage
     self.random = random

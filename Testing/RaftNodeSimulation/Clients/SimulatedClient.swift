@@ -5,7 +5,7 @@ import RaftServer
 import RaftSimulation
 
 /// The state that all clients of a run share.
-final class ClientStage {
+final class ClientRunContext {
   let plan: NodePlan
   let hosts: SimulatedHosts
   let timeline: Timeline
@@ -34,7 +34,7 @@ final class ClientStage {
 final class SimulatedClient {
   let number: Int
   let isJSON: Bool
-  let stage: ClientStage
+  let stage: ClientRunContext
   var random: RandomSource
   private(set) var link: ClientLink?
   /// Whether the client has work in progress.
@@ -48,7 +48,7 @@ final class SimulatedClient {
   var timeline: Timeline { stage.timeline }
   var history: ClientHistory { stage.history }
 
-  init(_ number: Int, isJSON: Bool, user: String?, on stage: ClientStage, random: RandomSource) {
+  init(_ number: Int, isJSON: Bool, user: String?, on stage: ClientRunContext, random: RandomSource) {
     (self.number, self.isJSON, self.user, self.stage, self.random) = (number, isJSON, user, stage, random)
   }
 

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// An event or a mistake whose effect lasts until an operator acts.
-package enum Mishap: String, CaseIterable, Sendable {
+package enum OperationalFault: String, CaseIterable, Sendable {
   case triedAlone = "machines that were each tried alone"
   case mistypedPeer = "a mistyped peer"
   case missingPeer = "a peer that one list lacks"
@@ -51,12 +51,12 @@ package struct ConditionPlan: Sendable {
   /// The lead of wrong clocks over the true time.
   package var clockError = 7_200_000
   /// The mishaps in their order. Only the first may be one before the cluster has formed.
-  package var mishaps: [Mishap]
+  package var mishaps: [OperationalFault]
   /// The codes of problems that are taken out of every report, to show that the judge misses them.
   package var blindSpots: [String] = []
 
   /// Creates a plan with fast disks and links.
-  package init(_ mishaps: [Mishap]) { self.mishaps = mishaps }
+  package init(_ mishaps: [OperationalFault]) { self.mishaps = mishaps }
 
   package init(seed: UInt64) {
     var random = RandomSource(seed: seed)
@@ -67,7 +67,7 @@ package struct ConditionPlan: Sendable {
     if random.oneIn(3) { bitsPerSecond = random.pick([2, 10, 100]) * 1_000_000 }
     if roundTrip <= 20, random.oneIn(5) { farRoundTrip = random.pick([100, 200]) }
     clockError = random.pick([600_000, 7_200_000, 60 * 86_400_000]) * random.pick([1, -1])
-    let possible = Mishap.allCases.filter { hasDisks || !$0.needsDisks }
+    let possible = OperationalFault.allCases.filter { hasDisks || !$0.needsDisks }
     if random.oneIn(4) { mishaps.append(random.pick(possible.filter(\.isAtBoot))) }
     for _ in 0..<random.pick([0, 1, 1, 1, 2, 2]) {
       mishaps.append(random.pick(possible.filter { !$0.isAtBoot }))

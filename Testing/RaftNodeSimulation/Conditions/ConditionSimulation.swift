@@ -20,7 +20,7 @@ package final class ConditionSimulation {
 
   private let plan: ConditionPlan
   private let cluster: SimulatedCluster
-  private let probe: HarmProbe
+  private let probe: ClientImpactProbe
   private let person: SimulatedOperator
   private var random: RandomSource
   private var followed: [String] = []
@@ -38,7 +38,7 @@ package final class ConditionSimulation {
   private init(_ plan: ConditionPlan, log: ((String) -> Void)?) {
     (self.plan, random) = (plan, RandomSource(seed: ~plan.seed))
     cluster = SimulatedCluster(hosts: plan.hosts, hasDisks: plan.hasDisks, seed: plan.seed, log: log)
-    (probe, person) = (HarmProbe(plan, of: cluster), SimulatedOperator(plan: plan, cluster: cluster))
+    (probe, person) = (ClientImpactProbe(plan, of: cluster), SimulatedOperator(plan: plan, cluster: cluster))
     for machine in cluster.machines {
       machine.syncMilliseconds = plan.sync
       // As in TCP, the window grows with the distance, here until it carries 10 Mbit/s at most.
@@ -53,7 +53,7 @@ package final class ConditionSimulation {
   private var isSound: Bool { cluster.violations.isEmpty }
 
   private func live() {
-    var stage = MishapStage(plan: plan, cluster: cluster, probe: probe, random: random.split())
+    var stage = OperationalFaultInjector(plan: plan, cluster: cluster, probe: probe, random: random.split())
     if plan.mishaps.first?.isAtBoot != true {
       probe.requireProgress(at: cluster.running)
       requireSilence(within: plan.electionTime)
@@ -89,9 +89,9 @@ package final class ConditionSimulation {
 
   // MARK: - Harm is reported, and the advice mends it
 
-  private func mend(hasTwoHistories: Bool, _ findHarms: () -> [Harm]) {
+  private func mend(hasTwoHistories: Bool, _ findHarms: () -> [ClientImpact]) {
     for round in 0...Self.roundsMax {
-      var (harms, readings) = ([Harm](), [Reading]())
+      var (harms, readings) = ([ClientImpact](), [Reading]())
       cluster.pass(plan.replyTime * (1 + round))
       cluster.require(within: plan.reportTime) {
         harms = findHarms()
@@ -110,7 +110,7 @@ package final class ConditionSimulation {
       // If one node's advice doesn't help, the operator asks the next.
       let (host, problems) = fitting[(Int(plan.seed % 15) + round) % fitting.count]
       // A second history comes first, because other problems follow from it.
-      let double = problems.first { Harm.doubles.contains($0.code) }
+      let double = problems.first { ClientImpact.doubles.contains($0.code) }
       for problem in double.map({ [$0] }) ?? problems {
         person.follow(problem, askedAt: host)
         followed.append(problem.code)
@@ -120,7 +120,7 @@ package final class ConditionSimulation {
   }
 
   /// Checks that `status` explains a harm at some node, that it is quiet at none, and that an alert would fire.
-  private func complaint(about harm: Harm, _ readings: [Reading]) -> String? {
+  private func complaint(about harm: ClientImpact, _ readings: [Reading]) -> String? {
     let codes = readings.flatMap(\.problems).map(\.code)
     guard codes.contains(where: harm.codes.contains) else {
       return "status doesn't report a harm: \(harm), but only \(Set(codes).sorted())"

@@ -102,7 +102,7 @@ final class SimulatedProcess: @unchecked Sendable {
 
   /// Whether no request waits for its turn, and every grant has been returned.
   var isAdmissionIdle: Bool { node?.replica.admission.isIdle ?? true }
-  var waitFigures: [WaitFigures] { node?.replica.admission.figures ?? [] }
+  var waitFigures: [WaitTotals] { node?.replica.admission.figures ?? [] }
 
   func askForStatus() { loop?.async { [self] in status = node?.replica.currentStatus } }
 

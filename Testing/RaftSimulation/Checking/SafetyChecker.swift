@@ -16,10 +16,10 @@ struct SafetyChecker {
   /// The last observed state of each life of a node.
   private var seen: [UInt64: Seen] = [:]
   /// The fingerprints of all snapshots.
-  private var snapshots: [SnapshotPlace: UInt64] = [:]
+  private var snapshots: [SnapshotIdentity: UInt64] = [:]
 
   /// The index of a snapshot, and whether the former machine wrote it. The next one may write other bytes.
-  private struct SnapshotPlace: Hashable {
+  private struct SnapshotIdentity: Hashable {
     let index: LogIndex
     let isFormer: Bool
   }
@@ -188,7 +188,7 @@ struct SafetyChecker {
 
   /// Checks that equal entries lead to equal states, and therefore to equal snapshots.
   mutating func inspectSnapshot(at index: LogIndex, fingerprint: UInt64, by node: NodeID, isFormer: Bool) {
-    let place = SnapshotPlace(index: index, isFormer: isFormer)
+    let place = SnapshotIdentity(index: index, isFormer: isFormer)
     if let known = snapshots[place], known != fingerprint {
       report("equal states", "\(node) has another state at entry \(index) than another node had there")
     }

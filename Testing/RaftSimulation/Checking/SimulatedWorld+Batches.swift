@@ -15,7 +15,7 @@ extension SimulatedWorld {
 
   /// Offers void batches to a leader that was just elected or has changed its members. The leader must ignore
   /// them. They go to a copy of its driver, so the run itself isn't affected.
-  func offerVoidBatches(to slot: Int, before: DriverGlance, after: DriverGlance) {
+  func offerVoidBatches(to slot: Int, before: DriverSummary, after: DriverSummary) {
     let hasLed = before.isLeader && before.term == after.term
     guard after.isLeader, !hasLed || before.configuration != after.configuration,
       let process = nodes[slot].process

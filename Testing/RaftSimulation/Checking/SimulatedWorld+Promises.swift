@@ -36,7 +36,7 @@ extension SimulatedWorld {
   }
 
   /// Checks that a new leader has the votes of a majority whose logs are whole, or the votes of all.
-  func inspectElection(of slot: Int, _ leader: DriverGlance) {
+  func inspectElection(of slot: Int, _ leader: DriverSummary) {
     guard let process = nodes[slot].process else { return }
     let isWhole = process.driver.withNode { !$0.isRegaining }
     let votes =

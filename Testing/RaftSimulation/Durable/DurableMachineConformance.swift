@@ -29,7 +29,7 @@ public struct DurableMachineConformance: Sendable {
     var random = RandomSource(seed: seed)
     var number = 0
     do {
-      let trial = try MachineTrial(in: folder, open)
+      let trial = try ConformanceMachines(in: folder, open)
       while number < transactions {
         number += 1
         let commands = (0..<Int.random(in: 0...4, using: &random)).map { _ in next(&random) }
@@ -49,7 +49,7 @@ public struct DurableMachineConformance: Sendable {
 }
 
 /// The two machines of a conformance test.
-private final class MachineTrial<Machine: DurableStateMachine> {
+private final class ConformanceMachines<Machine: DurableStateMachine> {
   private struct Contents: Equatable {
     var chunks: [Bytes]
     var records: [Bytes: Bytes]
@@ -139,7 +139,7 @@ private final class MachineTrial<Machine: DurableStateMachine> {
   }
 
   private func crash(after call: String) throws {
-    let copy = try ScratchFolder(try FolderImage(of: tested.folder.path), in: parent)
+    let copy = try ScratchDirectory(try DirectoryImage(of: tested.folder.path), in: parent)
     let found = try withExtendedLifetime(copy) { try contents(of: open(copy.path)) }
     try demand(
       found == committed || unsynced.contains(found),

@@ -5,7 +5,7 @@ import RaftStore
 /// A machine that is open in a temporary folder.
 struct ScratchMachine<Machine: DurableStateMachine> {
   let machine: Machine
-  let folder: ScratchFolder
+  let folder: ScratchDirectory
 
   func chunks() throws -> [Bytes] { try writtenChunks(of: machine.freeze()) }
 
@@ -22,7 +22,7 @@ struct ScratchMachine<Machine: DurableStateMachine> {
 
 extension ScratchMachine {
   init(in parent: String, _ open: (String) throws -> Machine) throws {
-    let folder = try ScratchFolder(in: parent)
+    let folder = try ScratchDirectory(in: parent)
     self.init(machine: try open(folder.path), folder: folder)
   }
 }

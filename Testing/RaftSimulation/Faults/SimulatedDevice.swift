@@ -57,7 +57,7 @@ final class SimulatedDevice: @unchecked Sendable {
   /// The stored states of the state machine, by generation.
   var states: [(generation: UInt64, area: Area)] = []
   /// The states of a machine that lives in its own files; nil for any other.
-  var folders: SimulatedFolders?
+  var folders: SimulatedDirectories?
   /// Whether the host's state machine keeps its state on the device.
   let keepsState: Bool
   /// Whether the device is full, so that nothing on it can grow.

@@ -9,7 +9,7 @@ package final class SimulatedDisk {
   /// - Parameter folder: The place for the real files of a `DurableMachine`.
   package init(seed: UInt64, keepsState: Bool = true, folder: String? = nil) {
     (device, self.seed) = (SimulatedDevice(keepsState: keepsState, seed: seed), seed)
-    if let folder { device.folders = SimulatedFolders(in: folder, on: device, seed: seed) }
+    if let folder { device.folders = SimulatedDirectories(in: folder, on: device, seed: seed) }
   }
 
   /// Removes the real files, once no machine has them open.

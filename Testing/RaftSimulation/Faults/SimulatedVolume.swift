@@ -21,15 +21,15 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
   let path = "volume"
   let hasLogFolder = true
   let segmentBytes: Int
-  private(set) var format = VolumeFolder.Format.database
+  private(set) var format = VolumeDirectory.Format.database
   private(set) var value: UInt64 = 0
   private(set) var database = SimulatedDevice.Area()
   var ledger = LogLedger()
   var moveFault: MoveFault?
   /// Whether the log was damaged since a process last started from it.
   var isDamaged = false
-  private var durableFormat = VolumeFolder.Format.database
-  private var folder: PowerlessFolder
+  private var durableFormat = VolumeDirectory.Format.database
+  private var folder: PowerLossDirectory
   /// Whether a process has opened the log. From then on, only a move changes the folder of format 1.
   private var isOpen = false
   private unowned let device: SimulatedDevice
@@ -39,7 +39,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
     self.device = device
     // Segments are short, so that every run fills and removes many.
     segmentBytes = Int.random(in: 1_000...12_000, using: &random)
-    folder = PowerlessFolder(seed: random.next())
+    folder = PowerLossDirectory(seed: random.next())
   }
 
   /// Opens the log as a starting process does.
@@ -51,7 +51,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
     return log
   }
 
-  private func willMake(_ change: PowerlessFolder.Change) throws(StoreError) {
+  private func willMake(_ change: PowerLossDirectory.Change) throws(StoreError) {
     if isOpen, format == .database { try strikeMove() }
     switch change {
     case .syncFile, .syncNames: try device.beginSync()
@@ -117,7 +117,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
 
   // MARK: - The volume as the log sees it
 
-  var logFolder: any SegmentFolder { folder }
+  var logFolder: any SegmentDirectory { folder }
 
   func note(_ value: UInt64) { self.value = value }
 
@@ -132,7 +132,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
     return SimulatedDatabase(device, database)
   }
 
-  func mark(as format: VolumeFolder.Format) throws(StoreError) {
+  func mark(as format: VolumeDirectory.Format) throws(StoreError) {
     try device.begin(true)
     self.format = format
     try syncMark()

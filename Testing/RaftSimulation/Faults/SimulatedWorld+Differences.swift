@@ -8,7 +8,7 @@ import RaftStore
 /// The files of a host's checks.
 ///
 /// It is `@unchecked Sendable` because a world runs on one thread.
-private final class SimulatedShelf: CheckShelf, @unchecked Sendable {
+private final class SimulatedCheckStorage: CheckStorage, @unchecked Sendable {
   var record: Bytes?
 
   func keep(_ record: Bytes) { self.record = record }
@@ -18,7 +18,7 @@ private final class SimulatedShelf: CheckShelf, @unchecked Sendable {
 /// The world's record of planted differences.
 struct SimulatedDifferences {
   fileprivate var random: RandomSource
-  fileprivate var shelves: [(node: NodeID, cluster: ClusterID?, shelf: SimulatedShelf)] = []
+  fileprivate var shelves: [(node: NodeID, cluster: ClusterID?, shelf: SimulatedCheckStorage)] = []
   fileprivate(set) var planted = 0
   /// The number of times that a node was outvoted.
   fileprivate(set) var outvoted = 0
@@ -29,7 +29,7 @@ struct SimulatedDifferences {
 }
 
 /// The means to make a machine differ in a way that no client notices.
-struct MachineFlaw<Machine: StateMachine> {
+struct HiddenDivergence<Machine: StateMachine> {
   /// Reads the flaw, which is 0 in a sound machine.
   let value: (Machine) -> UInt64
   let set: (inout Machine, UInt64) -> Void
@@ -41,7 +41,7 @@ extension SimulatedWorld {
     guard plan.checksStates else { return }
     let node = nodes[slot]
     let known = differences.shelves.first { $0.node == node.id && $0.cluster == node.cluster }?.shelf
-    let shelf = known ?? SimulatedShelf()
+    let shelf = known ?? SimulatedCheckStorage()
     if known == nil { differences.shelves.append((node.id, node.cluster, shelf)) }
     node.process?.driver.resumeChecks(from: shelf.record, on: shelf)
   }
@@ -75,7 +75,7 @@ extension SimulatedWorld {
   }
 
   /// Repairs a host from the member with the smallest flaw, whatever the majority holds.
-  private func repair(_ slot: Int, among awake: [Int], _ flaw: MachineFlaw<Machine>) {
+  private func repair(_ slot: Int, among awake: [Int], _ flaw: HiddenDivergence<Machine>) {
     let configuration = nodes[slot].configuration
     let members = awake.filter { configuration.member(nodes[$0].id) != nil }.compactMap { member in
       nodes[member].process.map {

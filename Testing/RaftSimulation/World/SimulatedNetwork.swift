@@ -12,8 +12,8 @@ enum SimulatedEvent {
   case mend(cut: Int)
   /// A node learns of a change to a connection.
   case link(LinkChange, of: Int, peer: NodeID, TrafficClass, life: UInt64)
-  /// A host completes an errand for its `Cluster`.
-  case errand(Errand, of: Int, life: UInt64)
+  /// A host completes a task for its `Cluster`.
+  case clusterTask(ClusterTask, of: Int, life: UInt64)
   /// A host's `Cluster` checks the clock.
   case look(Int, life: UInt64)
   /// A node dials another one.
@@ -43,9 +43,9 @@ enum LinkChange {
 }
 
 /// A slow task that a host performs for its `Cluster`.
-enum Errand {
+enum ClusterTask {
   /// Writes the member file.
-  case write(MemberNote?)
+  case write(SavedMembership?)
   /// Stores the initial state in a cluster.
   case enter(Cluster.Beginning)
 }

@@ -46,7 +46,7 @@ final class SimulatedNode<Machine: StateMachine> {
     /// Whether it keeps asking to be removed.
     var isLeaving = false
     /// The content being written to the member file.
-    var draft: MemberNote??
+    var draft: SavedMembership??
 
     init(_ cluster: Cluster, _ applier: Applier<Machine>, boot: UInt64) {
       self.cluster = cluster
@@ -147,7 +147,7 @@ final class SimulatedNode<Machine: StateMachine> {
   }
 
   /// The driver's state when the process last ran; nil if there is no process.
-  var glance: DriverGlance?
+  var glance: DriverSummary?
 
   var isRunning: Bool { shell != nil }
   var isStopped: Bool { shell == nil }

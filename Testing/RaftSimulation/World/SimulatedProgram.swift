@@ -13,7 +13,7 @@ struct SimulatedProgram<Machine: StateMachine> {
   /// The folder for the files of a machine that has its own; nil for any other.
   var folder: String?
   /// The means to plant differences; nil if there are none.
-  var flaw: MachineFlaw<Machine>?
+  var flaw: HiddenDivergence<Machine>?
   /// Returns whether the client with the given number works without a session.
   var isSessionless: (Int) -> Bool = { _ in false }
   /// Draws the next operation of the client with the given number.

@@ -60,7 +60,7 @@ extension SimulatedWorld {
   }
 
   /// Returns whether a node is a member that works at full speed and lacks at most a few entries.
-  private func keepsUp(_ slot: Int, with leader: DriverGlance) -> Bool {
+  private func keepsUp(_ slot: Int, with leader: DriverSummary) -> Bool {
     let node = nodes[slot]
     guard isCurrent(slot), node.term == leader.term, let last = node.glance?.appliedIndex else {
       return false

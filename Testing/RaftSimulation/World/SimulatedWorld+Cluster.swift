@@ -49,15 +49,15 @@ extension SimulatedWorld {
     }
   }
 
-  /// Begins an errand. It takes a few ticks, so a process can crash before, during or after it.
-  private func begin(_ errand: Errand, at slot: Int) {
+  /// Begins a task. It takes a few ticks, so a process can crash before, during or after it.
+  private func begin(_ clusterTask: ClusterTask, at slot: Int) {
     let tick = now + UInt64.random(in: 1...3, using: &clusterRandom)
-    wheel.schedule(.errand(errand, of: slot, life: nodes[slot].life), at: tick)
+    wheel.schedule(.clusterTask(clusterTask, of: slot, life: nodes[slot].life), at: tick)
   }
 
-  func end(_ errand: Errand, at slot: Int) {
+  func end(_ clusterTask: ClusterTask, at slot: Int) {
     let node = nodes[slot]
-    switch errand {
+    switch clusterTask {
     case .write(let note):
       node.file = Cluster.Record(note: note, isDamaged: false)
       node.shell?.draft = nil

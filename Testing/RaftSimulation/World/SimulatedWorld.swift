@@ -32,7 +32,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   let schedule: [ScheduledFault]
   var nextFault = 0
   /// The ambushes waiting for their event.
-  var ambushes: [Ambush] = []
+  var ambushes: [TriggeredFault] = []
   /// The number of partitions that ambushes have made. Only the last one heals by itself.
   var cuts = 0
   /// A ring buffer of recently sent messages, used if the profile includes ambushes.
@@ -213,7 +213,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     switch event {
     case .frame(_, _, let to, _, _, _), .late(_, _, let to, _): takeAwake(event, at: to)
     case .link(_, let slot, _, _, _), .disk(let slot, _), .wake(let slot, _), .look(let slot, _),
-      .errand(_, let slot, _):
+      .clusterTask(_, let slot, _):
       takeAwake(event, at: slot)
     case .dial(let from, let to): dial(from, to)
     case .flap(let from, let to, let left): flap(from, to, left: left)
@@ -256,10 +256,10 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
       nodes[slot].shell?.wakeAt = .max
       tellTime(slot)
       tell(slot)
-    case .errand(let errand, let slot, let life):
+    case .clusterTask(let clusterTask, let slot, let life):
       guard nodes[slot].life == life, nodes[slot].isRunning else { return }
       tellTime(slot)
-      end(errand, at: slot)
+      end(clusterTask, at: slot)
     case .disk(let slot, let life):
       if nodes[slot].life == life, nodes[slot].isRunning { tellTime(slot) }
     case .wake(let slot, let life):

@@ -29,7 +29,7 @@ extension EndToEnd {
           }
           #expect(Set(answers).count == 1, "\(words)")
         }
-        let folder = try TemporaryFolder()
+        let folder = try TemporaryDirectory()
         defer { folder.remove() }
         // The complete state, byte for byte, at the same log entry.
         let copies = try eventually("copies of all nodes are of the same entry") {
@@ -44,7 +44,7 @@ extension EndToEnd {
     /// A node's state: its log entry and everything except the header, which contains the time, and the
     /// checksum.
     private static func copy(
-      of node: NodeProcess, in folder: TemporaryFolder
+      of node: NodeProcess, in folder: TemporaryDirectory
     ) throws -> (lastEntry: Data, state: Data) {
       let file = "\(folder.path)/\(UUID().uuidString)"
       let save = try ChildProcess(

@@ -23,7 +23,7 @@ final class SoakCluster: Sendable {
   let store: StoreChoice
   /// The allowed sizes of the cluster.
   let sizes: ClosedRange<Int>
-  let folder: TemporaryFolder
+  let folder: TemporaryDirectory
   private let state = Mutex(State())
 
   fileprivate struct State {
@@ -39,7 +39,7 @@ final class SoakCluster: Sendable {
   init(_ store: StoreChoice, sizes: ClosedRange<Int>) throws {
     self.store = store
     self.sizes = sizes
-    folder = try TemporaryFolder()
+    folder = try TemporaryDirectory()
     try add(as: false, at: try Port(), peers: []).process.awaitLeader()
   }
 

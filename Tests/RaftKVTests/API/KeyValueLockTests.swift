@@ -5,7 +5,7 @@ import Testing
 
 @Suite("The locks and elections of a KeyValueStore")
 struct KeyValueLockTests {
-  private struct Mishap: Error {}
+  private struct OperationalFault: Error {}
 
   @Test("holders take turns, and their tokens rise", arguments: StoreFace.allCases)
   func turns(face: StoreFace) async throws {
@@ -50,8 +50,8 @@ struct KeyValueLockTests {
   func releasing(face: StoreFace) async throws {
     try await withSimulatedStore(face) { store, cluster in
       let lease = Duration.seconds(3_600)
-      await #expect(throws: Mishap.self) {
-        try await store.withLock("l", lease: lease) { _ in throw Mishap() }
+      await #expect(throws: OperationalFault.self) {
+        try await store.withLock("l", lease: lease) { _ in throw OperationalFault() }
       }
       let (began, begin) = AsyncStream.makeStream(of: Void.self)
       let holder = Task(executorPreference: cluster.executor) {

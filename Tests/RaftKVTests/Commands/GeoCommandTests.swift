@@ -67,6 +67,6 @@ struct GeoCommandTests {
     try user.apply(["~own*", "+@geo"].map { Bytes($0.utf8) })
     let words = Words(line.split(separator: " ").map { Bytes($0.utf8) })
     let info = try #require(CommandTable.command(of: words))
-    #expect(((try? Rights(user).check(words, info, in: [], &meter)) != nil) == isAllowed)
+    #expect(((try? UserPermissions(user).check(words, info, in: [], &meter)) != nil) == isAllowed)
   }
 }

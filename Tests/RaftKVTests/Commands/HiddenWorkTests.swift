@@ -116,7 +116,7 @@ struct HiddenWorkTests {
     let script = "redis.pcall('subscribe', ('a'):rep(2000))"
     _ = run("EVAL_RO", script, "0")
     let unchecked = units
-    bench.context = CommandContext(rights: Rights(user))
+    bench.context = CommandContext(rights: UserPermissions(user))
     _ = run("EVAL_RO", script, "0")
     #expect(units > unchecked + 100_000)
   }

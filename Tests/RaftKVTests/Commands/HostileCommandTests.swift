@@ -135,7 +135,7 @@ struct HostileCommandTests {
     let request = Words(split(line))
     let info = try #require(CommandTable.command(of: request))
     var meter = WorkMeter()
-    return (try? Rights(user).check(request, info, in: Bytes("default".utf8), &meter)) != nil
+    return (try? UserPermissions(user).check(request, info, in: Bytes("default".utf8), &meter)) != nil
   }
 
   @Test(
@@ -160,7 +160,7 @@ struct HostileCommandTests {
   func notices() throws {
     var user = User(name: Bytes("app".utf8))
     try user.apply(split("~a* db=shop"))
-    let rights = Rights(user)
+    let rights = UserPermissions(user)
     let events = [deletion("a", in: "shop"), deletion("b", in: "shop"), deletion("a", in: "bank")]
     let results: [Bool] = events.map { rights.maySee($0) }
     #expect(results == [true, false, false])

@@ -150,7 +150,7 @@ struct NewerCommandTests {
     var user = User(name: Bytes("app".utf8))
     try user.apply([Bytes("%W~k".utf8)])
     let bench = CommandBench()
-    bench.context = CommandContext(rights: Rights(user))
+    bench.context = CommandContext(rights: UserPermissions(user))
     check("SET k v => OK; SET k w IFEQ v => NOPERM", on: bench)
   }
 

@@ -62,7 +62,7 @@ private final class ColdDevice: CachingDevice {
 extension DeviceCache {
   /// Fetches the missing records, and all that they lead to. Returns the number of fetches.
   @discardableResult
-  fileprivate func fetchAll(_ wanted: [WantedRecord]) -> Int {
+  fileprivate func fetchAll(_ wanted: [PrefetchRequest]) -> Int {
     missing(wanted, above: nil).reduce(0) { count, record in
       let fetched = fetch(record)
       keep(fetched)
@@ -73,8 +73,8 @@ extension DeviceCache {
 
 @Suite("Fetching records ahead", .realTime)
 struct FetchingTests {
-  private func records(_ count: Int) -> [WantedRecord] {
-    (0..<count).map { WantedRecord(Bytes("\($0)".utf8)) }
+  private func records(_ count: Int) -> [PrefetchRequest] {
+    (0..<count).map { PrefetchRequest(Bytes("\($0)".utf8)) }
   }
 
   /// Returns a machine whose data is only on a device, with an empty cache.
@@ -108,7 +108,8 @@ struct FetchingTests {
   func forecast(line: String) throws {
     let device = ColdDevice()
     var (log, state) = coldMachine(on: device)
-    try #require(state.cache).fetchAll(RecordForecast(KeyValueCommand.run([MachineLog.call(line)])).records)
+    try #require(state.cache).fetchAll(
+      RecordPrefetchPlan(KeyValueCommand.run([MachineLog.call(line)])).records)
     device.misses.withLock { $0 = [] }
     log.run(line)
     let tables = device.misses.withLock { $0 }.map { StoredTable(of: Bytes($0.dropFirst())) }
@@ -118,7 +119,7 @@ struct FetchingTests {
   @Test("a read that stays in the cache is rarely rehearsed")
   func hotRehearsal() throws {
     let cache = try #require(coldMachine(on: ColdDevice()).1.cache)
-    let wanted = RecordForecast(KeyValueQuery.run([MachineLog.call("zrange z 0 0")])).records
+    let wanted = RecordPrefetchPlan(KeyValueQuery.run([MachineLog.call("zrange z 0 0")])).records
     let counts = (0..<80).map { _ in cache.fetchAll(wanted) }
     #expect(counts[0] == 2 && counts.suffix(60).reduce(0, +) == 4)
   }
@@ -137,7 +138,7 @@ struct FetchingTests {
 
   @Test("a client's reads start in order, whichever fetch ends first")
   func order() {
-    let held = HeldReads()
+    let held = DeferredReads()
     var started: [Int] = []
     let releases = (0..<3).map { number in held.add { started.append(number) } }
     releases[1]()
@@ -177,7 +178,7 @@ struct FetchingTests {
     }
     try state.flush()
     state.put([2], for: [7])
-    let wanted = [WantedRecord([3]), WantedRecord([5]), WantedRecord([7])]
+    let wanted = [PrefetchRequest([3]), PrefetchRequest([5]), PrefetchRequest([7])]
     #expect(cache.missing(wanted, above: state).map(\.key) == [[5]])
     cache.keep(cache.fetch(wanted[1]))
     #expect(cache.missing(wanted, above: state).isEmpty)

@@ -29,7 +29,7 @@ struct MachineLog {
   }
 
   @discardableResult
-  mutating func run(_ lines: [String], marks: RunMarks = []) -> [Reply] {
+  mutating func run(_ lines: [String], marks: RunFlags = []) -> [Reply] {
     if case .replies(let replies) = apply(.run(lines.map(Self.call), marks: marks)) { replies } else { [] }
   }
 

@@ -89,7 +89,7 @@ struct PagedValueTests {
     let steps = (0..<100).map { step in (0...step % 4).map { _ in Self.line(&random) } }
     let end = ["DEL f"] + start + ["BF.MADD f a b", "BF.ADD f c", "SETBIT k0 200000 1", "APPEND k0 x"]
     for lines in [start] + steps + [end] {
-      let marks: RunMarks = lines.count > 2 ? .transaction : []
+      let marks: RunFlags = lines.count > 2 ? .transaction : []
       // The comparisons aren't in the macros, which would print the values.
       let isSame = log.run(lines, marks: marks) == model.run(lines, marks: marks)
       try #require(isSame, "\(lines.map { $0.prefix(60) })")
@@ -195,9 +195,9 @@ struct PagedValueTests {
 
   @Test("are forgotten for watches beyond the limits on pages and strings", arguments: [false, true])
   func forgetting(hasManyStrings: Bool) {
-    var former = FormerPages()
+    var former = ReplacedPages()
     let paged = PagedValue(.string, expiry: nil, version: 1, id: 1, count: 1)
-    for number in 1...UInt64(hasManyStrings ? FormerPages.sourcesMax : FormerPages.countMax) + 1 {
+    for number in 1...UInt64(hasManyStrings ? ReplacedPages.sourcesMax : ReplacedPages.countMax) + 1 {
       former.add([7], ofPage: 0, of: 1, at: (number, 0))
       let other = PagedValue(.string, expiry: nil, version: 1, id: number, count: 1)
       former.noteEvent(of: hasManyStrings ? other : paged, in: [], at: (number, 1))

@@ -88,7 +88,7 @@ struct StoredSizeTests {
     var (device, log) = (MemoryDevice(), MachineLog())
     func start() {
       log.machine.keep(in: MachineState(device, generation: 1))
-      KeyValueShortcuts().resume(&log.machine, at: log.level)
+      KeyValueFastPaths().resume(&log.machine, at: log.level)
     }
     log.level = 7
     start()
@@ -100,7 +100,7 @@ struct StoredSizeTests {
       device = MemoryDevice()
       log.machine.keep(in: MachineState(device, generation: 1))
       try log.machine.restore(from: &reader)
-      KeyValueShortcuts().resume(&log.machine, at: 7)
+      KeyValueFastPaths().resume(&log.machine, at: 7)
     }
     log.level = 8
     log.run(["DEL session:1", "SET session:1 w EX 9"])

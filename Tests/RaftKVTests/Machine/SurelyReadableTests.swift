@@ -52,7 +52,7 @@ struct SurelyReadableTests {
       let command = maker.command()
       var reader = ByteReader(command.encoded())
       let isReadable = (try? KeyValueCommand(from: &reader)) == command && reader.remaining == 0
-      #expect(KeyValueShortcuts().isSurelyReadable(command) == isReadable, "\(command)")
+      #expect(KeyValueFastPaths().isSurelyReadable(command) == isReadable, "\(command)")
       if !isReadable { refused += 1 }
     }
     #expect(refused > 0)

@@ -110,7 +110,7 @@ struct TransactionTests {
     log.run("SET a 1")
     var loaded = KeyValueMachine()
     try loaded.restore(from: log.snapshot)
-    KeyValueShortcuts().resume(&loaded, at: 5)
+    KeyValueFastPaths().resume(&loaded, at: 5)
     let dump = KeyValueQuery.run([MachineLog.call("DUMP a")])
     #expect(loaded.read(dump) == log.machine.read(dump))
   }
@@ -227,8 +227,8 @@ struct TransactionTests {
     var plain = NodeBackend()
     for _ in 0..<16 { plain.put([0], for: key()) }
     var undoable = plain
-    undoable.undoLog.open(in: UndoLog.Surroundings())
-    var marks = [(undoable.undoLog.mark(in: UndoLog.Surroundings()), pairs(plain))]
+    undoable.undoLog.open(in: UndoLog.VoterLatencies())
+    var marks = [(undoable.undoLog.mark(in: UndoLog.VoterLatencies()), pairs(plain))]
     for step in 1...30 as ClosedRange<UInt8> {
       let (one, other) = (key(), key())
       let (lower, upper) = ([min(one[0], other[0])], [max(one[0], other[0]) + 1])
@@ -244,7 +244,7 @@ struct TransactionTests {
       change(&undoable)
       #expect(pairs(undoable, from: lower, to: upper) == pairs(plain, from: lower, to: upper))
       #expect(undoable.get(other) == plain.get(other))
-      marks.append((undoable.undoLog.mark(in: UndoLog.Surroundings()), pairs(plain)))
+      marks.append((undoable.undoLog.mark(in: UndoLog.VoterLatencies()), pairs(plain)))
     }
     var kept = undoable
     kept.keepChanges()

@@ -95,7 +95,7 @@ struct TopologyTests {
 
   @Test("a lost leader is named only for a while, and each new one is announced once")
   func memory() {
-    var memory = LeaderMemory()
+    var memory = LastKnownLeader()
     let messages = ["a:1", "a:1", nil, "a:1", nil, "b:2", nil].map {
       memory.note($0, at: 10, masterName: "m")
     }
@@ -121,7 +121,9 @@ struct TopologyTests {
       ("~* &c +monitor", "MONITOR", false), ("~* &* db=1 +monitor", "MONITOR", false),
     ])
   func rights(rules: String, line: String, isAllowed: Bool) throws {
-    let (rights, info) = (Rights(try user(rules)), try #require(CommandTable.command(of: words(line))))
+    let (rights, info) = (
+      UserPermissions(try user(rules)), try #require(CommandTable.command(of: words(line)))
+    )
     var meter = WorkMeter()
     #expect(((try? rights.check(words(line), info, in: [0x31], &meter)) != nil) == isAllowed)
   }

@@ -4,7 +4,7 @@ import Foundation
 final class ClusterOfProcesses: Sendable {
   let nodes: [NodeProcess]
   /// The folder with the nodes' volumes.
-  private let folder: TemporaryFolder
+  private let folder: TemporaryDirectory
 
   /// The nodes' power supplies, if the test may cut them off.
   let supplies: [PowerSupply]
@@ -14,7 +14,7 @@ final class ClusterOfProcesses: Sendable {
     environment: [String: String] = [:]
   ) throws {
     let ports = try (0..<count).map { _ in try Port() }
-    let folder = try TemporaryFolder()
+    let folder = try TemporaryDirectory()
     self.folder = folder
     let supplies = try (0..<(isPowerless ? count : 0)).map { number in
       try PowerSupply(of: "\(folder.path)/node-\(number)", shadow: "\(folder.path)/shadow-\(number)")

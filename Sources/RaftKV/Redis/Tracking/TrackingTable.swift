@@ -16,7 +16,7 @@ struct TrackingTable {
   private struct Cache {
     var options = TrackingOptions()
     /// The rights under which it was filled; nil for all.
-    var rights: Rights?
+    var rights: UserPermissions?
     var keys: Set<Bytes> = []
     /// The changes that the client wasn't told yet. The revision is 0 if no client has made the change.
     var changes: [(key: Bytes, revision: UInt64)] = []
@@ -53,7 +53,7 @@ struct TrackingTable {
   // MARK: - Clients
 
   /// Starts, changes or ends the tracking for a client.
-  mutating func set(_ options: TrackingOptions, of client: UInt64, rights: Rights?) {
+  mutating func set(_ options: TrackingOptions, of client: UInt64, rights: UserPermissions?) {
     let former = caches[client]?.options.prefixes ?? []
     if former != options.prefixes {
       for prefix in former {
@@ -121,7 +121,7 @@ struct TrackingTable {
   }
 
   /// Voids a cache if its rights have changed. Otherwise, it would keep the keys whose changes are now hidden from it.
-  private mutating func renew(_ rights: Rights?, of client: UInt64) {
+  private mutating func renew(_ rights: UserPermissions?, of client: UInt64) {
     guard caches[client]?.rights !== rights else { return }
     caches[client]?.rights = rights
     void(client)
@@ -146,7 +146,7 @@ struct TrackingTable {
   /// Notes the changes that the node has applied; nil if some are unknown.
   ///
   /// - Parameter rights: Returns the current rights of a client, or nil for all.
-  mutating func note(_ events: [KeyEvent]?, rights: (UInt64) -> Rights?) {
+  mutating func note(_ events: [KeyEvent]?, rights: (UInt64) -> UserPermissions?) {
     guard let events else {
       for client in Array(caches.keys) { void(client) }
       return

@@ -172,7 +172,7 @@ enum SetCommands {
     guard !isEmpty, let smallest = sets.min(by: { ($0.count, $0.record.id) < ($1.count, $1.record.id) })
     else { return [] }
     if call.rules.storesTrees, !sets.contains(where: \.record.isPacked) {
-      return try MemberSieve(common: sets, smallest: smallest, &store).members
+      return try SetIntersectionCandidates(common: sets, smallest: smallest, &store).members
     }
     var found = try smallest.members(&store)
     for set in sets where set.record.key != smallest.record.key {
@@ -184,10 +184,10 @@ enum SetCommands {
   private static func difference(
     _ call: CommandCall, from first: Int, _ store: inout Keyspace
   ) throws(CommandError) -> [Bytes] {
-    var (found, sieve) = ([Bytes](), MemberSieve?.none)
+    var (found, sieve) = ([Bytes](), SetIntersectionCandidates?.none)
     if let set = try set(call[first], call, &store) {
       if call.rules.storesTrees, !set.record.isPacked {
-        sieve = try MemberSieve(set, &store)
+        sieve = try SetIntersectionCandidates(set, &store)
       } else {
         found = try set.members(&store)
       }

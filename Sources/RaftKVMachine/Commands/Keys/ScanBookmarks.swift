@@ -13,13 +13,13 @@ import Synchronization
 /// Long reads use them from other threads.
 final class ScanBookmarks: Sendable {
   private static let countMax = 256
-  private let bookmarks = Mutex<Deque<(cursor: ScanCursor, landmarks: Landmarks, key: Bytes)>>([])
+  private let bookmarks = Mutex<Deque<(cursor: ScanCursor, landmarks: ScanKeyRange, key: Bytes)>>([])
 
   /// The cost of finding a key, in units of work.
   var searchUnits: Int { bookmarks.withLock { $0.count } * WorkMeter.lookupUnits }
 
   /// Remembers a key, and returns its cursor.
-  func cursor(to key: Bytes, among landmarks: Landmarks) -> ScanCursor {
+  func cursor(to key: Bytes, among landmarks: ScanKeyRange) -> ScanCursor {
     // With a counter, another node would know the same cursor for another key.
     let cursor = ScanCursor(bookmarking: key)
     bookmarks.withLock { bookmarks in
@@ -30,7 +30,7 @@ final class ScanBookmarks: Sendable {
   }
 
   /// Returns the key of a cursor, or nil if it's unknown.
-  func key(of cursor: ScanCursor, among landmarks: Landmarks) -> Bytes? {
+  func key(of cursor: ScanCursor, among landmarks: ScanKeyRange) -> Bytes? {
     // If two keys have the same hash, starting at the first one misses nothing.
     bookmarks.withLock { $0 }.filter { $0.cursor == cursor && $0.landmarks == landmarks }.map(\.key).min(
       by: MemberOrder.precedes)

@@ -43,7 +43,7 @@ enum ScanCommand {
       let page = try PrefixCursor(number: number).page(options, in: call.namespace, &store)
       return reply(page.next?.number ?? 0, page.keys[...])
     }
-    let landmarks = Landmarks(namespace: call.namespace, prefix: options.pattern?.prefix ?? [])
+    let landmarks = ScanKeyRange(namespace: call.namespace, prefix: options.pattern?.prefix ?? [])
     let lower = try ScanCursor(number: number).place(among: landmarks, call.context.bookmarks, &store)
     // A page must end at a key that a cursor can describe. If there is none nearby, the page is longer.
     var visitedMax = 2 * options.count
@@ -89,7 +89,7 @@ enum ScanCommand {
   /// the requested number, that is the one with the shortest common prefix with its predecessor. The start is
   /// nil if no keys are left.
   private static func page(
-    from lower: Bytes, _ options: ScanOptions, visiting visitedMax: Int, _ landmarks: Landmarks,
+    from lower: Bytes, _ options: ScanOptions, visiting visitedMax: Int, _ landmarks: ScanKeyRange,
     _ store: inout Keyspace
   ) throws(CommandError) -> (keys: [Bytes], next: (key: Bytes, position: Int)?) {
     var keys: [Bytes] = []

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The range of keys for a scan, which gives its cursors their meaning.
-struct Landmarks: Equatable {
+struct ScanKeyRange: Equatable {
   let namespace: Bytes
   /// The prefix of all keys in the scan.
   let prefix: Bytes
@@ -54,7 +54,7 @@ struct ScanCursor: Hashable {
 
   /// Creates the path to `key`, which must not be the first one. Returns nil if it has too many turns.
   init?(
-    to key: Bytes, among landmarks: Landmarks, _ store: inout Keyspace
+    to key: Bytes, among landmarks: ScanKeyRange, _ store: inout Keyspace
   ) throws(CommandError) {
     var turns: UInt64 = 1
     var known = landmarks.prefix.count
@@ -70,7 +70,7 @@ struct ScanCursor: Hashable {
 
   /// Returns the first key that may come next, or a position before it.
   func place(
-    among landmarks: Landmarks, _ bookmarks: ScanBookmarks?, _ store: inout Keyspace
+    among landmarks: ScanKeyRange, _ bookmarks: ScanBookmarks?, _ store: inout Keyspace
   ) throws(CommandError) -> Bytes {
     if isBookmark {
       // Commands in the log have no bookmarks. Starting over would never end, so they are rejected.

@@ -21,7 +21,7 @@ final class CompiledScripts: Sendable {
   static let textBytesMax = bytesMax / 8
   private let known = Mutex(Known())
   /// The memory in which the scripts run.
-  let spareRun = SpareRun()
+  let spareRun = ReusableScriptRun()
 
   func script(for text: Bytes, by rules: Rules) throws(LuaSyntaxError) -> CompiledScript {
     let edition = ScriptLibrary.shared(by: rules).edition

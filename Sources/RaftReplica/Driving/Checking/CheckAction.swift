@@ -13,7 +13,7 @@ enum CheckAction {
 }
 
 /// The facts about a node on which those decisions depend.
-struct CheckSituation {
+struct CheckInputs {
   let now: Ticks
   let tickMilliseconds: Int
   /// The time in the log.

@@ -19,7 +19,7 @@ struct CheckPlan: Sendable {
   ///
   /// Only a check counts that this leader began since then. Counter-example to any passed check: it ran before
   /// the last member was upgraded, and that member reads its old log differently now.
-  mutating func permitsRaise(by ledger: CheckLedger, last: EntryID, in node: CheckSituation) -> Bool {
+  mutating func permitsRaise(by ledger: CheckLedger, last: EntryID, in node: CheckInputs) -> Bool {
     guard let start = startOfRaise(in: node) else {
       raise = (last, node.configuration)
       return false
@@ -28,7 +28,7 @@ struct CheckPlan: Sendable {
   }
 
   /// Returns the entry after which a check must pass for the level to rise; nil unless the level is waiting for one.
-  private func startOfRaise(in node: CheckSituation) -> EntryID? {
+  private func startOfRaise(in node: CheckInputs) -> EntryID? {
     guard let raise, raise.after.term == node.term, raise.configuration == node.configuration else {
       return nil
     }
@@ -36,7 +36,7 @@ struct CheckPlan: Sendable {
   }
 
   /// Returns whether this leader should request a check now.
-  mutating func isDue(after checks: StateChecks, in node: CheckSituation) -> Bool {
+  mutating func isDue(after checks: StateChecks, in node: CheckInputs) -> Bool {
     guard node.applied.term == node.term, node.applied >= requested, !checks.isRunning(in: node) else {
       return false
     }
@@ -51,7 +51,7 @@ struct CheckPlan: Sendable {
   }
 
   /// Returns whether the interval has passed, or the level or a member is waiting for a check.
-  private func isUrgent(after checks: StateChecks, raiseAfter: EntryID?, in node: CheckSituation) -> Bool {
+  private func isUrgent(after checks: StateChecks, raiseAfter: EntryID?, in node: CheckInputs) -> Bool {
     let latest = checks.record.ledger.latest
     let entry = latest?.entry ?? .zero
     if let latest, node.age(of: latest) >= checks.intervalMilliseconds ?? .max { return true }

@@ -18,7 +18,7 @@ struct StateChecks: Sendable {
   let isEnforced: Bool
   private(set) var record = CheckRecord()
   /// The place for the record and for replaced states; nil if there is none.
-  private(set) var shelf: (any CheckShelf)?
+  private(set) var shelf: (any CheckStorage)?
   /// The check whose digest this node is computing.
   private var hashing: EntryID?
   /// The entry after which this node asks for a check.
@@ -26,7 +26,7 @@ struct StateChecks: Sendable {
   /// The state of the latest check, while operators may compare it, and the time at which it is released.
   private(set) var kept: (state: FrozenState, until: Ticks)?
   /// The last note from each connected member.
-  private var heard: [(node: NodeID, note: CheckNote, at: Ticks)] = []
+  private var heard: [(node: NodeID, note: CheckStatusMessage, at: Ticks)] = []
   private(set) var nextNote = Ticks.zero
 
   init(id: NodeID, options: ReplicaOptions) {
@@ -40,7 +40,7 @@ struct StateChecks: Sendable {
   /// Returns whether checks that only report should wait, because the members run different versions of the machine.
   ///
   /// Counter-example to checking then: the new version writes another format, and each upgrade reports different data.
-  func awaitsUpgrade(in node: CheckSituation) -> Bool {
+  func awaitsUpgrade(in node: CheckInputs) -> Bool {
     func machine(in version: String) -> Substring? {
       version.split(separator: Self.machineMark).dropFirst().last
     }
@@ -59,7 +59,7 @@ struct StateChecks: Sendable {
   var settleMilliseconds: UInt64 { min(30_000, intervalMilliseconds ?? 0) }
 
   /// Continues from the record of an earlier process.
-  mutating func resume(from stored: CheckRecord?, on shelf: any CheckShelf) -> [CheckAction] {
+  mutating func resume(from stored: CheckRecord?, on shelf: any CheckStorage) -> [CheckAction] {
     self.shelf = shelf
     guard let stored else { return [] }
     let before = exchange(&record, with: stored)
@@ -71,7 +71,7 @@ struct StateChecks: Sendable {
   // MARK: - Hashing
 
   /// Starts the check that an entry asks for. Call this as soon as the entry has been applied.
-  mutating func begin(_ round: CheckRound, of state: FrozenState, isKept: Bool, in node: CheckSituation)
+  mutating func begin(_ round: CheckRound, of state: FrozenState, isKept: Bool, in node: CheckInputs)
     -> [CheckAction]
   {
     let actions = merge([round])
@@ -84,7 +84,7 @@ struct StateChecks: Sendable {
     return actions + [.store(.check(.digest(state)))]
   }
 
-  mutating func didHash(_ entry: EntryID, _ digest: Bytes, in node: CheckSituation) -> [CheckAction] {
+  mutating func didHash(_ entry: EntryID, _ digest: Bytes, in node: CheckInputs) -> [CheckAction] {
     if hashing == entry { hashing = nil }
     let warning = "the state of this node cannot be encoded, or memory ran short, so it was not verified"
     let actions: [CheckAction] = digest.isEmpty ? [.notify(.warning, warning)] : []
@@ -95,14 +95,14 @@ struct StateChecks: Sendable {
   }
 
   /// Returns the state of the check at `index` if this node still has it, and keeps it for longer.
-  mutating func useKeptState(at index: LogIndex, in node: CheckSituation) -> FrozenState? {
+  mutating func useKeptState(at index: LogIndex, in node: CheckInputs) -> FrozenState? {
     guard let state = kept?.state, state.last.index == index else { return nil }
     kept = (state, node.deadline(in: Self.keptMilliseconds))
     return state
   }
 
   /// Releases the kept state, unless its check still runs. An operator waits for the slowest member before comparing.
-  mutating func expireKeptState(in node: CheckSituation) {
+  mutating func expireKeptState(in node: CheckInputs) {
     if isRunning(in: node) { kept?.until = node.deadline(in: Self.keptMilliseconds) } else { kept = nil }
   }
 
@@ -114,7 +114,7 @@ struct StateChecks: Sendable {
   var appliedElsewhere: LogIndex { heard.reduce(.zero) { max($0, $1.note.applied) } }
 
   /// Returns the other voter that has applied the most, among those that serve clients and have applied `index`.
-  func fastestVoter(past index: LogIndex, in node: CheckSituation) -> NodeID? {
+  func fastestVoter(past index: LogIndex, in node: CheckInputs) -> NodeID? {
     let candidates = heard.filter { member in
       member.note.applied >= index && node.configuration.voters.contains(member.node)
         && note(of: member.node, in: node)?.isWithdrawn == false
@@ -122,28 +122,29 @@ struct StateChecks: Sendable {
     return candidates.max { $0.note.applied < $1.note.applied }?.node
   }
 
-  func ownNote(in node: CheckSituation) -> CheckNote {
-    CheckNote(
+  func ownNote(in node: CheckInputs) -> CheckStatusMessage {
+    CheckStatusMessage(
       version: version, applied: node.applied.index, hashing: hashing, wantsAfter: wantsAfter,
       isWithdrawn: node.isWithdrawn, ledger: record.ledger)
   }
 
   /// Returns the current note of a member, which may be this node. Returns nil if the member is silent, or
   /// takes no part in checks.
-  func note(of member: NodeID, in node: CheckSituation) -> CheckNote? {
+  func note(of member: NodeID, in node: CheckInputs) -> CheckStatusMessage? {
     guard member != id else { return ownNote(in: node) }
     guard node.links.isReachable(member, now: node.now) else { return nil }
     return heard.first { $0.node == member && node.now < $0.at + 10_000 / node.tickMilliseconds }?.note
   }
 
   /// Returns the note to send to all other members now, and plans the next one.
-  mutating func takeNote(in node: CheckSituation) -> CheckNote {
+  mutating func takeNote(in node: CheckInputs) -> CheckStatusMessage {
     nextNote = node.deadline(in: 1_000)
     heard.removeAll { node.configuration.member($0.node) == nil }
     return ownNote(in: node)
   }
 
-  mutating func receive(_ note: CheckNote, from peer: NodeID, in node: CheckSituation) -> [CheckAction] {
+  mutating func receive(_ note: CheckStatusMessage, from peer: NodeID, in node: CheckInputs) -> [CheckAction]
+  {
     guard isOn, node.configuration.member(peer) != nil else { return [] }
     forget(peer)
     heard.append((peer, note, node.now))
@@ -187,7 +188,7 @@ struct StateChecks: Sendable {
   }
 
   /// Returns whether a digest of the latest check is still to be expected.
-  func isRunning(in node: CheckSituation) -> Bool {
+  func isRunning(in node: CheckInputs) -> Bool {
     guard let round = record.ledger.latest else { return false }
     return round.answers.contains { answer in
       guard answer.digest.isEmpty, let note = note(of: answer.node, in: node) else { return false }
@@ -198,7 +199,7 @@ struct StateChecks: Sendable {
 
   /// Returns whether the latest check says too little: the members have changed since, or one of them has missed it or
   /// runs another version now. A member that is down, or takes no part, would miss the next one too.
-  func isOutdated(in node: CheckSituation) -> Bool {
+  func isOutdated(in node: CheckInputs) -> Bool {
     guard let round = record.ledger.latest,
       round.answers.map(\.node) == node.configuration.members.map(\.id)
     else { return true }
@@ -209,7 +210,7 @@ struct StateChecks: Sendable {
   }
 
   /// Returns the state of the checks; nil if they are off.
-  func status(with repair: StateCheckStatus.Repair?, in node: CheckSituation) -> StateCheckStatus? {
+  func status(with repair: StateCheckStatus.Repair?, in node: CheckInputs) -> StateCheckStatus? {
     guard let intervalMilliseconds else { return nil }
     var status = StateCheckStatus()
     status.latest = record.ledger.latest.map { check(of: $0, in: node) }
@@ -220,7 +221,7 @@ struct StateChecks: Sendable {
     return status
   }
 
-  private func check(of round: CheckRound, in node: CheckSituation) -> StateCheckStatus.Check {
+  private func check(of round: CheckRound, in node: CheckInputs) -> StateCheckStatus.Check {
     var check = StateCheckStatus.Check()
     (check.index, check.time, check.ageMilliseconds) = (
       round.entry.index, node.timeOffset.date(of: round.time), node.age(of: round)

@@ -51,7 +51,7 @@ struct StateRepair: Sendable {
   /// The copy, while it is complete and waits to be installed.
   var completeCopy: Snapshot? { attempt?.stage == .copied ? attempt?.snapshot : nil }
 
-  mutating func begin(_ id: UInt64, from source: NodeID, lowest: LogIndex, in node: CheckSituation)
+  mutating func begin(_ id: UInt64, from source: NodeID, lowest: LogIndex, in node: CheckInputs)
     -> [CheckAction]
   {
     let (name, deadline) = (node.configuration.name(of: source), node.deadline(in: Self.patienceMilliseconds))
@@ -62,7 +62,7 @@ struct StateRepair: Sendable {
   }
 
   /// Repeats a lost request, or gives up.
-  mutating func advance(in node: CheckSituation) -> [CheckAction] {
+  mutating func advance(in node: CheckInputs) -> [CheckAction] {
     guard let attempt, attempt.stage == .asking || attempt.stage == .copied else { return [] }
     let actions = attempt.stage == .asking && node.now >= attempt.askAgainAt ? ask(in: node) : []
     guard node.now >= attempt.deadline else { return actions }
@@ -73,7 +73,7 @@ struct StateRepair: Sendable {
     return actions + fail(reason)
   }
 
-  private mutating func ask(in node: CheckSituation) -> [CheckAction] {
+  private mutating func ask(in node: CheckInputs) -> [CheckAction] {
     guard let attempt else { return [] }
     self.attempt?.askAgainAt = node.deadline(in: 1_000)
     let body = RepairMessage.Body.ask(lowest: attempt.lowest, offset: attempt.storedBytes)
@@ -81,8 +81,7 @@ struct StateRepair: Sendable {
   }
 
   /// Handles an answer of the source.
-  mutating func receive(_ message: RepairMessage, from peer: NodeID, in node: CheckSituation) -> [CheckAction]
-  {
+  mutating func receive(_ message: RepairMessage, from peer: NodeID, in node: CheckInputs) -> [CheckAction] {
     guard attempt?.id == message.id, attempt?.source == peer, attempt?.stage == .asking else { return [] }
     switch message.body {
     case .ask, .end: break
@@ -101,7 +100,7 @@ struct StateRepair: Sendable {
   }
 
   /// Handles a stored chunk. Returns nil if it doesn't belong to a repair.
-  mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: CheckSituation) -> [CheckAction]? {
+  mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: CheckInputs) -> [CheckAction]? {
     guard attempt?.stage == .storing, attempt?.snapshot?.fingerprint == piece.fingerprint else { return nil }
     guard isSound else { return fail("the snapshot arrived damaged") }
     attempt?.deadline = node.deadline(in: Self.patienceMilliseconds)

@@ -6,7 +6,7 @@ import RaftTransport
 final class HTTPConnection {
   /// The timeouts in seconds. `connecting` applies to the attempt to connect, and `silence` to a server that
   /// sends or accepts nothing.
-  struct Patience {
+  struct WaitTimeouts {
     var connecting = 10
     var silence = 60
   }
@@ -23,7 +23,7 @@ final class HTTPConnection {
   /// - Throws: ``BackupError`` if the server cannot be reached or cannot prove its identity.
   init(
     to endpoint: HTTPEndpoint, through proxy: HTTPProxy? = nil, trusting authorities: String?,
-    _ patience: Patience = Patience()
+    _ patience: WaitTimeouts = WaitTimeouts()
   ) throws(BackupError) {
     self.endpoint = endpoint
     forwarder = endpoint.isEncrypted ? nil : proxy
@@ -142,7 +142,7 @@ final class HTTPConnection {
   }
 
   private static func explain(
-    _ failure: BlockingStream.Failure, at endpoint: HTTPEndpoint, _ patience: Patience = Patience()
+    _ failure: BlockingStream.Failure, at endpoint: HTTPEndpoint, _ patience: WaitTimeouts = WaitTimeouts()
   ) -> BackupError {
     if case .notSecure(let session) = failure, let host = session.host, let reason = session.distrust {
       return BackupError(

@@ -4,7 +4,7 @@ import RaftText
 /// would pass for the end of the log.
 struct LogEnd: CustomStringConvertible {
   /// The single object that version 0.5 overwrites with the name of each new piece.
-  static let oldName = "end" + LogPiece.suffix
+  static let oldName = "end" + ArchiveSegment.suffix
 
   let folder: String
   let last: UInt64
@@ -27,7 +27,7 @@ struct LogListing {
   /// The backups, oldest first.
   private(set) var backups: [BackupName] = []
   /// The pieces, in the order of their last entries.
-  private(set) var pieces: [LogPiece] = []
+  private(set) var pieces: [ArchiveSegment] = []
   private(set) var ends: [LogEnd] = []
   private(set) var hasOldEnd = false
 
@@ -50,7 +50,7 @@ struct LogListing {
     let folder = folder
     backups = names.filter { $0.hasPrefix(folder) }.compactMap { BackupName($0) }.sorted(
       by: BackupName.isOlder)
-    pieces = pieces.filter { $0.first < index } + names.compactMap { LogPiece($0, in: folder) }
+    pieces = pieces.filter { $0.first < index } + names.compactMap { ArchiveSegment($0, in: folder) }
     pieces.sort { ($0.last, $0.first) < ($1.last, $1.first) }
     ends = ends.filter { $0.last < index } + names.compactMap { LogEnd($0, in: folder) }
     hasOldEnd = names.contains(folder + LogEnd.oldName)

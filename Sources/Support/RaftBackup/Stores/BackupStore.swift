@@ -86,7 +86,7 @@ extension BackupAddress {
   package func open(_ settings: StorageSettings = .ofProcess) throws(BackupError) -> any BackupStore {
     switch self {
     case .bucket(let bucket, let prefix): try BucketStore(bucket, prefix: prefix, settings)
-    case .folder(let path): FolderStore(path)
+    case .folder(let path): DirectoryBackupStore(path)
     }
   }
 }

@@ -15,7 +15,7 @@ final class BucketStore: BackupStore {
     _ = try client.send(.init("PUT", prefix + name), content)
   }
 
-  func begin(_ name: String) throws(BackupError) -> any ObjectDraft { PartedObject(prefix + name, client) }
+  func begin(_ name: String) throws(BackupError) -> any ObjectDraft { MultipartUpload(prefix + name, client) }
 
   func length(of name: String) throws(BackupError) -> UInt64? {
     do throws(BackupError) {
@@ -85,7 +85,7 @@ final class BucketStore: BackupStore {
 }
 
 /// A multipart upload.
-final class PartedObject: ObjectDraft {
+final class MultipartUpload: ObjectDraft {
   private let key: String
   private let client: BucketClient
   private var upload: String?

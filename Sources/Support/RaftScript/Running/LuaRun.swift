@@ -27,7 +27,7 @@ enum Work {
   static let failure = 32 << 10
   /// Computing a function of ``RoundedMath``.
   static let rounded = 6_144
-  /// Continuing on a ``FurtherStack``.
+  /// Continuing on a ``OverflowStack``.
   static let stack = 1 << 20
   /// The memory that setting a value in a table counts for, in bytes.
   static let pairBytes = 64
@@ -298,7 +298,7 @@ package final class LuaRun {
     levelsOfStack += Self.levelsOfFurtherStack
     defer { levelsOfStack -= Self.levelsOfFurtherStack }
     var outcome = Swift.Result<Result, LuaError>.failure(.exhausted)
-    FurtherStack.run {
+    OverflowStack.run {
       do throws(LuaError) { outcome = .success(try nested(count, body)) } catch { outcome = .failure(error) }
     }
     return try outcome.get()

@@ -18,8 +18,8 @@ struct BackupImport: ParsableArguments {
   var undo: ClosedRange<UInt64>?
   @Flag(help: "With --undo: exit with status 1 if a key is left alone, or only partly undone.") var strict =
     false
-  @OptionGroup var authors: AuthorChoice
-  @OptionGroup var keys: KeyChoice
+  @OptionGroup var authors: AuthorFilter
+  @OptionGroup var keys: KeyFilterOptions
   @Flag(help: "Only say how many keys of a snapshot or backup would change, and show some.") var dryRun =
     false
   @OptionGroup var confirmation: Confirmation
@@ -72,7 +72,7 @@ struct BackupImport: ParsableArguments {
     if let undo {
       let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
       let intent =
-        "This undoes \(Prose.count(plan.count, "change")), the first of \(Self.age(plan.time, by: clock))."
+        "This undoes \(TextFormatting.count(plan.count, "change")), the first of \(Self.age(plan.time, by: clock))."
       return try write(into: target, clock, json: node.json, intent) {
         try plan.visitKeys($0.add, settle: $0.settleAll)
       }
@@ -86,13 +86,15 @@ struct BackupImport: ParsableArguments {
         "This returns \(keys.isGiven ? "the chosen" : "ALL") keys to \(Self.age(past.time, by: clock)). Later writes to them are lost; "
         + "--undo would revert only an accident."
       try write(into: target, clock, json: node.json, intent) { restorer in
-        try machine.visitKeys(in: keys.only, matching: keys.pattern) { try restorer.add(WantedKey($0)) }
+        try machine.visitKeys(in: keys.only, matching: keys.pattern) {
+          try restorer.add(ImportedKeyState($0))
+        }
       }
     }
   }
 
   private static func age(_ time: UInt64, by clock: ClockSkew) -> String {
-    "\(CalendarTime.text(milliseconds: time)), \(Prose.ago(max(clock.now, time) - time))"
+    "\(CalendarTime.text(milliseconds: time)), \(TextFormatting.ago(max(clock.now, time) - time))"
   }
 
   /// Writes the keys, after a dry run for the question if one is needed, and prints the result.
@@ -118,7 +120,7 @@ struct BackupImport: ParsableArguments {
     if tally.conflictCount > 0, !dryRun {
       fflush(nil)
       StandardError.write(
-        "raftnode: warning: the undo is incomplete for \(Prose.count(tally.conflictCount, "key"))")
+        "raftnode: warning: the undo is incomplete for \(TextFormatting.count(tally.conflictCount, "key"))")
     }
     guard tally.failed == 0, !strict || tally.conflictCount == 0 else {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)

@@ -10,7 +10,7 @@ import RaftText
 final class KeyRestorer {
   /// A key on its way. After an interruption, those that aren't settled are compared again.
   private final class Item {
-    let key: WantedKey
+    let key: ImportedKeyState
     var action = RestoreTally.Action.replace
     /// Whether a write was sent whose outcome is unknown.
     var isSent = false
@@ -18,7 +18,7 @@ final class KeyRestorer {
     /// Whether the value must be built with many commands.
     var needsDraft: Bool
 
-    init(_ key: WantedKey) {
+    init(_ key: ImportedKeyState) {
       self.key = key
       needsDraft = key.value.map { $0.isDivisible && $0.dump.count > KeyRestorer.bytesMax } ?? false
     }
@@ -41,7 +41,7 @@ final class KeyRestorer {
     target.announce = { [line] in line.warn("connecting again, because \($0)") }
   }
 
-  func add(_ key: WantedKey) throws {
+  func add(_ key: ImportedKeyState) throws {
     // Counter-example to comparing it first: the accident increments a counter, and a client decrements it.
     guard !key.isUncertain else { return tally.count(key, as: .leftAlone) }
     var key = key
@@ -57,7 +57,7 @@ final class KeyRestorer {
   }
 
   /// Writes the keys that were added. Returns those that an undo hasn't given their former values.
-  func settleAll() throws -> [WantedKey.ID] {
+  func settleAll() throws -> [ImportedKeyState.ID] {
     try send()
     return tally.unrestored
   }

@@ -17,7 +17,8 @@ struct RestoreTally {
   }
 
   private typealias Listed = (
-    namespace: Bytes, key: Bytes, change: OtherChange?, origin: WantedKey.ID?, dependency: WantedKey.ID?
+    namespace: Bytes, key: Bytes, change: OtherChange?, origin: ImportedKeyState.ID?,
+    dependency: ImportedKeyState.ID?
   )
 
   let isDryRun: Bool
@@ -31,7 +32,7 @@ struct RestoreTally {
   /// The keys that went back only to another client's change.
   private var partly: [Listed] = []
   /// The keys that an undo hasn't given their former values.
-  private(set) var unrestored: [WantedKey.ID] = []
+  private(set) var unrestored: [ImportedKeyState.ID] = []
 
   init(isDryRun: Bool, isUndo: Bool) { (self.isDryRun, self.isUndo) = (isDryRun, isUndo) }
 
@@ -40,12 +41,12 @@ struct RestoreTally {
 
   subscript(action: Action) -> Int { actions[action] ?? 0 }
 
-  mutating func note(_ action: Action, _ key: WantedKey) {
+  mutating func note(_ action: Action, _ key: ImportedKeyState) {
     actions[action, default: 0] += 1
     if self[action] <= 5 { examples.append((action, key.namespace, key.name)) }
   }
 
-  mutating func count(_ key: WantedKey, as outcome: Outcome) {
+  mutating func count(_ key: ImportedKeyState, as outcome: Outcome) {
     switch outcome {
     case .changed(let action):
       changed += 1
@@ -66,8 +67,8 @@ struct RestoreTally {
   /// The numbers for the question before the import.
   var forecast: String {
     let counts = [Action.replace, .create, .remove].filter { self[$0] > 0 }
-      .map { "\($0.rawValue)s \(Prose.count(self[$0], "key"))" }
-    return Prose.list(
+      .map { "\($0.rawValue)s \(TextFormatting.count(self[$0], "key"))" }
+    return TextFormatting.list(
       counts + (leftAlone.isEmpty ? [] : ["leaves \(leftAlone.count) alone"]))
   }
 
@@ -133,7 +134,7 @@ struct RestoreTally {
       ? " (\(changed - self[.remove]) brought back, \(self[.remove]) removed); left alone: \(leftAlone.count)"
       : ""
     lines.append(
-      "\(verb): \(Prose.count(changed, "key"))\(details); already equal: \(unchanged); "
+      "\(verb): \(TextFormatting.count(changed, "key"))\(details); already equal: \(unchanged); "
         + "expired since then: \(self[.expired]); not imported: \(failed)")
     return lines.joined(separator: "\n")
   }

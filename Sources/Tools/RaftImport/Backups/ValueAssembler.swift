@@ -21,7 +21,7 @@ final class ValueAssembler {
     // Neither two imports nor two attempts may fill the same draft.
     let name = key.name + Bytes(":raftnode-import-\(UInt64.random(in: 0 ... .max))".utf8)
     (draft, queued, queuedWords) = (name, [], 0)
-    return try Leftovers.postponing {
+    return try TemporaryFileCleanup.postponing {
       let result = Result {
         try fill(name, with: key)
         return try body(name)
@@ -53,7 +53,7 @@ final class ValueAssembler {
   }
 
   private func queue(_ command: [Bytes]) throws {
-    guard !Leftovers.isInterrupted else { throw Refusal(reason: "the import was interrupted") }
+    guard !TemporaryFileCleanup.isInterrupted else { throw Refusal(reason: "the import was interrupted") }
     queued.append(command)
     queuedWords += command.count
     if queuedWords >= 2_000 { try sendQueued() }

@@ -11,7 +11,7 @@ final class KeySweep {
     var cursor = CursorPage.start
   }
 
-  private let sides: BothSides
+  private let sides: SourceAndTargetReader
   private var scans: [Scan] = []
   /// The keys of the shards that refuse SCAN.
   private var catalogs: [SourceCatalog] = []
@@ -19,7 +19,7 @@ final class KeySweep {
   private var unlisted: [Int: Set<UInt64>] = [:]
   private(set) var hasFetchedCatalogs = false
 
-  init(_ sides: BothSides) { self.sides = sides }
+  init(_ sides: SourceAndTargetReader) { self.sides = sides }
 
   var isDone: Bool { scans.isEmpty && catalogs.isEmpty }
   var needsCatalogs: Bool { !unlisted.isEmpty }

@@ -27,17 +27,17 @@ final class RunningComparison {
   /// Whether a verdict has been given, after which clients may have begun to use the cluster.
   var mayHaveClients = false
 
-  private let sides: BothSides
+  private let sides: SourceAndTargetReader
   private let loader: KeyLoader
   private let line: ProgressLine
   private let sweep: KeySweep
   /// The databases whose sweep must start; nil for all.
   private var unswept: Set<UInt64>?
   private var (changed, changedBytes, gatheredAt) = (Set<RDBKey>(), 0, 0)
-  private var queues: [BothSides.LargeValues: [RDBKey]] = [:]
+  private var queues: [SourceAndTargetReader.LargeValues: [RDBKey]] = [:]
   /// Large values that have changed, with the time. A busy one would otherwise be read without a pause.
   private var resting: [RDBKey: Int] = [:]
-  private var suspects: [RDBKey: BothSides.Finding] = [:]
+  private var suspects: [RDBKey: SourceAndTargetReader.Finding] = [:]
   /// The number of repairs since the last change, for keys that haven't been found equal since.
   private var repairs: [RDBKey: Int] = [:]
   /// The streams with groups. Redis doesn't pass on all their changes, such as a second delivery of an entry.
@@ -54,7 +54,7 @@ final class RunningComparison {
   /// The cluster's count of evicted keys when all keys were last due.
   private var evictions: String?
 
-  init(_ sides: BothSides, _ loader: KeyLoader, _ line: ProgressLine) {
+  init(_ sides: SourceAndTargetReader, _ loader: KeyLoader, _ line: ProgressLine) {
     (self.sides, self.loader, self.line, sweep) = (sides, loader, line, KeySweep(sides))
   }
 
@@ -127,7 +127,7 @@ final class RunningComparison {
     try fillQueues(isQuiet: isQuiet)
     if areLibrariesDue { try loader.libraries.match(try sides.source.libraries()) }
     areLibrariesDue = false
-    for large in BothSides.LargeValues.allCases {
+    for large in SourceAndTargetReader.LargeValues.allCases {
       guard let batch = queues[large].map({ Array($0.suffix(Self.batchCount)) }) else { continue }
       // A key that is changed or doubtful comes back by itself.
       let keys = batch.filter { key in
@@ -157,7 +157,7 @@ final class RunningComparison {
     }
   }
 
-  private func compare(_ keys: [RDBKey], large: BothSides.LargeValues) throws {
+  private func compare(_ keys: [RDBKey], large: SourceAndTargetReader.LargeValues) throws {
     let findings = try sides.compare(keys, large: large)
     count += findings.count
     if findings.count < keys.count {
@@ -178,7 +178,7 @@ final class RunningComparison {
     }
   }
 
-  private func repair(_ finding: BothSides.Finding, with applier: ChangeApplier) throws {
+  private func repair(_ finding: SourceAndTargetReader.Finding, with applier: ChangeApplier) throws {
     let (key, earlier) = (finding.key, repairs[finding.key] ?? 0)
     guard let difference = finding.difference else { return }
     guard foreign.remove(key) == nil, !inUse.contains(key.database) else {

@@ -14,7 +14,7 @@ final class SingleComparison {
   init(_ target: ImportTarget, _ line: ProgressLine) { (self.target, self.line) = (target, line) }
 
   func compare(_ source: SourceShards) throws {
-    let sides = BothSides(source: source, target: target)
+    let sides = SourceAndTargetReader(source: source, target: target)
     let sweep = KeySweep(sides)
     try target.repeating { try sweep.start() }
     try sweep.fetchCatalogs()
@@ -100,7 +100,7 @@ final class SingleComparison {
 
   private func count(_ more: Int) {
     keys += more
-    line.tell("comparing: \(Prose.count(keys, "key"))")
+    line.tell("comparing: \(TextFormatting.count(keys, "key"))")
   }
 
   private func report(_ title: @autoclosure () -> String, _ difference: ValueDigest.Difference?) {

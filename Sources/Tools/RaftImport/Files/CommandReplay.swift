@@ -6,7 +6,7 @@ import RaftRDB
 /// The cluster gets the result, not the commands. Counter-examples: a FLUSHALL in the file removes the cluster's own
 /// keys, and a repeated import counts each INCR twice.
 final class CommandReplay {
-  private let machine = PastMachine()
+  private let machine = FrozenClockMachine()
   /// The hash values of the keys that commands name; nil if a command may use any key.
   private var named: Set<Int>? = []
   private var databases = Set(ImportTarget.databases(nil))

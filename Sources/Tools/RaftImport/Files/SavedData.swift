@@ -26,13 +26,13 @@ final class SavedData {
   private var replay: CommandReplay?
 
   convenience init(path: String, _ line: ProgressLine) throws {
-    let parts = try AppendOnlyFolder.parts(at: path)
+    let parts = try AppendOnlyDirectory.parts(at: path)
     let files = try (parts ?? [path]).map(InputFile.open)
     // A new folder has empty files.
     try self.init(try files.filter { try parts == nil || $0.name.hasSuffix(".rdb") || !$0.read(0).isEmpty }) {
       line.tell("checking \(path): \($0 >> 20) MiB")
     }
-    isPartial = parts == nil && (notes.isBase && replay == nil || AppendOnlyFolder.isPart(path))
+    isPartial = parts == nil && (notes.isBase && replay == nil || AppendOnlyDirectory.isPart(path))
     if isPartial {
       warnings.append(
         "\(path) is only one part of an appendonlydir, so keys may be old or "

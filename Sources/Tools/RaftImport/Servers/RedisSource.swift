@@ -19,7 +19,7 @@ struct RedisSource {
 
   /// Returns nil if the text has no scheme, and so names a file. Errors never quote the password.
   init?(_ text: String) throws(UsageError) {
-    let parts = TypedText.unquoted(TextFile.trimmed(text)).split(separator: ":", maxSplits: 1)
+    let parts = ArgumentText.unquoted(TextFile.trimmed(text)).split(separator: ":", maxSplits: 1)
     guard parts.count == 2, parts[1].hasPrefix("//") else { return nil }
     let scheme = parts[0].lowercased()
     guard ["redis", "rediss", "valkey", "valkeys"].contains(scheme) else {
@@ -45,7 +45,7 @@ struct RedisSource {
       throw UsageError("the address of the source must end after its port; an import copies all databases")
     }
     let hasPort = host.contains(":") && !host.hasSuffix("]")
-    guard let endpoint = try? TypedText.endpoint(hasPort ? String(host) : "\(host):6379") else {
+    guard let endpoint = try? ArgumentText.endpoint(hasPort ? String(host) : "\(host):6379") else {
       throw UsageError("the source has no valid HOST:PORT; write redis://[[USER]:PASSWORD@]HOST[:PORT]")
     }
     self.endpoint = endpoint
@@ -91,7 +91,7 @@ struct RedisSource {
       throw NodeError.unreachable("the source \(address)", .other("\(obstacle)\(advice(on: obstacle))"))
     }
     guard let failure = answer.failure else { return link }
-    try SourcePatience.Trouble.check(failure, of: self)
+    try SourceRetrier.TransientProblem.check(failure, of: self)
     let advice = login == nil ? ". If it has a password, set \(Self.passwordVariable)" : ""
     throw NodeError.notInTime("the source \(endpoint) refuses the connection: \(failure)\(advice)")
   }

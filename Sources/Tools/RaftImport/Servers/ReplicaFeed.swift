@@ -31,7 +31,7 @@ final class ReplicaFeed {
   private(set) var link: RedisLink?
 
   private let source: RedisSource
-  private let patience: SourcePatience
+  private let patience: SourceRetrier
   /// The name of the history that the offsets refer to.
   private(set) var history = ""
   private var (start, received): (UInt64, UInt64) = (0, 0)
@@ -44,7 +44,7 @@ final class ReplicaFeed {
   /// A Redis pings its replicas every ten seconds by default, and gives up on them after a minute.
   private static let silenceMilliseconds = 60_000
 
-  init(_ source: RedisSource, _ patience: SourcePatience) throws {
+  init(_ source: RedisSource, _ patience: SourceRetrier) throws {
     (self.source, self.patience, backlog) = (source, patience, try ScratchFile())
   }
 
@@ -64,7 +64,7 @@ final class ReplicaFeed {
     link.queue([Bytes](command: "PSYNC \(position)"))
     let answer = try nextLine(of: link, meanwhile).escapingControls { $0.escaped(asASCII: true) }
     guard answer.hasPrefix("+") else {
-      try SourcePatience.Trouble.check(String(answer.dropFirst()), of: source)
+      try SourceRetrier.TransientProblem.check(String(answer.dropFirst()), of: source)
       throw NodeError.notInTime(
         "the source \(source.endpoint) accepts no replica: \(answer.dropFirst().prefix(300)). "
           + "Allow PSYNC and REPLCONF, or import a file that it has saved")

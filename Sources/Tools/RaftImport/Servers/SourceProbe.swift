@@ -27,7 +27,7 @@ final class SourceProbe: KeyServer {
   /// A time after which the offset has grown. For a replica, that is a sign of life from its primary.
   private(set) var grewAfter = 0
 
-  private let patience: SourcePatience
+  private let patience: SourceRetrier
   private var link: RedisLink?
   private var askedAt = 0
   /// The milliseconds by which the source's clock is ahead.
@@ -35,7 +35,7 @@ final class SourceProbe: KeyServer {
 
   static let information = [Bytes](command: "INFO replication")
 
-  init(_ source: RedisSource, _ patience: SourcePatience) throws {
+  init(_ source: RedisSource, _ patience: SourceRetrier) throws {
     (self.source, self.patience) = (source, patience)
     let questions = ["INFO server", "CONFIG GET databases", "HELLO 2", "TIME", "MEMORY USAGE key"].map {
       [Bytes](command: $0)
@@ -135,7 +135,7 @@ final class SourceProbe: KeyServer {
     // After an error, the connection may be within an answer or a transaction, so it isn't kept.
     let current = try link.take() ?? source.open(seconds: patience.seconds)
     let answers = try current.ask(all: commands)
-    for answer in answers { try SourcePatience.Trouble.check(answer.failure, of: source) }
+    for answer in answers { try SourceRetrier.TransientProblem.check(answer.failure, of: source) }
     link = current
     return answers
   }
@@ -146,12 +146,12 @@ final class SourceProbe: KeyServer {
     let latest = try offset(in: state)
     isReplica = state.field("role") != "master"
     guard !isReplica || state.field("master_link_status") == "up" else {
-      throw SourcePatience.Trouble(
+      throw SourceRetrier.TransientProblem(
         description: "the source \(source.endpoint) is a replica that has lost its primary")
     }
     if let feed, state.field("master_replid") != feed.history || latest < feed.offset {
       try feed.reconnect()
-      throw SourcePatience.Trouble(
+      throw SourceRetrier.TransientProblem(
         description: "the address \(source.endpoint) leads to servers with different data")
     }
     // A long reading must not make the source drop its replica.

@@ -19,7 +19,7 @@ final class SourceShards {
   static let slotsMove = "slots of the Redis Cluster are moving"
   private static let listing = [Bytes](command: "CLUSTER NODES")
 
-  let patience: SourcePatience
+  let patience: SourceRetrier
   private(set) var probes: [SourceProbe]
   private let line: ProgressLine
   /// The libraries of the shards that refuse FUNCTION LIST. Each reading makes a shard fork.
@@ -31,7 +31,7 @@ final class SourceShards {
   private(set) var isMovingSlots = false
 
   /// Connects to the given server alone.
-  init(_ source: RedisSource, _ patience: SourcePatience, _ line: ProgressLine) throws {
+  init(_ source: RedisSource, _ patience: SourceRetrier, _ line: ProgressLine) throws {
     let first = try SourceProbe(source, patience)
     (self.patience, self.line, probes) = (patience, line, [first])
     guard first.mode != "sentinel" else {

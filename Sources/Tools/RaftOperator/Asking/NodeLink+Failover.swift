@@ -3,21 +3,22 @@ import Synchronization
 
 extension NodeLink {
   /// The choice among each list of nodes that the command uses. Otherwise, every request would wait for the same frozen node.
-  private static let choices = Mutex<[[String]: NodeChoice]>([:])
+  private static let choices = Mutex<[[String]: NodeSelector]>([:])
 
   /// Calls `attempt` with the nodes of a list, starting where the last request to that list has ended.
   static func withNode<Value>(
     of addresses: [String], _ failover: inout Failover, _ attempt: (String) throws(NodeError) -> Value
   ) throws(NodeError) -> Value {
     guard !addresses.isEmpty else { throw .senseless("--ip names no node") }
-    var nodes = choices.withLock { $0[addresses] } ?? NodeChoice(addresses)
+    var nodes = choices.withLock { $0[addresses] } ?? NodeSelector(addresses)
     defer { choices.withLock { [nodes] in $0[addresses] = nodes } }
     return try withNode(among: &nodes, &failover, attempt)
   }
 
   /// Calls `attempt` as a `Failover` directs, but at most once for each node, because a person or a script waits for the result.
   package static func withNode<Value>(
-    among nodes: inout NodeChoice, _ failover: inout Failover, _ attempt: (String) throws(NodeError) -> Value
+    among nodes: inout NodeSelector, _ failover: inout Failover,
+    _ attempt: (String) throws(NodeError) -> Value
   ) throws(NodeError) -> Value {
     var (untried, alternatives, errors) = (nodes.all, nodes.count, [NodeError]())
     while !untried.isEmpty {

@@ -62,7 +62,7 @@ package struct NodeSecurity: Sendable {
 
   /// Returns a context that verifies nodes by their authority, without a certificate of its own.
   private static func trusting(_ path: String) throws(UsageError) -> TLSContext {
-    let text = try FileContent.smallFile(at: try TypedText.path(path))
+    let text = try FileContent.smallFile(at: try ArgumentText.path(path))
     do { return try TLSContext(authority: text) } catch { throw UsageError("\(path): \(error)") }
   }
 }

@@ -84,4 +84,4 @@ extension NodeStatus.LastWords {
   }
 }
 
-typealias Words = Prose
+typealias Words = TextFormatting

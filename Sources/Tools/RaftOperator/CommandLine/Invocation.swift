@@ -21,7 +21,7 @@ package enum Invocation {
     let command = Self.command(of: arguments, in: program)
     func refusal(_ message: String) -> Self {
       // The parser quotes a value that it refuses, even a private key.
-      let shown = message.contains(TypedText.keyMark) ? TypedText.keyAsPath : message
+      let shown = message.contains(ArgumentText.keyMark) ? ArgumentText.keyAsPath : message
       let text = shown.split(whereSeparator: \.isNewline).joined(separator: " ")
       return .refuse("raftnode: \(text) (see raftnode \(command.map { "\($0) " } ?? "")--help)")
     }

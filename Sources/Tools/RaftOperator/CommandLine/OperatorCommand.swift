@@ -132,23 +132,23 @@ package enum NodeAddresses {
   }
 
   /// Returns the addresses in a list, each as nodes write it.
-  static func list(_ text: String) -> [String] { TypedText.list(text).map(member) }
+  static func list(_ text: String) -> [String] { ArgumentText.list(text).map(member) }
 
   /// Returns an address as nodes write it. Any other text, such as the id of a member, stays.
   static func member(_ text: String) -> String {
-    (try? TypedText.endpoint(text))?.description ?? TextFile.trimmed(text)
+    (try? ArgumentText.endpoint(text))?.description ?? TextFile.trimmed(text)
   }
 
   /// Parses one address.
   ///
   /// - Parameter option: The option that an error names.
   package static func endpoint(_ text: String, of option: String) throws(UsageError) -> Endpoint {
-    do { return try TypedText.endpoint(text) } catch { throw UsageError("\(option): \(error)") }
+    do { return try ArgumentText.endpoint(text) } catch { throw UsageError("\(option): \(error)") }
   }
 
   /// Parses a list of addresses, which may be empty.
   package static func endpoints(_ text: String, of option: String) throws(UsageError) -> [Endpoint] {
-    try TypedText.list(text).map { address throws(UsageError) in try endpoint(address, of: option) }
+    try ArgumentText.list(text).map { address throws(UsageError) in try endpoint(address, of: option) }
   }
 
   /// Returns the nodes that a command queries, from `--ip` or else from the environment.

@@ -45,7 +45,7 @@ package struct OptionSources {
     given = options(in: arguments)
     try add(options(in: environment))
     if let path = given.first(where: { $0.name == "config" })?.value {
-      let file = try ConfigurationFile(at: try TypedText.path(path))
+      let file = try ConfigurationFile(at: try ArgumentText.path(path))
       warnings += file.warnings
       try add(try options(in: file))
     }
@@ -85,7 +85,7 @@ package struct OptionSources {
         arguments.append("--\(option.name)=\(option.value)")
         continue
       }
-      guard let isOn = TypedText.isOn(option.value) else {
+      guard let isOn = ArgumentText.isOn(option.value) else {
         throw UsageError("\(option.origin): \(option.name) is '\(option.value)'; it must be true or false")
       }
       given.append(Given(name: option.name, value: "\(isOn)", origin: option.origin))
@@ -129,11 +129,11 @@ package struct OptionSources {
   /// A path that exists as written stays. Counter-example: version 0.4 stored a node's data in a folder whose name ends
   /// with the comment, and after an upgrade the node starts empty.
   private static func content(of value: String) -> String {
-    let whole = TypedText.unquoted(TextFile.trimmed(value))
+    let whole = ArgumentText.unquoted(TextFile.trimmed(value))
     guard whole.contains(where: \.isWhitespace), whole.contains("#"), access(whole, F_OK) != 0 else {
       return whole
     }
-    return TypedText.unquoted(ConfigurationFile.withoutComment(TextFile.trimmed(value)))
+    return ArgumentText.unquoted(ConfigurationFile.withoutComment(TextFile.trimmed(value)))
   }
 
   /// Whether a variable is for commands, the service or tests, or describes a service of Kubernetes.

@@ -15,7 +15,7 @@ package struct Setting<Target: Settings>: Sendable {
 }
 
 /// Other options that an option requires.
-package struct OptionNeed<Target: Settings>: Sendable {
+package struct OptionDependency<Target: Settings>: Sendable {
   private let options: String
   private let isMet: @Sendable (Target) -> Bool
 
@@ -38,7 +38,7 @@ extension Option {
   package init<Target: Settings, Number: FixedWidthInteger & Sendable>(
     _ path: any WritableKeyPath<Target, Number> & Sendable, name: NameSpecification = .long,
     _ range: OptionRange,
-    needs need: OptionNeed<Target>? = nil, default fallback: String? = nil, _ help: String
+    needs need: OptionDependency<Target>? = nil, default fallback: String? = nil, _ help: String
   ) where Value == Setting<Target>? {
     let fallback = fallback ?? range.text(Int(clamping: Target()[keyPath: path]))
     self.init(name, range, need, fallback, help) { $0[keyPath: path] = Number(clamping: $1) }
@@ -47,13 +47,13 @@ extension Option {
   /// Creates an option whose value is a number, and nil by default.
   package init<Target: Settings, Number: FixedWidthInteger & Sendable>(
     _ path: any WritableKeyPath<Target, Number?> & Sendable, _ range: OptionRange,
-    needs need: OptionNeed<Target>? = nil, default fallback: String, _ help: String
+    needs need: OptionDependency<Target>? = nil, default fallback: String, _ help: String
   ) where Value == Setting<Target>? {
     self.init(.long, range, need, fallback, help) { $0[keyPath: path] = Number(clamping: $1) }
   }
 
   private init<Target: Settings>(
-    _ name: NameSpecification, _ range: OptionRange, _ need: OptionNeed<Target>?, _ fallback: String,
+    _ name: NameSpecification, _ range: OptionRange, _ need: OptionDependency<Target>?, _ fallback: String,
     _ help: String, _ set: @escaping @Sendable (inout Target, Int) -> Void
   ) where Value == Setting<Target>? {
     let help = ArgumentHelp("\(help) (\(range); default: \(fallback))", valueName: range.valueName)
@@ -67,7 +67,7 @@ extension Option {
 
   /// Creates an option whose value is one of several words.
   package init<Target: Settings, Choice: RawRepresentable<String> & CaseIterable & Sendable>(
-    _ path: any WritableKeyPath<Target, Choice> & Sendable, needs need: OptionNeed<Target>? = nil,
+    _ path: any WritableKeyPath<Target, Choice> & Sendable, needs need: OptionDependency<Target>? = nil,
     default fallback: String? = nil, _ help: String
   ) where Value == Setting<Target>? {
     let words = Choice.allCases.map(\.rawValue)
@@ -76,8 +76,8 @@ extension Option {
     self.init(help: "\(help) (\(list); default: \(fallback))", completion: .list(words)) { text in
       // Templates write a switch as true or false.
       let word =
-        (words == ["on", "off"] ? TypedText.isOn(text) : nil).map { $0 ? "on" : "off" }
-        ?? TypedText.word(text)
+        (words == ["on", "off"] ? ArgumentText.isOn(text) : nil).map { $0 ? "on" : "off" }
+        ?? ArgumentText.word(text)
       return Setting(value: word) { option, target throws(UsageError) in
         try need?.check(option, target)
         guard let choice = Choice(rawValue: word) else {
@@ -90,7 +90,7 @@ extension Option {
 
   /// Creates the option that gives a setting of the cluster its first value.
   package init<Target: Settings>(
-    _ path: any WritableKeyPath<Target, FirstSettings> & Sendable, _ setting: ClusterSetting, _ what: String
+    _ path: any WritableKeyPath<Target, InitialSettings> & Sendable, _ setting: ClusterSetting, _ what: String
   ) where Value == Setting<Target>? {
     let standard = ConfigCommand.words(setting.text(of: setting.standard), of: setting)
     let help =

@@ -26,7 +26,7 @@ extension BackupCommand {
     var place: String
 
     func validate() throws {
-      guard TypedText.word(place) != "off" else { return }
+      guard ArgumentText.word(place) != "off" else { return }
       do { _ = try BackupAddress(place) } catch { throw ValidationError("\(error)") }
       _ = try lagSeconds()
       let allowed = BackupState.Schedule.keepAllowed
@@ -42,7 +42,7 @@ extension BackupCommand {
 
     func lagSeconds() throws(UsageError) -> UInt64? {
       guard let logLag else { return nil }
-      if TypedText.word(logLag) == "off" { return 0 }
+      if ArgumentText.word(logLag) == "off" { return 0 }
       guard let time = try? Quantity.milliseconds(logLag, plain: nil), time >= 1_000,
         BackupState.Schedule.logSecondsAllowed.contains(UInt64(time / 1_000))
       else { throw UsageError("--log-lag is '\(logLag)'; it must be 1s to 1h, with a unit, or off") }
@@ -72,7 +72,7 @@ extension BackupCommand {
     private var place: String { timetable.place }
 
     func perform() throws {
-      guard TypedText.word(place) != "off" else {
+      guard ArgumentText.word(place) != "off" else {
         let reply = try node.ask(NodeRequest("backup", [("action", "off")]))
         return node.show(reply, "backups are no longer scheduled; existing ones are kept")
       }

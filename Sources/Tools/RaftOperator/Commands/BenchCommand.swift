@@ -136,13 +136,13 @@ struct BenchCommand: OperatorCommand {
 }
 
 extension BenchPlan.WireProtocol: ExpressibleByArgument {
-  public init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+  public init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
 }
 
 extension BenchPlan.Distribution: ExpressibleByArgument {
-  public init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+  public init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
 }
 
 extension BenchPlan.Order: ExpressibleByArgument {
-  public init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+  public init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
 }

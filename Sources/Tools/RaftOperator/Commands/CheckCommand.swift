@@ -11,7 +11,7 @@ struct CheckCommand: OperatorCommand {
     commandName: "check", abstract: "Verify the directory of a stopped node, without changing it.",
     discussion: "Exits with status 1 if the directory has a problem.")
 
-  @Argument(help: "The node's directory.", transform: TypedText.path) var volume: String
+  @Argument(help: "The node's directory.", transform: ArgumentText.path) var volume: String
 
   @Flag(help: "Print the result as JSON.")
   var json = false
@@ -62,7 +62,7 @@ extension VolumeReport {
           "log",
           entries.count == 0
             ? "empty, after entry \(base)"
-            : "\(base.index.next) to \(last?.index ?? base.index): \(Prose.count(entries.count, "entry", "entries")), \(entries.bytes) bytes"
+            : "\(base.index.next) to \(last?.index ?? base.index): \(TextFormatting.count(entries.count, "entry", "entries")), \(entries.bytes) bytes"
         ))
     }
     // Counter-example to showing only the node's term: a lagging survivor has the highest, and is chosen for a recovery.

@@ -18,7 +18,7 @@ struct ClusterKeyCommand: ParsableCommand {
   struct New: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Create a key in a new file.")
 
-    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: ArgumentText.path) var file: String
 
     func perform() throws {
       try PrivateFile.create(file, with: String(decoding: try ClusterKey().text, as: UTF8.self))
@@ -33,7 +33,7 @@ struct ClusterKeyCommand: ParsableCommand {
         Copy the file to all nodes, in any order. They read it within ten seconds. Once all of them have it, retire the old key.
         """)
 
-    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: ArgumentText.path) var file: String
 
     func perform() throws {
       try ClusterKey(file: file).renewed().replace(file)
@@ -51,7 +51,7 @@ struct ClusterKeyCommand: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
     @Flag(help: "Do not check the cluster. Nodes with the old key will be locked out.") var unchecked = false
-    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: ArgumentText.path) var file: String
 
     func perform() throws {
       let key = try ClusterKey(file: file)
@@ -81,7 +81,7 @@ struct ClusterKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Print the certificates that clients need to verify the nodes. They are not secret.")
 
-    @Argument(help: "The key file.", completion: .file(), transform: TypedText.path) var file: String
+    @Argument(help: "The key file.", completion: .file(), transform: ArgumentText.path) var file: String
 
     func perform() throws { print(String(decoding: try ClusterKey(file: file).authorities, as: UTF8.self)) }
   }
@@ -93,19 +93,19 @@ struct ClusterKeyCommand: ParsableCommand {
       discussion:
         "Start the node with --certificate, and with the output of raftnode key authority as --authority.")
 
-    @Option(help: "The key file.", completion: .file(), transform: TypedText.path) var key: String
+    @Option(help: "The key file.", completion: .file(), transform: ArgumentText.path) var key: String
     @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
     @Argument(help: "The host names and addresses of the node.") var hosts: [String]
 
     func validate() throws {
       try ClusterKeyCommand.check(days)
-      guard try !hosts.flatMap(TypedText.certificateNames).isEmpty else {
+      guard try !hosts.flatMap(ArgumentText.certificateNames).isEmpty else {
         throw ValidationError("name at least one host")
       }
     }
 
     func perform() throws {
-      let names = try hosts.flatMap(TypedText.certificateNames)
+      let names = try hosts.flatMap(ArgumentText.certificateNames)
       print(String(decoding: try ClusterKey(file: key).issue(nodeAt: names, days: days), as: UTF8.self))
     }
   }
@@ -114,7 +114,7 @@ struct ClusterKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Print a certificate, with its private key, for a client.")
 
-    @Option(help: "The key file.", completion: .file(), transform: TypedText.path) var key: String
+    @Option(help: "The key file.", completion: .file(), transform: ArgumentText.path) var key: String
     @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
     @Argument(help: "The name of the client.") var name: String
 

@@ -14,7 +14,7 @@ struct ConfigCommand: ParsableCommand {
     commandName: "config", abstract: "Show and change the settings of the whole cluster, or of a namespace.",
     discussion:
       "The settings are \(names.joined(separator: ", ")). They are stored with the data, and apply to all nodes. "
-      + "A namespace can have its own \(Prose.list(ownNames)).",
+      + "A namespace can have its own \(TextFormatting.list(ownNames)).",
     subcommands: [Get.self, Set.self, Reset.self], defaultSubcommand: Get.self)
 
   private static let names = ClusterSetting.allCases.map(\.name)
@@ -49,7 +49,7 @@ struct ConfigCommand: ParsableCommand {
       }
       guard settings.contains(setting) else {
         throw ValidationError(
-          "\(setting.name) is a setting of the whole cluster; a namespace can have its own \(Prose.list(ownNames))"
+          "\(setting.name) is a setting of the whole cluster; a namespace can have its own \(TextFormatting.list(ownNames))"
         )
       }
       return setting

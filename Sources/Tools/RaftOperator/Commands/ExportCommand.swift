@@ -19,7 +19,7 @@ struct ExportCommand: OperatorCommand {
 
   @Argument(
     help: "The file, which must not exist yet, or - for standard output.", completion: .file(),
-    transform: TypedText.path)
+    transform: ArgumentText.path)
   var file: String
 
   @Option(help: ArgumentHelp("Export only this namespace, as database 0.", valueName: "name"))
@@ -59,7 +59,7 @@ struct ExportCommand: OperatorCommand {
     try Self.onDisk { try draft?.finish(as: file, needsFolderSync: false) }
     for (name, keys) in export.otherNamespaces {
       omit(
-        "\(Prose.count(keys, "key")) of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace"
+        "\(TextFormatting.count(keys, "key")) of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace"
       )
     }
     line.end()
@@ -84,7 +84,7 @@ struct ExportCommand: OperatorCommand {
         "file": file, "keys": export.keys, "libraries": export.libraries, "bytes": bytes,
         "not_exported": omitted,
       ])
-      : "\(name): \(Prose.count(export.keys, "key")), \(Prose.count(export.libraries, "library", "libraries")), \(bytes) bytes; not exported: \(omitted)"
+      : "\(name): \(TextFormatting.count(export.keys, "key")), \(TextFormatting.count(export.libraries, "library", "libraries")), \(bytes) bytes; not exported: \(omitted)"
     if file == "-" { StandardError.write(summary) } else { print(summary) }
     guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }

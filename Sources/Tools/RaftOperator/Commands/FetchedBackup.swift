@@ -54,7 +54,7 @@ package struct FetchedBackup {
 
   /// Removes the downloaded file.
   package func remove() {
-    if isFetched { Leftovers.remove(file) }
+    if isFetched { TemporaryFileCleanup.remove(file) }
   }
 
   private static func newest(in place: BackupAddress) throws(BackupError) -> String {
@@ -68,7 +68,7 @@ package struct FetchedBackup {
       do throws(StoreError) { return try body() } catch { throw BackupError("\(error)", code: localFailure) }
     }
     let copy = try locally { () throws(StoreError) in try WrittenFile(draft: file) }
-    Leftovers.add(file)
+    TemporaryFileCleanup.add(file)
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
     var count: UInt64 = 0
@@ -80,7 +80,7 @@ package struct FetchedBackup {
         line.tell("downloading: \(count)\(share)")
       }
     } catch {
-      Leftovers.remove(file)
+      TemporaryFileCleanup.remove(file)
       throw error
     }
   }

@@ -48,7 +48,8 @@ struct LimitForecast {
     for (setting, text) in changes { forecast.set(setting, to: text, of: namespace) }
     let new = forecast.consequences.filter { !before.contains($0) }
     guard !new.isEmpty else { return }
-    let more = new.count > 5 ? ["The same holds for \(Prose.count(new.count - 5, "more namespace"))."] : []
+    let more =
+      new.count > 5 ? ["The same holds for \(TextFormatting.count(new.count - 5, "more namespace"))."] : []
     try confirmation.ask((new.prefix(5) + more).joined(separator: "\n"))
   }
 
@@ -85,7 +86,7 @@ struct LimitForecast {
     let text = Self.eviction(from: "The data", of: bytes, to: limit, by: first)
     let spared = parts.filter { ($0.policy ?? policy) == EvictionPolicy.noEviction.name && $0.bytes > 0 }
     guard !spared.isEmpty else { return text }
-    return text.map { "\($0) It spares \(Prose.count(spared.count, "namespace")) with noeviction." }
+    return text.map { "\($0) It spares \(TextFormatting.count(spared.count, "namespace")) with noeviction." }
   }
 
   /// Describes an eviction of more than half of some data; returns nil for a smaller one.
@@ -98,6 +99,6 @@ struct LimitForecast {
   }
 
   private static func start(_ subject: String, _ bytes: Int, _ limit: Int) -> String {
-    "\(subject) has \(Prose.bytes(UInt64(bytes))). With a maxmemory of \(Quantity.text(bytes: limit)), "
+    "\(subject) has \(TextFormatting.bytes(UInt64(bytes))). With a maxmemory of \(Quantity.text(bytes: limit)), "
   }
 }

@@ -111,7 +111,7 @@ extension MemberCommand {
     @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var address: String
 
     func perform() throws {
-      let address = try TypedText.endpoint(self.address).description
+      let address = try ArgumentText.endpoint(self.address).description
       let node = try node.reachingMembers()
       var id = ""
       try node.wait(for: "\(address) does not vote") { () throws(NodeError) in
@@ -172,7 +172,7 @@ extension MemberCommand {
           }
           let behind = newcomer.appliedIndex.distance(to: view.commitIndex)
           return
-            "\(address) is a \(learner.isVoter ? "voter" : "learner"), \(Prose.count(behind, "entry", "entries")) behind"
+            "\(address) is a \(learner.isVoter ? "voter" : "learner"), \(TextFormatting.count(behind, "entry", "entries")) behind"
             + (learner.isVoter || view.members.count(where: \.isVoter) < 3
               ? "" : "; it becomes a voter once it has kept up for ten seconds")
         }
@@ -199,7 +199,7 @@ extension MemberCommand {
     @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var new: String
 
     func perform() throws {
-      let place = try TypedText.endpoint(new).description
+      let place = try ArgumentText.endpoint(new).description
       let node = try node.reachingMembers()
       let before = try node.view()
       // The queried node may be the one to replace, so all other members follow.

@@ -34,7 +34,7 @@ struct NamespacesCommand: OperatorCommand {
       print("Of the small namespaces without settings, only the first 256 by name are listed.")
     }
     if !silent.isEmpty {
-      print("The requests at \(Prose.list(silent)) are missing, because there was no answer.")
+      print("The requests at \(TextFormatting.list(silent)) are missing, because there was no answer.")
     }
   }
 

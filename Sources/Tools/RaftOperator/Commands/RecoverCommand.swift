@@ -35,7 +35,7 @@ struct RecoverCommand: OperatorCommand {
 
   @Option(
     name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"),
-    transform: TypedText.path)
+    transform: ArgumentText.path)
   var volume: String
 
   @Option(
@@ -70,7 +70,7 @@ struct RecoverCommand: OperatorCommand {
     let id = try id ?? Environment.text(of: "RAFTNODE_RECOVERY_ID").map(RecoveryRecord.id)
     // This reads the key of the environment, which the directory's owner may be unable to. A recovery also works without one.
     _ = try? SecurityOptions.parse([])
-    try FolderOwner.become(of: volume)
+    try DirectoryOwner.become(of: volume)
     let report = try VolumeReport.looking(at: volume)
     guard report.isSound, let known = report.identity, let cluster = known.cluster, let last = report.last
     else {

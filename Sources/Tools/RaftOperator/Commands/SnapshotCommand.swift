@@ -17,7 +17,8 @@ struct SnapshotCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Verify and describe a snapshot file.")
 
     @Argument(
-      help: "The file, or a backup as for snapshot restore.", completion: .file(), transform: TypedText.path)
+      help: "The file, or a backup as for snapshot restore.", completion: .file(),
+      transform: ArgumentText.path)
     var file: String
 
     @Flag(help: "Print the result as JSON.")
@@ -39,13 +40,13 @@ struct SnapshotCommand: ParsableCommand {
       help: ArgumentHelp(
         "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for the newest one. "
           + "To also get the writes since then, add --at latest."),
-      completion: .file(), transform: TypedText.path)
+      completion: .file(), transform: ArgumentText.path)
     var source: String
 
     @Option(
       name: .shortAndLong,
       help: ArgumentHelp("The new node's directory. It must be empty, or not exist.", valueName: "dir"),
-      transform: TypedText.path)
+      transform: ArgumentText.path)
     var volume: String
 
     @Option(help: ArgumentHelp("The address of the new node.", valueName: "host:port"))
@@ -95,8 +96,8 @@ struct SnapshotCommand: ParsableCommand {
     private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeRefusal) -> String? {
       // A directory that was there before may be a mount point, or hold other files.
       var facts = stat()
-      if lstat(volume, &facts) != 0, errno == ENOENT { Leftovers.add(volume) }
-      defer { Leftovers.keep(volume) }
+      if lstat(volume, &facts) != 0, errno == ENOENT { TemporaryFileCleanup.add(volume) }
+      defer { TemporaryFileCleanup.keep(volume) }
       guard saved.label != nil else {
         return try saved.restore(KeyValueMachine(), into: volume, as: identity)?.place
       }

@@ -14,7 +14,7 @@ extension SnapshotCommand {
       discussion:
         "The file contains everything written before the command started. The cluster keeps running.")
 
-    @Argument(help: "The file. It must not exist yet.", transform: TypedText.path) var file: String
+    @Argument(help: "The file. It must not exist yet.", transform: ArgumentText.path) var file: String
 
     @Option(
       name: .customLong("ip"),

@@ -23,7 +23,7 @@ struct UserCommand: ParsableCommand {
     case admin
     case monitor
 
-    init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+    init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
 
     /// The rules of the role. All roles allow INFO and commands of the category `connection`, which client
     /// libraries send when they connect.

@@ -12,7 +12,7 @@ struct WriteConditions: ParsableArguments {
   var ifValue: String?
   @Option(
     help: ArgumentHelp("Only if the key has this version; see get --show-version.", valueName: "version"),
-    transform: TypedText.version)
+    transform: ArgumentText.version)
   var ifVersion: UInt64?
 
   var isEmpty: Bool { ifValue == nil && ifVersion == nil }
@@ -55,7 +55,7 @@ struct PutCommand: OperatorCommand {
   @OptionGroup var conditions: WriteConditions
   @Option(
     help: "Instead of a value: a file to store as a string, byte for byte; - for standard input.",
-    completion: .file(), transform: TypedText.path)
+    completion: .file(), transform: ArgumentText.path)
   var file: String?
   @Argument(help: "The key.") var key: String
   @Argument(help: "The value.") var value: String?

@@ -28,7 +28,7 @@ package struct ClockSkew {
   }
 
   /// Finds the skew at a moment from the corrections that `raftnode clock correct` has made since.
-  init(at time: UInt64, reachedBy replay: LogReplay, in log: StoredLog) throws(BackupError) {
+  init(at time: UInt64, reachedBy replay: LogReplay, in log: LogArchive) throws(BackupError) {
     let base = replay.base
     let latest = try log.latestTimeOffset().milliseconds
     var offset = base.timeOffset
@@ -48,13 +48,13 @@ package struct ClockSkew {
 
   private var distance: String {
     let rounded = (UInt64(milliseconds.magnitude) + 500) / 1_000 * 1_000
-    return "\(Prose.time(rounded)) \(milliseconds > 0 ? "ahead" : "behind")"
+    return "\(TextFormatting.time(rounded)) \(milliseconds > 0 ? "ahead" : "behind")"
   }
 
   /// Returns the time to look for in the log archive, and says if the skew matters.
   ///
   /// Only an age, such as `10m ago`, is converted. A date may come from `raftnode history`, which shows the cluster's time.
-  func convert(_ time: TypedTime, of option: String) -> UInt64 {
+  func convert(_ time: TimeArgument, of option: String) -> UInt64 {
     guard !isZero else { return time.milliseconds }
     let cause = "clock skew: the cluster's time is \(distance), compared with this machine"
     guard time.isAge else {

@@ -20,9 +20,9 @@ struct HistoryCommand: OperatorCommand {
   @Argument(help: "s3://BUCKET/PREFIX, or file:///DIRECTORY. (default: that of the schedule at --ip)")
   var place: String?
   @Argument(help: "Only the changes of this key.") var key: String?
-  @OptionGroup var keys: KeyChoice
-  @OptionGroup var authors: AuthorChoice
-  @Option(help: ArgumentHelp("The earliest time: \(TypedTime.examples).", valueName: "time")) var since:
+  @OptionGroup var keys: KeyFilterOptions
+  @OptionGroup var authors: AuthorFilter
+  @Option(help: ArgumentHelp("The earliest time: \(TimeArgument.examples).", valueName: "time")) var since:
     String?
   @Option(help: ArgumentHelp("The latest time.", valueName: "time")) var until: String?
   @Option("The maximum number of changes to print; 0 for all.", valueName: "count", read: Quantity.count)
@@ -53,7 +53,7 @@ struct HistoryCommand: OperatorCommand {
       StandardError.write(
         "raftnode: \(place.shellWord) is read as a key; a destination begins with s3:// or file://")
     }
-    let scheduled = hasPlace ? nil : try ScheduledPlace(of: node)
+    let scheduled = hasPlace ? nil : try ScheduledDestination(of: node)
     let place = scheduled?.address ?? place ?? ""
     let skew = hasPlace || since == nil && until == nil ? nil : ClockSkew(of: node)
     let start = first.map { skew?.convert($0, of: "--since") ?? $0.milliseconds } ?? 0
@@ -64,7 +64,7 @@ struct HistoryCommand: OperatorCommand {
     }
     if let scheduled, scheduled.lacksChanges(through: end ?? .max) == true {
       let failure = scheduled.view.log["failure"]?.string
-      let reason = failure ?? "that takes up to \(Prose.time(scheduled.lag))"
+      let reason = failure ?? "that takes up to \(TextFormatting.time(scheduled.lag))"
       StandardError.write("raftnode: later changes are not archived yet: \(reason)")
       if failure != nil { isWhole = false }
     }
@@ -113,7 +113,7 @@ struct HistoryCommand: OperatorCommand {
           StandardError.write("raftnode: \(gap)")
           isWhole = false
         }
-      } catch  where replay.failure?.code == StoredLog.gapCode {
+      } catch  where replay.failure?.code == LogArchive.gapCode {
         fflush(nil)
         StandardError.write("raftnode: \(error)")
         isWhole = false
@@ -125,7 +125,7 @@ struct HistoryCommand: OperatorCommand {
   }
 
   /// Describes the gap at the end of the log; nil if a replay has missed nothing that is known to exist.
-  private func gap(after replay: LogReplay, of log: StoredLog, at place: String, expecting stored: UInt64?)
+  private func gap(after replay: LogReplay, of log: LogArchive, at place: String, expecting stored: UInt64?)
     throws -> String?
   {
     let reached = replay.reached.index

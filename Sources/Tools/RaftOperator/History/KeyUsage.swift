@@ -3,7 +3,7 @@ import RaftKVClient
 
 /// The keys that a write may change, and those that decide what it does. In doubt, a key counts as both.
 struct KeyUsage {
-  typealias Key = WantedKey.ID
+  typealias Key = ImportedKeyState.ID
 
   /// The keys that it depends on. An output is missing here only if the write has replaced it, whatever it held.
   private(set) var inputs: [Key] = []
@@ -14,7 +14,7 @@ struct KeyUsage {
   private init() {}
 
   /// - Parameter calls: A client's call, followed by those of its script.
-  init(of calls: ArraySlice<CallTrail.Call>) {
+  init(of calls: ArraySlice<ExecutedCalls.Call>) {
     for call in calls { add(call) }
     guard calls.first?.info?.isScript == true else { return }
     // A script may write only because of what it reads: it releases a lock if it finds its token there.
@@ -22,7 +22,7 @@ struct KeyUsage {
     inputs = outputs
   }
 
-  private mutating func add(_ call: CallTrail.Call) {
+  private mutating func add(_ call: ExecutedCalls.Call) {
     guard let info = call.info?.part(for: call.arguments) else { return }
     let words = call.arguments
     let keys = info.keyIndices(of: words).map { Key(namespace: call.namespace, name: words[$0]) }
@@ -51,7 +51,7 @@ struct KeyUsage {
     outputs += keys
   }
 
-  private mutating func addSort(_ call: CallTrail.Call, of keys: [Key]) {
+  private mutating func addSort(_ call: ExecutedCalls.Call, of keys: [Key]) {
     inputs += keys
     for (place, option) in call.options(from: 2).dropLast().enumerated() {
       let next = call.arguments[place + 3]
@@ -65,7 +65,7 @@ struct KeyUsage {
   }
 
   /// Whether a call has left its keys in a state that doesn't depend on their former one.
-  private static func replacesKeys(_ call: CallTrail.Call, named name: String) -> Bool {
+  private static func replacesKeys(_ call: ExecutedCalls.Call, named name: String) -> Bool {
     guard call.reply != nil else { return false }
     switch name {
     case "del", "unlink", "mset", "setex", "psetex": return true

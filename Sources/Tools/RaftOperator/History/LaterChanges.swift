@@ -17,7 +17,8 @@ struct LaterChanges {
   private(set) var failure: BackupError?
 
   /// Reads to the end of the log, or until it has passed the entry `limit`.
-  init(in log: StoredLog, after base: BackupPosition, through limit: UInt64 = .max, isKeyValue: Bool = true) {
+  init(in log: LogArchive, after base: BackupPosition, through limit: UInt64 = .max, isKeyValue: Bool = true)
+  {
     (index, time) = (base.index, base.time)
     do throws(BackupError) {
       while index < limit, case let entries = try log.entries(after: index, of: base.cluster),
@@ -51,7 +52,7 @@ extension BackupPosition {
   var timeOffset: Int64 { Int64(bitPattern: time &- logTime) }
 }
 
-extension StoredLog {
+extension LogArchive {
   /// Returns the offset that the latest clock correction has left.
   func latestTimeOffset() throws(BackupError) -> TimeOffset {
     guard let newest = try newestBackup(where: { _, _ in true }) else { return .zero }

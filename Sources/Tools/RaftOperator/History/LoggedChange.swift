@@ -48,9 +48,9 @@ struct LoggedChange {
   var author: Bytes? { cause == .expiry || cause == .eviction ? nil : user ?? User.defaultName }
 
   /// The key; nil if the change isn't that of one key.
-  var key: WantedKey.ID? {
+  var key: ImportedKeyState.ID? {
     guard case .key(let name, let namespace) = subject else { return nil }
-    return WantedKey.ID(namespace: namespace, name: name)
+    return ImportedKeyState.ID(namespace: namespace, name: name)
   }
 
   private var time: String { CalendarTime.text(milliseconds: context.timeOfDay) }

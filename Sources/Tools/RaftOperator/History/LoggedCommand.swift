@@ -20,7 +20,7 @@ struct LoggedCommand {
   private let command: KeyValueCommand
   private let outcome: KeyValueOutcome
   /// Each call of the client, followed by those of its script, with the positions of their changes.
-  private var runs: [(calls: ArraySlice<CallTrail.Call>, changes: Range<Int>)] = []
+  private var runs: [(calls: ArraySlice<ExecutedCalls.Call>, changes: Range<Int>)] = []
 
   init(_ applied: AppliedCommand<KeyValueCommand, KeyValueOutcome>, in machine: KeyValueMachine) {
     (context, outcome) = (applied.context, applied.outcome)
@@ -85,7 +85,7 @@ struct LoggedCommand {
   }
 
   /// Assigns each event to the call that has caused it.
-  private mutating func add(_ events: [KeyEvent], of calls: [CallTrail.Call]) {
+  private mutating func add(_ events: [KeyEvent], of calls: [ExecutedCalls.Call]) {
     var (rest, first) = (events[...], 0)
     while first < calls.count {
       let (last, start) = (first + calls[first].innerCount, changes.count)
@@ -101,7 +101,7 @@ struct LoggedCommand {
     add(rest, of: nil, script: nil)
   }
 
-  private mutating func add(_ events: ArraySlice<KeyEvent>, of call: CallTrail.Call?, script: String?) {
+  private mutating func add(_ events: ArraySlice<KeyEvent>, of call: ExecutedCalls.Call?, script: String?) {
     let caller = call?.info?.name
     for event in events {
       let cause = LoggedChange.Cause(event)
@@ -123,7 +123,8 @@ struct LoggedCommand {
   }
 
   /// Deliveries, claims and acknowledgements have no events. A worker's poll that gets nothing isn't a change.
-  private static func streams(whoseGroupsAreChangedBy call: CallTrail.Call, named name: String) -> [Bytes] {
+  private static func streams(whoseGroupsAreChangedBy call: ExecutedCalls.Call, named name: String) -> [Bytes]
+  {
     guard let reply = call.reply else { return [] }
     let isChange: Bool
     switch (name, reply) {
@@ -164,7 +165,7 @@ struct LoggedCommand {
   }
 }
 
-extension CallTrail.Call {
+extension ExecutedCalls.Call {
   var info: CommandInfo? { KeyValueCall(namespace: namespace, arguments: arguments).info }
 
   /// Returns the words from a position on, in capitals.

@@ -11,7 +11,7 @@ import RaftText
 package struct MomentOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
-      "Point-in-time recovery: use the data of a backup destination as of this time: \(TypedTime.examples); latest for the end of its log archive.",
+      "Point-in-time recovery: use the data of a backup destination as of this time: \(TimeArgument.examples); latest for the end of its log archive.",
       valueName: "time"))
   var at: String?
 
@@ -29,14 +29,14 @@ package struct MomentOptions: ParsableArguments {
   }
 
   /// Returns the time of `--at`, and echoes it; nil for any other moment.
-  func time() throws(UsageError) -> TypedTime? {
-    guard let at, TypedText.word(at) != "latest" else { return nil }
+  func time() throws(UsageError) -> TimeArgument? {
+    guard let at, ArgumentText.word(at) != "latest" else { return nil }
     return try Self.time(at, of: "--at")
   }
 
   /// Reads a time, and echoes it in UTC.
-  static func time(_ text: String, of option: String) throws(UsageError) -> TypedTime {
-    let time = try TypedTime(text, of: option)
+  static func time(_ text: String, of option: String) throws(UsageError) -> TimeArgument {
+    let time = try TimeArgument(text, of: option)
     StandardError.write("raftnode: \(option) is \(CalendarTime.text(milliseconds: time.milliseconds))")
     if let zone = time.assumedZone {
       StandardError.write(
@@ -48,7 +48,7 @@ package struct MomentOptions: ParsableArguments {
 }
 
 /// The options that choose changes by who has made them, and how.
-package struct AuthorChoice: ParsableArguments {
+package struct AuthorFilter: ParsableArguments {
   @Option(
     help: ArgumentHelp(
       "Only the changes that this user has made. --user is your own login.", valueName: "user"))
@@ -65,7 +65,7 @@ package struct AuthorChoice: ParsableArguments {
 
   var filter: (LoggedChange) -> Bool {
     let user = by.map { Bytes($0.utf8) }
-    var names = command.map { TypedText.list($0.lowercased()) }
+    var names = command.map { ArgumentText.list($0.lowercased()) }
     // Libraries choose between the two by themselves.
     if names?.contains("eval") == true { names?.append("evalsha") }
     return { change in
@@ -76,7 +76,7 @@ package struct AuthorChoice: ParsableArguments {
 }
 
 /// The options that choose keys of a backup.
-package struct KeyChoice: ParsableArguments {
+package struct KeyFilterOptions: ParsableArguments {
   @Option(
     name: .shortAndLong, help: ArgumentHelp("Only this namespace, or numbered database.", valueName: "name"))
   var namespace: String?
@@ -92,7 +92,7 @@ package struct KeyChoice: ParsableArguments {
   package init() {}
 
   /// Returns the test for a single key.
-  var includes: (WantedKey.ID) -> Bool {
+  var includes: (ImportedKeyState.ID) -> Bool {
     { [only, pattern] key in (only == nil || only == key.namespace) && pattern?.matches(key.name) ?? true }
   }
 
@@ -101,7 +101,7 @@ package struct KeyChoice: ParsableArguments {
     { [only, pattern, includes] change in
       switch change.subject {
       case .key(let name, let namespace):
-        return (key == nil || key == name) && includes(WantedKey.ID(namespace: namespace, name: name))
+        return (key == nil || key == name) && includes(ImportedKeyState.ID(namespace: namespace, name: name))
       case .keys(let namespace): return only == nil || namespace == nil || only == namespace
       case .other: return only == nil && key == nil && pattern == nil
       }

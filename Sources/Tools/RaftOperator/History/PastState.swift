@@ -30,7 +30,7 @@ package struct PastState {
       if let time = try moment.time() {
         return try Self.state(of: source, at: time, beside: volume, awaiting: node, skew: skew)
       }
-      if moment.isGiven, var scheduled = node.flatMap({ ScheduledPlace(source, of: $0) }),
+      if moment.isGiven, var scheduled = node.flatMap({ ScheduledDestination(source, of: $0) }),
         scheduled.awaitChanges(through: moment.before.map { Revision($0).time } ?? .max) == true,
         moment.before == nil
       {
@@ -44,11 +44,11 @@ package struct PastState {
   }
 
   private static func state(
-    of place: String, at typed: TypedTime, beside volume: String?, awaiting node: NodeOptions?,
+    of place: String, at typed: TimeArgument, beside volume: String?, awaiting node: NodeOptions?,
     skew: ClockSkew?
   ) throws -> Self {
     let time = node.map { clusterTime(of: typed, in: place, asking: $0, skew: skew) } ?? typed.milliseconds
-    var scheduled = node.flatMap { ScheduledPlace(place, of: $0) }
+    var scheduled = node.flatMap { ScheduledDestination(place, of: $0) }
     let isPast = time <= max(Timestamp.now.sinceEpoch, scheduled?.view.now ?? 0)
     let lacksChanges = isPast ? scheduled?.awaitChanges(through: time) : true
     let (log, backups) = (try log(at: place), try BackupAddress(place).backups())
@@ -71,7 +71,7 @@ package struct PastState {
 
   /// Allows for the skew of a running cluster, if the backups are its own.
   private static func clusterTime(
-    of typed: TypedTime, in place: String, asking node: NodeOptions, skew: ClockSkew?
+    of typed: TimeArgument, in place: String, asking node: NodeOptions, skew: ClockSkew?
   ) -> UInt64 {
     guard typed.backupName == nil, let skew, !skew.isZero,
       let cluster = try? node.ask(.status)["cluster"]?.string,
@@ -85,13 +85,13 @@ package struct PastState {
     copy = try FetchedBackup(replay.map { "\(source)/\($0.base.name)" } ?? source, beside: volume)
   }
 
-  static func log(at place: String) throws -> StoredLog {
+  static func log(at place: String) throws -> LogArchive {
     guard place.contains("://"), case let address = try BackupAddress(place), address.splitName == nil else {
       throw UsageError(
         "\(place) has no log archive; name the destination of a schedule: s3://BUCKET/PREFIX or file:///DIRECTORY"
       )
     }
-    return try StoredLog(at: address)
+    return try LogArchive(at: address)
   }
 
   /// Gives the errors of a place their exit status.
@@ -109,7 +109,7 @@ package struct PastState {
     saved.replay = replay
     if showsProgress { replay?.progress = { line.tell("replaying: \(CalendarTime.text(milliseconds: $0))") } }
     do { return try body(saved) } catch {
-      if let failure = replay?.failure, failure.code != StoredLog.gapCode {
+      if let failure = replay?.failure, failure.code != LogArchive.gapCode {
         throw NodeError(failure, at: source)
       }
       guard let error = error as? StoreError else { throw error }
@@ -126,11 +126,11 @@ package struct PastState {
     throws
   {
     let folder = FetchedBackup.path(beside: nil)
-    Leftovers.add(folder)
-    defer { Leftovers.remove(folder) }
+    TemporaryFileCleanup.add(folder)
+    defer { TemporaryFileCleanup.remove(folder) }
     // The history keeps all changes of the latest command, and no others.
     var history = ChangeHistory(bytesMax: 0, eventsMax: observe == nil ? 0 : .max)
-    if observe != nil { history.trail = CallTrail() }
+    if observe != nil { history.trail = ExecutedCalls() }
     try withSnapshot(showsProgress: observe == nil) { saved in
       guard saved.label == nil else {
         throw VolumeRefusal.unfit(
@@ -150,7 +150,7 @@ package struct PastState {
       let address = try BackupAddress(source)
       // A snapshot that was merely copied there may be of another cluster.
       if let name = address.splitName?.name, BackupName("c/\(name)") == nil { return machine }
-      let log = try StoredLog(at: address.splitName?.place ?? address)
+      let log = try LogArchive(at: address.splitName?.place ?? address)
       return machine.dated(by: try log.latestTimeOffset())
     } catch {
       // A user may be permitted to read one backup, but not to list the others.
@@ -185,7 +185,7 @@ package struct PastState {
     if let replay {
       guard replay.isAtEndOfLog, let unconfirmedTime, unconfirmedTime > time else { return nil }
       return
-        "any change in the following \(Prose.time(unconfirmedTime - time)), for which the log archive has none; "
+        "any change in the following \(TextFormatting.time(unconfirmedTime - time)), for which the log archive has none; "
         + "the cluster was idle, or had not archived it yet"
     }
     guard let name = copy.newestName else { return nil }
@@ -193,7 +193,7 @@ package struct PastState {
     let later = LaterChanges(
       in: log, after: try BackupPosition(of: name, in: log.store), isKeyValue: isKeyValue)
     let changes =
-      "the writes of \(Prose.count(later.count, "revision")) in the log "
+      "the writes of \(TextFormatting.count(later.count, "revision")) in the log "
       + "archive, up to \(CalendarTime.text(milliseconds: later.time))"
     if let failure = later.failure { return "\(changes), after which the archive is unreadable: \(failure)" }
     let advice =

@@ -15,22 +15,22 @@ import RaftText
 package final class UndoPlan {
   /// Something to read before the command with a revision.
   private enum Stop {
-    case value(Accident.Key)
-    case trace(Accident.Key)
+    case value(UndoScope.Key)
+    case trace(UndoScope.Key)
     case flush(namespace: Bytes?)
-    case existence(Accident.Key, question: Int)
+    case existence(UndoScope.Key, question: Int)
   }
 
-  private let choice: KeyChoice
+  private let choice: KeyFilterOptions
   private let values: ScratchFile
-  private var accident: Accident
-  private var traces: [Accident.Key: WantedKey.Trace] = [:]
+  private var accident: UndoScope
+  private var traces: [UndoScope.Key: ImportedKeyState.Trace] = [:]
   /// The keys that were absent before the accident.
-  private var created: [Accident.Key] = []
-  /// The questions of the ``Influence`` whose keys existed.
+  private var created: [UndoScope.Key] = []
+  /// The questions of the ``AffectedKeys`` whose keys existed.
   private var existing = Set<Int>()
   /// The keys whose values without the accident are unknown.
-  private var uncertain = Set<Accident.Key>()
+  private var uncertain = Set<UndoScope.Key>()
 
   /// The number of changes to undo, and the time of the first.
   package var count: Int { accident.count }
@@ -39,11 +39,11 @@ package final class UndoPlan {
   /// - Parameter node: The cluster that should first store its latest changes. A write that has found nothing to change
   ///   leaves no mark on its key, so only the log tells of it.
   package init(
-    _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyChoice, authors: AuthorChoice,
+    _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyFilterOptions, authors: AuthorFilter,
     awaiting node: NodeOptions?
   ) throws {
-    (choice, values, accident) = (keys, try ScratchFile(), Accident(revisions, keys: keys, authors: authors))
-    var scheduled = node.flatMap { ScheduledPlace(place, of: $0) }
+    (choice, values, accident) = (keys, try ScratchFile(), UndoScope(revisions, keys: keys, authors: authors))
+    var scheduled = node.flatMap { ScheduledDestination(place, of: $0) }
     let lacksChanges = scheduled?.awaitChanges(through: .max)
     if lacksChanges == true {
       StandardError.write(
@@ -79,7 +79,9 @@ package final class UndoPlan {
   /// Visits the keys that the accident has changed.
   ///
   /// - Parameter settle: Writes the visited keys, and returns those that haven't got their former values back.
-  package func visitKeys(_ visit: (WantedKey) throws -> Void, settle: () throws -> [WantedKey.ID]) throws {
+  package func visitKeys(
+    _ visit: (ImportedKeyState) throws -> Void, settle: () throws -> [ImportedKeyState.ID]
+  ) throws {
     var moved = MovedData(of: accident, created: created)
     // A key that others have changed is never written, so it needn't wait for its sources.
     let waiting = moved.receivers.filter { accident.keys[$0]?.later == nil }
@@ -94,11 +96,12 @@ package final class UndoPlan {
     }
   }
 
-  private func visitAll(_ visit: (WantedKey) throws -> Void) throws {
-    func offer(_ key: Accident.Key, _ value: SavedKey?) throws {
+  private func visitAll(_ visit: (ImportedKeyState) throws -> Void) throws {
+    func offer(_ key: UndoScope.Key, _ value: SavedKey?) throws {
       let (course, write) = (accident.course(of: key), accident.influence.dependentWrite(to: key))
-      var wanted = WantedKey(
-        namespace: key.namespace, name: key.name, value: value, trace: traces[key] ?? WantedKey.Trace(),
+      var wanted = ImportedKeyState(
+        namespace: key.namespace, name: key.name, value: value,
+        trace: traces[key] ?? ImportedKeyState.Trace(),
         later: course?.later, earlier: course?.earlier ?? write?.change)
       if uncertain.contains(key) {
         (wanted.isUncertain, wanted.later) = (true, course?.later ?? write?.change)
@@ -120,7 +123,7 @@ package final class UndoPlan {
       let length = try head.readUInt64()
       let value = try SavedKey(decoding: values.read(Int(length), at: offset + 8))
       offset += 8 + length
-      try offer(Accident.Key(namespace: value.namespace, name: value.name), value)
+      try offer(UndoScope.Key(namespace: value.namespace, name: value.name), value)
     }
   }
 
@@ -135,7 +138,7 @@ package final class UndoPlan {
     do {
       try past.examine(observe: observe) { _ in }
     } catch {
-      guard let gap = replay.failure, gap.code == StoredLog.gapCode else { throw error }
+      guard let gap = replay.failure, gap.code == LogArchive.gapCode else { throw error }
       let text = "the log archive is unreadable after \(replay.reachedText): \(gap)"
       guard replay.reached.revision >= revisions.upperBound else {
         throw VolumeRefusal.unfit("\(text); only changes up to there can be undone")
@@ -154,7 +157,7 @@ package final class UndoPlan {
     }
     line.warn("changes to undo: \(count); searched to \(replay.reachedText)")
     if accident.keylessCount > 0 {
-      line.warn("not undone: \(Prose.count(accident.keylessCount, "change")) of users or settings")
+      line.warn("not undone: \(TextFormatting.count(accident.keylessCount, "change")) of users or settings")
     }
     if let script = accident.searchingScript {
       line.warn(
@@ -163,7 +166,7 @@ package final class UndoPlan {
     }
   }
 
-  private static func isBefore(_ one: Accident.Key, _ other: Accident.Key) -> Bool {
+  private static func isBefore(_ one: UndoScope.Key, _ other: UndoScope.Key) -> Bool {
     one.name.lexicographicallyPrecedes(other.name)
   }
 
@@ -202,12 +205,12 @@ package final class UndoPlan {
       } else {
         created.append(key)
       }
-    case .trace(let key): traces[key] = try WantedKey.Trace(of: key, in: machine)
+    case .trace(let key): traces[key] = try ImportedKeyState.Trace(of: key, in: machine)
     case .existence(let key, let question):
       if machine.savedHead(of: key.name, in: key.namespace) != nil { existing.insert(question) }
     case .flush(let namespace):
       try machine.visitKeys(in: namespace ?? choice.only, matching: choice.pattern) {
-        guard accident.keys[Accident.Key(namespace: $0.namespace, name: $0.name)] == nil,
+        guard accident.keys[UndoScope.Key(namespace: $0.namespace, name: $0.name)] == nil,
           namespace != nil || accident.flushed[$0.namespace] == nil
         else { return }
         try keep($0)

@@ -28,8 +28,8 @@ extension BackupCommand {
     }
 
     func perform() throws {
-      let scheduled = place == nil ? try ScheduledPlace(of: node) : nil
-      var rehearsal = Rehearsal(place: place ?? scheduled?.address ?? "", promise: scheduled?.view)
+      let scheduled = place == nil ? try ScheduledDestination(of: node) : nil
+      var rehearsal = RestoreTestReport(place: place ?? scheduled?.address ?? "", promise: scheduled?.view)
       try rehearsal.run(at: moment)
       let (problems, restored) = (rehearsal.problems, rehearsal.restored)
       if node.json {
@@ -39,7 +39,8 @@ extension BackupCommand {
             "restored": restored.json, "problems": problems, "notes": rehearsal.notes,
           ]))
       } else {
-        print("read       \(Prose.count(rehearsal.backupCount, "sound backup")) at \(rehearsal.place)")
+        print(
+          "read       \(TextFormatting.count(rehearsal.backupCount, "sound backup")) at \(rehearsal.place)")
         print("restored   \(restored ?? "nothing")")
         for note in rehearsal.notes { print("note       \(note)") }
         for problem in problems { print("problem    \(problem)") }
@@ -51,7 +52,7 @@ extension BackupCommand {
 }
 
 /// The findings of `raftnode backup verify`.
-private struct Rehearsal {
+private struct RestoreTestReport {
   let place: String
   /// The cluster's report on its backups; nil if no cluster was asked.
   let promise: BackupView?
@@ -93,14 +94,14 @@ private struct Rehearsal {
       }
       problems.append("the backup's schedule archives the log, but the destination has no log segments")
     }
-    restored = "\(Prose.count(keys, "key")), as of \(past.momentText)"
+    restored = "\(TextFormatting.count(keys, "key")), as of \(past.momentText)"
   }
 
   /// Reads each backup, and the log up to the next one. Returns the log as it is afterwards.
-  private mutating func readAll() throws -> StoredLog {
+  private mutating func readAll() throws -> LogArchive {
     let address = try BackupAddress(place)
     let names = try address.backupsOfOneCluster().map(\.name)
-    let log = try StoredLog(at: address)
+    let log = try LogArchive(at: address)
     let positions = names.map { try? BackupPosition(of: $0, in: log.store) }
     var found: [(name: String, problem: String)] = []
     for (number, name) in names.enumerated() {
@@ -129,13 +130,14 @@ private struct Rehearsal {
           + "on, but the oldest backup is \(oldest.name)"
       )
     }
-    return try StoredLog(at: address)
+    return try LogArchive(at: address)
   }
 
   private var promisedFrom: UInt64? { promise?.log["from"]?.integer(UInt64.self) }
 
   /// Returns the problem with the log between two backups. A gap that the cluster has already reported is only noted.
-  private mutating func gap(in log: StoredLog, from base: BackupPosition, to next: BackupPosition?) -> String?
+  private mutating func gap(in log: LogArchive, from base: BackupPosition, to next: BackupPosition?)
+    -> String?
   {
     let later = LaterChanges(in: log, after: base, through: next?.index ?? .max)
     let promised = promisedFrom == nil ? nil : promise?.log["index"]?.integer(UInt64.self)

@@ -40,10 +40,10 @@ struct BackupCatalog {
   func isActive(_ cluster: StoredCluster, after seconds: UInt64) throws(BackupError) -> Bool {
     if cluster.lastBackup.seconds > seconds { return true }
     do throws(BackupError) {
-      let log = try StoredLog(at: try BackupAddress("\(destination)/\(cluster.id)"))
+      let log = try LogArchive(at: try BackupAddress("\(destination)/\(cluster.id)"))
       guard let base = try log.newestBackup(where: { _, _ in true }) else { return false }
       let changes = LaterChanges(in: log, after: base)
-      if let failure = changes.failure, failure.code != StoredLog.gapCode { throw failure }
+      if let failure = changes.failure, failure.code != LogArchive.gapCode { throw failure }
       return changes.time / 1_000 > seconds
     } catch {
       // What can't be read leaves doubt.

@@ -28,7 +28,7 @@ package struct EarlierBackups: Sendable {
 
   /// Returns the cluster for `--ignore-backups-of`, which may be given as the address of its backups.
   package static func cluster(_ text: String) throws(UsageError) -> String {
-    guard let id = RestoreSource.cluster(in: TypedText.word(text)) else {
+    guard let id = RestoreSource.cluster(in: ArgumentText.word(text)) else {
       throw UsageError("it must be the ID of a cluster, as raftnode status shows it while the nodes wait")
     }
     return id

@@ -18,8 +18,8 @@ package struct ProvisionFile: Sendable {
 
   private struct UserLine: ParsableArguments {
     @OptionGroup var account: UserCommand.Account
-    @Option(transform: TypedText.path) var passwordFile: String
-    @Option(transform: TypedText.path) var secondPasswordFile: String?
+    @Option(transform: ArgumentText.path) var passwordFile: String
+    @Option(transform: ArgumentText.path) var secondPasswordFile: String?
   }
 
   private struct ConfigLine: ParsableArguments {
@@ -197,7 +197,7 @@ package struct ProvisionFile: Sendable {
 
   private mutating func add(_ line: BackupCommand.Timetable) throws {
     guard backups == nil else { throw UsageError("the backup schedule is declared twice") }
-    if TypedText.word(line.place) == "off" {
+    if ArgumentText.word(line.place) == "off" {
       backups = .off
     } else {
       backups = .scheduled(

@@ -57,7 +57,7 @@ package struct ProvisionSubject: ByteCodable, Hashable, Comparable, Sendable {
 
   /// Names the first few subjects, without their values.
   package static func text(of subjects: Set<Self>) -> String {
-    Prose.list(
+    TextFormatting.list(
       subjects.sorted().prefix(5).map(\.text) + (subjects.count > 5 ? ["\(subjects.count - 5) more"] : []))
   }
 }

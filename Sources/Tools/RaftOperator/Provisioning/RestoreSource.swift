@@ -19,19 +19,19 @@ package struct RestoreSource: Hashable, Sendable {
   /// Whether the source is a destination, with whatever is newest there, and not one backup or point in time.
   package var isOpenEnded: Bool {
     source.contains("://") && !source.hasSuffix(BackupName.suffix)
-      && TypedText.word(moment ?? "latest") == "latest"
+      && ArgumentText.word(moment ?? "latest") == "latest"
   }
 
   /// Checks only the spelling, because a member must still start after the backup is gone.
   package init(_ source: String, at moment: String?, named name: String?) throws(UsageError) {
-    self.source = try TypedText.path(source)
+    self.source = try ArgumentText.path(source)
     (self.moment, self.name) = (moment, name)
     if source.contains("://") {
       do { _ = try BackupAddress(source) } catch { throw UsageError("--restore-from: \(error)") }
     }
-    guard let moment, TypedText.word(moment) != "latest" else { return }
+    guard let moment, ArgumentText.word(moment) != "latest" else { return }
     // Reading a zone changes the environment, which is safe only before the node has threads.
-    let time = try TypedTime(moment, of: "--restore-at")
+    let time = try TimeArgument(moment, of: "--restore-at")
     if time.backupName == nil { self.moment = CalendarTime.text(milliseconds: time.milliseconds) }
   }
 
@@ -39,7 +39,7 @@ package struct RestoreSource: Hashable, Sendable {
   ///
   /// - Parameter destination: Where the node's own backups go, if it declares that.
   package func restore(into volume: String, at address: String, backingUpTo destination: String?) throws {
-    Leftovers.leaveSignalsAlone()
+    TemporaryFileCleanup.leaveSignalsAlone()
     // Without a choice, the next step lists the candidates.
     let source = try PastState.reading(self.source) {
       guard let catalog = try catalog(), let chosen = try catalog.choice(for: name) else {

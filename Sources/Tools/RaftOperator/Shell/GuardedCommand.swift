@@ -36,7 +36,7 @@ struct GuardedCommand: Sendable {
   /// Returns when all processes of the command have ended. Cancelling the task ends them.
   ///
   /// - Returns: The command's status; nil if it was cut short.
-  func run(in foreground: Foreground, variables: [String: String] = [:]) async throws -> Int32? {
+  func run(in foreground: MainThreadLoop, variables: [String: String] = [:]) async throws -> Int32? {
     var tree = ProcessTree()
     _ = try await withTaskCancellationHandler {
       try await foreground.runChild {

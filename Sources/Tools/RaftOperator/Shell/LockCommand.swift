@@ -67,7 +67,7 @@ struct LockCommand: OperatorCommand {
     guard !show else { return try showHolder() }
     let guarded = try GuardedCommand(command, hold)
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
-    try Foreground.run { [name, wait, ttl = hold.ttl] foreground in
+    try MainThreadLoop.run { [name, wait, ttl = hold.ttl] foreground in
       let loss = NodeError.notInTime(
         "\(name.debugDescription): the lock is lost, because it couldn't be "
           + "renewed in time; the command was terminated"
@@ -104,7 +104,7 @@ struct LockCommand: OperatorCommand {
 
   private func showHolder() throws {
     let access = StoreAccess(node, namespace: hold.namespace)
-    try Foreground.run { [name, isJSON = node.json] _ in
+    try MainThreadLoop.run { [name, isJSON = node.json] _ in
       let state = try await access.use { try await LockState(of: name, in: $0) }
       let holder = state.holder.map { "\($0)" } ?? "a client that doesn't describe itself"
       let words = "\(state.isHeld ? "held by \(holder)" : "free"); \(state.waiterCount) waiting"

@@ -50,7 +50,7 @@ struct RegisterCommand: OperatorCommand {
     let health = try check.map {
       try HealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl)
     }
-    try Foreground.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
+    try MainThreadLoop.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
       try await access.use { store in
         var registration = Registration(key, json: json, lifetime: .milliseconds(ttl), in: store)
         if health == nil { try await registration.set() }
@@ -79,7 +79,7 @@ struct RegisterCommand: OperatorCommand {
 
   /// Keeps the key while the service is healthy, until the task is cancelled.
   private static func keep(
-    _ registration: Registration, of key: String, while health: HealthCheck?, in foreground: Foreground
+    _ registration: Registration, of key: String, while health: HealthCheck?, in foreground: MainThreadLoop
   ) async {
     var registration = registration
     let note: @Sendable (String) -> Void = { StandardError.write("raftnode: \(key.debugDescription) \($0)") }

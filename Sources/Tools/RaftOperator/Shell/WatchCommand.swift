@@ -24,7 +24,7 @@ struct WatchCommand: OperatorCommand {
   @Option(
     help: ArgumentHelp(
       "Begin with the changes of this version, and exit with 75 if any are lost.", valueName: "version"),
-    transform: TypedText.version)
+    transform: ArgumentText.version)
   var from: UInt64?
   @Flag(help: "Don't run a failed command again before the next change, and drop its lines.")
   var noRetry = false
@@ -42,7 +42,7 @@ struct WatchCommand: OperatorCommand {
     let access = StoreAccess(node, namespace: namespace)
     let runs =
       try command.isEmpty
-      ? nil : ChangeRuns(of: UserProgram(command), runsAtStart: current, retries: !noRetry)
+      ? nil : WatchHandlerRunner(of: UserProgram(command), runsAtStart: current, retries: !noRetry)
     let follow: @Sendable () async throws -> Void = { [prefix, current, from, isJSON = node.json] in
       try await access.use { store in
         store.warnOfOutages()
@@ -66,7 +66,7 @@ struct WatchCommand: OperatorCommand {
         }
       }
     }
-    try Foreground.run(endsWithReader: runs == nil) { foreground in
+    try MainThreadLoop.run(endsWithReader: runs == nil) { foreground in
       try await withThrowingTaskGroup(of: Void.self) { group in
         group.addTask { try await follow() }
         if let runs { group.addTask { try await runs.serve(in: foreground) } }

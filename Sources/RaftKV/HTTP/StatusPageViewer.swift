@@ -1,0 +1,29 @@
+import RaftCore
+
+/// A client that may see the status page, with its rights.
+struct StatusPageViewer {
+  let login: Login
+  /// The rights of its user; none while the node doesn't know the users.
+  let rights: UserPermissions
+  /// Whether it has shown a password or a certificate. Counter-example to accepting any login: a user without a
+  /// password, such as `default`, lets any web page log in.
+  let isProven: Bool
+  /// Whether keys and values may reach it at all.
+  let seesData: Bool
+
+  /// Returns whether its user may run a command.
+  func may(_ call: KeyValueCall) -> Bool {
+    call.info.map { rights.denial(of: call.arguments, $0, in: call.namespace) == nil } ?? false
+  }
+
+  /// The reason why it can't browse keys; nil if it can.
+  var obstacleToKeys: String? {
+    guard seesData else {
+      return "To browse keys, log in as a user with a password. "
+        + "Or start the node with --browse-keys, and open the page at the node's own address."
+    }
+    guard !rights.needsLogin else { return "The node has not loaded the users yet." }
+    return rights.allows("scan") && rights.allows("type")
+      ? nil : "To browse keys, a user needs permission to run SCAN and TYPE, as in the role read."
+  }
+}

@@ -1,0 +1,95 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+// The facts for the commands that describe the node and its clients, such as INFO and CLIENT LIST.
+
+extension RESPHandler {
+  /// Describes the node and this client.
+  func facts() -> ServerInfo {
+    let status = replica.currentStatus
+    var facts = ServerInfo()
+    facts.address = status.clientAddress(of: status.address)
+    facts.clientAddress = connection.remoteAddress
+    facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
+    facts.users = { [context] in context.access.knownUsers }
+    facts.isLeader = status.role == .leader
+    facts.leaderAddress = status.leaderAddress.map(status.clientAddress)
+    facts.members = status.members.count
+    facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
+    facts.clientsMax = replica.clientConnectionsMax
+    facts.dataBytes = status.dataBytes
+    facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: replica.chosenDataBytesMax)
+    (facts.namespace, facts.own) = (namespace, limiter.settings(of: namespace))
+    facts.uptimeSeconds =
+      (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
+    facts.wallMicroseconds = context.wallMicroseconds()
+    facts.isDurable = status.store == .durable
+    (facts.isSynced, facts.isEncrypted) = (replica.isLogSynced, connection.isEncrypted)
+    facts.id = status.id.description
+    facts.term = status.term.rawValue
+    facts.applied = status.appliedIndex.rawValue
+    facts.usage = { [self] in usage() }
+    facts.details = { [self] in details(status) }
+    facts.lifetimes = { [self] in clients.lifetimes.current(of: replica, count: $0) }
+    facts.topology = { [self] in clients.topology(status, at: connection.loop.milliseconds) }
+    facts.channels = clients.channels
+    facts.waitingClients = clients.waiting.count
+    let table = clients.tracking.table
+    facts.tracked = (table.clientCount, table.keyCount, table.prefixCount)
+    facts.userOfClient = { [self] id in
+      clients[id].flatMap { $0 === self || $0.isOver ? nil : $0.client.state.session.login.user }
+    }
+    facts.others = { [self, address = facts.address] in
+      clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: address) }
+    }
+    facts.end = { [self] id, isWaiting, isError in
+      // This client is running the command, so it isn't waiting, and its state is in use.
+      guard let other = clients[id], other !== self else { return false }
+      return other.end(isWaiting: isWaiting, isError: isError)
+    }
+    return facts
+  }
+
+  /// The description of this client for CLIENT LIST.
+  private func description(at address: String) -> ClientDescription {
+    var facts = ServerInfo()
+    let now = connection.loop.milliseconds
+    (facts.address, facts.clientAddress) = (address, connection.remoteAddress)
+    (facts.clientSeconds, facts.idleSeconds) = (
+      (now - connectedAt) / 1_000, (now - max(client.arrival, connectedAt)) / 1_000
+    )
+    return client.description(facts)
+  }
+
+  private func details(_ status: NodeStatus) -> ServerInfo.Details {
+    var details = ServerInfo.Details()
+    (details.peakDataBytes, details.clientBytes) = (replica.dataSize.peakBytes, context.memory.bytes)
+    details.memory = { [replica] in
+      let limit = (replica.shortcuts as? KeyValueFastPaths)?.commandBytesMax ?? .max
+      return (replica.memoryUsage, limit == .max ? 0 : limit)
+    }
+    details.droppedClients = replica.droppedClients.counts
+    details.waits = admission.figures
+    details.awaitedKeys = clients.waiting.keyCount
+    details.leaderSilenceSeconds = status.silenceMilliseconds.map { $0 / 1_000 }
+    let metrics = replica.currentMetrics
+    details.sentSnapshots = metrics.sentSnapshots
+    details.bytesToPeers = metrics.peers.reduce(0) { $0 &+ $1.sentBytes }
+    clients.noteBackups(of: replica)
+    let backups = clients.backups
+    details.savedAt =
+      (backups?.success).map { replica.timeOffset.date(of: $0.time) / 1_000 } ?? context.startSeconds
+    details.isSaveFailing = backups?.schedule != nil && backups?.isFailing == true
+    details.savingSeconds = backups?.savingSeconds(at: replica.proposalTime)
+    return details
+  }
+
+  private func usage() -> NodeUsage {
+    var usage = NodeUsage()
+    usage.process = context.process()
+    usage.commandsPerSecond = context.statistics.commandsPerSecond(at: connection.loop.milliseconds)
+    usage.figures = replica.knownFigures
+    return usage
+  }
+}

@@ -1,0 +1,181 @@
+import RaftCore
+import RaftStateMachine
+import RaftStore
+import Synchronization
+
+/// The shortcuts of a replica's key-value machine, with its latest summary.
+package final class KeyValueFastPaths: MachineFastPaths {
+  package var isAvailable = false
+  /// The users and settings must be current. Counter-example to having no users while a script runs: the node takes its
+  /// cluster for an open one, and lets anyone change its members.
+  private var latestUsers = UserTable()
+  private var userChanges = 0
+  private var latestSettings = ClusterSettings()
+  private var revision: UInt64 = 0
+  private var figures: KeyValueAnswer?
+  private var backups: KeyValueAnswer?
+  private var notable: [NotableChange] = []
+  /// The use of keys, as the current machine knows it.
+  package private(set) var use: KeyUse?
+  /// Whether ticks may free the members of removed collections.
+  package private(set) var hasGarbage = false
+  package private(set) var historyBytes = 0
+  package private(set) var namespaces = NamespaceSummary.empty
+  /// Whether any namespace exceeds its own limit, which each write asks.
+  package private(set) var hasExcess = false
+  /// While that is so, the namespaces in which ticks may free the members of removed collections.
+  package private(set) var namespacesWithGarbage: [Bytes] = []
+  private var memory = MemoryGuard(in: NodeBackend())
+  private var timer: CallTimer?
+  private var timerSlot: CallTimerSlot?
+
+  /// The most memory that one command may take, and whether writes that may create much data are postponed.
+  package var commandBytesMax: Int { memory.commandBytesMax }
+  package var isPostponing: Bool { memory.isPostponing }
+  /// The count that the ceiling of a ``RunFlags/retry`` refers to.
+  package var grownBytes: UInt64 { memory.grownBytes }
+
+  /// The users and the settings that the node has applied; nil if it doesn't know them yet.
+  package var users: UserTable? { isAvailable ? latestUsers : nil }
+  package var settings: ClusterSettings? { isAvailable ? latestSettings : nil }
+  /// A number that changes whenever ``users`` does.
+  package var usersEdition: Int { isAvailable ? userChanges + 1 : 0 }
+
+  package init() {}
+
+  package func summarize(_ machine: borrowing KeyValueMachine) {
+    if machine.notable.last?.revision ?? 0 > revision {
+      notable = machine.notable.filter { [revision] in $0.revision > revision }
+    }
+    if latestUsers.identity !== machine.users.identity {
+      (latestUsers, userChanges) = (machine.users, userChanges + 1)
+    }
+    (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
+    hasGarbage = machine.keyspace.garbage.isPending
+    if namespaces !== machine.keyspace.namespaces.summary {
+      namespaces = machine.keyspace.namespaces.summary
+      hasExcess = !namespaces.excesses.isEmpty
+    }
+    if hasExcess { namespacesWithGarbage = machine.keyspace.garbage.owners.map(\.namespace) }
+    (memory, historyBytes) = (machine.memory, machine.keyspace.history.bytes)
+    guard use !== machine.use else { return }
+    (use, timerSlot) = (machine.use, machine.timerSlot)
+    if let timer { machine.timerSlot.timer.withLock { $0 = timer } }
+  }
+
+  /// Returns the timer of this machine and of those that replace it. The first call starts it.
+  package func timeCalls(by clock: @escaping @Sendable () -> UInt64) -> CallTimer {
+    let timer = self.timer ?? CallTimer(clock: clock)
+    self.timer = timer
+    timerSlot?.timer.withLock { $0 = timer }
+    return timer
+  }
+
+  package func takeNotableChanges() -> [NotableChange] { exchange(&notable, with: []) }
+
+  package func summarizeRarely(_ machine: borrowing KeyValueMachine) {
+    (figures, backups) = (.figures(machine.keyspace.figures), .backups(machine.backups))
+  }
+
+  package func isSurelyReadable(_ command: KeyValueCommand) -> Bool {
+    switch command {
+    case .put, .delete, .run, .tick, .change: true
+    case .users, .backup, .by(_, .by): false
+    case .by(_, let command): isSurelyReadable(command)
+    }
+  }
+
+  package func wantedRecords(of command: KeyValueCommand) -> [PrefetchRequest] {
+    RecordPrefetchPlan(command).records
+  }
+
+  package func wantedRecords(ofQuery query: KeyValueQuery) -> [PrefetchRequest] {
+    RecordPrefetchPlan(query).records
+  }
+
+  package func recall(_ query: KeyValueQuery) -> KeyValueAnswer? {
+    switch query {
+    case .users: return .users(latestUsers)
+    case .position: return .position(revision)
+    case .backups: return backups
+    case .figures:
+      guard case .figures(var figures) = figures else { return nil }
+      figures.settings = latestSettings
+      return .figures(figures)
+    default: return nil
+    }
+  }
+
+  package func readBriefly(
+    _ machine: inout KeyValueMachine, _ query: KeyValueQuery, at moment: ReadContext,
+    into result: inout Result<KeyValueAnswer, ReplicaError>
+  ) -> ReadAttempt {
+    machine.keyspace.reading = CurrentRead(moment, after: machine.keyspace.time)
+    machine.keyspace.reading.isBrief = true
+    defer { machine.keyspace.reading = CurrentRead() }
+    guard let answer = machine.readBriefly(query), !machine.keyspace.reading.hasMetLongValue else {
+      // A long query waits for a tick if any key is overdue. Otherwise, it might have to run twice.
+      if moment.mayAwaitTick { machine.keyspace.noteNextExpiry() }
+      return machine.keyspace.reading.hasSeenOverdue ? .needsTick : .tooLong
+    }
+    guard !machine.keyspace.reading.hasSeenOverdue else { return .needsTick }
+    result = .success(answer)
+    return .answered
+  }
+
+  package func read(_ machine: KeyValueMachine, _ query: KeyValueQuery, at moment: ReadContext)
+    -> KeyValueAnswer
+  {
+    var copy = machine
+    copy.keyspace.reading = CurrentRead(moment, after: machine.keyspace.time)
+    return copy.ask(query, isBrief: false)
+  }
+
+  package var tick: KeyValueCommand? { .tick }
+
+  package func detach(
+    _ machine: KeyValueMachine, in view: MachineStateView?, for long: LongQuery
+  ) -> KeyValueMachine {
+    machine.detached(in: view, for: long)
+  }
+
+  package func correctTime(of machine: inout KeyValueMachine, to offset: TimeOffset) {
+    machine.keyspace.correctTime(to: offset)
+  }
+
+  package func resume(_ machine: inout KeyValueMachine, at level: UInt8) {
+    machine.keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: level))
+    machine.keepCounts()
+  }
+}
+
+extension KeyValueMachine: MachineWithShortcuts {
+  /// The budget of a read on the loop's thread, about 3 ms on a slow processor. It also bounds the reply.
+  ///
+  /// A read gets twice as much, and counts as too long if it uses more than this. Counter-example to waiting for a
+  /// refusal: some commands visit only as many records as the budget allows, and would answer with fewer.
+  var briefUnits: Int { mutating get { keyspace.reading.isMemoryTight ? 512 << 10 : 8 << 20 } }
+
+  package static func makeShortcuts() -> any MachineFastPaths<Self> { KeyValueFastPaths() }
+
+  /// Answers a query, or the first calls of one, within the small budget. Returns nil if the first call exceeds it.
+  package mutating func readBriefly(_ query: KeyValueQuery) -> KeyValueAnswer? {
+    let answer = ask(query, isBrief: true)
+    if case .replies(let replies) = answer, replies.isEmpty { return nil }
+    return answer
+  }
+
+  /// Returns a copy for queries on another thread. Unlike ``frozen(in:)``, it keeps the revision and the positions of
+  /// scans.
+  package func detached(in view: MachineStateView?, for long: LongQuery? = nil)
+    -> KeyValueMachine
+  {
+    var copy = self
+    if let view { copy.keyspace.backend = NodeBackend(view) }
+    copy.keyspace.backend.longQuery = long
+    // While the copy shared them, the next write would have to copy them.
+    (copy.keyspace.history, copy.keyspace.messages) = (ChangeHistory(), ChangeHistory())
+    copy.keyspace.formerPages = ReplacedPages()
+    return copy
+  }
+}

@@ -1,0 +1,237 @@
+import RaftCore
+import RaftTransport
+
+/// The process by which empty nodes bootstrap a cluster, as a value. Its input is the nodes that this one has
+/// met, and its output is the next step.
+///
+/// A node that was never in a cluster bootstraps one with the peers that it was given. *All* of them must be
+/// present, be empty, and name the same set. The one with the lowest address then bootstraps the cluster with
+/// all of them and notifies the others.
+///
+/// Counter-example to starting as soon as a majority is present: four nodes form two pairs that can't see
+/// each other. If each pair is started later with one more address in common, they could bootstrap two
+/// clusters under the same addresses.
+///
+/// A memory node that was in a cluster rejoins it if any member is still running. The nodes bootstrap a new
+/// cluster only if *all* members are present, are empty, and have lost the same cluster with the same
+/// members. Counter-example to requiring less: the majority of the cluster is still running on the other side
+/// of a network partition. It has the data, and its clients must not end up in a second, empty cluster.
+struct ClusterBootstrap: Sendable {
+  /// The next step.
+  enum Decision: Hashable, Sendable {
+    /// Wait for these addresses. If the list is empty, wait for a message from the founder with the lowest
+    /// address.
+    case wait(for: [String])
+    /// Bootstrap the cluster with these members.
+    case found([Member])
+    /// Ask one of these nodes, which are in a running cluster, to let this node join.
+    case join([RemoteMember])
+  }
+
+  let own: Member
+  /// The addresses of all founders, including this node unless it is extra, sorted and without duplicates; empty if the node
+  /// must not bootstrap a cluster.
+  let founders: [String]
+  /// The clusters that the node has lost.
+  let former: FormerClusters?
+  /// Whether the node was never in a cluster that is known to have served requests.
+  let isFresh: Bool
+  /// The addresses of possible founders, and of possible members of a running cluster.
+  let peerAddresses: [String]
+  private var peers: [Peer] = []
+  /// Whether the node isn't a permanent member of its elastic cluster, and so only joins.
+  private let isExtra: Bool
+  /// The disk-backed members of a cluster that were seen outside the list of founders. They are never forgotten, because
+  /// the operator stops them to recover the cluster.
+  private(set) var survivors: [String] = []
+
+  private struct Peer: Sendable {
+    let identity: LocalIdentity
+    let address: String
+  }
+
+  /// A node of a running cluster.
+  struct RemoteMember: Hashable, Sendable {
+    let node: NodeID
+    let address: String
+  }
+
+  /// - Parameters:
+  ///   - peers: The addresses that the node was started with.
+  ///   - note: The node's record of its last cluster.
+  ///   - mustJoin: Whether the node may have been in a cluster but can't tell which one. If so, it doesn't
+  ///     bootstrap one.
+  init(
+    own: Member, peers: [String], note: SavedMembership? = nil, mustJoin: Bool = false,
+    automation: MemberAutomation = MemberAutomation()
+  ) {
+    self.own = own
+    isExtra = automation.isExtra(own.address)
+    let given = Self.sorted([own.address] + peers)
+    let initial = isExtra ? Self.sorted(automation.permanentMembers) : given
+    founders = mustJoin ? [] : note?.former.members ?? initial
+    former = mustJoin ? nil : note?.former
+    isFresh = !mustJoin && note.map { $0.isFresh && $0.former.members == given } ?? true
+    peerAddresses = Self.sorted(given + automation.otherPeers + (note?.former.members ?? [])).filter {
+      $0 != own.address
+    }
+  }
+
+  private static func sorted(_ addresses: [String]) -> [String] {
+    var sorted: [String] = []
+    for address in addresses.sorted() where address != sorted.last { sorted.append(address) }
+    return sorted
+  }
+
+  /// The founders that this node announces to others; empty if it has lost a cluster.
+  ///
+  /// Counter-example to always announcing them: A joined a cluster through D, which has since left it. A is
+  /// killed and restarted with the same command, and looks for the other members, which its note names. At
+  /// that moment, an operator starts a new, empty D with A as its only peer. Both name the same two
+  /// addresses. If D took A for a new node, it would bootstrap a second cluster of the two. A would then
+  /// accept writes that the first cluster never sees.
+  var announced: [String] { isFresh && !isExtra && survivors.isEmpty ? founders : [] }
+
+  /// Records a node if it proves that a cluster exists beyond the founders. Returns whether that is news.
+  ///
+  /// Otherwise, if a cluster has grown from three to five, and the first three lose their disks, they bootstrap a second one.
+  @discardableResult
+  mutating func noteSurvivor(_ identity: LocalIdentity) -> Bool {
+    guard own.store == .durable, identity.store == .durable, identity.cluster != nil,
+      !(founders + survivors).contains(identity.address), survivors.count < Configuration.memberLimit
+    else { return false }
+    survivors = Self.sorted(survivors + [identity.address])
+    return true
+  }
+
+  /// Whether there are survivors, and the founders that were met are all empty. Only then does the node turn to the
+  /// survivors. Otherwise, a cluster that once had this address could capture a node that is meant for another one.
+  var isSuperseded: Bool {
+    let met = peers.filter { founders.contains($0.address) }
+    return !survivors.isEmpty && (!met.isEmpty || founders == [own.address])
+      && met.allSatisfy { $0.identity.cluster == nil }
+  }
+
+  /// Records that a peer was met. If the peer was started with a different set of addresses, returns that
+  /// set.
+  mutating func met(_ identity: LocalIdentity, at address: String) -> [String]? {
+    peers.removeAll { $0.address == address }
+    let place = peers.firstIndex { $0.address > address } ?? peers.count
+    peers.insert(Peer(identity: identity, address: address), at: place)
+    noteSurvivor(identity)
+    guard identity.cluster == nil, !identity.founders.isEmpty, !announced.isEmpty else { return nil }
+    return identity.founders != founders ? identity.founders : nil
+  }
+
+  /// Removes a peer whose connection broke.
+  mutating func lost(_ address: String) { peers.removeAll { $0.address == address } }
+
+  /// Returns the highest level that all founders support, where this one supports `level`. See
+  /// ``FeatureLevel``.
+  func level(reading level: UInt8) -> UInt8 { peers.reduce(level) { min($0, $1.identity.level) } }
+
+  /// Returns the highest version of the state machine that all founders run, where this one runs `version`.
+  func version(running version: UInt32) -> UInt32 {
+    peers.reduce(version) { min($0, $1.identity.machineVersion) }
+  }
+
+  /// Returns the next step.
+  func decide() -> Decision {
+    let members = peers.filter { $0.identity.cluster != nil }
+    guard members.isEmpty, !founders.isEmpty else {
+      return .join(members.map { RemoteMember(node: $0.identity.node, address: $0.address) })
+    }
+    guard survivors.isEmpty else { return .wait(for: survivors) }
+    guard !isExtra else { return .wait(for: founders) }
+    let missing = missing
+    guard missing.isEmpty, own.address == founders.first else { return .wait(for: missing) }
+    return .found(
+      [own]
+        + peers.filter { founders.contains($0.address) }.map {
+          Member(id: $0.identity.node, address: $0.address, store: $0.identity.store)
+        })
+  }
+
+  // MARK: - What the founders have in common
+
+  /// Something that all founders must have in common.
+  ///
+  /// After an interrupted bootstrap, a node can have several: the cluster that was being bootstrapped, which
+  /// some nodes haven't learned of, and whatever came before. One match is enough.
+  private enum Bond {
+    /// The nodes were never in a cluster, and were started with the same addresses.
+    case sameStart
+    /// The nodes were members of this cluster.
+    case lost(ClusterID)
+  }
+
+  private var bonds: [Bond] { (isFresh ? [.sameStart] : []) + (former?.ids.map { .lost($0) } ?? []) }
+
+  /// The founders that are absent, or don't have enough in common with this node.
+  private var missing: [String] {
+    let others = founders.filter { $0 != own.address }
+    let missing = bonds.map { bond in others.filter { !shares(bond, $0) } }
+    return missing.min { $0.count < $1.count } ?? others
+  }
+
+  /// Whether the node at an address is present, is empty, reports that address as its own, and shares a bond.
+  private func shares(_ bond: Bond, _ address: String) -> Bool {
+    guard let identity = peers.first(where: { $0.address == address })?.identity, identity.cluster == nil,
+      identity.address == address
+    else { return false }
+    return switch bond {
+    case .sameStart: identity.founders == founders
+    case .lost(let id): identity.former.map { $0.members == founders && $0.ids.contains(id) } ?? false
+    }
+  }
+
+  /// The reason why the node can't simply bootstrap a cluster with its peers, and how to resolve it; nil if there is none.
+  var obstacle: String? {
+    guard survivors.isEmpty else {
+      return
+        "a cluster already has data on \(TextFormatting.list(survivors)), so this empty node bootstraps no other. "
+        + "If that cluster has lost its majority for good, see raftnode recover --help. "
+        + "To bootstrap a separate cluster, restart the empty nodes with another --cluster-name"
+    }
+    guard !isExtra else {
+      return
+        "with --elastic, only the nodes in --peers bootstrap a cluster, and \(own.address) is not among them"
+    }
+    guard !isFresh, let former, let cluster = former.ids.first else { return nil }
+    let missing = missing
+    guard !missing.isEmpty else { return nil }
+    let strangers = missing.filter { address in peers.contains { $0.address == address } }
+    let reasons = strangers.map {
+      "\($0) is running, but remembers a different cluster or different members. "
+    }
+    return
+      "cluster \(cluster) had its data in memory, and this node has lost it. It joins again if other members still run. "
+      + "If none does, start all of them: they bootstrap a new cluster once \(missing.joined(separator: ", ")) "
+      + "\(missing.count == 1 ? "is" : "are") running. "
+      + reasons.joined()
+      + "If a member is gone for good, remove the files members-of-* in --volume of the others, and start them again"
+  }
+}
+
+/// A founder's message to the other founders about the new cluster.
+struct BootstrapNotice: ByteCodable, Hashable {
+  var cluster: ClusterID
+  /// The configuration that every founder's log starts with.
+  var configuration: Configuration
+
+  init(cluster: ClusterID, configuration: Configuration) {
+    self.cluster = cluster
+    self.configuration = configuration
+  }
+
+  func encode(into writer: inout ByteWriter) {
+    writer.write(cluster.rawValue)
+    configuration.encode(into: &writer)
+  }
+
+  init(from reader: inout ByteReader) throws(MalformedBytes) {
+    cluster = ClusterID(try reader.readUInt64())
+    configuration = try Configuration(from: &reader)
+    guard cluster.rawValue != 0 else { throw MalformedBytes("cluster id 0 is reserved", offset: 0) }
+  }
+}

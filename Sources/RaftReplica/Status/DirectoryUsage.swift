@@ -1,0 +1,17 @@
+import RaftSystem
+
+/// The size of a node's folder, and the space beside it. Their sum limits the data, so nothing may count twice.
+struct DirectoryUsage {
+  /// The size of the files in the folder and its subfolders.
+  let bytes: UInt64
+  let space: VolumeSpace?
+
+  /// Measures a folder whose files may come and go in the meantime.
+  ///
+  /// Counter-example to asking for the free space only afterwards: a compaction removes files that were just counted.
+  init(at path: String, space: (String) -> VolumeSpace? = { VolumeSpace(at: $0) }) {
+    let before = space(path)
+    bytes = SystemFile.sizes(in: path, depth: 4)?.bytes ?? 0
+    self.space = [before, space(path)].compactMap { $0 }.min { $0.freeBytes < $1.freeBytes }
+  }
+}

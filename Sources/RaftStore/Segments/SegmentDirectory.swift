@@ -1,0 +1,122 @@
+import RaftCore
+import RaftSystem
+
+/// The folder of a ``SegmentLog``. Tests and the simulator replace it with a `PowerLossDirectory`.
+package protocol SegmentDirectory: Sendable {
+  /// The path, for messages.
+  var path: String { get }
+
+  /// Returns a random number other than zero for a new segment.
+  func drawSalt() -> UInt32
+
+  /// Returns the names of all files.
+  func names() throws(StoreError) -> [String]
+
+  /// Returns the part of `range` that a file has.
+  func read(_ name: String, _ range: Range<Int>) throws(StoreError) -> Bytes
+
+  /// Opens a file for writing. If it `isNew`, it is created, and its name must be unused.
+  func open(_ name: String, isNew: Bool) throws(StoreError) -> any SegmentFile
+
+  func rename(_ name: String, to new: String) throws(StoreError)
+
+  func remove(_ name: String) throws(StoreError)
+
+  /// Makes the names durable.
+  func sync() throws(StoreError)
+}
+
+/// A file that is open for writing.
+package protocol SegmentFile: AnyObject, Sendable {
+  func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError)
+
+  /// Makes the contents and the length durable.
+  func sync() throws(StoreError)
+}
+
+/// A folder of the file system.
+package struct SystemDirectory: SegmentDirectory {
+  package let path: String
+
+  package init(path: String) { self.path = path }
+
+  package func drawSalt() -> UInt32 { UInt32.random(in: 1 ... .max) }
+
+  package func names() throws(StoreError) -> [String] { try VolumeDirectory.names(in: path) }
+
+  package func read(_ name: String, _ range: Range<Int>) throws(StoreError) -> Bytes {
+    let file = "\(path)/\(name)"
+    let descriptor = RaftSystem.open(file, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { throw .file(file, cannotBe: "read") }
+    defer { close(descriptor) }
+    var status = stat()
+    guard fstat(descriptor, &status) == 0 else { throw .file(file, cannotBe: "read") }
+    let wanted = range.clamped(to: 0..<Int(status.st_size))
+    guard let bytes = SystemFile.read(wanted.count, at: UInt64(wanted.lowerBound), from: descriptor) else {
+      throw .file(file, cannotBe: "read")
+    }
+    return bytes
+  }
+
+  package func open(_ name: String, isNew: Bool) throws(StoreError) -> any SegmentFile {
+    let file = "\(path)/\(name)"
+    let flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (isNew ? O_CREAT | O_EXCL : 0)
+    let descriptor = RaftSystem.open(file, flags, 0o600)
+    guard descriptor >= 0 else { throw .file(file, cannotBe: isNew ? "created" : "opened") }
+    return OpenSegment(descriptor, path: file)
+  }
+
+  package func rename(_ name: String, to new: String) throws(StoreError) {
+    let (from, to) = ("\(path)/\(name)", "\(path)/\(new)")
+    guard RaftSystem.rename(from, to) == 0 else { throw .file(from, cannotBe: "renamed") }
+  }
+
+  package func remove(_ name: String) throws(StoreError) {
+    let file = "\(path)/\(name)"
+    guard unlink(file) == 0 || errno == ENOENT else { throw .file(file, cannotBe: "removed") }
+  }
+
+  package func sync() throws(StoreError) { try VolumeDirectory.syncFolder(path) }
+}
+
+/// `@unchecked Sendable` because its log uses it from one thread at a time.
+private final class OpenSegment: SegmentFile, @unchecked Sendable {
+  private let descriptor: Int32
+  private let path: String
+  private var lastSync = SystemClock.milliseconds
+  private var unsyncedBytes = 0
+  /// The number of short and rare syncs since the last long one.
+  private var quietSyncs = 0
+
+  init(_ descriptor: Int32, path: String) { (self.descriptor, self.path) = (descriptor, path) }
+
+  deinit { close(descriptor) }
+
+  func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError) {
+    unsyncedBytes += bytes.count
+    guard SystemFile.write(bytes, at: UInt64(offset), to: descriptor) else {
+      throw .file(path, cannotBe: "written")
+    }
+  }
+
+  func sync() throws(StoreError) {
+    guard SystemDisk.syncData(descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
+    preferSmallPages()
+  }
+
+  /// Drops the large pages once the writes are short and rare. Counter-example to keeping them: the zeros are in pages of
+  /// 64 KiB, so the system counts that much for each entry with the time, and an idle node writes 7.5 MiB in a minute.
+  private func preferSmallPages() {
+    let (before, bytes) = (
+      exchange(&lastSync, with: SystemClock.milliseconds), exchange(&unsyncedBytes, with: 0)
+    )
+    guard bytes <= 4 << 10 else {
+      quietSyncs = 0
+      return
+    }
+    guard lastSync - before > 100 else { return }
+    // A read for a peer can bring large pages back, so this is repeated.
+    if quietSyncs % 64 == 0 { SystemDisk.dropCache(of: descriptor) }
+    quietSyncs += 1
+  }
+}

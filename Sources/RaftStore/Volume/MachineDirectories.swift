@@ -1,0 +1,72 @@
+import RaftCore
+import RaftSystem
+import Synchronization
+
+/// The states of a machine that lives in its own files, each in a folder of the volume: `machine-1`, and so on.
+final class MachineDirectories: ClusterStateStorage {
+  static let prefix = "machine-"
+
+  private let volume: VolumeDirectory
+  private let clusters = VolumeClusters()
+  private let opened = Mutex<[Weak]>([])
+
+  private struct Weak {
+    weak var place: Place?
+  }
+
+  /// A folder in use. It keeps the volume locked.
+  private final class Place: GenerationDirectory {
+    let path: String
+    let isObsolete = Atomic(false)
+    private let volume: VolumeDirectory
+
+    init(_ path: String, in volume: VolumeDirectory) { (self.path, self.volume) = (path, volume) }
+
+    deinit {
+      // If this fails, the next start tries again.
+      if isObsolete.load(ordering: .relaxed) { try? DirectoryImage.remove(path) }
+    }
+
+    func willChange() {}
+
+    func didSync() throws(StoreError) { try VolumeDirectory.syncFolder(path) }
+  }
+
+  init(in volume: VolumeDirectory) { self.volume = volume }
+
+  func enter(_ cluster: ClusterID) throws(StoreError) {
+    let path = "\(volume.path)/CLUSTERS"
+    let text = SystemFile.text(of: path)
+    // Counter-example to starting a new list: after a recovery, the machine's own files pass for another cluster's.
+    guard text != nil || errno == ENOENT else { throw .file(path, cannotBe: "read") }
+    var names = (text ?? "").split(separator: "\n").map(String.init)
+    if names.last != cluster.description {
+      names = names.suffix(63) + [cluster.description]
+      try PrivateFile.replace(path, with: names.joined(separator: "\n") + "\n")
+    }
+    clusters.names.withLock { [names] in $0 = names }
+  }
+
+  func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
+    let place = Place("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
+    try VolumeDirectory.makePrivateFolder(place.path)
+    opened.withLock { $0.append(Weak(place: place)) }
+    return MachineDirectory(place, clusters: clusters)
+  }
+
+  func removeAll(but generation: UInt64) throws(StoreError) {
+    let used = opened.withLock { opened in
+      opened.removeAll { $0.place == nil }
+      return opened.compactMap(\.place)
+    }
+    for name in try VolumeDirectory.names(in: volume.path) where name.hasPrefix(Self.prefix) {
+      guard let found = UInt64(name.dropFirst(Self.prefix.count)), found != generation else { continue }
+      let path = "\(volume.path)/\(name)"
+      if let place = used.first(where: { $0.path == path }) {
+        place.isObsolete.store(true, ordering: .relaxed)
+      } else {
+        try DirectoryImage.remove(path)
+      }
+    }
+  }
+}
