@@ -53,7 +53,7 @@ struct BenchStore: ParsableCommand {
 
   private func median(_ values: [Double]) -> Double { values.sorted()[values.count / 2] }
 
-  private func temporaryFolder() throws -> String {
+  private func temporaryDirectory() throws -> String {
     let path = FileManager.default.currentDirectoryPath + "/.build/bench-store-\(UUID().uuidString)"
     try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
     return path
@@ -61,7 +61,7 @@ struct BenchStore: ParsableCommand {
 
   /// Returns the number of entries per second that RocksDB makes durable in batches of the given size.
   private func measureRocksDB(batch width: Int) throws -> Double {
-    let folder = try temporaryFolder()
+    let folder = try temporaryDirectory()
     defer { try? FileManager.default.removeItem(atPath: folder) }
     let database = try RocksDatabase(
       at: folder + "/alone", .init(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: 16 << 20))
@@ -82,7 +82,7 @@ struct BenchStore: ParsableCommand {
   }
 
   private func measureNode(clients: Int) throws -> BenchReport {
-    let folder = try temporaryFolder()
+    let folder = try temporaryDirectory()
     defer { try? FileManager.default.removeItem(atPath: folder) }
     let port = UInt16(20_000 + ProcessInfo.processInfo.processIdentifier % 10_000)
     let process = Process()

@@ -4,7 +4,7 @@ import RaftStore
 /// Writes a state machine's state, value by value, in the encoding that ``SnapshotReader`` reads.
 public struct SnapshotWriter: Sendable {
   /// The buffer size at which the data is passed to the outlet, in bytes.
-  private static let pieceBytes = 1 << 20
+  private static let chunkBytes = 1 << 20
 
   package private(set) var writer = ByteWriter()
   private let outlet: SnapshotSink?
@@ -22,12 +22,12 @@ public struct SnapshotWriter: Sendable {
   /// Writes a value.
   public mutating func write<Value: ByteCodable>(_ value: Value) {
     value.encode(into: &writer)
-    if outlet != nil, writer.count >= Self.pieceBytes { finish() }
+    if outlet != nil, writer.count >= Self.chunkBytes { finish() }
   }
 
   /// Writes bytes like any other value. Long ones aren't copied, so a snapshot in memory shares them with the state.
   package mutating func write(sharing bytes: Bytes) {
-    guard let outlet, bytes.count >= Self.pieceBytes / 4 else { return write(bytes) }
+    guard let outlet, bytes.count >= Self.chunkBytes / 4 else { return write(bytes) }
     writer.write(UInt32(bytes.count))
     finish()
     outlet.add(bytes)
@@ -170,7 +170,7 @@ public struct SnapshotReader: Sendable {
 ///
 /// It is `@unchecked Sendable` because only one thread uses it.
 package final class SnapshotSource: @unchecked Sendable {
-  private static let pieceBytes: UInt64 = 1 << 20
+  private static let chunkBytes: UInt64 = 1 << 20
 
   private let read: (UInt64, Int) throws(StoreError) -> Bytes?
   private let bytes: UInt64
@@ -194,7 +194,7 @@ package final class SnapshotSource: @unchecked Sendable {
   package func next() -> Bytes? {
     guard failure == nil, offset < bytes else { return nil }
     do throws(StoreError) {
-      let count = Int(min(Self.pieceBytes, bytes - offset))
+      let count = Int(min(Self.chunkBytes, bytes - offset))
       guard let piece = try read(offset, count) else {
         throw .corrupt("the snapshot ends at byte \(offset) of \(bytes)")
       }

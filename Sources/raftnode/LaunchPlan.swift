@@ -174,7 +174,8 @@ struct LaunchPlan: Hashable, Sendable {
     settings.showsKeysToAll = options.browseKeys
     try readNames(options)
     try readContents(options)
-    let disk = settings.store == .durable ? space(BufferLimits.existingFolder(at: settings.volume.path)) : nil
+    let disk =
+      settings.store == .durable ? space(BufferLimits.existingDirectory(at: settings.volume.path)) : nil
     settings.fit(into: memory, disk: disk?.total)
     try automate(options)
     try options.set(&settings)
@@ -211,7 +212,7 @@ struct LaunchPlan: Hashable, Sendable {
       try OptionDependency.database.check("--restore-from", settings)
       settings.restoreSource = try RestoreSource(
         source, at: options.restoreAt, named: settings.replica.backupName)
-      settings.replica.defersFounding = true
+      settings.replica.defersBootstrap = true
     } else if options.restoreAt != nil {
       throw UsageError("--restore-at requires --restore-from")
     }

@@ -78,7 +78,7 @@ struct Launcher {
       logger.info("node \(id) listens at \(place)")
       tellOfStore()
       warnOfFewFiles()
-      if security == nil { DispatchQueue.global().async { warnOfStrangers() } }
+      if security == nil { DispatchQueue.global().async { warnOfForeignNodes() } }
       let seeding = Task { await settings.firstSettings.follow(replica, logger) }
       let looks = replica.loop.run {
         [FreedMemoryPolicy.follow(replica), ConditionLogger.follow(replica, logger)]
@@ -147,7 +147,7 @@ struct Launcher {
   {
     var options = settings.replica
     options.sharedOptions = settings.sharedOptions
-    if bootstrap.mayWait { options.defersFounding = true }
+    if bootstrap.mayWait { options.defersBootstrap = true }
     if isRestored { options.readinessHolds.append(BootstrapRestore.hold) }
     if settings.provision != nil { options.readinessHolds.append(Provisioner.hold) }
     return try await Replica.start(
@@ -191,7 +191,7 @@ struct Launcher {
   }
 
   /// Warns if the address is public. Resolving a host name can take a while.
-  private func warnOfStrangers() {
+  private func warnOfForeignNodes() {
     guard plan.listen.isPublic || plan.address.isPublic else { return }
     logger.warning(
       """

@@ -13,17 +13,19 @@ struct Conditions: ParsableCommand {
   var blindTo: [String] = []
 
   func run() throws {
-    var (mishaps, followed) = ([OperationalFault](), [String]())
+    var (operationalFaults, followed) = ([OperationalFault](), [String]())
     let command = "conditions" + blindTo.map { " --blind-to \($0)" }.joined()
     let result = series.run(command) { seed, log in
       var plan = ConditionPlan(seed: seed)
       plan.blindSpots = blindTo
       let report = ConditionSimulation.run(plan, log: log)
-      mishaps += plan.mishaps
+      operationalFaults += plan.operationalFaults
       followed += report.followed
       return report.violations.first.map { "\($0)\n  \(plan)" }
     }
-    for mishap in OperationalFault.allCases { print("\(mishap.rawValue): \(mishaps.count { $0 == mishap })") }
+    for operationalFault in OperationalFault.allCases {
+      print("\(operationalFault.rawValue): \(operationalFaults.count { $0 == operationalFault })")
+    }
     for code in Set(followed).sorted() { print("advice for \(code): \(followed.count { $0 == code })") }
     print(result.summary)
     if result.hasFailed { throw ExitCode(1) }

@@ -10,7 +10,7 @@ extension EndToEnd {
       if: Interpreter.isInstalled("prometheus") && Interpreter.isInstalled("promtool"),
       "there is no prometheus"))
   struct AlertTests {
-    private static let alerts = BuiltProduct.packageFolder.appending(path: "Docs/operating/alerts.yml")
+    private static let alerts = BuiltProduct.packageDirectory.appending(path: "Docs/operating/alerts.yml")
 
     private struct Prometheus {
       let port: Port
@@ -94,7 +94,8 @@ extension EndToEnd {
 
     @Test("a slow first backup triggers no alert, but one that never succeeds does")
     func firstBackup() throws {
-      let cases = BuiltProduct.packageFolder.appending(path: "Tests/EndToEndTests/Programs/alert-cases.yml")
+      let cases = BuiltProduct.packageDirectory.appending(
+        path: "Tests/EndToEndTests/Programs/alert-cases.yml")
       let tool = try ChildProcess("promtool", ["test", "rules", cases.path])
       #expect(try tool.awaitEnd(within: 60) == .exited(0), "\(tool.output)\(tool.errors)")
     }

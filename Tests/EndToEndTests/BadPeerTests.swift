@@ -143,7 +143,7 @@ extension EndToEnd {
     }
 
     @Test("are ignored if they aren't members, and cannot end a member's term")
-    func strangersWithMessages() async throws {
+    func foreignNodesWithMessages() async throws {
       try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader()
         let target = try #require(try leader.node.status())

@@ -236,7 +236,7 @@ extension EndToEnd {
     }
 
     @Test("one belongs to another cluster, and one still waits for its peers", .tags(.heavy))
-    func strangers() async throws {
+    func foreignNodes() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
         let folder = try TemporaryDirectory()
         defer { folder.remove() }

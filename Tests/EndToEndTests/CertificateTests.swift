@@ -18,7 +18,8 @@ extension EndToEnd {
 
       /// Issues or revokes a certificate. See the program for its arguments.
       func run(_ words: String...) throws {
-        let program = BuiltProduct.packageFolder.appending(path: "Tests/EndToEndTests/Programs/authority.sh")
+        let program = BuiltProduct.packageDirectory.appending(
+          path: "Tests/EndToEndTests/Programs/authority.sh")
         let process = try ChildProcess("sh", [program.path, folder.path] + words)
         #expect(try process.awaitEnd() == .exited(0), "\(process.errors)")
       }

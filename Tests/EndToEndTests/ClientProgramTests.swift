@@ -16,7 +16,7 @@ enum Interpreter {
   static let pythonWithFastAPI = findPython(with: "fastapi", "uvicorn")
 
   static func example(_ name: String) -> String {
-    BuiltProduct.packageFolder.appendingPathComponent("Examples/clients/\(name)").path
+    BuiltProduct.packageDirectory.appendingPathComponent("Examples/clients/\(name)").path
   }
 }
 

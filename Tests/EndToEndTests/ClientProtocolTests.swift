@@ -100,7 +100,7 @@ extension EndToEnd {
     }
 
     @Test("receive a response of up to 1,024 bytes with one recv")
-    func smallAnswersComeInOnePiece() async throws {
+    func smallAnswersComeInOneChunk() async throws {
       try await withCluster(of: 3) { cluster in
         for bytes in [0, 100, 900, 960] {
           #expect(

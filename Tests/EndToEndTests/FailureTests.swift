@@ -143,7 +143,7 @@ extension EndToEnd {
   @Suite("Nodes that start for the first time")
   struct BootstrapTests {
     @Test("wait for every listed node, name the missing ones, and acknowledge nothing until then")
-    func foundingWaitsForAll() async throws {
+    func bootstrapWaitsForAll() async throws {
       let ports = try (0..<3).map { _ in try Port() }
       func start(_ number: Int) throws -> NodeProcess {
         try NodeProcess(at: ports[number], peers: ports.map(\.address))

@@ -11,7 +11,7 @@ extension EndToEnd {
       "survive inputs that are almost valid",
       arguments: [("json", 35_000), ("resp", 35_000), ("peer", 35_000), ("tls", 5_000), ("rdb", 10_000)])
     func mutatedInputs(parser: String, count: Int) throws {
-      let corpus = BuiltProduct.packageFolder.appendingPathComponent("Scripts/fuzz/corpus").path
+      let corpus = BuiltProduct.packageDirectory.appendingPathComponent("Scripts/fuzz/corpus").path
       let process = try ChildProcess(
         try BuiltProduct.path("raftfuzz"),
         [parser, "--count", "\(count)", "--seed", "1", "--corpus", corpus])

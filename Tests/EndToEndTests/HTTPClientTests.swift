@@ -91,7 +91,7 @@ extension EndToEnd {
         let text = try get("/metrics", of: leader.node).body
         #expect(!text.contains("secret"))
         for name in ["alerts.yml", "grafana.json"] {
-          let file = BuiltProduct.packageFolder.appending(path: "Docs/operating/\(name)")
+          let file = BuiltProduct.packageDirectory.appending(path: "Docs/operating/\(name)")
           let names = try String(contentsOf: file, encoding: .utf8).matches(of: /(raftnode|process)_[a-z_]+/)
           for metric in Set(names.map(\.output.0)).sorted() {
             // A node without a key has no certificate, and one without a schedule has no backup.

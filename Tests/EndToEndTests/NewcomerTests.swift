@@ -110,12 +110,12 @@ extension EndToEnd {
         defer { _ = try? leader.end(by: SIGKILL) }
         try awaitVoter(leader)
         try transfer(from: first, to: leader)
-        let newcomers = try StoreChoice.allCases.map { store in
+        let joiningNodes = try StoreChoice.allCases.map { store in
           try NodeProcess(
             at: try Port(), peers: [leader.address], options: store.options(volume: "\(folder)/\(store)"))
         }
-        defer { for newcomer in newcomers { _ = try? newcomer.end(by: SIGKILL) } }
-        for newcomer in newcomers {
+        defer { for newcomer in joiningNodes { _ = try? newcomer.end(by: SIGKILL) } }
+        for newcomer in joiningNodes {
           try awaitVoter(newcomer)
           try expectEverything(in: newcomer)
         }

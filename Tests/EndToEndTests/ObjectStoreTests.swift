@@ -8,7 +8,7 @@ extension EndToEnd {
   struct ObjectStoreTests {
     @Test("work as they do with AWS's own tools")
     func rules() throws {
-      let folder = BuiltProduct.packageFolder
+      let folder = BuiltProduct.packageDirectory
       let process = try ChildProcess(
         "python3", [folder.appendingPathComponent("Tests/EndToEndTests/Programs/store_rules.py").path],
         environment: [
@@ -33,7 +33,7 @@ extension EndToEnd {
     func minio() throws { try Self.run("minio") }
 
     static func run(_ scenario: String) throws {
-      let folder = BuiltProduct.packageFolder.path
+      let folder = BuiltProduct.packageDirectory.path
       let process = try ChildProcess(
         "python3",
         [

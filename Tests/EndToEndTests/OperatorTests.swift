@@ -92,10 +92,10 @@ extension EndToEnd {
 
         let json = try run(["status", "--json", "--ip", cluster.nodes[0].address])
         let object = try JSONSerialization.jsonObject(with: Data(json.output.utf8)) as? [String: Any]
-        let troubles = object?["troubles"] as? [[String: Any]]
-        #expect(troubles?.first?["code"] as? String == "no_quorum")
+        let foundProblems = object?["troubles"] as? [[String: Any]]
+        #expect(foundProblems?.first?["code"] as? String == "no_quorum")
         for field in ["what", "do"] {
-          #expect(troubles?.allSatisfy { ($0[field] as? String)?.isEmpty == false } == true)
+          #expect(foundProblems?.allSatisfy { ($0[field] as? String)?.isEmpty == false } == true)
         }
         #expect((object?["unreachable"] as? [String])?.count == 2)
 

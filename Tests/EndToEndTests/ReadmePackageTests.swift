@@ -11,7 +11,7 @@ extension EndToEnd {
     /// The README's first Swift block that contains `text`.
     private func block(with text: String) throws -> String {
       let readme = try String(
-        contentsOf: BuiltProduct.packageFolder.appending(path: "README.md"), encoding: .utf8)
+        contentsOf: BuiltProduct.packageDirectory.appending(path: "README.md"), encoding: .utf8)
       let blocks = readme.components(separatedBy: "```swift\n").dropFirst().compactMap {
         $0.components(separatedBy: "```").first
       }
@@ -26,7 +26,7 @@ extension EndToEnd {
       /// Dependencies come from this package's checkouts, because the test may have no network.
       init(_ name: String, _ manifest: String) throws {
         let files = FileManager.default
-        let package = BuiltProduct.packageFolder.path
+        let package = BuiltProduct.packageDirectory.path
         let folder = "\(package)/.build/readme/\(name)"
         path = "\(folder)/app"
         if !files.contentsEqual(atPath: "\(package)/Package.resolved", andPath: "\(folder)/copied") {
@@ -54,7 +54,7 @@ extension EndToEnd {
         let build = try ChildProcess(
           "sh",
           [
-            BuiltProduct.packageFolder.path + "/Scripts/build.sh", "--package-path", path,
+            BuiltProduct.packageDirectory.path + "/Scripts/build.sh", "--package-path", path,
             "--disable-index-store",
           ])
         #expect(

@@ -47,7 +47,7 @@ extension EndToEnd {
       arguments: ["redis_py.py", "redis_py_users.py"])
     func python(program: String) async throws {
       try await withCluster(of: 3) { cluster in
-        let script = BuiltProduct.packageFolder.appendingPathComponent(
+        let script = BuiltProduct.packageDirectory.appendingPathComponent(
           "Tests/EndToEndTests/Programs/\(program)"
         ).path
         let output = try run(
@@ -69,7 +69,7 @@ extension EndToEnd {
       try await withCluster(of: 3, ["--key", key, "--plain-clients", "local"]) { cluster in
         let add = "user add root --role admin --ip \(cluster.nodes[0].address) --key \(key)"
         _ = try run("sh", ["-c", "echo root-secret | \(program) \(add)"])
-        let script = BuiltProduct.packageFolder.appending(
+        let script = BuiltProduct.packageDirectory.appending(
           path: "Tests/EndToEndTests/Programs/redis_py_users.py")
         let ports = cluster.nodes.map { "\($0.port.number)" }
         let output = try run(
@@ -83,7 +83,7 @@ extension EndToEnd {
       .enabled("there is valkey-py") { pythonWithValkey != nil })
     func valkey() async throws {
       try await withCluster(of: 3) { cluster in
-        let script = BuiltProduct.packageFolder.appendingPathComponent(
+        let script = BuiltProduct.packageDirectory.appendingPathComponent(
           "Tests/EndToEndTests/Programs/valkey_py.py"
         ).path
         let output = try run(

@@ -8,7 +8,9 @@ extension EndToEnd {
   struct RepeatedBootstrapTests {
     /// Runs `body` with memory nodes that were started to bootstrap a cluster. Each remembers it in its own
     /// folder.
-    private func withFounders(_ count: Int, _ options: [String] = [], _ body: ([NodeProcess]) throws -> Void)
+    private func withInitialMembers(
+      _ count: Int, _ options: [String] = [], _ body: ([NodeProcess]) throws -> Void
+    )
       throws
     {
       let folder = try TemporaryDirectory()
@@ -32,7 +34,7 @@ extension EndToEnd {
       "form again with the same commands once all nodes are back, and name the missing ones",
       arguments: [SIGKILL, SIGTERM])
     func allStopped(signal: Int32) async throws {
-      try withFounders(3) { nodes in
+      try withInitialMembers(3) { nodes in
         for round in 0..<2 {
           for node in nodes { try node.awaitLeader() }
           #expect(try nodes[0].insist(on: Request.get("k")).value == "null", "what memory held is gone")
@@ -62,7 +64,7 @@ extension EndToEnd {
 
     @Test("bootstrap no second cluster while one of their nodes still has the data")
     func survivor() async throws {
-      try withFounders(3) { nodes in
+      try withInitialMembers(3) { nodes in
         for node in nodes { try node.awaitLeader() }
         try nodes[0].insist(on: Request.put("k", "1"))
         try eventually("all know that the cluster lives") { nodes.allSatisfy(hasNoted) }
@@ -82,10 +84,10 @@ extension EndToEnd {
     @Test(
       "come to life even if the node that bootstraps them is killed right after", .tags(.heavy),
       arguments: [2, 3])
-    func founderKilled(count: Int) async throws {
+    func initialMemberKilled(count: Int) async throws {
       for _ in 0..<4 {
         // Two nodes survive the kill only if it comes before their first election.
-        try withFounders(count) { nodes in
+        try withInitialMembers(count) { nodes in
           try nodes[0].awaitLog("bootstrapped cluster")
           try nodes[0].end(by: SIGKILL)
           try nodes[0].startAgain()

@@ -37,7 +37,7 @@ extension EndToEnd {
     }
 
     @Test("keeps out every node that cannot prove its membership, and logs its address and the reason")
-    func strangers() async throws {
+    func foreignNodes() async throws {
       let files = try Files()
       try files.write(try ClusterKey().text, to: "other.key")
       let revoked = try files.key.issue(nodeAt: ["127.0.0.1"], days: 1)
@@ -328,8 +328,8 @@ extension EndToEnd {
       let message = session.takeOutput()
       try await withCluster(of: 3, options(files)) { cluster in
         let leader = try cluster.awaitLeader()
-        let strangers = try (0..<4_000).map { _ in try leader.node.connect() }
-        for stranger in strangers { try stranger.send(message) }
+        let foreignNodes = try (0..<4_000).map { _ in try leader.node.connect() }
+        for stranger in foreignNodes { try stranger.send(message) }
         for number in 0..<100 { try leader.node.insist(on: Request.put("key", "\(number)")) }
         #expect(try cluster.awaitLeader().term == leader.term)
       }

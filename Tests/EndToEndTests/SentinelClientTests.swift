@@ -22,7 +22,7 @@ extension EndToEnd {
     )
       throws
     {
-      let script = BuiltProduct.packageFolder.appending(
+      let script = BuiltProduct.packageDirectory.appending(
         path: "Tests/EndToEndTests/Programs/redis_py_failover.py")
       let arguments = [script.path, name] + cluster.nodes.map { "\($0.port.number)" }
       #expect(try run(try #require(Self.python), arguments, environment: environment) == "done\n")

@@ -98,7 +98,7 @@ extension EndToEnd {
     @Test("has the system's authorities in its container image, for buckets with HTTPS")
     func image() throws {
       let file = try String(
-        contentsOf: BuiltProduct.packageFolder.appending(path: "Containerfile"), encoding: .utf8)
+        contentsOf: BuiltProduct.packageDirectory.appending(path: "Containerfile"), encoding: .utf8)
       #expect(file.contains(/apt-get install .* ca-certificates/))
     }
 
@@ -123,7 +123,7 @@ extension EndToEnd {
       "the Compose file starts a cluster, which a dead node's slow name doesn't stop",
       .enabled(if: python != nil, "this needs root and PyYAML"))
     func packaged() throws {
-      let script = BuiltProduct.packageFolder.appending(path: "Tests/EndToEndTests/Programs/deployment.py")
+      let script = BuiltProduct.packageDirectory.appending(path: "Tests/EndToEndTests/Programs/deployment.py")
         .path
       let spaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
       let run = try ChildProcess(

@@ -35,7 +35,7 @@ struct StorageSettingsTests {
     let named = settings(["HOME": "/home/x", "AWS_PROFILE": "backup"], files)
     #expect(try named.origin() == .keys(Credentials(accessKey: "C", secretKey: "D", sessionToken: "E")))
     #expect(named.region == "eu-north-1")
-    #expect(try settings([:]).origin() == .surroundings)
+    #expect(try settings([:]).origin() == .voterLatencies)
   }
 
   @Test("incomplete settings are reported by name")
@@ -107,7 +107,7 @@ struct StorageSettingsTests {
     let process = CredentialOrigin.process(["/opt/my tool", "--for", "x #1", "a b"])
     #expect(try origin("a b") == process)
     #expect(try origin("role") == .role(.init(arn: "R", session: "raftnode"), from: process))
-    #expect(try origin("plain") == .surroundings)
+    #expect(try origin("plain") == .voterLatencies)
     for (name, reason) in [("loop", "its own source"), ("sso", "export-credentials"), ("typo", "no profile")]
     {
       #expect(#expect(throws: BackupError.self) { try origin(name) }?.description.contains(reason) == true)

@@ -98,7 +98,7 @@ struct LateReportTests {
 
   @Test(
     "of the last chunk: the log has caught up, so the snapshot is abandoned and not installed")
-  func lastPiece() throws {
+  func lastChunk() throws {
     var slow = try SlowNode()
     let snapshot = slow.snapshot(50, fingerprint: 7)
     #expect(slow.receive(snapshot, from: 0).count == 1)

@@ -8,9 +8,9 @@ struct MajorityAfterChangeTests {
   }
 
   /// Voters with leader 1. The last one has been silent for a while.
-  private func cluster(_ count: Int, newcomers: Int = 0) throws -> Network {
+  private func cluster(_ count: Int, joiningNodes: Int = 0) throws -> Network {
     var network = try Network(count)
-    for offset in 0..<newcomers { try network.addNewcomer(UInt64(count + offset + 1)) }
+    for offset in 0..<joiningNodes { try network.addNewcomer(UInt64(count + offset + 1)) }
     network.elect(0)
     network.run(ticks: 12)
     let silent = NodeID(UInt64(count))

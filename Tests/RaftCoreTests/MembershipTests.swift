@@ -7,10 +7,10 @@ struct MembershipTests {
     Member(id: NodeID(id), address: "n\(id)", store: .durable)
   }
 
-  /// A cluster of `voters` with leader 1, and `newcomers` nodes outside of any cluster.
-  private func cluster(_ voters: Int = 3, newcomers: Int = 0) throws -> Network {
+  /// A cluster of `voters` with leader 1, and `joiningNodes` nodes outside of any cluster.
+  private func cluster(_ voters: Int = 3, joiningNodes: Int = 0) throws -> Network {
     var network = try Network(voters)
-    for offset in 0..<newcomers { try network.addNewcomer(UInt64(voters + offset + 1)) }
+    for offset in 0..<joiningNodes { try network.addNewcomer(UInt64(voters + offset + 1)) }
     network.elect(0)
     return network
   }
@@ -21,7 +21,7 @@ struct MembershipTests {
 
   @Test("a joining node first gets the log as a learner, and is promoted once it has caught up (§4.2.1)")
   func learnerIsPromoted() throws {
-    var network = try cluster(newcomers: 1)
+    var network = try cluster(joiningNodes: 1)
     try network.propose("a", at: 0)
     network.deliver()
     try network.change([.addLearner(member(4))], at: 0)
@@ -41,7 +41,7 @@ struct MembershipTests {
 
   @Test("a lagging or silent learner is not promoted, and neither is a non-member (§4.2.1)")
   func lateLearner() throws {
-    var network = try cluster(newcomers: 1)
+    var network = try cluster(joiningNodes: 1)
     #expect(throws: ConfigurationChangeError.notALearner(NodeID(4))) {
       try network.change([.promote(NodeID(4))], at: 0)
     }
@@ -62,7 +62,7 @@ struct MembershipTests {
 
   @Test("a change returns its index and, like a proposal, is settled by the term committed there")
   func placeOfAChange() throws {
-    var network = try cluster(newcomers: 1)
+    var network = try cluster(joiningNodes: 1)
     for isAlone in [false, true] {
       var entry: EntryID?
       network.input(0) { node, outputs in
@@ -86,7 +86,7 @@ struct MembershipTests {
 
   @Test("learners count neither for commitment, nor for elections, nor for reads (scenario 41)")
   func learnersDoNotCount() throws {
-    var network = try cluster(2, newcomers: 3)
+    var network = try cluster(2, joiningNodes: 3)
     try network.change([3, 4, 5].map { .addLearner(member($0)) }, at: 0)
     network.run(ticks: 10)
     let committed = network.nodes[0].commitIndex
@@ -103,7 +103,7 @@ struct MembershipTests {
 
   @Test("several voters are replaced in one joint phase, which ends automatically (§4.3)")
   func jointChange() throws {
-    var network = try cluster(newcomers: 2)
+    var network = try cluster(joiningNodes: 2)
     try network.change([.addLearner(member(4)), .addLearner(member(5))], at: 0)
     network.run(ticks: 12)
     try network.change(
@@ -124,7 +124,7 @@ struct MembershipTests {
 
   @Test("in the joint phase, commits and elections need a majority of each half (§4.3)")
   func bothMajorities() throws {
-    var network = try cluster(newcomers: 2)
+    var network = try cluster(joiningNodes: 2)
     try network.change([.addLearner(member(4)), .addLearner(member(5))], at: 0)
     network.run(ticks: 12)
     try network.change(
@@ -154,7 +154,7 @@ struct MembershipTests {
   @Test(
     "that an earlier entry is committed does not end a joint phase: its own entry has to be (scenario 47)")
   func commitBeforeJointEntry() throws {
-    var network = try cluster(newcomers: 2)
+    var network = try cluster(joiningNodes: 2)
     try network.change([.addLearner(member(4)), .addLearner(member(5))], at: 0)
     network.run(ticks: 12)
     try network.propose("x", at: 0)
@@ -173,7 +173,7 @@ struct MembershipTests {
 
   @Test("a leader that inherits a joint phase ends it, whoever began it (scenarios 54, 56)")
   func inheritedJointPhase() throws {
-    var network = try cluster(newcomers: 2)
+    var network = try cluster(joiningNodes: 2)
     try network.change([.addLearner(member(4)), .addLearner(member(5))], at: 0)
     network.run(ticks: 12)
     try network.change(
@@ -290,7 +290,7 @@ struct MembershipTests {
     // node 1 returns.
     let first: [ConfigurationChange] = variant == 1 ? [.remove(NodeID(4))] : [.addLearner(member(5))]
     let second: [ConfigurationChange] = variant == 0 ? [.addLearner(member(6))] : [.remove(NodeID(3))]
-    var network = try cluster(4, newcomers: 2)
+    var network = try cluster(4, joiningNodes: 2)
     try network.change(first, at: 0)
     network.packets = []
     network.replaceLeader(0, by: 1)
@@ -309,7 +309,7 @@ struct MembershipTests {
 
   @Test("a change that is truncated brings the configuration before it back (§4.1, scenario 50)")
   func truncatedChange() throws {
-    var network = try cluster(newcomers: 1)
+    var network = try cluster(joiningNodes: 1)
     try network.change([.addLearner(member(4))], at: 0)
     #expect(network.nodes[0].configuration.learners == [NodeID(4)])
     network.packets = []
@@ -321,7 +321,7 @@ struct MembershipTests {
 
   @Test("a truncated change brings the one before it back even if that was compacted away (scenario 50)")
   func truncatedBehindCompaction() throws {
-    var network = try cluster(newcomers: 1)
+    var network = try cluster(joiningNodes: 1)
     try network.change([.addLearner(member(4))], at: 0)
     network.run(ticks: 10)
     for position in 0..<3 { network.snapshot(position) }
@@ -335,7 +335,7 @@ struct MembershipTests {
 
   @Test("who was promoted without knowing it votes nevertheless (scenario 52)")
   func unknowingVoter() throws {
-    var network = try cluster(1, newcomers: 1)
+    var network = try cluster(1, joiningNodes: 1)
     try network.change([.addLearner(member(2))], at: 0)
     network.run(ticks: 12)
     try network.change([.promote(NodeID(2))], at: 0)
@@ -376,7 +376,7 @@ struct MembershipTests {
   @Test(
     "leadership is handed to no learner, and a handover to a voter that is demoted is given up (scenario 57)")
   func transferAndMembership() throws {
-    var network = try cluster(newcomers: 1)
+    var network = try cluster(joiningNodes: 1)
     try network.change([.addLearner(member(4))], at: 0)
     network.run(ticks: 10)
     #expect(throws: TransferError.notAVoter) {

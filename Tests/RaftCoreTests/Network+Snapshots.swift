@@ -29,7 +29,7 @@ extension Network {
   }
 
   /// Advances the time while every snapshot chunk is lost. Returns the lost chunks.
-  mutating func losePieces(ticks: Int) -> [InstallSnapshot] {
+  mutating func loseChunks(ticks: Int) -> [InstallSnapshot] {
     var lost: [InstallSnapshot] = []
     run(ticks: ticks) { message in
       guard case .installSnapshot(let piece) = message.body else { return true }

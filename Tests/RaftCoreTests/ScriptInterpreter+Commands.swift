@@ -26,7 +26,7 @@ extension ScriptInterpreter {
 
   private mutating func setOption(_ word: String) throws {
     let parts = word.split(separator: "=").map(String.init)
-    guard parts.count == 2, let value = Int(parts[1]), !isFounded else {
+    guard parts.count == 2, let value = Int(parts[1]), !isBootstrapped else {
       throw ScriptError(description: "'\(word)' is no option; options stand before 'nodes', as name=number")
     }
     switch parts[0] {
@@ -66,7 +66,7 @@ extension ScriptInterpreter {
       network = try Network(count, options: options)
     }
     network.applyBytesMax = applyBytesMax
-    isFounded = true
+    isBootstrapped = true
   }
 
   /// A term, or `2*10` for ten entries of term 2.

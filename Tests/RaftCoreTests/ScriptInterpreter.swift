@@ -7,7 +7,7 @@ import RaftCore
 /// entries, and no term may have two leaders or two votes by one node.
 struct ScriptInterpreter {
   var network: Network
-  var isFounded = false
+  var isBootstrapped = false
   var options = RaftOptions()
   var applyBytesMax = 1 << 20
   /// The output of the current command.
@@ -37,7 +37,7 @@ struct ScriptInterpreter {
     var command = ScriptCommand(text)
     let isQuiet = command.take("quietly")
     let verb = try command.word("the command")
-    guard isFounded || verb == "nodes" || verb == "options" else {
+    guard isBootstrapped || verb == "nodes" || verb == "options" else {
       throw ScriptError(description: "a script begins with 'nodes'")
     }
     let isKnown =
@@ -52,7 +52,7 @@ struct ScriptInterpreter {
       throw ScriptError(description: "there is no command '\(verb)'")
     }
     try command.end()
-    if isFounded { failures += record.compare(network) }
+    if isBootstrapped { failures += record.compare(network) }
     return isQuiet ? [] : lines
   }
 

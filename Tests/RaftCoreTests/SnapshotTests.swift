@@ -403,7 +403,7 @@ struct SnapshotTests {
   }
 
   @Test("chunks outside of their snapshot, or with impossible sizes, are ignored")
-  func impossiblePieces() throws {
+  func impossibleChunks() throws {
     var network = try Network.thirdMisses()
     let configuration = IndexedConfiguration(
       index: LogIndex(1), configuration: network.nodes[0].configuration)

@@ -9,7 +9,7 @@ struct SnapshotWindowTests {
     options.snapshotInflightChunksMax = 3
     var network = try Network.thirdMisses(options: options)
     network.snapshot(0, bytes: 95)
-    let sent = network.losePieces(ticks: 10)
+    let sent = network.loseChunks(ticks: 10)
     #expect(sent.map(\.offset) == [0, 10, 20])
     let fingerprint = try #require(sent.first).fingerprint
     let answers: [(wanted: UInt64, next: [UInt64])] = [
@@ -29,10 +29,10 @@ struct SnapshotWindowTests {
   @Test(
     "chunks after one that is still being stored are accepted in order, and if storing it fails, all fail"
   )
-  func piecesInARow() throws {
+  func chunksInARow() throws {
     var network = try Network.thirdMisses(options: RaftOptions.smallChunks)
     network.snapshot(0, bytes: 40)
-    let sent = network.losePieces(ticks: 10)
+    let sent = network.loseChunks(ticks: 10)
     #expect(sent.map(\.offset) == [0, 10, 20, 30])
     let configuration = network.nodes[0].configuration(at: LogIndex(7))
     var outputs = Outputs()
@@ -66,7 +66,7 @@ struct SnapshotWindowTests {
     network.snapshot(0, bytes: 95)
     var sent: [(tick: Int, offset: UInt64)] = []
     func run(_ ticks: Range<Int>) {
-      for tick in ticks { sent += network.losePieces(ticks: 1).map { (tick, $0.offset) } }
+      for tick in ticks { sent += network.loseChunks(ticks: 1).map { (tick, $0.offset) } }
     }
     run(0..<400)
     #expect(sent.map(\.offset) == [0, 10, 20, 0, 0, 0])
@@ -84,11 +84,11 @@ struct SnapshotWindowTests {
   }
 
   @Test("empty chunks are not stored, except for that of an empty snapshot")
-  func emptyPieces() throws {
+  func emptyChunks() throws {
     for bytes in [0, 40] as [UInt64] {
       var network = try Network.thirdMisses(options: RaftOptions.smallChunks)
       network.snapshot(0, bytes: bytes)
-      let first = network.losePieces(ticks: 10).first
+      let first = network.loseChunks(ticks: 10).first
       let configuration = network.nodes[0].configuration(at: LogIndex(7))
       var outputs = Outputs()
       var piece = try #require(first)

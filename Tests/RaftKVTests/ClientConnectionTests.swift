@@ -95,7 +95,7 @@ struct ClientConnectionTests {
   }
 
   @Test("a newline before the response is sent keeps the connection open, and a later one is ignored")
-  func newlineInAnotherPiece() {
+  func newlineInAnotherChunk() {
     var client = TestClient()
     client.isHolding = true
     client.send(put("a"))
@@ -356,7 +356,7 @@ struct ClientConnectionTests {
   }
 
   @Test("a response is sent in one piece")
-  func onePiece() {
+  func oneChunk() {
     var client = TestClient()
     let value = "\"" + String(repeating: "x", count: 900) + "\""
     client.send(#"{"type":"put","key":"k","value":\#(value)}"# + "\n")

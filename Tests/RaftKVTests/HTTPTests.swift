@@ -13,7 +13,7 @@ private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 @Suite("HTTP on a node's port")
 struct HTTPTests {
   /// The parser's results for `text`, which arrives in pieces of `size` bytes.
-  private func parse(_ text: String, inPiecesOf size: Int) -> (requests: [HTTPRequest], refusal: HTTPRefusal?)
+  private func parse(_ text: String, inChunksOf size: Int) -> (requests: [HTTPRequest], refusal: HTTPRefusal?)
   {
     var parser = HTTPParser()
     var requests: [HTTPRequest] = []
@@ -36,7 +36,7 @@ struct HTTPTests {
       "\r\nGET /metrics?a=b HTTP/1.1\r\nHost: x:1\r\nAUTHORIZATION:  Basic YTpi \r\nContent-Length: 0\r\n\r\n"
       + "HEAD / HTTP/1.1\nConnection: Upgrade, Close\n\nGET /livez HTTP/1.0\r\n\r\n"
       + "GET /livez HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"
-    let parsed = parse(text, inPiecesOf: size)
+    let parsed = parse(text, inChunksOf: size)
     #expect(parsed.refusal == nil)
     #expect(
       parsed.requests == [
@@ -64,7 +64,7 @@ struct HTTPTests {
     ])
   func refusals(_ text: String, _ status: HTTPStatus) {
     for size in [1, 100_000] {
-      let parsed = parse(text, inPiecesOf: size)
+      let parsed = parse(text, inChunksOf: size)
       #expect(parsed.requests.isEmpty && parsed.refusal?.status == status, "\(parsed)")
     }
   }

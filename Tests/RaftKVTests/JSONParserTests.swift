@@ -7,7 +7,7 @@ import Testing
 
 /// Parses `text` in pieces of `size` bytes.
 private func parse(
-  _ text: Bytes, inPiecesOf size: Int = .max, limits: JSONLimits = JSONLimits()
+  _ text: Bytes, inChunksOf size: Int = .max, limits: JSONLimits = JSONLimits()
 ) throws(JSONError) -> JSONDocument {
   var parser = JSONParser(limits: limits)
   var start = 0
@@ -23,15 +23,15 @@ private func parse(
   return parser.takeDocument()
 }
 
-private func canonical(_ text: String, inPiecesOf size: Int = .max) throws -> String {
-  String(decoding: try parse(Bytes(text.utf8), inPiecesOf: size).text, as: UTF8.self)
+private func canonical(_ text: String, inChunksOf size: Int = .max) throws -> String {
+  String(decoding: try parse(Bytes(text.utf8), inChunksOf: size).text, as: UTF8.self)
 }
 
-private func outcome(_ text: Bytes, inPiecesOf size: Int, limits: JSONLimits) -> Result<
+private func outcome(_ text: Bytes, inChunksOf size: Int, limits: JSONLimits) -> Result<
   JSONDocument, JSONError
 > {
   do throws(JSONError) {
-    return .success(try parse(text, inPiecesOf: size, limits: limits))
+    return .success(try parse(text, inChunksOf: size, limits: limits))
   } catch {
     return .failure(error)
   }
@@ -56,7 +56,7 @@ struct JSONParserTests {
 
   @Test("every kind of value has a canonical text, however it is split", arguments: canonicalForms)
   func canonicalText(_ text: String, _ expected: String) throws {
-    for size in [Int.max, 1, 2, 3] { #expect(try canonical(text, inPiecesOf: size) == expected) }
+    for size in [Int.max, 1, 2, 3] { #expect(try canonical(text, inChunksOf: size) == expected) }
     #expect(try canonical(expected) == expected)
   }
 
@@ -91,7 +91,7 @@ struct JSONParserTests {
   @Test("malformed text is rejected at the first wrong byte, however it is split", arguments: malformed)
   func malformedText(_ text: String, _ offset: Int) {
     for size in [Int.max, 1, 2] {
-      guard case .failure(let error) = outcome(Bytes(text.utf8), inPiecesOf: size, limits: JSONLimits())
+      guard case .failure(let error) = outcome(Bytes(text.utf8), inChunksOf: size, limits: JSONLimits())
       else {
         Issue.record("\(text) was taken")
         continue
@@ -112,7 +112,7 @@ struct JSONParserTests {
   func invalidUTF8(_ bytes: Bytes) {
     for size in [Int.max, 1] {
       let text = [UInt8(ascii: "\"")] + bytes + [UInt8(ascii: "\"")]
-      guard case .failure(let error) = outcome(text, inPiecesOf: size, limits: JSONLimits()) else {
+      guard case .failure(let error) = outcome(text, inChunksOf: size, limits: JSONLimits()) else {
         Issue.record("\(bytes) was taken")
         continue
       }
@@ -125,7 +125,7 @@ struct JSONParserTests {
     for value in [0x20, 0x7F, 0x80, 0x7FF, 0x800, 0xD7FF, 0xE000, 0xFFFF, 0x10000, 0x10FFFF] as [UInt32] {
       let scalar = try #require(UnicodeScalar(value))
       let text = "\"\(Character(scalar))\""
-      #expect(try canonical(text, inPiecesOf: 1) == text)
+      #expect(try canonical(text, inChunksOf: 1) == text)
     }
   }
 
@@ -143,7 +143,7 @@ struct JSONParserTests {
 
   @Test("the members of the outermost object are separate, and the last one of a name wins")
   func members() throws {
-    let document = try parse(Bytes(#"{"a":{"a":0},"b":[1,{"c":2}],"\u0061":"x\u0000"}"#.utf8), inPiecesOf: 1)
+    let document = try parse(Bytes(#"{"a":{"a":0},"b":[1,{"c":2}],"\u0061":"x\u0000"}"#.utf8), inChunksOf: 1)
     #expect(document.members.count == 3)
     #expect(document["a"]?.bytes == [UInt8(ascii: "x"), 0])
     let distinct = document.distinctMembers.map { member in
@@ -171,7 +171,7 @@ struct JSONParserTests {
     let limits = JSONLimits(bytesMax: 20, nestingMax: 3, membersMax: 2)
     for size in [Int.max, 1, 7] {
       func kind(_ text: String) -> JSONError.Kind? {
-        guard case .failure(let error) = outcome(Bytes(text.utf8), inPiecesOf: size, limits: limits) else {
+        guard case .failure(let error) = outcome(Bytes(text.utf8), inChunksOf: size, limits: limits) else {
           return nil
         }
         return error.kind
@@ -214,12 +214,12 @@ struct JSONParserTests {
         default: text.remove(at: position)
         }
       }
-      let whole = outcome(text, inPiecesOf: .max, limits: limits)
-      #expect(outcome(text, inPiecesOf: 1, limits: limits) == whole)
-      #expect(outcome(text, inPiecesOf: 3, limits: limits) == whole)
+      let whole = outcome(text, inChunksOf: .max, limits: limits)
+      #expect(outcome(text, inChunksOf: 1, limits: limits) == whole)
+      #expect(outcome(text, inChunksOf: 3, limits: limits) == whole)
       if case .success(let document) = whole {
         #expect(document.text.count <= text.count)
-        #expect(outcome(document.text, inPiecesOf: .max, limits: limits) == whole)
+        #expect(outcome(document.text, inChunksOf: .max, limits: limits) == whole)
       }
     }
   }

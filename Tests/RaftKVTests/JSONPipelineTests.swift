@@ -125,7 +125,7 @@ struct JSONPipelineTests {
   }
 
   @Test("a read in the log needs level 8, and the rights of its user")
-  func levelAndRights() throws {
+  func levelAndPermissions() throws {
     let read = try #require(LoggedRead(.get(namespace: [1], key: [2])))
     #expect(KeyValueMachine.level(of: read.command) == 8)
     var machine = KeyValueMachine()

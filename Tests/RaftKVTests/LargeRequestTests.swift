@@ -11,7 +11,7 @@ private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 @Suite("Large requests and replies are handled in pieces")
 struct LargeRequestTests {
   @Test("the pieces of a command are its encoding, wherever parts end", arguments: [1, 7, 1_000])
-  func commandPieces(partBytes: Int) {
+  func commandChunks(partBytes: Int) {
     let (name, value) = (bytes("name"), Bytes(0..<200))
     var condition = KeyCondition()
     (condition.value, condition.version) = (value, 5)
@@ -40,16 +40,16 @@ struct LargeRequestTests {
   }
 
   @Test("replies are the same in pieces of any size, and no piece is much larger", arguments: 1...40)
-  func replyPieces(pieceBytes: Int) {
+  func replyChunks(chunkBytes: Int) {
     let long = Reply.bulk(Bytes(0..<200))
     let pairs = [Reply.Pair(long, .double("1.5")), Reply.Pair(.integer(7), .array([.null, long]))]
     let replies: [Reply] = [
       long, .ok, .map(pairs), .pairs(pairs), .streams(pairs), .set([]), .error("ERR no"),
       .verbatim(format: "txt", text: Bytes(0..<99)), .array(Array(repeating: .boolean(true), count: 50)),
     ]
-    func output(_ pieceBytes: Int) -> [Bytes] {
+    func output(_ chunkBytes: Int) -> [Bytes] {
       var writer = RESPWriter()
-      writer.pieceBytes = pieceBytes
+      writer.chunkBytes = chunkBytes
       for version in [3, 2] {
         writer.version = version
         writer.write(.array(replies))
@@ -65,18 +65,18 @@ struct LargeRequestTests {
       #expect(writer.heldBytes == 0)
       return pieces
     }
-    let pieces = output(pieceBytes)
+    let pieces = output(chunkBytes)
     #expect(pieces.joined().elementsEqual(output(.max)[0]))
-    #expect(pieces.dropLast().allSatisfy { (pieceBytes..<pieceBytes + 16).contains($0.count) })
+    #expect(pieces.dropLast().allSatisfy { (chunkBytes..<chunkBytes + 16).contains($0.count) })
   }
 
   @Test("long lists come out the same if another thread encodes them", arguments: [2, 3])
-  func lentPieces(version: Int) {
+  func lentChunks(version: Int) {
     let long = (0..<30_000).map { $0 % 1_000 == 0 ? Reply.error("NO \($0)") : .bulk("member \($0)") }
     let pairs = long.prefix(3_000).map { Reply.Pair($0, .double("1.5")) }
     func output(isLending: Bool) -> (bytes: Bytes, errors: UInt64) {
       var (writer, counts, all, loans) = (RESPWriter(), CommandCounts(), Bytes(), 0)
-      (writer.pieceBytes, writer.version, writer.counts) = (isLending ? 1 << 20 : .max, version, counts)
+      (writer.chunkBytes, writer.version, writer.counts) = (isLending ? 1 << 20 : .max, version, counts)
       writer.write(.array([.bulk("0"), .set(long), .map(pairs), .pairs(pairs), .null]))
       // The loop encodes none of the elements.
       #expect(!isLending || writer.bytes.count < 32)

@@ -174,7 +174,7 @@ struct ScriptStateTests {
   }
 
   @Test("a script has its user's permissions")
-  func rights() throws {
+  func userPermissions() throws {
     var user = User(name: Bytes("app".utf8))
     try user.apply(["on", "nopass", "~app:*", "+eval", "+get", "+set"].map { Bytes($0.utf8) })
     var log = Log()

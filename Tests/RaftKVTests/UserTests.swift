@@ -115,7 +115,7 @@ struct UserTests {
       ("+@all ~* db=0", "copy a b DB 1", "database"), ("+@all ~* db=0,1", "copy a b DB 1", nil),
       ("+@all ~* resetdbs", "ping", nil), ("+@all ~* resetdbs", "dbsize", "database"),
     ])
-  func rights(_ rules: String, _ command: String, _ denial: String?) throws {
+  func userPermissions(_ rules: String, _ command: String, _ denial: String?) throws {
     var user = User(name: bytes("app"))
     try user.apply(words(rules))
     let request = words(command)

@@ -8,11 +8,11 @@ import Testing
 struct ConditionTests {
   /// Runs a scene that must break no rule. Returns the codes of the advice that the operator has followed.
   private func play(
-    _ mishaps: OperationalFault..., under conditions: (inout ConditionPlan) -> Void = { _ in }
+    _ operationalFaults: OperationalFault..., under conditions: (inout ConditionPlan) -> Void = { _ in }
   ) -> Set<
     String
   > {
-    var plan = ConditionPlan(mishaps)
+    var plan = ConditionPlan(operationalFaults)
     conditions(&plan)
     let report = ConditionSimulation.run(plan)
     #expect(report.violations == [], "\(plan)")
@@ -81,7 +81,7 @@ struct ConditionTests {
   }
 
   @Test("the advice mends wrong peers and volumes", arguments: [OperationalFault.missingPeer, .copiedVolume])
-  func mistakes(_ mishap: OperationalFault) { #expect(play(mishap) != []) }
+  func mistakes(_ operationalFault: OperationalFault) { #expect(play(operationalFault) != []) }
 
   @Test(
     "a planted blind spot of status is found",
@@ -89,8 +89,8 @@ struct ConditionTests {
       ("cluster_time", OperationalFault.wrongClocksAtBoot), ("second_cluster", .triedAlone),
       ("conflicting_history", .rolledBackMajority), ("no_answer", .leaderCrash), ("clock", .wrongClock),
     ])
-  func blindSpots(code: String, mishap: OperationalFault) throws {
-    var plan = ConditionPlan([mishap])
+  func blindSpots(code: String, operationalFault: OperationalFault) throws {
+    var plan = ConditionPlan([operationalFault])
     plan.blindSpots = [code]
     let violation = try #require(ConditionSimulation.run(plan).violations.first)
     #expect(violation.hasPrefix("status doesn't report a harm"))

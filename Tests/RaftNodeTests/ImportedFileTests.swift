@@ -42,8 +42,8 @@ struct ImportedFileTests {
     }
   }
 
-  private func read(_ bytes: Bytes, pieceBytes: Int = 64) throws -> (commands: [[Bytes]], cutBytes: UInt64?) {
-    var file = try CommandFile(InputFile(name: "log") { Bytes(bytes.dropFirst(Int($0)).prefix(pieceBytes)) })
+  private func read(_ bytes: Bytes, chunkBytes: Int = 64) throws -> (commands: [[Bytes]], cutBytes: UInt64?) {
+    var file = try CommandFile(InputFile(name: "log") { Bytes(bytes.dropFirst(Int($0)).prefix(chunkBytes)) })
     var commands: [[Bytes]] = []
     try file?.read(progress: { _ in }, { commands.append($0.words) })
     return (commands, file?.cutBytes)
@@ -58,7 +58,7 @@ struct ImportedFileTests {
     var random = RandomSource(seed: seed)
     let log = Log(count: 5, &random)
     for end in 1...log.bytes.count {
-      let found = try read(Bytes(log.bytes[..<end]), pieceBytes: Int.random(in: 1...40, using: &random))
+      let found = try read(Bytes(log.bytes[..<end]), chunkBytes: Int.random(in: 1...40, using: &random))
       let whole = log.commands.filter { $0.end <= end }
       #expect(found.commands == whole.map(\.words))
       #expect(found.cutBytes == UInt64(end - (whole.last?.end ?? 0)))

@@ -55,7 +55,7 @@ struct ClusterReportTests {
   @Test("nothing, if there are no problems")
   func well() throws {
     let report = try Self.report([try Self.view(2), try Self.leader(), try Self.view(3)])
-    #expect(report.troubles.isEmpty)
+    #expect(report.foundProblems.isEmpty)
     #expect(report.notes.isEmpty)
     #expect(report.text.hasSuffix("\nNo problems found."))
     #expect(report.leader?.address == Self.address(1))
@@ -81,8 +81,8 @@ struct ClusterReportTests {
   func wayBack(held: UInt8?) throws {
     var leader = try Self.view(1, role: "leader", version: "2")
     (leader.level, leader.levelHeldBackBy, leader.heldLevel) = (7, [Self.address(2)], held)
-    let troubles = try Self.report([leader, try Self.view(2), try Self.view(3)]).troubles
-    #expect(troubles.map { $0.advice.hasSuffix("add --hold-level 7.") } == [held == nil])
+    let foundProblems = try Self.report([leader, try Self.view(2), try Self.view(3)]).foundProblems
+    #expect(foundProblems.map { $0.advice.hasSuffix("add --hold-level 7.") } == [held == nil])
   }
 
   @Test("a stale copy is known to be complete only if it has the whole log of the only voter")
@@ -121,16 +121,16 @@ struct ClusterReportTests {
     "one node is gone, and the cluster continues: restart, remove or replace it; no other node may fail")
   func oneGone() throws {
     let report = try Self.report([try Self.leader(), try Self.view(2)], failing: [3: .refused])
-    let trouble = try #require(report.troubles.first)
-    #expect(report.troubles.map(\.code) == ["no_answer"])
-    #expect(trouble.what == "10.0.0.3:5000 does not answer: connection refused.")
-    #expect(trouble.advice.contains("Start it again with the same command"))
+    let finding = try #require(report.foundProblems.first)
+    #expect(report.foundProblems.map(\.code) == ["no_answer"])
+    #expect(finding.what == "10.0.0.3:5000 does not answer: connection refused.")
+    #expect(finding.advice.contains("Start it again with the same command"))
     #expect(
-      trouble.commands == [
+      finding.commands == [
         "raftnode member remove 10.0.0.3:5000 --ip 10.0.0.1:5000",
         "raftnode member replace 10.0.0.3:5000 10.0.0.3:5000 --ip 10.0.0.1:5000",
       ])
-    #expect(trouble.text.hasSuffix(trouble.commands.joined(separator: "\n  or\n    ")))
+    #expect(finding.text.hasSuffix(finding.commands.joined(separator: "\n  or\n    ")))
     #expect(report.notes == ["If one more voter fails, the cluster stops."])
   }
 
@@ -138,13 +138,13 @@ struct ClusterReportTests {
   func noQuorum() throws {
     let report = try Self.report(
       [try Self.view(2, role: "candidate", leader: nil)], failing: [1: .refused, 3: .refused])
-    #expect(report.troubles.map(\.code) == ["no_quorum", "no_answer", "no_answer"])
+    #expect(report.foundProblems.map(\.code) == ["no_quorum", "no_answer", "no_answer"])
     #expect(
-      report.troubles[0].what
+      report.foundProblems[0].what
         == "1 of 3 voters answer, and 2 are needed: nothing can be written or read.")
-    #expect(report.troubles[0].advice.contains("Get 10.0.0.1:5000 and 10.0.0.3:5000 back"))
-    #expect(report.troubles[0].advice.contains("raftnode recover --help"))
-    #expect(report.troubles.flatMap(\.commands).isEmpty)
+    #expect(report.foundProblems[0].advice.contains("Get 10.0.0.1:5000 and 10.0.0.3:5000 back"))
+    #expect(report.foundProblems[0].advice.contains("raftnode recover --help"))
+    #expect(report.foundProblems.flatMap(\.commands).isEmpty)
   }
 
   @Test(
@@ -153,25 +153,27 @@ struct ClusterReportTests {
   func hiddenMajority(_ obstacle: NodeError.Obstacle) throws {
     let leader = try Self.view(1, role: "leader", more: #","silent_ms":20"#)
     let report = try Self.report([leader], failing: [2: obstacle, 3: obstacle])
-    #expect(report.troubles.map(\.kind) == [.noAnswer, .noAnswer])
+    #expect(report.foundProblems.map(\.kind) == [.noAnswer, .noAnswer])
   }
 
   @Test("a majority of memory nodes has stopped: restarting them would not help, and is not suggested")
   func memoryLost() throws {
     let view = try Self.view(2, role: "candidate", leader: nil, store: "memory")
     let lost = try Self.report([view], failing: [1: .refused, 3: .refused])
-    #expect(lost.troubles[0].advice.contains("this cluster cannot come back"))
+    #expect(lost.foundProblems[0].advice.contains("this cluster cannot come back"))
     // Silent nodes may just be paused, and still have their data.
     let paused = try Self.report([view], failing: [1: .silent(seconds: 3), 3: .refused])
-    #expect(!paused.troubles[0].advice.contains("cannot come back"))
+    #expect(!paused.foundProblems[0].advice.contains("cannot come back"))
   }
 
   @Test("a frozen node, a stopped one, and one behind a broken network are told apart")
   func silences() throws {
     func advice(_ obstacle: NodeError.Obstacle, silence: Int) throws -> String {
       let leader = try Self.leader(ofMember: [3: #","match":50,"silent_ms":\#(silence)"#])
-      return try #require(try Self.report([leader, try Self.view(2)], failing: [3: obstacle]).troubles.first)
-        .advice
+      return try #require(
+        try Self.report([leader, try Self.view(2)], failing: [3: obstacle]).foundProblems.first
+      )
+      .advice
     }
     #expect(try advice(.silent(seconds: 3), silence: 9_000).contains("kill -CONT"))
     #expect(try advice(.silent(seconds: 3), silence: 10).contains("kill -CONT"))
@@ -183,25 +185,25 @@ struct ClusterReportTests {
 
   @Test("a node with a known reason for stopping: a full disk, another failure, or a shutdown")
   func lastWords() throws {
-    func trouble(_ isFailure: Bool, _ reason: String) throws -> Problem {
+    func finding(_ isFailure: Bool, _ reason: String) throws -> Problem {
       let words = #","stopped":{"failed":\#(isFailure),"reason":"\#(reason)","ago_ms":5000}"#
       let views = [try Self.leader(), try Self.view(2, ofMember: [3: words])]
-      return try #require(try Self.report(views, failing: [3: .refused]).troubles.first)
+      return try #require(try Self.report(views, failing: [3: .refused]).foundProblems.first)
     }
-    let full = try trouble(true, "IO error: No space left on device")
+    let full = try finding(true, "IO error: No space left on device")
     #expect(full.code == "disk_full")
     #expect(full.what.contains("it stopped 5 s ago, because its disk is full"))
     #expect(full.advice.hasPrefix("Free space on the disk"))
-    let damaged = try trouble(true, "Corruption")
+    let damaged = try finding(true, "Corruption")
     #expect(damaged.code == "store_failed")
     #expect(damaged.advice.contains("raftnode check"))
-    let thrown = try trouble(true, "Bank cannot apply a command (revision 7) in data: noAccount")
+    let thrown = try finding(true, "Bank cannot apply a command (revision 7) in data: noAccount")
     #expect(thrown.kind == .machineFailed && !thrown.text.contains("disk") && thrown.commands.isEmpty)
-    #expect(try trouble(true, "entry 7 of the log cannot be read: level 9").kind == .tooOld)
-    #expect(try trouble(true, FailureCause.tooOld.label("format 9")).kind == .tooOld)
+    #expect(try finding(true, "entry 7 of the log cannot be read: level 9").kind == .tooOld)
+    #expect(try finding(true, FailureCause.tooOld.label("format 9")).kind == .tooOld)
     #expect(
-      try trouble(true, FailureCause.machine.label("this version reads level 2")).kind == .machineFailed)
-    let stopped = try trouble(false, "it was told to")
+      try finding(true, FailureCause.machine.label("this version reads level 2")).kind == .machineFailed)
+    let stopped = try finding(false, "it was told to")
     #expect(stopped.what.contains("it was shut down 5 s ago"))
   }
 
@@ -210,17 +212,17 @@ struct ClusterReportTests {
     let cutOff = try Self.report([
       try Self.leader(), try Self.view(2), try Self.view(3, leader: nil, unreachable: [1, 2]),
     ])
-    #expect(cutOff.troubles.map(\.code) == ["cut_off", "knows_no_leader"])
+    #expect(cutOff.foundProblems.map(\.code) == ["cut_off", "knows_no_leader"])
     #expect(
-      cutOff.troubles[0].what.hasPrefix("10.0.0.3:5000 does not reach 10.0.0.1:5000 and 10.0.0.2:5000"))
+      cutOff.foundProblems[0].what.hasPrefix("10.0.0.3:5000 does not reach 10.0.0.1:5000 and 10.0.0.2:5000"))
     let oneWay = try Self.report([
       try Self.leader(), try Self.view(2), try Self.view(3, unreachable: [2]),
     ])
-    #expect(oneWay.troubles.map(\.code) == ["cut"])
+    #expect(oneWay.foundProblems.map(\.code) == ["cut"])
     let former = try Self.report([
       try Self.leader(2), try Self.view(1, role: "leader", term: 1), try Self.view(3, leader: 2),
     ])
-    #expect(former.troubles.map(\.code) == ["former_leader"])
+    #expect(former.foundProblems.map(\.code) == ["former_leader"])
   }
 
   @Test("no leader although a majority responds, or a leader that does not respond here")
@@ -229,34 +231,37 @@ struct ClusterReportTests {
       try Self.view(1, leader: nil), try Self.view(2, leader: nil),
       try Self.view(3, role: "candidate", leader: nil),
     ])
-    #expect(electing.troubles.map(\.code) == ["no_leader"])
+    #expect(electing.foundProblems.map(\.code) == ["no_leader"])
     let hidden = try Self.report(
       [try Self.view(2), try Self.view(3)], failing: [1: .noConnection(seconds: 3)])
-    #expect(hidden.troubles.map(\.code) == ["no_leader", "no_answer"])
-    #expect(hidden.troubles[0].what.hasPrefix("10.0.0.1:5000 is the leader according to the other nodes"))
+    #expect(hidden.foundProblems.map(\.code) == ["no_leader", "no_answer"])
+    #expect(
+      hidden.foundProblems[0].what.hasPrefix("10.0.0.1:5000 is the leader according to the other nodes"))
   }
 
   @Test("another process at a member's address")
-  func strangers() throws {
+  func foreignNodes() throws {
     let views = [try Self.leader(), try Self.view(2)]
     let other = try Self.report(views + [try Self.view(3, cluster: "c2")])
-    #expect(other.troubles.map(\.code) == ["other_cluster"])
+    #expect(other.foundProblems.map(\.code) == ["other_cluster"])
     let empty = try Self.report(
       views + [
         try Self.view(
           3, cluster: nil, id: "n9", members: [], more: #","join_obstacle":"not so","awaited":[]"#)
       ])
-    #expect(empty.troubles.map(\.code) == ["empty_member"])
-    #expect(empty.troubles[0].what.contains("not so"))
+    #expect(empty.foundProblems.map(\.code) == ["empty_member"])
+    #expect(empty.foundProblems[0].what.contains("not so"))
     #expect(
-      empty.troubles[0].commands == ["raftnode member replace 10.0.0.3:5000 10.0.0.3:5000 --ip 10.0.0.1:5000"]
+      empty.foundProblems[0].commands == [
+        "raftnode member replace 10.0.0.3:5000 10.0.0.3:5000 --ip 10.0.0.1:5000"
+      ]
     )
     let program = ClusterReport(
       asked: views[0],
       findings: views.map { .init(address: $0.address, result: .success($0)) } + [
         .init(address: Self.address(3), result: .failure(.unreadable(Self.address(3))))
       ])
-    #expect(program.troubles.map(\.code) == ["no_node"])
+    #expect(program.foundProblems.map(\.code) == ["no_node"])
   }
 
   @Test("a node outside of any cluster: which nodes it waits for, or why it may not join")
@@ -265,12 +270,12 @@ struct ClusterReportTests {
       1, leader: nil, term: 0, commit: 0, cluster: nil, members: [],
       more: #","awaited":["10.0.0.2:5000"]"#)
     let missing = try Self.report([founding], failing: [2: .refused])
-    #expect(missing.troubles.map(\.code) == ["not_founded"])
-    #expect(missing.troubles[0].advice.contains("Start 10.0.0.2:5000"))
+    #expect(missing.foundProblems.map(\.code) == ["not_founded"])
+    #expect(missing.foundProblems[0].advice.contains("Start 10.0.0.2:5000"))
     let refused = try Self.view(
       1, leader: nil, term: 0, commit: 0, cluster: nil, members: [],
       more: #","awaited":[],"join_obstacle":"no leader is known""#)
-    #expect(try Self.report([refused]).troubles.map(\.code) == ["not_admitted"])
+    #expect(try Self.report([refused]).foundProblems.map(\.code) == ["not_admitted"])
   }
 
   @Test("slow disks, lagging nodes, learners, and pending changes")
@@ -278,7 +283,7 @@ struct ClusterReportTests {
     let leader = try Self.view(
       1, role: "leader", commit: 90_000, more: #","write_ms":4000,"change":90000,"silent_ms":5000"#)
     let report = try Self.report([leader, try Self.view(2), try Self.view(3, commit: 90_000)])
-    #expect(report.troubles.map(\.code) == ["leader_alone", "slow_disk"])
+    #expect(report.foundProblems.map(\.code) == ["leader_alone", "slow_disk"])
     #expect(report.notes.first == "A membership change is in progress, in entry 90000.")
   }
 
@@ -297,17 +302,17 @@ struct ClusterReportTests {
     #expect(caughtUp.lagging.map(\.id) == [NodeID(2)])
     #expect(caughtUp.text.hasSuffix("No problems found."))
     let closer = try report(try Self.view(2, commit: 100), try Self.view(2, commit: 9_000))
-    #expect(closer.troubles.isEmpty)
+    #expect(closer.foundProblems.isEmpty)
     #expect(closer.notes == ["10.0.0.2:5000 is 89900 entries behind, and is catching up."])
     let stands = try report(try Self.view(2, commit: 89_990), try Self.view(2, commit: 89_990))
-    #expect(stands.troubles.map(\.code) == ["behind"])
+    #expect(stands.foundProblems.map(\.code) == ["behind"])
     let slower = try report(try Self.view(2, commit: 100), try Self.view(2, commit: 101))
-    #expect(slower.troubles.map(\.code) == ["behind"])
+    #expect(slower.foundProblems.map(\.code) == ["behind"])
     let lost = try report(try Self.view(2, commit: 40), try Self.view(2, commit: 40))
-    #expect(lost.troubles.map(\.code) == ["lost_entries"])
-    #expect(lost.troubles[0].what.contains("it had confirmed entry 50, but its last one is 40"))
+    #expect(lost.foundProblems.map(\.code) == ["lost_entries"])
+    #expect(lost.foundProblems[0].what.contains("it had confirmed entry 50, but its last one is 40"))
     let silentNow = try report(try Self.view(2, commit: 40), nil)
-    #expect(silentNow.troubles.isEmpty)
+    #expect(silentNow.foundProblems.isEmpty)
     #expect(
       silentNow.text.hasSuffix(
         "? Not checked: whether followers catch up, no reply to the second status request from 10.0.0.2:5000."
@@ -317,14 +322,15 @@ struct ClusterReportTests {
   @Test("a disk that is almost full, before a write fails, and a node that does not report its disk")
   func disks() throws {
     let full = try Self.report([try Self.leader(), try Self.view(2, free: 4), try Self.view(3, free: 6)])
-    #expect(full.troubles.map(\.code) == ["disk_almost_full"])
+    #expect(full.foundProblems.map(\.code) == ["disk_almost_full"])
     #expect(
-      full.troubles[0].what.hasPrefix("The disk of 10.0.0.2:5000 is almost full: 4000 MB of 100 GB are free.")
+      full.foundProblems[0].what.hasPrefix(
+        "The disk of 10.0.0.2:5000 is almost full: 4000 MB of 100 GB are free.")
     )
     var silent = try Self.view(3)
     silent.space = nil
     let unknown = try Self.report([try Self.leader(), try Self.view(2), silent])
-    #expect(unknown.troubles.isEmpty)
+    #expect(unknown.foundProblems.isEmpty)
     #expect(unknown.text.hasSuffix("? Not checked: free disk space, not reported by 10.0.0.3:5000."))
   }
 
@@ -340,7 +346,7 @@ struct ClusterReportTests {
   func differences() throws {
     func clocks(_ differences: [Int: Int]) throws -> [String] {
       let leader = try Self.view(1, role: "leader", clocks: differences)
-      return try Self.report([leader, try Self.view(2), try Self.view(3)]).troubles.map(\.what)
+      return try Self.report([leader, try Self.view(2), try Self.view(3)]).foundProblems.map(\.what)
     }
     #expect(try clocks([2: -900, 3: 900]) == [])
     #expect(try clocks([2: -61_000]) == ["The clock of 10.0.0.2:5000 is 61 s behind the others."])
@@ -348,15 +354,15 @@ struct ClusterReportTests {
     let versions = try Self.report([
       try Self.leader(), try Self.view(2, version: "0.10.0"), try Self.view(3, version: "0.9.1"),
     ])
-    #expect(versions.troubles.map(\.code) == ["mixed_versions"])
+    #expect(versions.foundProblems.map(\.code) == ["mixed_versions"])
     #expect(
-      versions.troubles[0].advice.hasPrefix(
+      versions.foundProblems[0].advice.hasPrefix(
         "Finish the upgrade: install 1 on 10.0.0.2:5000 and 10.0.0.3:5000"))
     var leader = try Self.leader()
     leader.members[1].store = .memory
     let stores = try Self.report([leader, try Self.view(2, store: "memory"), try Self.view(3)])
-    #expect(stores.troubles.map(\.code) == ["mixed_stores"])
-    #expect(stores.troubles[0].what.hasPrefix("10.0.0.2:5000 keeps its data in memory"))
+    #expect(stores.foundProblems.map(\.code) == ["mixed_stores"])
+    #expect(stores.foundProblems[0].what.hasPrefix("10.0.0.2:5000 keeps its data in memory"))
   }
 
   @Test("a node that was started with a wrong address among its peers is named, along with the address")
@@ -371,10 +377,10 @@ struct ClusterReportTests {
       try founder(2, Self.address(1), Self.address(3)), try founder(1, Self.address(2), Self.address(33)),
       try founder(3, Self.address(1), Self.address(2)),
     ]
-    let trouble = try #require(try Self.report(views, failing: [33: .refused]).troubles.first)
-    #expect(trouble.code == "wrong_peers")
-    #expect(trouble.what.hasPrefix("10.0.0.1:5000 was started with 10.0.0.33:5000 in --peers"))
-    #expect(trouble.advice.hasSuffix("start it again with --peers 10.0.0.2:5000,10.0.0.3:5000."))
+    let finding = try #require(try Self.report(views, failing: [33: .refused]).foundProblems.first)
+    #expect(finding.code == "wrong_peers")
+    #expect(finding.what.hasPrefix("10.0.0.1:5000 was started with 10.0.0.33:5000 in --peers"))
+    #expect(finding.advice.hasSuffix("start it again with --peers 10.0.0.2:5000,10.0.0.3:5000."))
   }
 
   @Test("suggested commands go to a responding node, name one member, and are quoted for a shell")
@@ -382,32 +388,33 @@ struct ClusterReportTests {
     #expect(Words.command("raftnode", "get", "it's", "[::1]:5000") == #"raftnode get 'it'\''s' '[::1]:5000'"#)
     let views = [try Self.view(2), try Self.leader()]
     #expect(
-      try Self.report(views, failing: [3: .refused]).troubles[0].commands[0].hasSuffix("--ip 10.0.0.1:5000"))
+      try Self.report(views, failing: [3: .refused]).foundProblems[0].commands[0].hasSuffix(
+        "--ip 10.0.0.1:5000"))
     // The leader was reached through a tunnel, and its own address may be unreachable from here.
     let tunnel = ClusterReport(
       asked: views[1], at: "127.0.0.1:9999",
       findings: views.map { .init(address: $0.address, result: .success($0)) } + [
         .init(address: Self.address(3), result: .failure(.unreachable(Self.address(3), .refused)))
       ])
-    #expect(tunnel.troubles[0].commands[0].hasSuffix("--ip 127.0.0.1:9999"))
+    #expect(tunnel.foundProblems[0].commands[0].hasSuffix("--ip 127.0.0.1:9999"))
     // A former member and its replacement share an address.
     var shared = try Self.view(1, role: "leader", members: [1, 2, 3, 4])
     shared.members[3].address = Self.address(3)
     shared.members[3].isVoter = false
     let ambiguous = try Self.report([shared, try Self.view(2)], failing: [3: .refused])
-    #expect(ambiguous.troubles[0].commands[0] == "raftnode member remove n3 --ip 10.0.0.1:5000")
+    #expect(ambiguous.foundProblems[0].commands[0] == "raftnode member remove n3 --ip 10.0.0.1:5000")
   }
 
   @Test("every problem and its fix take one line each, and programs can read both")
   func form() throws {
     let report = try Self.report(
       [try Self.view(2, role: "candidate", leader: nil)], failing: [1: .refused, 3: .silent(seconds: 3)])
-    for trouble in report.troubles {
-      #expect(!trouble.what.isEmpty && !trouble.advice.isEmpty)
-      #expect(!(trouble.what + trouble.advice + trouble.commands.joined()).contains("\n"))
-      #expect(report.text.contains("! \(trouble.what)\n  \(trouble.advice)"))
+    for finding in report.foundProblems {
+      #expect(!finding.what.isEmpty && !finding.advice.isEmpty)
+      #expect(!(finding.what + finding.advice + finding.commands.joined()).contains("\n"))
+      #expect(report.text.contains("! \(finding.what)\n  \(finding.advice)"))
     }
     let json = try #require(NodeReply(Array(report.json().utf8)))
-    #expect(json["troubles"]?.elements?.count == report.troubles.count)
+    #expect(json["troubles"]?.elements?.count == report.foundProblems.count)
   }
 }

@@ -37,7 +37,8 @@ struct VerdictTests {
     (views[0].members[2].isCaughtUp, views[0].members[2].snapshot) = (false, .init())
     (views[2].appliedIndex, views[2].receivedSnapshotBytes) = (LogIndex(40), 1)
     let (report, page) = (report(views), ClusterVerdict(views[0]))
-    #expect(report.troubles.map(\.code) == ["catching_up"] && page.problems.map(\.code) == ["catching_up"])
+    #expect(
+      report.foundProblems.map(\.code) == ["catching_up"] && page.problems.map(\.code) == ["catching_up"])
     #expect(report.verdict.stoppable == ["n:3"] && page.stoppable == ["n:3"])
     #expect(report.text.hasSuffix("- The cluster can lose only n:3 now: n:3 is catching up."))
   }
@@ -82,7 +83,7 @@ struct VerdictTests {
   func exchanged() {
     var views = cluster()
     (views[1].address, views[2].address) = ("n:3", "n:2")
-    #expect(report(views).troubles.map(\.code) == ["moved", "moved"])
+    #expect(report(views).foundProblems.map(\.code) == ["moved", "moved"])
   }
 
   @Test("verify passes only if all members agree, and without a majority calls no node outvoted")

@@ -12,11 +12,11 @@ private struct Contents {
   var expiries: [RDBKey: UInt64] = [:]
   var libraries: [Bytes] = []
 
-  init(_ file: Bytes, pieceBytes: Int = .max) throws {
+  init(_ file: Bytes, chunkBytes: Int = .max) throws {
     var (rest, events, key) = (file[...], [RDBEvent](), RDBKey([], in: 0))
     let input = RDBInput {
-      defer { rest = rest.dropFirst(pieceBytes) }
-      return Bytes(rest.prefix(pieceBytes))
+      defer { rest = rest.dropFirst(chunkBytes) }
+      return Bytes(rest.prefix(chunkBytes))
     }
     try RDBFile.read(input) { events.append($0) }
     for event in events {
@@ -52,7 +52,7 @@ struct RDBFileTests {
   @Test(
     "have the same values in all versions", arguments: ["redis-6.2", "redis-7.0", "redis-8.8", "valkey-9.1"])
   func values(_ name: String) throws {
-    let found = try Contents(try file(name), pieceBytes: 7)
+    let found = try Contents(try file(name), chunkBytes: 7)
     let limits = [7, 12, 15, 23, 31, 63].flatMap {
       [Int128(1) << $0 - 1, -(Int128(1) << $0), Int128(1) << $0]
     }

@@ -65,7 +65,7 @@ struct AbandonedHistoryTests {
   func recoveredRecord() throws {
     let folder = try TemporaryDirectory()
     defer { folder.remove() }
-    let shelves = [NodeIdentity(foundingAt: "a:1"), NodeIdentity(foundingAt: "a:1")].compactMap {
+    let shelves = [NodeIdentity(bootstrapAt: "a:1"), NodeIdentity(bootstrapAt: "a:1")].compactMap {
       CheckDirectory(forHistoryIn: folder.path, of: $0.node, $0.cluster)
     }
     try shelves[0].keep(stopped.record.encoded())

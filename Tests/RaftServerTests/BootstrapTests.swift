@@ -146,7 +146,7 @@ struct BootstrapTests {
   }
 
   @Test("a node that was in a cluster before does not count for a bootstrap, whatever its peers")
-  func rememberingIsNoFounder() {
+  func rememberingIsNoInitialMember() {
     let back = founding(1, "a:1", peers: ["d:1"], former: clusters(9, of: ["a:1", "b:1"]))
     #expect(back.announced.isEmpty)
     for (own, other) in [("d:1", "a:1"), ("a:1", "d:1")] {
@@ -158,7 +158,7 @@ struct BootstrapTests {
   }
 
   @Test("the message to bootstrapping nodes survives encoding")
-  func foundedRoundTrip() throws {
+  func bootstrappedRoundTrip() throws {
     let founded = BootstrapNotice(
       cluster: ClusterID(5), configuration: try Configuration(voters: [member(1, "a:1"), member(2, "b:1")]))
     #expect(try BootstrapNotice(decoding: founded.encoded()) == founded)

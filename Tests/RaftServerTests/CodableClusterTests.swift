@@ -146,9 +146,9 @@ struct CodableClusterTests {
 
   @Test(
     "another machine neither founds nor joins a cluster, but a renamed one does", arguments: [true, false])
-  func peers(isFounding: Bool) async throws {
+  func peers(isBootstrapping: Bool) async throws {
     let addresses = try reservedAddresses(2)
-    let first = try await Replica.start(Ledger(), at: addresses[0], peers: isFounding ? addresses : [])
+    let first = try await Replica.start(Ledger(), at: addresses[0], peers: isBootstrapping ? addresses : [])
     let other = try await Replica.start(Motto(), at: addresses[1], peers: addresses)
     let refusal = await other.events.first { if case .refused = $0 { true } else { false } }
     #expect(refusal?.description.contains("Ledger(words)") == true)

@@ -23,13 +23,13 @@ struct CommitFingerprintTests {
     )
       -> CommitFingerprints
     {
-      var lineage = known
-      lineage.extend(from: LogIndex(UInt64(base)), through: LogIndex(UInt64(commit ?? entries.count))) {
+      var fingerprints = known
+      fingerprints.extend(from: LogIndex(UInt64(base)), through: LogIndex(UInt64(commit ?? entries.count))) {
         entries[Int($0.rawValue) - 1].id.term
       } entry: {
         Int($0.rawValue) > unloaded ? entries[Int($0.rawValue) - 1] : nil
       }
-      return lineage
+      return fingerprints
     }
   }
 
@@ -42,14 +42,15 @@ struct CommitFingerprintTests {
     let log = Log((1...10 as ClosedRange<UInt64>).flatMap { Array(repeating: $0, count: pick(1...9)) })
     var outlines: [CommitFingerprints] = []
     for _ in 0..<3 {
-      var (lineage, base, commit) = (CommitFingerprints(), 0, 0)
+      var (fingerprints, base, commit) = (CommitFingerprints(), 0, 0)
       while commit < log.entries.count {
-        if pick(0...4) == 0 { lineage.forget(after: LogIndex(UInt64(base))) }
+        if pick(0...4) == 0 { fingerprints.forget(after: LogIndex(UInt64(base))) }
         commit = min(commit + pick(1...8), log.entries.count)
         if pick(0...1) == 0 { base = pick(base...commit) }
-        lineage = log.outline(continuing: lineage, from: base, through: commit, unloaded: pick(base...commit))
-        #expect(lineage.lastIndex.rawValue == UInt64(commit))
-        outlines.append(try CommitFingerprints(decoding: lineage.encoded()))
+        fingerprints = log.outline(
+          continuing: fingerprints, from: base, through: commit, unloaded: pick(base...commit))
+        #expect(fingerprints.lastIndex.rawValue == UInt64(commit))
+        outlines.append(try CommitFingerprints(decoding: fingerprints.encoded()))
       }
     }
     #expect(outlines.allSatisfy { one in outlines.allSatisfy { one.conflict(with: $0) == nil } })
@@ -66,9 +67,9 @@ struct CommitFingerprintTests {
   @Test("a lone voter can't stop a node of three, however often it tries, but two voters can")
   func majority() {
     var watch = HistoryConflictDetector()
-    watch.record.lineage = Log([1, 2, 2]).outline()
+    watch.record.fingerprints = Log([1, 2, 2]).outline()
     func hear(_ peer: UInt64, voters: Int, stoppedAt: LogIndex? = nil, denied: EntryID? = nil) {
-      let record = HistoryRecord(lineage: Log([1, 3]).outline(), stoppedAt: stoppedAt)
+      let record = HistoryRecord(fingerprints: Log([1, 3]).outline(), stoppedAt: stoppedAt)
       watch.compare(
         HistoryMessage(record: record, voters: voters, denied: denied), from: NodeID(peer), boot: 1,
         written: nil, voters: 3,
@@ -85,7 +86,7 @@ struct CommitFingerprintTests {
   @Test("a note has the latest terms, and is rejected if it is cut or has a false length")
   func coding() throws {
     #expect(Log(Array(1...70)).outline().spans.map(\.term.rawValue) == Array(7...70))
-    let record = HistoryRecord(lineage: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
+    let record = HistoryRecord(fingerprints: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
     let note = HistoryMessage(record: record, voters: 3, denied: .zero)
     let bytes = note.encoded()
     #expect(try HistoryMessage(decoding: bytes) == note)
@@ -96,10 +97,10 @@ struct CommitFingerprintTests {
 
   @Test("restarts and late hellos are no second identity, but processes that take turns are")
   func twoProcesses() {
-    var strangers = ForeignNodes(ReplicaOptions().transport)
+    var foreignNodes = ForeignNodes(ReplicaOptions().transport)
     let member = Member(id: NodeID(1), address: "a:1", store: .durable)
     func calls(_ boots: [UInt64]) -> [String?] {
-      boots.compactMap { strangers.noteCall(of: member, from: ($0, $0 == 9 ? "b:1" : "a:1"), now: 0) }.map(
+      boots.compactMap { foreignNodes.noteCall(of: member, from: ($0, $0 == 9 ? "b:1" : "a:1"), now: 0) }.map(
         \.node)
     }
     #expect(calls([1, 1, 2, 1, 2, 3, 2, 3, 4, 3, 4, 5, 4, 5]).isEmpty)

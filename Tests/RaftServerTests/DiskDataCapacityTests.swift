@@ -20,7 +20,7 @@ struct DiskDataCapacityTests {
     var room = DiskDataCapacity()
     func measure(free: UInt64, minute: UInt64) -> Int? {
       let space = VolumeSpace(freeBytes: free << 20, bytes: 10 << 30)
-      room.measure(space, folderBytes: 3 << 30, ReplicaOptions(), at: minute * 60_000)
+      room.measure(space, directoryBytes: 3 << 30, ReplicaOptions(), at: minute * 60_000)
       return room.own.map { $0.current >> 20 }
     }
     let course = [(7_168, 0), (7_100, 20), (1_024, 34), (1_024, 35), (7_168, 36), (100, 37)]

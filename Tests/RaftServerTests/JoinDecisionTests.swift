@@ -80,7 +80,7 @@ struct JoinDecisionTests {
 
   @Test(
     "an operator's permission is for one address and a limited time; parting messages last until contact")
-  func neighbourhood() {
+  func knownPeers() {
     var around = KnownPeers()
     around.replace(member(2, "b:1", .durable), at: "b:1", now: 0)
     let limit = KnownPeers.replacementMilliseconds
@@ -221,18 +221,18 @@ struct JoinDecisionTests {
   }
 
   @Test("each request gets one reply, and the nodes that ask are remembered for a limited time and number")
-  func newcomers() {
-    var newcomers = JoiningNodes()
+  func joiningNodes() {
+    var joiningNodes = JoiningNodes()
     let new = member(4, "d:1")
-    newcomers.asked(new, now: 0)
-    let answered = [false, true, true].map { isLinked in newcomers.takeAsking { _ in isLinked } }
+    joiningNodes.asked(new, now: 0)
+    let answered = [false, true, true].map { isLinked in joiningNodes.takeAsking { _ in isLinked } }
     #expect(answered == [[], [new], []])
     let lifetime = JoiningNodes.lifetimeMilliseconds
-    let dialed = [lifetime - 1, lifetime].map { newcomers.addresses(now: $0) }
+    let dialed = [lifetime - 1, lifetime].map { joiningNodes.addresses(now: $0) }
     #expect(dialed == [["d:1"], []])
-    for id in 0...JoiningNodes.countMax { newcomers.asked(member(UInt64(id + 1), "x:1"), now: 0) }
-    #expect(newcomers.all.count == JoiningNodes.countMax)
-    #expect(newcomers.all.first?.member.id == NodeID(2))
+    for id in 0...JoiningNodes.countMax { joiningNodes.asked(member(UInt64(id + 1), "x:1"), now: 0) }
+    #expect(joiningNodes.all.count == JoiningNodes.countMax)
+    #expect(joiningNodes.all.first?.member.id == NodeID(2))
   }
 
   @Test("requests and replies survive encoding, and truncated ones are rejected")
@@ -254,17 +254,17 @@ struct JoinDecisionTests {
 
   @Test("fake joining nodes do not keep out a real one that keeps asking")
   func flood() {
-    var newcomers = JoiningNodes()
+    var joiningNodes = JoiningNodes()
     func member(_ number: UInt64) -> Member {
       Member(id: NodeID(number), address: "10.0.0.1:\(number)", store: .memory)
     }
     for time in 0..<100 as Range<UInt64> {
       for stranger in 0..<50 {
-        newcomers.asked(member(1_000 + 50 * time + UInt64(stranger)), now: 200 * time)
+        joiningNodes.asked(member(1_000 + 50 * time + UInt64(stranger)), now: 200 * time)
       }
-      newcomers.asked(member(1), now: 200 * time)
-      #expect(newcomers.all.count <= JoiningNodes.countMax)
-      #expect(newcomers.all.contains { $0.member.id == NodeID(1) })
+      joiningNodes.asked(member(1), now: 200 * time)
+      #expect(joiningNodes.all.count <= JoiningNodes.countMax)
+      #expect(joiningNodes.all.contains { $0.member.id == NodeID(1) })
     }
   }
 

@@ -6,23 +6,23 @@ import Testing
 
 @Suite("The vital signs that nodes exchange")
 struct MemberHealthTests {
-  private static let vitals = MemberHealth(
+  private static let health = MemberHealth(
     time: 7, echo: 5, heldNanoseconds: 1,
     traffic: ClientTraffic(writes: 1, reads: 2, writeMicroseconds: 3, readMicroseconds: nil),
     space: VolumeSpace(freeBytes: 4, bytes: 9), lags: [.init(member: NodeID(2), entries: 8)])
 
   @Test("a leader appends the members that have caught up")
   func caughtUp() throws {
-    var vitals = Self.vitals
-    vitals.caughtUp = [NodeID(2)]
-    #expect(vitals.encoded().starts(with: Self.vitals.encoded()))
-    #expect(try MemberHealth(decoding: vitals.encoded()) == vitals)
+    var health = Self.health
+    health.caughtUp = [NodeID(2)]
+    #expect(health.encoded().starts(with: Self.health.encoded()))
+    #expect(try MemberHealth(decoding: health.encoded()) == health)
   }
 
   @Test("survive encoding, and truncated ones are rejected")
   func coding() throws {
-    let bytes = Self.vitals.encoded()
-    #expect(try MemberHealth(decoding: bytes) == Self.vitals)
+    let bytes = Self.health.encoded()
+    #expect(try MemberHealth(decoding: bytes) == Self.health)
     for count in bytes.indices {
       #expect(throws: MalformedBytes.self, "\(count)") { try MemberHealth(decoding: Bytes(bytes[..<count])) }
     }
@@ -30,26 +30,26 @@ struct MemberHealthTests {
 
   @Test("contain no more members than a cluster has")
   func lengths() {
-    var vitals = Self.vitals
-    vitals.lags = Array(repeating: .init(member: NodeID(2), entries: 8), count: 65)
-    #expect(throws: MalformedBytes.self) { try MemberHealth(decoding: vitals.encoded()) }
+    var health = Self.health
+    health.lags = Array(repeating: .init(member: NodeID(2), entries: 8), count: 65)
+    #expect(throws: MalformedBytes.self) { try MemberHealth(decoding: health.encoded()) }
   }
 
   @Test(
     "measure the round trip without the other node's delay, and are forgotten when old")
   func roundTrips() {
     var table = MemberHealthTable()
-    var vitals = Self.vitals
-    (vitals.echo, vitals.heldNanoseconds) = (1_000, 5_000)
-    table.take(vitals, from: NodeID(2), now: 8_000)
+    var health = Self.health
+    (health.echo, health.heldNanoseconds) = (1_000, 5_000)
+    table.take(health, from: NodeID(2), now: 8_000)
     #expect(table.peer(NodeID(2))?.roundTrip == 2_000)
-    #expect(table.latest(of: NodeID(2), now: 9_000) == vitals)
+    #expect(table.latest(of: NodeID(2), now: 9_000) == health)
     #expect(table.latest(of: NodeID(2), now: 9_000 + MemberHealthTable.ageMax) == nil)
     // Times in the future and invalid numbers aren't counted.
-    vitals.heldNanoseconds = .max
-    table.take(vitals, from: NodeID(2), now: 9_000)
-    vitals.heldNanoseconds = 10_000
-    table.take(vitals, from: NodeID(2), now: 9_000)
+    health.heldNanoseconds = .max
+    table.take(health, from: NodeID(2), now: 9_000)
+    health.heldNanoseconds = 10_000
+    table.take(health, from: NodeID(2), now: 9_000)
     #expect(table.peer(NodeID(2))?.roundTrips.count == 1)
     table.keep { _ in false }
     #expect(table.peers.isEmpty)

@@ -84,7 +84,7 @@ final class OperationsTests: Sendable {
 
     // `raftnode snapshot restore` lacks the machine's code. The second start must not go back to the snapshot.
     _ = try SavedSnapshot(file: "\(folder)/saved").restore(
-      UnknownMachine(), into: "\(folder)/blind", as: NodeIdentity(foundingAt: address))
+      UnknownMachine(), into: "\(folder)/blind", as: NodeIdentity(bootstrapAt: address))
     for count in 3...4 {
       replica = try await start(machine, at: address, in: "blind")
       let (backups, found) = (try await replica.backups(), try await replica.propose(true))
@@ -166,18 +166,20 @@ final class OperationsTests: Sendable {
       var parser = JSONParser()
       _ = try parser.parse(Bytes(#"{"type":\#(fields)}"#.utf8))
       let request = try OperatorRequest(parser.takeDocument())
-      for rights in [OperatorPermissions.probing, .watching, .managing] {
+      for userPermissions in [OperatorPermissions.probing, .watching, .managing] {
         let line: Bytes = await withCheckedContinuation { done in
           replica.loop.async {
             do throws(RequestRefusal) {
-              try request.carryOut(on: replica, with: rights, from: "client:1") { done.resume(returning: $0) }
+              try request.carryOut(on: replica, with: userPermissions, from: "client:1") {
+                done.resume(returning: $0)
+              }
             } catch {
               done.resume(returning: error.line)
             }
           }
         }
         let reply = String(decoding: line, as: UTF8.self)
-        #expect(reply.contains(rights < needs ? "forbidden" : expected), "\(fields)")
+        #expect(reply.contains(userPermissions < needs ? "forbidden" : expected), "\(fields)")
       }
     }
     await replica.stop()

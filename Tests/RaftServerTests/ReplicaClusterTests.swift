@@ -137,7 +137,7 @@ struct ReplicaClusterTests {
   }
 
   @Test("if a node forgets the cluster before the first write, the other bootstraps a new one with it")
-  func repeatedFounding() async throws {
+  func repeatedBootstrap() async throws {
     var options = ReplicaOptions()
     // No election happens during the test.
     options.raft.electionTimeoutTicksMin = 6_000
@@ -149,7 +149,7 @@ struct ReplicaClusterTests {
     let first = try await start(0)
     let second = try await start(1)
     var events = second.events.makeAsyncIterator()
-    func nextFounding() async -> ReplicaEvent? {
+    func nextBootstrap() async -> ReplicaEvent? {
       while let event = await events.next() {
         switch event {
         case .founded, .foundingFailed: return event
@@ -158,15 +158,15 @@ struct ReplicaClusterTests {
       }
       return nil
     }
-    let founded = await nextFounding()
+    let founded = await nextBootstrap()
     guard case .founded(let cluster, _)? = founded else {
       Issue.record("\(String(describing: founded))")
       return
     }
     await first.stop()
     let again = try await start(0)
-    #expect(await nextFounding() == .foundingFailed(cluster: cluster))
-    let next = await nextFounding()
+    #expect(await nextBootstrap() == .foundingFailed(cluster: cluster))
+    let next = await nextBootstrap()
     guard case .founded(let newCluster, let members)? = next, newCluster != cluster,
       members.sorted() == addresses
     else {

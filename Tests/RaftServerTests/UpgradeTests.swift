@@ -119,7 +119,7 @@ struct UpgradeTests {
 @Suite("Installing a snapshot")
 struct InstallationTests {
   @Test("a complete snapshot is installed before a chunk of the next one is stored")
-  func beforeOtherPieces() throws {
+  func beforeOtherChunks() throws {
     var options = ReplicaOptions()
     options.retainedEntries = 4
     options.logBytesMax = 2_000

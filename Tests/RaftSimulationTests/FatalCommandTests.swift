@@ -71,7 +71,7 @@ struct FatalCommandTests {
     #expect(throws: VolumeRefusal.self) { try LogCut(before: revision - 1, in: report) }
     let cut = try LogCut(before: revision, in: report)
     #expect(cut.mark.position == position)
-    _ = try cut.form(at: folder, NodeIdentity(foundingAt: addresses[failure.position]))
+    _ = try cut.form(at: folder, NodeIdentity(bootstrapAt: addresses[failure.position]))
 
     folders = folders.map { $0 == folder ? $0 : $0 + "-empty" }
     let recovered = try await start(addresses, in: folders)

@@ -28,7 +28,7 @@ struct OperatorTests {
   }
 
   @Test("a memory node that founded its cluster alone rejoins it after its member file is damaged")
-  func damagedFileOfLoneFounder() throws {
+  func damagedFileOfLoneInitialMember() throws {
     let worlds = (1...50 as ClosedRange<UInt64>).lazy.map { seed in
       var plan = SimulationPlan(seed: seed, profile: .memory, nodes: 3, ticks: 600)
       plan.schedule = []

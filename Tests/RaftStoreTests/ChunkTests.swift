@@ -10,7 +10,7 @@ struct ChunkTests {
   private func founded(_ device: FaultyDevice) throws -> DurableStore<FaultyBackend> {
     var node = try WritingNode(device.store())
     try node.perform(.found, .append(5, after: entryID(1, 1), term: 2, commit: 6))
-    var store = device.store(pieceBytesMax: 10)
+    var store = device.store(chunkBytesMax: 10)
     _ = try store.recover()
     return store
   }
@@ -27,7 +27,7 @@ struct ChunkTests {
   }
 
   @Test("a snapshot is stored in chunks of limited length, however it arrives")
-  func longPieces() throws {
+  func longChunks() throws {
     let device = FaultyDevice()
     var store = try founded(device)
     let saved = content(4, 35)
@@ -43,11 +43,11 @@ struct ChunkTests {
   @Test(
     "a transfer reads little more than it sends, and the longer chunks of 0.4 stay readable",
     arguments: [nil, 1 << 20])
-  func transfer(writtenInPiecesOf length: Int?) throws {
+  func transfer(writtenInChunksOf length: Int?) throws {
     let device = FaultyDevice()
     _ = try founded(device)
     let (saved, step) = (content(4, 3 << 19), RaftOptions().snapshotChunkBytes)
-    var writer = device.store(pieceBytesMax: length)
+    var writer = device.store(chunkBytesMax: length)
     _ = try writer.recover()
     try writer.save(saved.snapshot, bytes: saved.bytes)
     var reader = device.store()
@@ -78,7 +78,7 @@ struct ChunkTests {
   }
 
   @Test("orphaned chunks are removed at the next start")
-  func strayPieces() throws {
+  func strayChunks() throws {
     let device = FaultyDevice()
     var store = try founded(device)
     for index in [3, 4] as [UInt64] {
@@ -89,7 +89,7 @@ struct ChunkTests {
     #expect(try store.receive(received.piece(0..<20), bytes: Bytes(received.bytes[..<20])))
     #expect(pieces(on: device).count == 3 + 3 + 2)
     let restarted = device.restarted()
-    var next = restarted.store(pieceBytesMax: 10)
+    var next = restarted.store(chunkBytesMax: 10)
     #expect(try next.recover()?.snapshot?.last == entryID(2, 4))
     #expect(pieces(on: restarted) == [0, 10, 20])
     let kept = try next.read(fingerprint: content(4, 25).snapshot.fingerprint, offset: 0, count: 25)

@@ -12,11 +12,11 @@ struct CrashTests {
     let states = try sequence.expected()
     var device = FaultyDevice()
     for (number, step) in sequence.steps.enumerated() {
-      var node = try WritingNode(device.store(pieceBytesMax: 16))
+      var node = try WritingNode(device.store(chunkBytesMax: 16))
       try node.perform(step)
       device = device.restarted()
       #expect(try opened(device) == states[number + 1], "after step \(number), \(step)")
-      try expectNoStrayPieces(device)
+      try expectNoStrayChunks(device)
     }
   }
 
@@ -41,7 +41,7 @@ struct CrashTests {
         #expect(
           possible.contains(found),
           "\(fault) at operation \(operation), in step \(interrupted): found \(String(describing: found))")
-        try expectNoStrayPieces(left)
+        try expectNoStrayChunks(left)
         try goOn(on: left)
       }
     }
@@ -57,7 +57,7 @@ struct CrashTests {
   ) throws -> (count: Int, failed: Int?) {
     var number = 0
     do {
-      var node = try WritingNode(device.store(pieceBytesMax: 16))
+      var node = try WritingNode(device.store(chunkBytesMax: 16))
       while number < sequence.steps.count {
         try node.perform(sequence.steps[number])
         number += 1
@@ -69,13 +69,13 @@ struct CrashTests {
   }
 
   private func opened(_ device: FaultyDevice) throws -> StoredState? {
-    var store: any LogStore & SnapshotStore = device.store(pieceBytesMax: 16)
+    var store: any LogStore & SnapshotStore = device.store(chunkBytesMax: 16)
     return try StoredState(&store)
   }
 
   /// Checks that a node can start from the device, and that its writes survive another restart.
   private func goOn(on device: FaultyDevice) throws {
-    var node = try WritingNode(device.store(pieceBytesMax: 16))
+    var node = try WritingNode(device.store(chunkBytesMax: 16))
     if node.node == nil { try node.perform(.found) }
     let last = try #require(node.node?.lastEntry)
     try node.perform(.append(1, after: last, term: 9))
@@ -85,7 +85,7 @@ struct CrashTests {
     #expect(found.hardState.term == Term(9))
   }
 
-  private func expectNoStrayPieces(_ device: FaultyDevice) throws {
+  private func expectNoStrayChunks(_ device: FaultyDevice) throws {
     let generations = Set(device.data.pairs.compactMap { StoredKey.place(of: $0.key)?.generation })
     #expect(generations.count <= 1, "pieces of generations \(generations)")
   }

@@ -55,10 +55,10 @@ final class FaultyDevice: @unchecked Sendable {
   var data: MemoryBackend { volumes[1].live }
 
   /// The store on this device, before its recovery.
-  func store(pieceBytesMax: Int? = nil) -> DurableStore<FaultyBackend> {
+  func store(chunkBytesMax: Int? = nil) -> DurableStore<FaultyBackend> {
     var store = DurableStore(
       consensus: FaultyBackend(device: self, volume: 0), data: FaultyBackend(device: self, volume: 1))
-    if let pieceBytesMax { store.pieceBytesMax = pieceBytesMax }
+    if let chunkBytesMax { store.chunkBytesMax = chunkBytesMax }
     return store
   }
 

@@ -91,7 +91,7 @@ struct LogStoreTests {
   }
 
   @Test("a log is created once", arguments: StoreKind.allCases)
-  func foundingHappensOnce(_ kind: StoreKind) throws {
+  func bootstrapHappensOnce(_ kind: StoreKind) throws {
     var tested = try StoreUnderTest(kind, .found)
     let state = try #require(try tested.state())
     #expect(state.entries.map(\.id) == [entryID(1, 1)])

@@ -7,7 +7,7 @@ import Testing
 /// of snapshots, and the file `CURRENT` for its files.
 private final class PowerLossVolume: LogVolume, SyncedCount, @unchecked Sendable {
   let path = "volume"
-  let hasLogFolder = true
+  let hasLogDirectory = true
   let segmentBytes = 600
   let log: PowerLossDirectory
   let snapshots: PowerLossDirectory
@@ -18,7 +18,7 @@ private final class PowerLossVolume: LogVolume, SyncedCount, @unchecked Sendable
   fileprivate var database = MemoryBackend()
   private var beforeChange: () throws -> Void = {}
 
-  var logFolder: any SegmentDirectory { log }
+  var logDirectory: any SegmentDirectory { log }
 
   private init(_ format: VolumeDirectory.Format, log: PowerLossDirectory, snapshots: PowerLossDirectory) {
     self.format = format

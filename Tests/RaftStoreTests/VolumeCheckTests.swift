@@ -107,7 +107,7 @@ struct VolumeCheckTests {
   @Test("reports an incomplete snapshot")
   func snapshots() throws {
     let all = try defects(in: "snapshots") {
-      $0.deleteRange(from: StoredKey.piece(generation: 1, offset: 0), to: StoredKey.piecesEnd)
+      $0.deleteRange(from: StoredKey.piece(generation: 1, offset: 0), to: StoredKey.chunksEnd)
     }
     #expect(all == ["the snapshot that ends at entry \(entryID(2, 9)) is damaged or incomplete"])
   }

@@ -81,7 +81,7 @@ struct OutboundLinkTests {
   }
 
   @Test("the welcome may arrive in pieces")
-  mutating func welcomeInPieces() {
+  mutating func welcomeInChunks() {
     connect(at: 1_000)
     for byte in welcome(from: other) {
       #expect(!link.isEstablished)

@@ -67,7 +67,7 @@ struct SecureLinkTests {
   }
 
   @Test("are rejected for nodes without the key, with another one, or in plain text")
-  func strangers() async throws {
+  func foreignNodes() async throws {
     let key = try ClusterKey()
     let node = try TestNode(1, security: security(key))
     let other = try TestNode(2, security: security(try ClusterKey()))
@@ -173,12 +173,12 @@ struct SecureLinkTests {
     let node = try TestNode(1, options: options, security: security(key))
     let (context, message) = (try key.context(hosts: []), try recordedMessage())
     let answer = try await onThread {
-      let strangers = try (0..<900).map { _ in
+      let foreignNodes = try (0..<900).map { _ in
         let stranger = try RawClient(node.endpoint)
         try stranger.send(message)
         return stranger
       }
-      defer { withExtendedLifetime(strangers) {} }
+      defer { withExtendedLifetime(foreignNodes) {} }
       let client = try SecureClient(node.endpoint, context)
       try client.send(Bytes("hello".utf8))
       try client.endOutput()

@@ -15,7 +15,7 @@ struct SessionPair {
   }
 
   /// Runs the handshake until it ends or fails, in pieces of `bytes`.
-  func shakeHands(inPiecesOf bytes: Int = .max) {
+  func shakeHands(inChunksOf bytes: Int = .max) {
     dialer.shakeHands()
     for _ in 0..<10 {
       carry(from: dialer, to: acceptor, bytes)
@@ -49,7 +49,7 @@ struct TLSSessionTests {
   func pieces(_ size: Int) throws {
     let key = try ClusterKey()
     let pair = SessionPair(try key.context(hosts: ["10.0.0.2"]), try key.context(hosts: Self.hosts))
-    pair.shakeHands(inPiecesOf: size)
+    pair.shakeHands(inChunksOf: size)
     #expect(pair.isEstablished)
     #expect(pair.acceptor.certificate?.covers("10.0.0.2") == true)
     #expect(pair.acceptor.certificate?.covers("10.0.0.3") == false)

@@ -81,7 +81,7 @@ extension EndToEnd {
     @Test(
       "never bootstrap a second cluster, even if two nodes have only each other as peers", .long
     )
-    func secondFounding() async throws {
+    func secondBootstrap() async throws {
       let folder = try TemporaryDirectory()
       defer { folder.remove() }
       var nodes: [NodeProcess] = []

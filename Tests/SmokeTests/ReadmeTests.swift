@@ -7,7 +7,7 @@ extension EndToEnd {
     /// The lines of the README's shell blocks, without those that build or test the project.
     private func commands() throws -> [String] {
       let readme = try String(
-        contentsOf: BuiltProduct.packageFolder.appending(path: "README.md"), encoding: .utf8)
+        contentsOf: BuiltProduct.packageDirectory.appending(path: "README.md"), encoding: .utf8)
       let blocks = readme.components(separatedBy: "```sh\n").dropFirst()
       let scripts: [String] = blocks.map { $0.components(separatedBy: "```")[0] }
       return scripts.flatMap { $0.split(separator: "\n") }.map { String($0) }.filter {

@@ -13,7 +13,7 @@ extension EndToEnd {
         "0.7.0/volume", "0.7.0/snapshot", "0.7.0/backup", "0.7.0/stored-log",
       ])
     func reopen(_ name: String) throws {
-      let root = BuiltProduct.packageFolder.path
+      let root = BuiltProduct.packageDirectory.path
       let script = try ChildProcess(
         "python3",
         [

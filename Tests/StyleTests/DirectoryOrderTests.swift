@@ -57,10 +57,10 @@ struct DirectoryOrderTests {
   /// that a folder adds to another's type, unless a folder that the file may use declares the same name.
   static func violations(in files: [SourceTree.File], order: String) -> [String] {
     let ranks = order.split(separator: " ").map { $0.split(separator: "|").map(String.init) }
-    let byFolder = Dictionary(grouping: files) { folder(of: $0) ?? "" }.filter { !$0.key.isEmpty }
-    let declared = byFolder.mapValues { $0.map(Declarations.init) }
+    let byDirectory = Dictionary(grouping: files) { folder(of: $0) ?? "" }.filter { !$0.key.isEmpty }
+    let declared = byDirectory.mapValues { $0.map(Declarations.init) }
     var found: [String] = []
-    for (folder, files) in byFolder {
+    for (folder, files) in byDirectory {
       guard let rank = ranks.firstIndex(where: { $0.contains(folder) }) else {
         found.append("\(folder) has no place in the order")
         continue

@@ -74,11 +74,11 @@ extension Consensus {
     progress.modify(position) { $0.receiveSnapshot() }
     snapshotsUnderWay.append(OutgoingSnapshot(peer: peer, snapshot: snapshot, lastProgress: now))
     outputs.trace(.snapshotStarted(to: peer, last: snapshot.last))
-    sendPiece(snapshotsUnderWay.count - 1, into: &outputs)
+    sendChunk(snapshotsUnderWay.count - 1, into: &outputs)
     fillWindow(snapshotsUnderWay.count - 1, into: &outputs)
   }
 
-  private mutating func sendPiece(_ position: Int, into outputs: inout Outputs) {
+  private mutating func sendChunk(_ position: Int, into outputs: inout Outputs) {
     let sending = snapshotsUnderWay[position]
     let left = sending.snapshot.bytes - sending.next
     let count = UInt32(min(left, UInt64(options.snapshotChunkBytes)))
@@ -96,7 +96,7 @@ extension Consensus {
     while snapshotsUnderWay[position].next < snapshotsUnderWay[position].snapshot.bytes,
       snapshotsUnderWay[position].next - snapshotsUnderWay[position].acknowledged < window
     {
-      sendPiece(position, into: &outputs)
+      sendChunk(position, into: &outputs)
     }
   }
 
@@ -123,7 +123,7 @@ extension Consensus {
       snapshotsUnderWay[sending].next = snapshotsUnderWay[sending].acknowledged
       // Send a chunk even if there is nothing left. The peer may have all of them and be waiting for a
       // request to install the snapshot.
-      sendPiece(sending, into: &outputs)
+      sendChunk(sending, into: &outputs)
     }
   }
 

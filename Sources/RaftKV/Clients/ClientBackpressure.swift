@@ -90,7 +90,9 @@ final class ClientBackpressure: @unchecked Sendable {
     guard size >= Self.largeBytes, memory.bytes > shareBytes / 16 else { return true }
     let hasRoom = hasRoom(for: client)
     if turn?.client !== client {
-      if size <= Self.mediumBytes ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && isRoomy { return true }
+      if size <= Self.mediumBytes ? budget.hasRoom(toGrow: memory.bytes) : hasRoom && hasSpareMemory {
+        return true
+      }
       hadPlenty = false
       lookSoon()
       if client.inputTicket == nil { requestTurn(for: client) }
@@ -106,7 +108,7 @@ final class ClientBackpressure: @unchecked Sendable {
     return budget.hasRoom(toGrow: size, by: size <= Self.mediumBytes ? 0 : min(5 * size, shareBytes))
   }
 
-  private var isRoomy: Bool { memory.bytes <= shareBytes && budget.hasPlenty }
+  private var hasSpareMemory: Bool { memory.bytes <= shareBytes && budget.hasPlenty }
 
   private var hasWaiters: Bool { large.values.contains { $0.inputTicket != nil } }
 
@@ -122,7 +124,7 @@ final class ClientBackpressure: @unchecked Sendable {
     measure()
     makeRoom()
     followTurn()
-    if hasWaiters, isRoomy {
+    if hasWaiters, hasSpareMemory {
       hadPlenty = true
       admission.conditionsChanged()
     }

@@ -77,7 +77,7 @@ final class NamespaceReport: @unchecked Sendable {
 
   /// Returns the namespaces that a user may know of, in the order of their names. Clients choose most names, which may tell about
   /// their data, so those need the right to NAMESPACES.
-  func rows(for rights: UserPermissions?, figures: KeyspaceFigures?) -> [Row] {
+  func rows(for userPermissions: UserPermissions?, figures: KeyspaceFigures?) -> [Row] {
     let figures = figures ?? KeyspaceFigures.unknown
     var records = Dictionary(figures.namespaces.map { ($0.name, $0) }) { first, _ in first }
     func row(_ name: Bytes, _ size: NamespaceSize?) -> Row {
@@ -96,11 +96,11 @@ final class NamespaceReport: @unchecked Sendable {
     rows += figures.namespaces.filter { !$0.settings.isEmpty && records[$0.name] != nil }.map {
       row($0.name, nil)
     }
-    let seesNames = rights?.allows("namespaces") ?? true
+    let seesNames = userPermissions?.allows("namespaces") ?? true
     return rows.filter { row in
       (seesNames || !row.own.isEmpty
         || Databases.number(of: row.name, among: figures.settings[.databases]) != nil)
-        && rights?.allows(namespace: row.name) ?? true
+        && userPermissions?.allows(namespace: row.name) ?? true
     }.sorted { $0.name.lexicographicallyPrecedes($1.name) }
   }
 }

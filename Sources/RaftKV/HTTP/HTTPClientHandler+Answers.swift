@@ -23,14 +23,14 @@ extension HTTPClientHandler {
     // A browser asks for a password only after a 401, and while `default` is open, no other path has one.
     case "/login":
       send(viewer.isProven ? HTTPResponse(.ok, "ok") : HTTPResponse(.unauthorized, "log in with a password"))
-    case "/metrics" where viewer.rights.allows("dbsize"):
+    case "/metrics" where viewer.userPermissions.allows("dbsize"):
       // A scrape must get its answer even while a long command runs.
       context.namespaces.refresh(on: replica, age: 5_000, timeout: 200) { [self] in
         let figures = replica.knownFigures
         send(
           replica.page(at: request.path) { [self] in
             $0.write(context, figures: figures)
-            $0.write(context.namespaces.rows(for: viewer.rights, figures: figures))
+            $0.write(context.namespaces.rows(for: viewer.userPermissions, figures: figures))
           })
       }
     default:
@@ -46,7 +46,7 @@ extension HTTPClientHandler {
       !login.isAnonymous
       && (entry?.user.hasNoPassword == false || login == context.access.login(of: connection))
     return StatusPageViewer(
-      login: login, rights: entry?.rights ?? .beforeLogin, isProven: isProven,
+      login: login, userPermissions: entry?.userPermissions ?? .beforeLogin, isProven: isProven,
       seesData: isProven
         || page.showsKeysToAll && request.isAddressed(toOneOf: memberAddresses))
   }
@@ -95,7 +95,7 @@ extension HTTPClientHandler {
     guard !access.needsKey(login), !access.isOutdated(login) else { return required }
     guard let users = access.source?.users() else { return nil }
     guard let entry = users.entry(for: login) else { return required }
-    return entry.rights.allows("info") ? nil : HTTPResponse(.forbidden, "this user may not run INFO")
+    return entry.userPermissions.allows("info") ? nil : HTTPResponse(.forbidden, "this user may not run INFO")
   }
 }
 

@@ -20,7 +20,7 @@ final class PageSources: @unchecked Sendable {
   func activity(of replica: KeyValueReplica, figures: KeyspaceFigures?, for viewer: StatusPageViewer)
     -> JSONValue
   {
-    var fields = replica.activityFields(withNames: viewer.rights.isAdministrator)
+    var fields = replica.activityFields(withNames: viewer.userPermissions.isAdministrator)
     fields["viewer"] = JSONValue([
       "user": viewer.isProven ? viewer.login.user.legible(upTo: 64).json : JSONValue.null,
       "can_log_in": !viewer.isProven && context.access.knownUsers.isTouched,
@@ -32,14 +32,16 @@ final class PageSources: @unchecked Sendable {
         "hits": context.statistics.hits, "misses": context.statistics.misses,
       ])
     }
-    if viewer.rights.allows("slowlog|get") { fields["slow"] = slowCommands(for: viewer) }
-    if viewer.rights.allows("client|list") { fields["clients"] = clients(at: replica.loop.milliseconds) }
+    if viewer.userPermissions.allows("slowlog|get") { fields["slow"] = slowCommands(for: viewer) }
+    if viewer.userPermissions.allows("client|list") {
+      fields["clients"] = clients(at: replica.loop.milliseconds)
+    }
     return JSONValue(fields)
   }
 
   private func slowCommands(for viewer: StatusPageViewer) -> [JSONValue] {
     // The slow log doesn't know namespaces, so it can't be filtered for a user who may read only some keys.
-    let wordCount = viewer.seesData && viewer.rights.isUnrestricted ? 2 : 1
+    let wordCount = viewer.seesData && viewer.userPermissions.isUnrestricted ? 2 : 1
     return slowLog().entries.prefix(10).map { entry in
       let words = entry.request.prefix(wordCount).map { $0.legible(upTo: 96) }
       return JSONValue([
@@ -62,7 +64,7 @@ final class PageSources: @unchecked Sendable {
   func namespaces(
     of replica: KeyValueReplica, for viewer: StatusPageViewer, then send: @escaping (HTTPResponse) -> Void
   ) {
-    guard viewer.rights.allows("dbsize") else {
+    guard viewer.userPermissions.allows("dbsize") else {
       return send(HTTPResponse(.forbidden, "This needs permission to run DBSIZE."))
     }
     let report = context.namespaces
@@ -70,7 +72,7 @@ final class PageSources: @unchecked Sendable {
       guard report.hasMeasured else {
         return send(HTTPResponse(.unavailable, "The node has not measured its data yet."))
       }
-      let rows = report.rows(for: viewer.rights, figures: replica.knownFigures)
+      let rows = report.rows(for: viewer.userPermissions, figures: replica.knownFigures)
       send(
         HTTPResponse(
           JSONValue([

@@ -4,7 +4,7 @@ import RaftCore
 struct StatusPageViewer {
   let login: Login
   /// The rights of its user; none while the node doesn't know the users.
-  let rights: UserPermissions
+  let userPermissions: UserPermissions
   /// Whether it has shown a password or a certificate. Counter-example to accepting any login: a user without a
   /// password, such as `default`, lets any web page log in.
   let isProven: Bool
@@ -13,7 +13,7 @@ struct StatusPageViewer {
 
   /// Returns whether its user may run a command.
   func may(_ call: KeyValueCall) -> Bool {
-    call.info.map { rights.denial(of: call.arguments, $0, in: call.namespace) == nil } ?? false
+    call.info.map { userPermissions.denial(of: call.arguments, $0, in: call.namespace) == nil } ?? false
   }
 
   /// The reason why it can't browse keys; nil if it can.
@@ -22,8 +22,8 @@ struct StatusPageViewer {
       return "To browse keys, log in as a user with a password. "
         + "Or start the node with --browse-keys, and open the page at the node's own address."
     }
-    guard !rights.needsLogin else { return "The node has not loaded the users yet." }
-    return rights.allows("scan") && rights.allows("type")
+    guard !userPermissions.needsLogin else { return "The node has not loaded the users yet." }
+    return userPermissions.allows("scan") && userPermissions.allows("type")
       ? nil : "To browse keys, a user needs permission to run SCAN and TYPE, as in the role read."
   }
 }

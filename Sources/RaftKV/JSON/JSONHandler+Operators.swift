@@ -44,7 +44,7 @@ extension JSONHandler {
         return refuse(
           number, RequestRefusal(.notReady, "this node has not measured its data yet; try again later"))
       }
-      let rows = report.rows(for: users.rights(of: login), figures: figures)
+      let rows = report.rows(for: users.userPermissions(of: login), figures: figures)
       let list = rows.map { $0.json(named: JSONValue(name: $0.name)) }
       answer(number, .usage(JSONValue(inOrder: ["namespaces": list, "more": report.isIncomplete])))
     }

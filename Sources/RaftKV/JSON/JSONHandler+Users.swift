@@ -181,29 +181,33 @@ extension UserTable {
   fileprivate func denial(of operation: ClientOperation, by login: Login) -> Denial? {
     if case .ping = operation { return nil }
     guard let entry = entry(for: login) else { return .loginRequired }
-    var meter = WorkMeter.forRights
+    var meter = WorkMeter.forPermissions
     do throws(Denial) {
       switch operation {
       case .write(.run), .writeOnce(.run, _):
-        guard entry.rights.isAdministrator, !entry.user.hasNoPassword else { return .command("admin") }
-      case .write(let command), .writeOnce(let command, _): try entry.rights.check(command, &meter)
-      case .read(let query), .readStale(let query): try entry.rights.check(query, &meter)
+        guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword else {
+          return .command("admin")
+        }
+      case .write(let command), .writeOnce(let command, _): try entry.userPermissions.check(command, &meter)
+      case .read(let query), .readStale(let query): try entry.userPermissions.check(query, &meter)
       case .watch(let request):
         let position = HistoryPosition(index: 0)
-        try entry.rights.check(
+        try entry.userPermissions.check(
           .changes(ChangeQuery(filter: request.filter, position: position, bytesMax: 0)), &meter)
       case .backup(.show): break
-      case .usage: guard entry.rights.allows("dbsize") else { return .command("dbsize") }
+      case .usage: guard entry.userPermissions.allows("dbsize") else { return .command("dbsize") }
       case .administer, .snapshot, .backup, .verify:
-        guard entry.rights.isAdministrator, !entry.user.hasNoPassword else { return .command("admin") }
+        guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword else {
+          return .command("admin")
+        }
       case .users:
         // If no administrator can log in, any client with all rights can create the first one.
-        guard entry.rights.isAdministrator, !entry.user.hasNoPassword || !hasAdministrator else {
+        guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword || !hasAdministrator else {
           return .command("admin")
         }
       case .session(closing: nil):
         // Because sessions are limited, a new one may close another user's session.
-        guard ["set", "del", "incrby"].contains(where: { entry.rights.allows($0) }) else {
+        guard ["set", "del", "incrby"].contains(where: { entry.userPermissions.allows($0) }) else {
           return .command("session")
         }
       case .leases, .status, .ping, .unwatch, .session, .logIn, .authenticated: break

@@ -90,7 +90,7 @@ enum ACLCommand {
     guard !info.needsNoLogin else { return .ok }
     var meter = WorkMeter()
     do throws(Denial) {
-      try entry.rights.check(command, info, in: namespace, &meter)
+      try entry.userPermissions.check(command, info, in: namespace, &meter)
       return .ok
     } catch {
       return .bulk(error.dryRunText(for: request[2]))

@@ -6,19 +6,19 @@ final class AccessGate {
   let statistics: ClientStatistics
   /// The users, if requests need checks.
   var users: UserTable? {
-    didSet { rights = currentRights }
+    didSet { userPermissions = currentPermissions }
   }
   var login = Login.anonymous {
-    didSet { (rights, edition) = (currentRights, nil) }
+    didSet { (userPermissions, edition) = (currentPermissions, nil) }
   }
   /// The feature level that is committed.
   var level = FeatureLevel.highest {
-    didSet { rights = currentRights }
+    didSet { userPermissions = currentPermissions }
   }
   /// The ``AccessControl/edition`` of ``users``; nil if they weren't set for this login.
   var edition: Int?
   /// The rights of the login, if requests need checks.
-  private var rights: UserPermissions?
+  private var userPermissions: UserPermissions?
   /// Whether the node knows the latest users; nil until it has tried to find out for the current request.
   var isCurrent: Bool?
   /// The client's description for `ACL LOG`, and the time, while its password is checked.
@@ -28,28 +28,30 @@ final class AccessGate {
 
   /// Counter-example to the latest verdicts at every level: the node queues a command that the log still denies, and
   /// the rest of its transaction runs.
-  private var currentRights: UserPermissions? {
-    let rights = users?.rights(of: login)
-    return level < FeatureLevel.ofKeyEffects ? rights?.former ?? rights : rights
+  private var currentPermissions: UserPermissions? {
+    let userPermissions = users?.userPermissions(of: login)
+    return level < FeatureLevel.ofKeyEffects ? userPermissions?.former ?? userPermissions : userPermissions
   }
 
   /// Whether the client belongs to a user, as far as this node knows.
-  var isLoggedIn: Bool { rights?.needsLogin != true }
+  var isLoggedIn: Bool { userPermissions?.needsLogin != true }
 
   /// Whether the user may send a command, whatever its words are.
-  func allowsAnyRequest(for info: CommandInfo) -> Bool { rights?.allowsAnyRequest(for: info) ?? true }
+  func allowsAnyRequest(for info: CommandInfo) -> Bool {
+    userPermissions?.allowsAnyRequest(for: info) ?? true
+  }
 
   /// Returns the reason why the user has no right to send a request. Returns nil if it's allowed, as far as
   /// this node knows.
   func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> Denial? {
-    guard let rights, !info.needsNoLogin,
+    guard let userPermissions, !info.needsNoLogin,
       info.accepts(argumentCount: request.count)
     else { return nil }
-    let denial = rights.denial(of: request, info, in: namespace)
+    let denial = userPermissions.denial(of: request, info, in: namespace)
     guard case .channel? = denial, info.name == "subscribe" || info.name == "psubscribe", request.count <= 32
     else { return denial }
     let isForLeaders = request.dropFirst().allSatisfy {
-      SentinelChannels.admit($0, isPattern: info.name == "psubscribe", with: rights)
+      SentinelChannels.admit($0, isPattern: info.name == "psubscribe", with: userPermissions)
     }
     return isForLeaders ? nil : denial
   }

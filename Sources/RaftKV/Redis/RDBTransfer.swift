@@ -14,7 +14,7 @@ final class RDBTransfer: @unchecked Sendable {
   /// The number of transfers in this process. Each needs a thread, and temporary files as large as the data.
   private static let count = Atomic<Int>(0)
   private static let countMax = 2
-  private static let pieceBytes = 256 << 10
+  private static let chunkBytes = 256 << 10
 
   private weak var client: ClientHandler?
   private let loop: EventLoop
@@ -33,8 +33,8 @@ final class RDBTransfer: @unchecked Sendable {
   /// Sends as much of the file as the connection takes.
   func pump() {
     guard let file else { return }
-    while let client, !client.isOver, client.connection.pendingBytes < Self.pieceBytes {
-      guard let piece = try? file.read(Self.pieceBytes, at: offset), !piece.isEmpty else {
+    while let client, !client.isOver, client.connection.pendingBytes < Self.chunkBytes {
+      guard let piece = try? file.read(Self.chunkBytes, at: offset), !piece.isEmpty else {
         return client.finish()
       }
       offset += UInt64(piece.count)
@@ -56,7 +56,9 @@ final class RDBTransfer: @unchecked Sendable {
     guard let users = access.source?.users() else {
       return refuse("TRYAGAIN not executed: this node does not know the users yet")
     }
-    let isAdministrator = users.entry(for: login).map { $0.rights.isAdministrator && !$0.user.hasNoPassword }
+    let isAdministrator = users.entry(for: login).map {
+      $0.userPermissions.isAdministrator && !$0.user.hasNoPassword
+    }
     guard !access.needsKey(login), isAdministrator == true || !users.isTouched && login.isAnonymous else {
       return refuse("NOPERM a copy of all data needs a user with the role admin, who has logged in")
     }

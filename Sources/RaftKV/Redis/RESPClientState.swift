@@ -63,11 +63,11 @@ final class RESPClientState {
     gate = AccessGate(statistics: server.statistics)
     traffic = server.statistics.namespaces.counts(of: Databases.first)
     writer.counts = server.statistics.byCommand
-    writer.pieceBytes = pieceBytes
+    writer.chunkBytes = chunkBytes
   }
 
   private var options: RESPOptions { server.options }
-  private var pieceBytes: Int { max(options.outputBytesMax, 1 << 20) }
+  private var chunkBytes: Int { max(options.outputBytesMax, 1 << 20) }
 
   private func countRequests(in namespace: Bytes) {
     (traffic, countedNamespace) = (statistics.namespaces.counts(of: namespace), namespace)
@@ -205,7 +205,7 @@ final class RESPClientState {
       statistics.byCommand.note(part, hasFailed: hasFailed || statistics.byCommand.errorCount > errorCount)
     }
     // Messages go straight to the socket, and must not land between two pieces of an answer.
-    writer.pieceBytes = subscriptions.isListening ? .max : pieceBytes
+    writer.chunkBytes = subscriptions.isListening ? .max : chunkBytes
     return begun
   }
 
@@ -231,7 +231,7 @@ final class RESPClientState {
       refuse("TRYAGAIN not executed: \(LeaderOutage.reason)")
       close(because: .unavailable)
     case .subscribing:
-      writer.pieceBytes = .max
+      writer.chunkBytes = .max
       subscriptions.change(request, info.name, &writer)
       awaitOtherNodes()
     case .dependent where info.name == "sync":

@@ -16,7 +16,7 @@ extension RESPHandler {
     readBackups(orFail: Reply.failure) { [self] backups in
       // The log doesn't check these commands, and only now does the node know the latest users.
       if let info = CommandTable.command(of: request),
-        let denial = limitedRights?.denial(of: request, info, in: namespace)
+        let denial = limitedPermissions?.denial(of: request, info, in: namespace)
       {
         return conclude(.error(denial.text(for: names.user)))
       }

@@ -123,17 +123,17 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   func deliver(_ message: inout ChannelMessage, for pattern: Bytes?, about event: KeyEvent?) {
     guard !isOver else { return }
     // The user may have changed since the client subscribed.
-    if let rights = limitedRights {
-      var meter = WorkMeter.forRights
+    if let userPermissions = limitedPermissions {
+      var meter = WorkMeter.forPermissions
       let name = pattern ?? message.channel.name
-      if (try? rights.checkChannel(name, isPattern: pattern != nil, &meter)) == nil {
-        guard SentinelChannels.admit(name, isPattern: pattern != nil, with: rights) else {
+      if (try? userPermissions.checkChannel(name, isPattern: pattern != nil, &meter)) == nil {
+        guard SentinelChannels.admit(name, isPattern: pattern != nil, with: userPermissions) else {
           sendMessages()
           return end(telling: [], .permissions)
         }
         guard message.channel.name == LastKnownLeader.channel else { return }
       }
-      if let event, !rights.maySee(event) { return }
+      if let event, !userPermissions.maySee(event) { return }
     }
     let bytes = message.encoded(for: pattern, version: state.session.version)
     if hasMessages { messages += bytes } else { messages = bytes }
@@ -141,10 +141,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   /// The current rights of the client; nil if it has all.
-  var limitedRights: UserPermissions? {
+  var limitedPermissions: UserPermissions? {
     let login = state.session.login
-    let rights = access.users(for: login)?.rights(of: login)
-    return rights?.isUnrestricted == true ? nil : rights
+    let userPermissions = access.users(for: login)?.userPermissions(of: login)
+    return userPermissions?.isUnrestricted == true ? nil : userPermissions
   }
 
   var hasMessages: Bool { !messages.isEmpty }
@@ -176,7 +176,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     // The user may have changed since the client sent MONITOR.
     if let users = access.users(for: login) {
       guard let info = CommandTable.command(of: request),
-        users.rights(of: login).denial(of: request, info, in: state.session.namespace) == nil
+        users.userPermissions(of: login).denial(of: request, info, in: state.session.namespace) == nil
       else { return end(telling: [], .permissions) }
     }
     guard connection.pendingBytes < Monitors.unreadBytesMax else {
@@ -200,7 +200,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     let count = state.writer.bytes.count
     statistics.byCommand.sentBytes &+= UInt64(count)
     if state.awaitedEdition == 0 { connection.write(state.writer.bytes) } else { holdOutput() }
-    state.writer.removePiece(&clients.spareOutput)
+    state.writer.removeChunk(&clients.spareOutput)
     return count > 0
   }
 

@@ -31,7 +31,7 @@ package struct RESPWriter: Sendable {
     fileprivate let budget: YieldBudget
 
     mutating func encode() {
-      for bytes in stride(from: 4 << 10, through: RESPWriter.laterPieceBytes, by: 4 << 10) {
+      for bytes in stride(from: 4 << 10, through: RESPWriter.laterChunkBytes, by: 4 << 10) {
         writer.encodeRest(upTo: bytes)
         guard writer.hasRest else { return }
         budget.yield()
@@ -42,7 +42,7 @@ package struct RESPWriter: Sendable {
   /// The number of elements from which a list is long. Encoding them takes about half a millisecond.
   static let longCount = 2_048
   /// The size of the pieces after the first. Other clients may have to wait for one of them.
-  private static let laterPieceBytes = 32 << 10
+  private static let laterChunkBytes = 32 << 10
   /// The maximum size of the buffer that an idle client keeps.
   private static let keptBytes = 512
 
@@ -58,7 +58,7 @@ package struct RESPWriter: Sendable {
   private var restBytes = 0
   private var unmeasured: [Reply] = []
   /// The size of the output from which further output waits for ``take()``.
-  var pieceBytes = Int.max
+  var chunkBytes = Int.max
   /// The version of the protocol, 2 or 3.
   var version = 2
   /// Whether the client has turned answers off.
@@ -76,7 +76,7 @@ package struct RESPWriter: Sendable {
   var hasUnmeasured: Bool { !unmeasured.isEmpty }
   /// Whether more output follows the next piece.
   var hasRest: Bool { isLent || !rest.isEmpty }
-  private var isFull: Bool { bytes.count >= pieceBytes || hasRest }
+  private var isFull: Bool { bytes.count >= chunkBytes || hasRest }
 
   /// Returns the next piece of the output.
   mutating func take() -> Bytes {
@@ -89,7 +89,7 @@ package struct RESPWriter: Sendable {
   mutating func borrow(_ spare: inout ByteBuffer) { if bytes.isEmpty, !isSilent { swap(&bytes, &spare) } }
 
   /// Removes the next piece of the output, which was sent. If an idle client can't keep its memory, `spare` gets it.
-  mutating func removePiece(_ spare: inout ByteBuffer) {
+  mutating func removeChunk(_ spare: inout ByteBuffer) {
     bytes.removeAll()
     if bytes.capacity > Self.keptBytes { spare = exchange(&bytes, with: ByteBuffer()) }
     if !rest.isEmpty, !isLent { encodeRest() }
@@ -123,16 +123,16 @@ package struct RESPWriter: Sendable {
     for text in job.writer.uncounted { counts?.note(error: text) }
   }
 
-  private mutating func encodeRest(upTo bytesMax: Int = laterPieceBytes) {
+  private mutating func encodeRest(upTo bytesMax: Int = laterChunkBytes) {
     for reply in exchange(&unmeasured, with: []) { restBytes += reply.bytes }
     var waiting = exchange(&rest, with: [])[...]
-    let current = (version, pieceBytes)
-    pieceBytes = min(pieceBytes, bytesMax)
+    let current = (version, chunkBytes)
+    chunkBytes = min(chunkBytes, bytesMax)
     while !isFull, let next = waiting.popFirst() {
       version = next.version
       append(next.item)
     }
-    (version, pieceBytes) = current
+    (version, chunkBytes) = current
     rest += waiting
     if rest.isEmpty { restBytes = 0 }
   }
@@ -209,7 +209,7 @@ package struct RESPWriter: Sendable {
 
   /// Starts on the elements of a list, unless it is long and can wait.
   private mutating func begin(_ list: Rest) {
-    if list.isOfLongList, pieceBytes < .max { postpone(list) } else { append(list) }
+    if list.isOfLongList, chunkBytes < .max { postpone(list) } else { append(list) }
   }
 
   private mutating func append(_ item: Rest) {
@@ -222,7 +222,7 @@ package struct RESPWriter: Sendable {
   }
 
   private mutating func append(raw content: ArraySlice<UInt8>) {
-    let room = hasRest ? 0 : max(0, pieceBytes - bytes.count)
+    let room = hasRest ? 0 : max(0, chunkBytes - bytes.count)
     guard content.count > room else { return bytes.append(content) }
     bytes.append(content.prefix(room))
     postpone(.raw(content.dropFirst(room)))
@@ -330,7 +330,7 @@ package struct RESPWriter: Sendable {
   }
 
   private mutating func writeBulk(_ content: Bytes) {
-    guard content.count <= pieceBytes - bytes.count - 24 else {
+    guard content.count <= chunkBytes - bytes.count - 24 else {
       writeLine("$", Int64(content.count))
       return writeContent(content)
     }
@@ -338,7 +338,7 @@ package struct RESPWriter: Sendable {
   }
 
   private mutating func writeContent(_ content: Bytes) {
-    guard content.count <= pieceBytes - bytes.count else {
+    guard content.count <= chunkBytes - bytes.count else {
       append(raw: content[...])
       return append(raw: [0x0D, 0x0A])
     }

@@ -15,9 +15,9 @@ enum SentinelChannels {
   static func contains(_ name: Bytes) -> Bool { names.contains(name) }
 
   /// Whether a user may have a subscription for the sake of new leaders. Libraries give up if one of theirs is refused.
-  static func admit(_ name: Bytes, isPattern: Bool, with rights: UserPermissions) -> Bool {
-    var meter = WorkMeter.forRights
+  static func admit(_ name: Bytes, isPattern: Bool, with userPermissions: UserPermissions) -> Bool {
+    var meter = WorkMeter.forPermissions
     return (isPattern ? patterns : names).contains(name)
-      && (try? rights.checkChannel(LastKnownLeader.channel, isPattern: false, &meter)) != nil
+      && (try? userPermissions.checkChannel(LastKnownLeader.channel, isPattern: false, &meter)) != nil
   }
 }

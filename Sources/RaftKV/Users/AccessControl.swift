@@ -150,7 +150,7 @@ final class AccessControl: @unchecked Sendable {
   }
 
   /// Whether a client may send commands, as far as this node knows.
-  func isLoggedIn(_ login: Login) -> Bool { users(for: login)?.rights(of: login).needsLogin != true }
+  func isLoggedIn(_ login: Login) -> Bool { users(for: login)?.userPermissions(of: login).needsLogin != true }
 
   /// Returns the users if the client's requests need checks, or nil if everything is allowed.
   func users(for login: Login) -> UserTable? {

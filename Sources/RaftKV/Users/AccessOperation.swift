@@ -75,7 +75,7 @@ extension AccessControl {
               guard let entry = users.entry(for: login) else {
                 return .failure(.refused(Denial.loginRequired.text))
               }
-              return entry.rights.mayListUsers
+              return entry.userPermissions.mayListUsers
                 ? .success(users) : .failure(.refused(Denial.command("acl").text))
             }))
       }

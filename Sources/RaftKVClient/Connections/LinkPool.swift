@@ -11,7 +11,7 @@ final class LinkPool: @unchecked Sendable {
   var nodes: NodeSelector
   /// The number of failed links to each node. If its name has several addresses, this selects one.
   private var failures: [String: Int] = [:]
-  private let patienceMin: UInt64
+  private let timeoutMin: UInt64
   /// The time for which a node may be silent, in milliseconds. It grows while the cluster is slow.
   /// Counter-example to a fixed time: every write takes a little longer than that, and none is ever answered.
   private(set) var patience: UInt64
@@ -22,8 +22,8 @@ final class LinkPool: @unchecked Sendable {
     (self.backend, self.loop) = (backend, loop)
     dialer = ClientDialer(loop: loop)
     nodes = NodeSelector(backend.addresses)
-    patienceMin = patience.millisecondsRoundedUp
-    self.patience = patienceMin
+    timeoutMin = patience.millisecondsRoundedUp
+    self.patience = timeoutMin
   }
 
   private var current: String { nodes.current }
@@ -90,17 +90,17 @@ final class LinkPool: @unchecked Sendable {
 
   // MARK: - Patience
 
-  var patienceMax: UInt64 { 16 * patienceMin }
+  var timeoutMax: UInt64 { 16 * timeoutMin }
 
   func noteAnswer(after milliseconds: UInt64) {
     silences = 0
-    patience = min(max(patienceMin, 2 * milliseconds, patience - patience / 4), patienceMax)
+    patience = min(max(timeoutMin, 2 * milliseconds, patience - patience / 4), timeoutMax)
   }
 
   func noteSilence(of node: String) {
     guard node == current else { return }
     silences += 1
-    if silences >= nodes.count { (silences, patience) = (0, min(2 * patience, patienceMax)) }
+    if silences >= nodes.count { (silences, patience) = (0, min(2 * patience, timeoutMax)) }
   }
 }
 

@@ -125,7 +125,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   /// abandoned, and a lock would expire meanwhile.
   private var patience: UInt64 {
     guard isReady else { return hasAnsweredGreeting ? 3 * pool.patience : pool.patience }
-    return lane.commandKind == .write ? pool.patienceMax : pool.patience
+    return lane.commandKind == .write ? pool.timeoutMax : pool.patience
   }
 
   /// Whether silence is a sign of trouble.

@@ -3,7 +3,7 @@ final class CommandContext: Sendable {
   /// The cache of compiled scripts.
   let scripts: CompiledScripts
   /// The rights for the commands in scripts and in bundles; nil for all rights.
-  let rights: UserPermissions?
+  let userPermissions: UserPermissions?
   /// The position of RANDOMKEY among the keys; nil for commands in the log.
   let walk: RandomWalk?
   /// The saved positions of scans; nil for commands in the log.
@@ -12,10 +12,13 @@ final class CommandContext: Sendable {
   let use: KeyUse?
 
   init(
-    scripts: CompiledScripts = CompiledScripts(), rights: UserPermissions? = nil, walk: RandomWalk? = nil,
+    scripts: CompiledScripts = CompiledScripts(), userPermissions: UserPermissions? = nil,
+    walk: RandomWalk? = nil,
     bookmarks: ScanBookmarks? = nil, use: KeyUse? = nil
   ) {
-    (self.scripts, self.rights, self.walk, self.bookmarks, self.use) = (scripts, rights, walk, bookmarks, use)
+    (self.scripts, self.userPermissions, self.walk, self.bookmarks, self.use) = (
+      scripts, userPermissions, walk, bookmarks, use
+    )
   }
 
   /// The context outside of a machine, such as for reading the arguments of a command.
@@ -24,12 +27,14 @@ final class CommandContext: Sendable {
   /// Returns a context for reads that only this node runs, whose replies may depend on earlier reads.
   func forReads(with use: KeyUse) -> CommandContext {
     CommandContext(
-      scripts: scripts, rights: rights, walk: RandomWalk(), bookmarks: ScanBookmarks(), use: use)
+      scripts: scripts, userPermissions: userPermissions, walk: RandomWalk(), bookmarks: ScanBookmarks(),
+      use: use)
   }
 
   /// Returns the context with a user's rights, or with all rights for nil.
-  func limited(to rights: UserPermissions?) -> CommandContext {
-    guard rights !== self.rights else { return self }
-    return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks, use: use)
+  func limited(to userPermissions: UserPermissions?) -> CommandContext {
+    guard userPermissions !== self.userPermissions else { return self }
+    return CommandContext(
+      scripts: scripts, userPermissions: userPermissions, walk: walk, bookmarks: bookmarks, use: use)
   }
 }

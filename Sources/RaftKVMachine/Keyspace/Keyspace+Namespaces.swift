@@ -91,7 +91,7 @@ extension Keyspace {
     keepPages(in: namespace)
     if let namespace { empty(namespace) } else { emptyAll() }
     let keys = before - counts.keys
-    deeds.add(
+    notableActions.add(
       .flush, keys: max(keys, 0),
       "flushed \(namespace.map { "namespace \($0.quotedName)" } ?? "all namespaces") "
         + "(\(keys) \(keys == 1 ? "key" : "keys"))")

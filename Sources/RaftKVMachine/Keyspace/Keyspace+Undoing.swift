@@ -8,7 +8,7 @@ extension Keyspace {
   /// rejected. For a script, this includes the changes of all its commands.
   mutating func beginUndo() {
     guard !backend.undoLog.isOpen else { return }
-    backend.undoLog.open(in: surroundings)
+    backend.undoLog.open(in: voterLatencies)
     history.hold()
     messages.hold()
   }
@@ -39,13 +39,13 @@ extension Keyspace {
 
   /// The current position among the changes that can be undone.
   var mark: UndoLog.Mark {
-    mutating get { backend.undoLog.mark(in: surroundings) }
+    mutating get { backend.undoLog.mark(in: voterLatencies) }
   }
 
-  private var surroundings: UndoLog.VoterLatencies {
+  private var voterLatencies: UndoLog.VoterLatencies {
     mutating get {
       UndoLog.VoterLatencies(
-        counts: counts, changes: history.end, messages: messages.end, deeds: deeds.count,
+        counts: counts, changes: history.end, messages: messages.end, notableActions: notableActions.count,
         usage: namespaces.mark())
     }
   }
@@ -60,11 +60,11 @@ extension Keyspace {
   /// transaction was undone.
   mutating func undo(to mark: UndoLog.Mark) {
     backend.undo(to: mark)
-    counts = mark.surroundings.counts
-    history.takeBack(to: mark.surroundings.changes)
-    messages.takeBack(to: mark.surroundings.messages)
-    deeds.takeBack(to: mark.surroundings.deeds)
-    namespaces.takeBack(to: mark.surroundings.usage)
+    counts = mark.voterLatencies.counts
+    history.takeBack(to: mark.voterLatencies.changes)
+    messages.takeBack(to: mark.voterLatencies.messages)
+    notableActions.takeBack(to: mark.voterLatencies.notableActions)
+    namespaces.takeBack(to: mark.voterLatencies.usage)
   }
 
   /// The data that the current command has written, less the members that it has removed.

@@ -43,7 +43,7 @@ package struct Keyspace: Sendable {
   var namespaces = NamespaceTable()
   var meteredSlot: Int?
   var activity = NamespaceActivity()
-  var deeds = NotableActions()
+  var notableActions = NotableActions()
   var replyArrays = ReplyArrays()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
   /// that says more, such as `set|expire`.

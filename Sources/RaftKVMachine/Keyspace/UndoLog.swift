@@ -17,7 +17,7 @@ struct UndoLog: Sendable {
     /// The ``ChangeHistory/end`` of the changes, and that of the messages.
     var (changes, messages) = (0, 0)
     /// The number of ``NotableActions``.
-    var deeds = 0
+    var notableActions = 0
     /// The ``NamespaceTable/mark()``.
     var usage = 0
   }
@@ -25,7 +25,7 @@ struct UndoLog: Sendable {
   /// A position in the log.
   struct Mark: Sendable {
     fileprivate var actionCount = 0
-    fileprivate(set) var surroundings = VoterLatencies()
+    fileprivate(set) var voterLatencies = VoterLatencies()
   }
 
   /// The way to undo one change.
@@ -81,8 +81,8 @@ struct UndoLog: Sendable {
   private var round = 1
 
   /// Starts to record changes. The log must be closed.
-  mutating func open(in surroundings: VoterLatencies) {
-    start = mark(in: surroundings)
+  mutating func open(in voterLatencies: VoterLatencies) {
+    start = mark(in: voterLatencies)
     isOpen = true
   }
 
@@ -196,9 +196,9 @@ struct UndoLog: Sendable {
   }
 
   /// Returns the current position.
-  mutating func mark(in surroundings: VoterLatencies) -> Mark {
+  mutating func mark(in voterLatencies: VoterLatencies) -> Mark {
     round += 1
-    return Mark(actionCount: places.count, surroundings: surroundings)
+    return Mark(actionCount: places.count, voterLatencies: voterLatencies)
   }
 
   /// Whether any pair has changed since a position.

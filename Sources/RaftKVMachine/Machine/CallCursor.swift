@@ -70,9 +70,9 @@ extension KeyValueMachine {
 
     /// Finds the calls that must not run.
     @inline(__always)
-    mutating func checkAll(against rights: UserPermissions, _ meter: inout WorkMeter) {
+    mutating func checkAll(against userPermissions: UserPermissions, _ meter: inout WorkMeter) {
       for place in position..<calls.count {
-        guard let denial = rights.denial(of: place, in: calls, &meter) else { continue }
+        guard let denial = userPermissions.denial(of: place, in: calls, &meter) else { continue }
         if denials == nil { denials = [:] }
         denials?[place] = denial
       }

@@ -5,7 +5,9 @@ import RaftStateMachine
 
 extension KeyValueMachine {
   /// Runs those calls that the rights allow; all if the rights are nil.
-  mutating func perform(_ calls: [KeyValueCall], watched: [WatchedKey], with rights: UserPermissions?)
+  mutating func perform(
+    _ calls: [KeyValueCall], watched: [WatchedKey], with userPermissions: UserPermissions?
+  )
     -> KeyValueOutcome
   {
     switch keyspace.rules.hasReservedCalls ? RunForm(calls) : .commands(from: 0, []) {
@@ -21,35 +23,36 @@ extension KeyValueMachine {
       use.note(counted: words, at: keyspace.revision)
       return .done
     case .reserved(.start(let changes))
-    where keyspace.rules.hasFirstSettings && rights == nil
+    where keyspace.rules.hasFirstSettings && userPermissions == nil
       && ReservedCall(calls[0], by: keyspace.rules) != nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
     case .reserved(.configure(let changes)) where keyspace.rules.isolatesNamespaces:
-      return .replies([change(namespaces: changes, with: rights)])
+      return .replies([change(namespaces: changes, with: userPermissions)])
     case .reserved(.query(let read)) where keyspace.rules.sharesGroups:
-      return perform(read, with: rights)
+      return perform(read, with: userPermissions)
     case .reserved(.limitMemory(let bytes)) where keyspace.rules.hasBackpressure:
       memory.limitCommands(to: bytes, in: &keyspace.backend)
       return .done
-    case .reserved(.storeProvision(let record)) where keyspace.rules.recordsProvisioning && rights == nil:
+    case .reserved(.storeProvision(let record))
+    where keyspace.rules.recordsProvisioning && userPermissions == nil:
       return store(record)
-    case .reserved: return perform(calls, from: 0, watched: watched, [], with: rights)
+    case .reserved: return perform(calls, from: 0, watched: watched, [], with: userPermissions)
     case .commands(let first, let marks):
       if marks.contains([.trial, .resumable]), keyspace.rules.hasBackpressure {
-        return performTrial(calls, from: first, watched: watched, marks, with: rights)
+        return performTrial(calls, from: first, watched: watched, marks, with: userPermissions)
       }
-      return perform(calls, from: first, watched: watched, marks, with: rights)
+      return perform(calls, from: first, watched: watched, marks, with: userPermissions)
     }
   }
 
   private mutating func performTrial(
     _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunFlags,
-    with rights: UserPermissions?
+    with userPermissions: UserPermissions?
   ) -> KeyValueOutcome {
     // A command loads a value before it is charged for it, so failed trials would otherwise take nearly as long as the writes.
     guard !calls[first...].prefix(16).contains(where: { rewritesLongValue($0) }) else { return .replies([]) }
     keyspace.meter.beginTrial()
-    let outcome = perform(calls, from: first, watched: watched, marks, with: rights)
+    let outcome = perform(calls, from: first, watched: watched, marks, with: userPermissions)
     guard case .replies(let replies) = outcome else { return outcome }
     let fitting = replies.prefix { !$0.isOverBudget(proposedAt: FeatureLevel.ofBackpressure) }
     return keyspace.meter.hasRefused ? .replies(Array(fitting)) : outcome
@@ -70,7 +73,7 @@ extension KeyValueMachine {
 
   private mutating func perform(
     _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunFlags,
-    with rights: UserPermissions?
+    with userPermissions: UserPermissions?
   ) -> KeyValueOutcome {
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
     if isResumable, !marks.contains(.trial) {
@@ -78,10 +81,10 @@ extension KeyValueMachine {
         return .replies([])
       }
     }
-    logContext = logContext.limited(to: rights)
+    logContext = logContext.limited(to: userPermissions)
     var cursor = CallCursor(calls, from: first, in: logContext, timedBy: startStopwatch())
     // All rights are charged before any command.
-    if let rights { cursor.checkAll(against: rights, &keyspace.meter) }
+    if let userPermissions { cursor.checkAll(against: userPermissions, &keyspace.meter) }
     guard areUnchanged(watched) else { return .changed }
     keyspace.isFull = marks.contains(.whileFull)
     defer {
@@ -215,7 +218,7 @@ extension KeyValueMachine {
   @inline(never)
   private mutating func execute(other call: KeyValueCall, in context: CommandContext) -> Reply {
     if case .set(let changes) = ReservedCall(call, by: keyspace.rules) {
-      if let refusal = refusal(of: changes, with: context.rights) { return refusal }
+      if let refusal = refusal(of: changes, with: context.userPermissions) { return refusal }
       return change(settings: changes, selecting: call.selectedNamespace(after: changes))
     }
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
@@ -230,7 +233,7 @@ extension KeyValueMachine {
     replies.reserveCapacity(bundle.count)
     for call in bundle.calls {
       guard !keyspace.meter.hasRefused else { break }
-      let denial = context.rights?.denial(of: call, &keyspace.meter)
+      let denial = context.userPermissions?.denial(of: call, &keyspace.meter)
       first = first ?? denial
       replies.append(denial.map { .error($0.text) } ?? run(&self, call))
     }

@@ -10,13 +10,13 @@ extension KeyValueMachine {
 
   /// Runs a read in the log, within a limit, although the node has found it short. Otherwise,
   /// another client makes the value huge, and every replica reads it a hundred times while all writes wait.
-  mutating func perform(_ read: LoggedRead, with rights: UserPermissions?) -> KeyValueOutcome {
+  mutating func perform(_ read: LoggedRead, with userPermissions: UserPermissions?) -> KeyValueOutcome {
     var allowance = ReadAllowance(
       bytes: keyspace.rules.hasBackpressure ? read.bytesMax : LoggedRead.plainBytesMax)
     guard allowance.covers(read.query, in: keyspace) else { return .changed }
     isReadingInLog = true
     defer { isReadingInLog = false }
-    return LoggedRead.outcome(of: answer(read.query, checking: rights))
+    return LoggedRead.outcome(of: answer(read.query, checking: userPermissions))
   }
 }
 

@@ -7,16 +7,18 @@ extension KeyValueMachine {
   private static var notableMax: Int { 256 }
 
   /// Turns the deeds of a command that has ended into a notable change.
-  mutating func concludeDeeds(of command: KeyValueCommand) {
-    let deeds = exchange(&keyspace.deeds, with: NotableActions())
-    guard let kind = deeds.kept.first?.kind else { return }
+  mutating func concludeNotableActions(of command: KeyValueCommand) {
+    let notableActions = exchange(&keyspace.notableActions, with: NotableActions())
+    guard let kind = notableActions.kept.first?.kind else { return }
     let login = if case .by(let login, _) = command { login } else { Login.anonymous }
-    var text = deeds.kept.map(\.text).joined(separator: ", ")
-    if deeds.count > deeds.kept.count { text += ", and \(deeds.count - deeds.kept.count) more" }
+    var text = notableActions.kept.map(\.text).joined(separator: ", ")
+    if notableActions.count > notableActions.kept.count {
+      text += ", and \(notableActions.count - notableActions.kept.count) more"
+    }
     if notable.count == Self.notableMax { notable.removeFirst() }
     notable.append(
       NotableChange(
         kind, "\(text): user \(login.user.quotedName)", revision: keyspace.revision, time: keyspace.date,
-        keys: deeds.kept.map(\.keys).max() ?? 0))
+        keys: notableActions.kept.map(\.keys).max() ?? 0))
   }
 }

@@ -99,7 +99,7 @@ extension KeyValueMachine {
   // MARK: - Calls
 
   /// Runs those calls that the rights allow; all if the rights are nil.
-  mutating func answer(_ calls: [KeyValueCall], with rights: UserPermissions?, isBrief: Bool)
+  mutating func answer(_ calls: [KeyValueCall], with userPermissions: UserPermissions?, isBrief: Bool)
     -> KeyValueAnswer
   {
     var watched: [WatchedKey]?
@@ -107,14 +107,15 @@ extension KeyValueMachine {
     // Nodes evict by themselves, without a user.
     case .reserved(.victims(let bytesMax)): return .replies([eviction(below: bytesMax)])
     case .reserved(.namespaceVictims): return .replies([namespaceEviction()])
-    case .reserved(.provision) where rights == nil: return .replies([.bulk(provisionRecord.encoded())])
+    case .reserved(.provision) where userPermissions == nil:
+      return .replies([.bulk(provisionRecord.encoded())])
     case .reserved(.reads(let keys)): watched = keys
     default: break
     }
-    readContext = readContext.limited(to: rights)
+    readContext = readContext.limited(to: userPermissions)
     return reading(in: calls.firstNamespace) { machine in
       if calls.count == 1, calls[0].namespace.isEmpty, calls[0] == NamespaceSize.call,
-        rights?.needsLogin != true
+        userPermissions?.needsLogin != true
       {
         return .replies(isBrief ? [] : [NamespaceSize.reply(from: machine.keyspace)])
       }
@@ -181,12 +182,12 @@ extension KeyValueMachine {
   /// Returns the reason why one of a transaction's calls must not run; nil if all may.
   @inline(never)
   private mutating func firstDenial(in calls: ArraySlice<KeyValueCall>) -> Denial? {
-    guard let rights = readContext.rights else { return nil }
+    guard let userPermissions = readContext.userPermissions else { return nil }
     for call in calls {
-      if let denial = rights.denial(of: call, &keyspace.meter) { return denial }
+      if let denial = userPermissions.denial(of: call, &keyspace.meter) { return denial }
       guard let bundle = CallBundle(call) else { continue }
       for member in bundle.calls {
-        if let denial = rights.denial(of: member, &keyspace.meter) { return denial }
+        if let denial = userPermissions.denial(of: member, &keyspace.meter) { return denial }
       }
     }
     return nil
@@ -203,7 +204,9 @@ extension KeyValueMachine {
   /// Answers the next call if its user has no right to it, and returns whether that is so.
   @inline(__always)
   private mutating func denyNext(of cursor: inout CallCursor) -> Bool {
-    guard let denial = cursor.context.rights?.denial(of: cursor.position, in: cursor.calls, &keyspace.meter)
+    guard
+      let denial = cursor.context.userPermissions?.denial(
+        of: cursor.position, in: cursor.calls, &keyspace.meter)
     else {
       return false
     }

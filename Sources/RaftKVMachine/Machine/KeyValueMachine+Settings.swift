@@ -42,17 +42,20 @@ extension KeyValueMachine {
 
   /// Returns the error for a confined user who would change limits that namespaces inherit. Until any has its own, such a user
   /// keeps that right.
-  func refusal(of changes: [SettingChange], with rights: UserPermissions?) -> Reply? {
-    guard keyspace.namespaces.hasSettings, rights?.allows(namespace: nil) == false else { return nil }
+  func refusal(of changes: [SettingChange], with userPermissions: UserPermissions?) -> Reply? {
+    guard keyspace.namespaces.hasSettings, userPermissions?.allows(namespace: nil) == false else {
+      return nil
+    }
     return changes.contains { NamespaceSettings.supported.contains($0.setting) } ? Self.confined : nil
   }
 
   /// Changes settings of namespaces. A user who is confined to some of them must not lift their limits.
-  mutating func change(namespaces changes: [NamespaceChange], with rights: UserPermissions?) -> Reply {
+  mutating func change(namespaces changes: [NamespaceChange], with userPermissions: UserPermissions?) -> Reply
+  {
     do throws(Denial) {
-      try rights?.checkLogin()
-      guard rights?.allows("config|set") ?? true else { throw .command("config|set") }
-      try rights?.checkDatabase(nil)
+      try userPermissions?.checkLogin()
+      guard userPermissions?.allows("config|set") ?? true else { throw .command("config|set") }
+      try userPermissions?.checkDatabase(nil)
     } catch {
       return error == .database ? Self.confined : .error(error.text)
     }
@@ -81,7 +84,7 @@ extension KeyValueMachine {
     guard old != new else { return }
     let texts = [old, new].map { $0.map { "\"\(setting.text(of: $0))\"" } ?? "the cluster's value" }
     let owner = namespace.map { " of namespace \($0.quotedName)" } ?? ""
-    keyspace.deeds.add(.settings, "changed \(setting.name)\(owner) from \(texts[0]) to \(texts[1])")
+    keyspace.notableActions.add(.settings, "changed \(setting.name)\(owner) from \(texts[0]) to \(texts[1])")
   }
 
   /// Gives a record to the databases that JSON clients have filled while they were only names.

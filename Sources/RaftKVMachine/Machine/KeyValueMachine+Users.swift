@@ -32,12 +32,14 @@ extension KeyValueMachine {
     if case .tick = command { return perform(command) }
     // Nodes report on backups themselves, without a user.
     if case .backup(let change) = command, !change.isOfOperator { return perform(command) }
-    var rights = users.rights(of: login)
-    if rights.isUnrestricted { return perform(command) }
-    if !keyspace.rules.followsRedis74, let former = rights.former { rights = former }
-    if case .run(let calls, let watched) = command { return perform(calls, watched: watched, with: rights) }
+    var userPermissions = users.userPermissions(of: login)
+    if userPermissions.isUnrestricted { return perform(command) }
+    if !keyspace.rules.followsRedis74, let former = userPermissions.former { userPermissions = former }
+    if case .run(let calls, let watched) = command {
+      return perform(calls, watched: watched, with: userPermissions)
+    }
     do throws(Denial) {
-      try rights.check(command, &keyspace.meter)
+      try userPermissions.check(command, &keyspace.meter)
     } catch {
       return .refused(KeyChangeRefusal(position: 0, reason: error.changeReason, version: 0))
     }
@@ -50,7 +52,7 @@ extension KeyValueMachine {
       for change in changes where isMade {
         let isNew = change.expected == 0 && change.name != User.defaultName
         let verb = change.user == nil ? "removed" : isNew ? "added" : "changed"
-        keyspace.deeds.add(.users, "\(verb) user \(change.name.quotedName)")
+        keyspace.notableActions.add(.users, "\(verb) user \(change.name.quotedName)")
       }
       return isMade ? .made(version: keyspace.revision, []) : .changed
     } catch {
@@ -60,19 +62,19 @@ extension KeyValueMachine {
 
   /// Answers the parts of a query that its user has the right to ask.
   mutating func answer(_ query: KeyValueQuery, by login: Login, isBrief: Bool) -> KeyValueAnswer {
-    let rights = users.rights(of: login)
+    let userPermissions = users.userPermissions(of: login)
     if case .run(let calls) = query {
-      return answer(calls, with: rights.isUnrestricted ? nil : rights, isBrief: isBrief)
+      return answer(calls, with: userPermissions.isUnrestricted ? nil : userPermissions, isBrief: isBrief)
     }
-    return answer(query, checking: rights)
+    return answer(query, checking: userPermissions)
   }
 
   /// Answers a query other than a list of commands, if the rights allow it or are nil.
-  mutating func answer(_ query: KeyValueQuery, checking rights: UserPermissions?) -> KeyValueAnswer {
-    guard let rights, query.isOfClient, !rights.isUnrestricted else { return answer(query) }
+  mutating func answer(_ query: KeyValueQuery, checking userPermissions: UserPermissions?) -> KeyValueAnswer {
+    guard let userPermissions, query.isOfClient, !userPermissions.isUnrestricted else { return answer(query) }
     keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
-    do throws(Denial) { try rights.check(query, &keyspace.meter) } catch {
-      return .forbidden(needsLogin: rights.needsLogin)
+    do throws(Denial) { try userPermissions.check(query, &keyspace.meter) } catch {
+      return .forbidden(needsLogin: userPermissions.needsLogin)
     }
     return answer(query)
   }

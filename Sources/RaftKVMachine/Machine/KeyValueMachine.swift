@@ -97,7 +97,7 @@ public struct KeyValueMachine: StateMachine {
       keyspace.time = context.time
       keyspace.storeTime()
     }
-    defer { if keyspace.deeds.count > 0 { concludeDeeds(of: command) } }
+    defer { if keyspace.notableActions.count > 0 { concludeNotableActions(of: command) } }
     switch command {
     case .by(let login, let command): return perform(command, by: login)
     case .users: return perform(command, by: .anonymous)

@@ -9,11 +9,11 @@ public struct UserTable: Sendable {
   /// A user with compiled rules.
   package final class Entry: Sendable {
     package let user: User
-    package let rights: UserPermissions
+    package let userPermissions: UserPermissions
 
     init(_ user: User) {
       self.user = user
-      rights = UserPermissions(user)
+      userPermissions = UserPermissions(user)
     }
   }
 
@@ -72,14 +72,14 @@ public struct UserTable: Sendable {
 
   /// Whether there is an administrator with a password.
   package var hasAdministrator: Bool {
-    entries.contains { $0.user.isOn && !$0.user.passwords.isEmpty && $0.rights.isAdministrator }
+    entries.contains { $0.user.isOn && !$0.user.passwords.isEmpty && $0.userPermissions.isAdministrator }
   }
 
   /// Whether there is an administrator, with or without a password.
   private var canBeChanged: Bool {
     hasAdministrator
       || (entries + [defaultEntry]).contains {
-        $0.user.isOn && $0.user.hasNoPassword && $0.rights.isAdministrator
+        $0.user.isOn && $0.user.hasNoPassword && $0.userPermissions.isAdministrator
       }
   }
 
@@ -100,7 +100,9 @@ public struct UserTable: Sendable {
   }
 
   /// Returns the rights of a login, which are ``UserPermissions/beforeLogin`` if it isn't valid.
-  package func rights(of login: Login) -> UserPermissions { entry(for: login)?.rights ?? .beforeLogin }
+  package func userPermissions(of login: Login) -> UserPermissions {
+    entry(for: login)?.userPermissions ?? .beforeLogin
+  }
 
   private func position(of name: Bytes) -> Int {
     var (low, high) = (0, entries.count)
@@ -116,7 +118,7 @@ public struct UserTable: Sendable {
     let isStored = position < entries.count && entries[position].user.name == User.defaultName
     defaultEntry = isStored ? entries[position] : Self.untouchedDefault
     isOpen =
-      defaultEntry.user.isOn && defaultEntry.user.hasNoPassword && defaultEntry.rights.isUnrestricted
+      defaultEntry.user.isOn && defaultEntry.user.hasNoPassword && defaultEntry.userPermissions.isUnrestricted
   }
 
   // MARK: - Changing

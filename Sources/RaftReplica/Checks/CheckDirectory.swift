@@ -47,13 +47,13 @@ struct CheckDirectory: CheckStorage {
   func keep(_ record: Bytes) throws(StoreError) {
     guard isDurable else { return }
     let owner = "\(node) \(cluster)"
-    try VolumeDirectory.makeFolder(path)
+    try VolumeDirectory.makeDirectory(path)
     try PrivateFile.replace(
       recordPath, with: "\(owner) \(Self.checksum(of: record, owner: owner)) \(record.hexadecimalText)\n")
   }
 
   func setAside(_ state: FrozenState) throws(StoreError) -> String {
-    try VolumeDirectory.makeFolder(path)
+    try VolumeDirectory.makeDirectory(path)
     // The file begins with the size and the fingerprint, so the state is read twice.
     let snapshot = try state.write(SnapshotDraft { _, _ in })
     let time = UInt64(SystemClock.microseconds(CLOCK_REALTIME) / 1_000)

@@ -9,7 +9,7 @@ extension FrameKind {
 
 /// A node's knowledge of its history, as in its file `HISTORY`.
 struct HistoryRecord: Hashable, Sendable {
-  var lineage = CommitFingerprints()
+  var fingerprints = CommitFingerprints()
   /// The index of the conflict for which the node has stopped serving; nil if it hasn't.
   var stoppedAt: LogIndex?
 }
@@ -20,9 +20,9 @@ extension HistoryRecord: ByteCodable {
     self = stored.flatMap { try? Self(decoding: $0) } ?? Self()
     let base = log.base.index
     // A log that wasn't synced may be shorter than the record says.
-    lineage.forget(after: base)
+    fingerprints.forget(after: base)
     let end = base.advanced(by: log.entries.count)
-    lineage.extend(from: base, through: min(max(log.commitIndex, log.appliedIndex, base), end)) {
+    fingerprints.extend(from: base, through: min(max(log.commitIndex, log.appliedIndex, base), end)) {
       $0 == base ? log.base.term : log.entries[base.distance(to: $0) - 1].id.term
     } entry: {
       $0 > log.unloadedIndex
@@ -32,12 +32,12 @@ extension HistoryRecord: ByteCodable {
   }
 
   func encode(into writer: inout ByteWriter) {
-    lineage.encode(into: &writer)
+    fingerprints.encode(into: &writer)
     (stoppedAt?.rawValue).encode(into: &writer)
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
-    lineage = try CommitFingerprints(from: &reader)
+    fingerprints = try CommitFingerprints(from: &reader)
     stoppedAt = try UInt64?(from: &reader).map { LogIndex($0) }
   }
 }

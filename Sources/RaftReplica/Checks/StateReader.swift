@@ -59,9 +59,9 @@ final class StateReader: Sendable {
 
   /// Runs `body` on this thread, and releases the state right after it.
   func read(_ state: FrozenState, _ body: @escaping @Sendable (FrozenState) -> Void) {
-    let parcel = NoncopyableBox(state)
+    let box = NoncopyableBox(state)
     thread.async {
-      if let state = parcel.open() { body(state) }
+      if let state = box.open() { body(state) }
     }
   }
 

@@ -11,10 +11,10 @@ extension Cluster {
     let wait = options.automation.bootstrapMilliseconds
     if founding != nil, wait > 0 { bootstrapAt = now + wait }
     refreshPeers()
-    proceedWithFounding()
+    proceedWithBootstrap()
   }
 
-  mutating func proceedWithFounding() {
+  mutating func proceedWithBootstrap() {
     guard let founding, beginning == nil else { return }
     if founding.isSuperseded { renounce(founding) }
     switch founding.decide() {
@@ -30,7 +30,7 @@ extension Cluster {
         report(.joining(through: members.map(\.address)))
         askToJoin()
       }
-    case .found where options.defersFounding && !isFoundingResumed: break
+    case .found where options.defersBootstrap && !isBootstrapResumed: break
     case .found where bootstrapAt != nil: break
     case .found(let members):
       do {
@@ -51,15 +51,15 @@ extension Cluster {
     }
   }
 
-  /// Whether only ``ReplicaOptions/defersFounding`` keeps this node from bootstrapping a cluster.
-  var isFoundingDeferred: Bool {
+  /// Whether only ``ReplicaOptions/defersBootstrap`` keeps this node from bootstrapping a cluster.
+  var isBootstrapDeferred: Bool {
     guard beginning == nil, bootstrapAt == nil, case .found? = founding?.decide() else { return false }
     return true
   }
 
-  mutating func resumeFounding() {
-    isFoundingResumed = true
-    proceedWithFounding()
+  mutating func resumeBootstrap() {
+    isBootstrapResumed = true
+    proceedWithBootstrap()
   }
 
   /// Dials the survivors, and withdraws this node's offer to bootstrap. Otherwise, an initial member that the survivors
@@ -135,12 +135,12 @@ extension Cluster {
   }
 
   /// Notifies a new node that it is a founder of this cluster, if it is.
-  mutating func tellFounded(_ peer: RemotePeer) {
+  mutating func tellBootstrapped(_ peer: RemotePeer) {
     guard let founded, peer.cluster == nil, founded.configuration.member(peer.node) != nil else { return }
     send(founded, .founded, to: peer.node)
   }
 
-  mutating func receiveFounded(_ frame: Frame) throws(MalformedBytes) {
+  mutating func receiveBootstrapped(_ frame: Frame) throws(MalformedBytes) {
     guard let founding else { return }
     let founded = try BootstrapNotice(decoding: frame.body)
     // Counter-example to always requiring the same addresses: A bootstraps a cluster with B, which crashes before it
@@ -162,7 +162,7 @@ extension Cluster {
   ///
   /// This is safe. The node holds nothing but the entry that all founders hold, and returns under another ID.
   @discardableResult
-  mutating func reconsiderFounding() -> Bool {
+  mutating func reconsiderBootstrap() -> Bool {
     guard identity.store == .memory, let founded, !isStopping, departure == nil, standing?.isNew == true
     else {
       return false
@@ -184,6 +184,6 @@ extension Cluster {
       own: Member(id: node, address: address, store: .memory), peers: around.given, note: file?.note)
     identify(as: node, in: nil, founding)
     refreshPeers()
-    proceedWithFounding()
+    proceedWithBootstrap()
   }
 }

@@ -88,15 +88,15 @@ extension Cluster {
     guard newcomer.address != address else {
       throw MalformedBytes("a joining node claims the address of this node", offset: 0)
     }
-    around.newcomers.asked(newcomer, now: now)
+    around.joiningNodes.asked(newcomer, now: now)
     refreshPeers()
-    answerNewcomers()
+    answerJoiningNodes()
   }
 
   /// Responds to the joining nodes that are connected by now.
-  mutating func answerNewcomers() {
+  mutating func answerJoiningNodes() {
     let around = around
-    for newcomer in self.around.newcomers.takeAsking(linked: { around.isProven($0) }) {
+    for newcomer in self.around.joiningNodes.takeAsking(linked: { around.isProven($0) }) {
       // A founder that hasn't learned of its cluster starts with the entry that all logs start with.
       if let founded, founded.configuration.member(newcomer.id) == newcomer {
         send(founded, .founded, to: newcomer.id)
@@ -159,7 +159,7 @@ extension Cluster {
 
   private mutating func refuse(_ newcomer: Member, _ reason: String) -> JoinReply {
     report(.newcomerRefused(address: newcomer.address, reason: reason))
-    around.newcomers.noteRefusal(of: newcomer.id, reason)
+    around.joiningNodes.noteRefusal(of: newcomer.id, reason)
     return .refused(reason: reason)
   }
 

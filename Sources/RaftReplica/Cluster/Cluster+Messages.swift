@@ -25,7 +25,7 @@ extension Cluster {
     guard isExpected else { return reportStranger(frame) }
     do throws(MalformedBytes) {
       switch frame.header.kind {
-      case .founded: try receiveFounded(frame)
+      case .founded: try receiveBootstrapped(frame)
       case .join: try receiveJoin(frame)
       case .joinReply: try receiveJoinReply(frame)
       case .leave: receiveLeave(frame)

@@ -10,7 +10,7 @@ extension Cluster {
     if let founding, founding.isSuperseded { addresses += founding.survivors }
     addresses += standing?.configuration.members.map(\.address) ?? []
     addresses += around.probed
-    addresses += around.newcomers.addresses(now: now)
+    addresses += around.joiningNodes.addresses(now: now)
     around.leaving.removeAll { $0.until <= now }
     addresses += around.leaving.map(\.address)
     addresses += around.movedAddresses(now: now)
@@ -41,11 +41,11 @@ extension Cluster {
       if let others = founding?.met(peer.identity, at: peer.address), nextAsk == nil {
         report(.foundersDiffer(address: peer.address, theirs: others, own: identity.founders))
       }
-      return proceedWithFounding()
+      return proceedWithBootstrap()
     }
-    tellFounded(peer)
-    if reconsiderFounding() { return }
-    answerNewcomers()
+    tellBootstrapped(peer)
+    if reconsiderBootstrap() { return }
+    answerJoiningNodes()
     meet(peer)
   }
 
@@ -54,14 +54,14 @@ extension Cluster {
     around.down(address)
     guard founding != nil else { return }
     founding?.lost(address)
-    proceedWithFounding()
+    proceedWithBootstrap()
   }
 
   /// Handles an incoming connection. If the node is no longer a member, or its address differs from the
   /// configuration, this node must dial it before it can respond.
   package mutating func called(by peer: RemotePeer) {
     around.called(peer)
-    if founding?.noteSurvivor(peer.identity) == true { proceedWithFounding() }
+    if founding?.noteSurvivor(peer.identity) == true { proceedWithBootstrap() }
     guard let standing, peer.cluster == identity.cluster, peer.node != identity.node else { return }
     if let member = standing.configuration.member(peer.node) {
       if member.address != peer.address { around.heard(peer.node, at: peer.address, now: now) }
@@ -77,7 +77,7 @@ extension Cluster {
   /// Records that the node at an address belongs to another cluster.
   package mutating func isElsewhere(_ address: String) {
     around.isElsewhere(address)
-    reconsiderFounding()
+    reconsiderBootstrap()
   }
 
   private mutating func meet(_ peer: RemotePeer) {
@@ -86,7 +86,7 @@ extension Cluster {
       sharePermissions(with: peer.node)
       if member.address != peer.address { updateMoved() }
     } else if let committed = standing.committed, committed.configuration.member(peer.node) == nil,
-      !around.newcomers.all.contains(where: { $0.member.id == peer.node })
+      !around.joiningNodes.all.contains(where: { $0.member.id == peer.node })
     {
       send(RemovedNotice(index: committed.index), .removed, to: peer.node)
     }

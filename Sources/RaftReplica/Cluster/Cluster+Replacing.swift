@@ -65,7 +65,7 @@ extension Cluster {
       return
         "the old member is still running at \(place): stop it, and start the new node there, with an empty directory"
     }
-    if around.newcomers.all.contains(where: { $0.member.address == place }) {
+    if around.joiningNodes.all.contains(where: { $0.member.address == place }) {
       return "the new node at \(place) is being added"
     }
     return linked == nil

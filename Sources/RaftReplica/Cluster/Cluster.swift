@@ -104,8 +104,8 @@ package struct Cluster: Sendable {
 
   /// The cluster as it was bootstrapped, for founders that haven't learned of it.
   var founded: BootstrapNotice?
-  /// Whether the program has ended the wait of ``ReplicaOptions/defersFounding``.
-  var isFoundingResumed = false
+  /// Whether the program has ended the wait of ``ReplicaOptions/defersBootstrap``.
+  var isBootstrapResumed = false
   /// The addresses of the voters before `recover`, if the log still has them; otherwise, those that the node was started with.
   var formerVoters: [String] = []
   /// The state of this node's departure; nil if it isn't leaving.
@@ -201,7 +201,7 @@ package struct Cluster: Sendable {
     }
     if let bootstrapAt, bootstrapAt <= now {
       self.bootstrapAt = nil
-      proceedWithFounding()
+      proceedWithBootstrap()
     }
     if let nextAsk, nextAsk <= now { askToJoin() }
     if let departure, departure.nextAsk <= now { askToLeave() }

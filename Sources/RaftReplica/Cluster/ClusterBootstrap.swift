@@ -200,8 +200,8 @@ struct ClusterBootstrap: Sendable {
     guard !isFresh, let former, let cluster = former.ids.first else { return nil }
     let missing = missing
     guard !missing.isEmpty else { return nil }
-    let strangers = missing.filter { address in peers.contains { $0.address == address } }
-    let reasons = strangers.map {
+    let foreignNodes = missing.filter { address in peers.contains { $0.address == address } }
+    let reasons = foreignNodes.map {
       "\($0) is running, but remembers a different cluster or different members. "
     }
     return

@@ -8,7 +8,7 @@ struct KnownPeers: Sendable {
   /// Nodes that have dialed this one and are still connected.
   private(set) var callers: [RemotePeer] = []
   /// Joining nodes that have sent this node a request.
-  var newcomers = JoiningNodes()
+  var joiningNodes = JoiningNodes()
   /// Learners that are asking this node for their vote.
   var learners = HealthyLearners()
   /// The addresses at which new nodes may join.

@@ -15,7 +15,7 @@ package enum PeerFrames {
       while try batch.next() != nil {}
     case .clock: try read(ClockReading.self, frame)
     case .founded: try read(BootstrapNotice.self, frame)
-    case .vitals: try read(MemberHealth.self, frame)
+    case .health: try read(MemberHealth.self, frame)
     case .join, .leave: try read(JoinRequest.self, frame)
     case .joinReply: try read(JoinReply.self, frame)
     case .removed: try read(RemovedNotice.self, frame)

@@ -72,13 +72,13 @@ final class DiskQueue: @unchecked Sendable {
     pendingCount += 1
     loop.offload(to: queue, isBrief: isShort && usualNanoseconds < Self.brief.nanoseconds) { [self] in
       guard let task = task.open() else { preconditionFailure("a job runs once") }
-      let parcel = NoncopyableBox(result(of: task, isSync: isSync))
+      let box = NoncopyableBox(result(of: task, isSync: isSync))
       let taken = loop.nanoseconds &- begin
       loop.async { [self] in
         // One long pause, as for a new segment, says little about the next write.
         if isShort { usualNanoseconds = (7 * usualNanoseconds + min(taken, 4 * Self.brief.nanoseconds)) / 8 }
         if bytes < .max { syncs.record(taken, bytes: bytes) }
-        if let result = parcel.open() { handler(result) }
+        if let result = box.open() { handler(result) }
         didHandleTask()
       }
     }
@@ -292,11 +292,11 @@ final class DiskQueue: @unchecked Sendable {
       }
     }
     let rest = state?.leftover()
-    let parcel = NoncopyableBox(state)
+    let box = NoncopyableBox(state)
     loop.offload(to: stateQueue) { [self] in
       // Release the state before the store closes, because callers may then reopen the folder.
       do {
-        let state = parcel.open() ?? nil
+        let state = box.open() ?? nil
         if let state, let rest, case .success = syncLog() { try? state.flush(rest) }
       }
       guard let reader else { return closeStore(then: handler) }

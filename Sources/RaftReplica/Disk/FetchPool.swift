@@ -99,8 +99,8 @@ final class FetchPool: Sendable {
     for place in fetches.indices where work.withLock({ $0.whenIdle == nil }) {
       fetches[place].result = fetches[place].cache.fetch(fetches[place].record)
     }
-    loop.offload(to: worker) { [self, parcel = NoncopyableBox(fetches)] in
-      finish(parcel, of: key)
+    loop.offload(to: worker) { [self, box = NoncopyableBox(fetches)] in
+      finish(box, of: key)
       fetchNext(on: worker)
     }
   }
@@ -118,8 +118,8 @@ final class FetchPool: Sendable {
   }
 
   /// Keeps the results of a key's fetches, and releases their device before the worker can become idle.
-  private func finish(_ parcel: NoncopyableBox<[Fetch]>, of key: Bytes) {
-    let fetches = parcel.open() ?? []
+  private func finish(_ box: NoncopyableBox<[Fetch]>, of key: Bytes) {
+    let fetches = box.open() ?? []
     for fetch in fetches {
       if let result = fetch.result {
         fetch.cache.keep(result)

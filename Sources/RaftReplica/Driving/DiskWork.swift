@@ -76,7 +76,7 @@ struct DiskWork: Sendable {
 
   static var flushMilliseconds: Int { 10_000 }
   /// The time between two flushes that only shorten the log. It's longer while a large command arrives.
-  var patienceMilliseconds: Int { (partBytes > 0 ? 2 : 1) * Self.flushMilliseconds }
+  var timeoutMilliseconds: Int { (partBytes > 0 ? 2 : 1) * Self.flushMilliseconds }
 
   /// Returns the next work item besides writes, or nil if there is none.
   mutating func takeWork() -> DiskWorkItem? {

@@ -21,7 +21,7 @@ extension DriverCore {
       planSnapshot()
       planFlush()
       if node.baseIndex == .zero, options.isCustomMachine, time.hasAppliedBatch {
-        extendLineage()
+        extendFingerprints()
         compactor.compactFirstEntry(&node)
       }
       compactor.compactMemory(&node, &disk)
@@ -139,7 +139,7 @@ extension DriverCore {
   }
 
   /// Schedules reads of the chunks that may be sent to peers now.
-  mutating func sendPacedPieces() {
+  mutating func sendPacedChunks() {
     while let piece = pacing.next(at: now.ticks) { disk.waiting.append(.read(piece)) }
   }
 
@@ -165,12 +165,12 @@ extension DriverCore {
 
   /// Collects new chunks of incoming snapshots, and snapshots that are no longer needed. Call this after
   /// every input that can produce some, because only then is it known which bytes belong to a chunk.
-  mutating func collectPieces(_ bytes: Bytes = []) {
-    if outputs.chunks.count > piecesSeen { carryOut(repair.giveWay()) }
+  mutating func collectChunks(_ bytes: Bytes = []) {
+    if outputs.chunks.count > chunksSeen { carryOut(repair.giveWay()) }
     for snapshot in outputs.discardedSnapshots[discardsSeen...] { disk.discard(snapshot) }
-    for piece in outputs.chunks[piecesSeen...] { disk.waiting.append(.receive(piece, bytes)) }
+    for piece in outputs.chunks[chunksSeen...] { disk.waiting.append(.receive(piece, bytes)) }
     discardsSeen = outputs.discardedSnapshots.count
-    piecesSeen = outputs.chunks.count
+    chunksSeen = outputs.chunks.count
   }
 
   // MARK: - Scheduling
@@ -253,7 +253,7 @@ extension DriverCore {
   /// log can't be compacted, and a restart reads all of it.
   private func isFlushOverdue(since flushed: LogIndex) -> Bool {
     flushed.distance(to: lastApplied.index) / 4 >= max(options.retainedEntries, 1)
-      && now.ticks >= disk.flushingSince + disk.patienceMilliseconds / options.tickMilliseconds
+      && now.ticks >= disk.flushingSince + disk.timeoutMilliseconds / options.tickMilliseconds
   }
 
   /// Whether much data was removed since the last flush, which is a few seconds ago. Counter-example to waiting for more

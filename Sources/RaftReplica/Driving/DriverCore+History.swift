@@ -12,7 +12,7 @@ extension DriverCore {
 
   /// Does the work that depends on time alone. Within a term, a healthy cluster sends and stores nothing more for it.
   mutating func advanceHistory() {
-    extendLineage()
+    extendFingerprints()
     if let unsaved = history.unsavedFrom, unsaved <= node.baseIndex { saveHistory() }
     guard now.ticks >= history.nextNote || history.toldTerm != node.term && node.leader != nil else { return }
     if node.leader != nil { history.toldTerm = node.term }
@@ -22,9 +22,9 @@ extension DriverCore {
     history.nextNote = history.isDivided ? deadline(in: 1_000) : Ticks(.max)
   }
 
-  mutating func extendLineage() {
-    let known = history.record.lineage.lastIndex
-    guard known < node.commitIndex, history.record.lineage.extend(with: &node) else { return }
+  mutating func extendFingerprints() {
+    let known = history.record.fingerprints.lastIndex
+    guard known < node.commitIndex, history.record.fingerprints.extend(with: &node) else { return }
     (history.nextNote, history.unsavedFrom) = (.zero, history.unsavedFrom ?? known.next)
   }
 
@@ -34,7 +34,7 @@ extension DriverCore {
   }
 
   mutating func tellHistory(to peer: NodeID) {
-    extendLineage()
+    extendFingerprints()
     let voters = node.configuration.isVoter(id) ? node.configuration.voters.count : 0
     let note = HistoryMessage(record: history.record, voters: voters, denied: history.rival(peer)?.denied)
     send(note, .history, .consensus, to: peer)
@@ -60,7 +60,7 @@ extension DriverCore {
 
   mutating func compareHistory(with note: HistoryMessage, of peer: NodeID, boot: UInt64) {
     history.early.removeAll { $0.node == peer }
-    extendLineage()
+    extendFingerprints()
     let (wasStopped, wasRival) = (history.isStopped, history.rival(peer) != nil)
     history.compare(
       note, from: peer, boot: boot, written: node.isLeader ? node.lastEntry : nil,

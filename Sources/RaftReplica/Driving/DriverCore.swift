@@ -22,7 +22,7 @@ struct DriverCore: Sendable {
   var disk: DiskWork
   var compactor: LogCompactor
   /// The number of chunks in ``outputs`` that have been collected, and the number of discarded snapshots.
-  var piecesSeen = 0
+  var chunksSeen = 0
   var discardsSeen = 0
 
   // Requests that wait for their turn.
@@ -138,7 +138,7 @@ struct DriverCore: Sendable {
     if time.isReadingDue(tickMilliseconds: options.tickMilliseconds) {
       for member in node.configuration.members where member.id != id { tellTime(to: member.id) }
     }
-    sendPacedPieces()
+    sendPacedChunks()
   }
 
   /// Returns the time that lies `milliseconds` ahead. If that is nil, uses the default request timeout.
@@ -178,7 +178,7 @@ struct DriverCore: Sendable {
         node.step(
           received.message, entries: received.entries[...], configuration: received.configuration,
           from: frame.header.boot, into: &outputs)
-        collectPieces(received.chunk)
+        collectChunks(received.chunk)
       case .batch:
         var reader = frame.bodyReader()
         try receive(try ForwardedBatch(from: &reader), from: peer)
@@ -315,7 +315,7 @@ struct DriverCore: Sendable {
   /// Encodes the core's messages for their peers, and processes its responses to reads.
   mutating func drainOutputs() {
     guard !outputs.isEmpty else { return }
-    collectPieces()
+    collectChunks()
     for message in outputs.messages {
       let held = notices.take(for: message.to)
       switch message.body {
@@ -328,11 +328,11 @@ struct DriverCore: Sendable {
         send(message)
       }
     }
-    sendPacedPieces()
+    sendPacedChunks()
     for outcome in outputs.reads { reads.settle(outcome, now: now.ticks) }
     effects.trace(outputs.events)
     outputs.removeAll()
-    piecesSeen = 0
+    chunksSeen = 0
     discardsSeen = 0
   }
 

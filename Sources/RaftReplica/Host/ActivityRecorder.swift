@@ -37,14 +37,14 @@ final class ActivityRecorder {
       Timeline.Member(address: context.address, load: activity.gauge?.load, freeBytes: freeBytes)
     ]
     for member in status.members where member.isReachable {
-      guard let vitals = measurements.vitals.latest(of: member.id, now: context.loop.nanoseconds) else {
+      guard let health = measurements.health.latest(of: member.id, now: context.loop.nanoseconds) else {
         continue
       }
-      if let other = vitals.traffic { traffic.append(other) }
+      if let other = health.traffic { traffic.append(other) }
       members.append(
         Timeline.Member(
-          address: member.address, load: measurements.vitals.peer(member.id)?.load,
-          freeBytes: vitals.space?.freeBytes))
+          address: member.address, load: measurements.health.peer(member.id)?.load,
+          freeBytes: health.space?.freeBytes))
     }
     activity.timeline.record(traffic, members, dataBytes: space.dataSize.bytes, at: now)
     publishWaitingChanges(at: now)
@@ -95,7 +95,7 @@ final class ActivityRecorder {
     var reader = frame.bodyReader()
     do throws(MalformedBytes) {
       guard frame.header.kind == .author else {
-        return measurements.vitals.take(try ProcessLoad(from: &reader), from: peer)
+        return measurements.health.take(try ProcessLoad(from: &reader), from: peer)
       }
       let revision = try reader.readUInt64()
       let text = try reader.readBytes().legible(upTo: 1_024, isProse: true)

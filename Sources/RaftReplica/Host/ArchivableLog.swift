@@ -20,7 +20,7 @@ package protocol AppliedLog: AnyObject {
   /// shouldn't wait.
   func timeOfChange(after index: LogIndex) -> UInt64?
   /// Returns the last entry of the piece that begins after an index, and whether that piece is large enough.
-  func endOfPiece(after index: LogIndex) -> (last: LogIndex, isFull: Bool)
+  func endOfChunk(after index: LogIndex) -> (last: LogIndex, isFull: Bool)
   /// Reads entries. The handler gets none if the log no longer has all of them.
   func readEntries(
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void)
@@ -92,7 +92,7 @@ final class ArchivableLog: AppliedLog, @unchecked Sendable {
     return nil
   }
 
-  func endOfPiece(after index: LogIndex) -> (last: LogIndex, isFull: Bool) {
+  func endOfChunk(after index: LogIndex) -> (last: LogIndex, isFull: Bool) {
     // If the log has dropped the next entry, the search below would never end.
     guard let running = context.running, let range = readableRange, index >= range.lowerBound else {
       return (index, false)

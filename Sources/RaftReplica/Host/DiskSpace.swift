@@ -40,7 +40,7 @@ final class DiskSpace: @unchecked Sendable {
           report(.diskAlmostFull(freeBytes: space.freeBytes))
         }
         volume = space
-        room.measure(space, folderBytes: used, options, at: loop.milliseconds)
+        room.measure(space, directoryBytes: used, options, at: loop.milliseconds)
         handler(used)
         // At round times, the timers of an idle node share their wake-ups.
         timer = loop.schedule(at: (loop.milliseconds / 1_000 + 2) * 1_000) { [weak self] in

@@ -4,12 +4,12 @@ import RaftTransport
 
 /// Dials the peers, and watches the handshakes for a second cluster, or for a second process under one ID.
 final class DuplicateDetector {
-  private var strangers: ForeignNodes
+  private var foreignNodes: ForeignNodes
   private let context: HostContext
 
   init(_ context: HostContext) {
     self.context = context
-    strangers = ForeignNodes(context.options.transport)
+    foreignNodes = ForeignNodes(context.options.transport)
   }
 
   /// Dials the peers. A member that starts at a new address first dials only its former one, and so sends nothing to others.
@@ -17,8 +17,8 @@ final class DuplicateDetector {
   /// Otherwise, a copy that is closer to the leader than to its original could acknowledge an entry in the original's name,
   /// and then stop. The entry would be committed without a majority.
   func connect(to addresses: [String]) {
-    guard strangers.mayBeCopy, let former = recordedAddress, former != context.address else {
-      if context.running != nil { strangers.mayBeCopy = false }
+    guard foreignNodes.mayBeCopy, let former = recordedAddress, former != context.address else {
+      if context.running != nil { foreignNodes.mayBeCopy = false }
       return context.transport.setPeers(addresses)
     }
     context.transport.setPeers([former])
@@ -26,13 +26,13 @@ final class DuplicateDetector {
 
   /// Handles the end of an attempt to dial, whatever its result is.
   func didDial(_ other: String) {
-    guard strangers.mayBeCopy, !context.isStopped, other == recordedAddress else { return }
-    strangers.mayBeCopy = false
+    guard foreignNodes.mayBeCopy, !context.isStopped, other == recordedAddress else { return }
+    foreignNodes.mayBeCopy = false
     context.withCluster { $0.refreshPeers() }
   }
 
   /// Records that a node of this cluster answers at an address.
-  func noteLink(to address: String) { strangers.noteFriend(at: address) }
+  func noteLink(to address: String) { foreignNodes.noteFriend(at: address) }
 
   /// Returns whether this node is the only member of its cluster, while most of its former voters run in another one. Clients of
   /// a shared load balancer must then stay with those. Otherwise, a recovery that ran again by mistake would split their writes.
@@ -40,13 +40,13 @@ final class DuplicateDetector {
   /// A minority doesn't count: it has no leader, so the load balancer would be left without any node. A node that was
   /// started without peers knows no voters, and yields to any two nodes that expect a member at its address.
   func isOutnumbered(by voters: [String]) -> Bool {
-    strangers.foreignCount(among: voters.count > 1 ? voters : nil, now: context.loop.milliseconds)
+    foreignNodes.foreignCount(among: voters.count > 1 ? voters : nil, now: context.loop.milliseconds)
       > max(voters.count / 2, 1)
       && context.running?.driver.configuration.members.count == 1
   }
 
   func problems(of status: NodeStatus) -> [Problem] {
-    strangers.problems(of: status, now: context.loop.milliseconds)
+    foreignNodes.problems(of: status, now: context.loop.milliseconds)
   }
 
   func refused(byAddress address: String, _ refusal: Refusal) {
@@ -61,13 +61,13 @@ final class DuplicateDetector {
     // The caller is the original if the cluster knows this node at the caller's address.
     let (copy, original) =
       address == recordedAddress ? (context.address, address) : (address, context.address)
-    log(strangers.noteCopy(at: copy, of: original, now: context.loop.milliseconds))
+    log(foreignNodes.noteCopy(at: copy, of: original, now: context.loop.milliseconds))
   }
 
   func noteCall(from peer: RemotePeer) {
-    strangers.noteFriend(at: peer.address)
+    foreignNodes.noteFriend(at: peer.address)
     guard let member = context.running?.driver.configuration.member(peer.node) else { return }
-    log(strangers.noteCall(of: member, from: (peer.boot, peer.address), now: context.loop.milliseconds))
+    log(foreignNodes.noteCall(of: member, from: (peer.boot, peer.address), now: context.loop.milliseconds))
   }
 
   private var recordedAddress: String? {
@@ -94,7 +94,7 @@ final class DuplicateDetector {
     guard refusal.code == .wrongCluster else {
       return context.report(.refused(address: other, reason: refusal.message))
     }
-    guard strangers.noteForeign(at: other, now: context.loop.milliseconds) else { return }
+    guard foreignNodes.noteForeign(at: other, now: context.loop.milliseconds) else { return }
     context.report(.refused(address: other, reason: "\(refusal.message). \(Problem.wayToOneCluster)"))
   }
 

@@ -27,7 +27,7 @@ final class HeldSnapshots: @unchecked Sendable {
   /// The time after which an unused copy is released.
   private static let idleMilliseconds: UInt64 = 60_000
   /// The maximum number of bytes per read.
-  private static let pieceBytesMax: UInt64 = 512 << 10
+  private static let chunkBytesMax: UInt64 = 512 << 10
 
   /// The copies, each with its expiry time and the number of callers that haven't released it yet.
   private var list: [(snapshot: HeldSnapshot, until: UInt64, takers: Int)] = []
@@ -103,7 +103,7 @@ final class HeldSnapshots: @unchecked Sendable {
     list[place].until = loop.milliseconds + Self.idleMilliseconds
     let bytes = list[place].snapshot.bytes
     guard offset < bytes else { return handler(.success([])) }
-    let count = Int(min(Self.pieceBytesMax, bytes - offset))
+    let count = Int(min(Self.chunkBytesMax, bytes - offset))
     lastNumber += 1
     let number = lastNumber
     readers[number] = handler

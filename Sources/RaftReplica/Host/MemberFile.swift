@@ -59,10 +59,10 @@ final class MemberFile: Sendable {
 
   private static func replace(_ path: String, with text: String?) throws(StoreError) {
     if let text {
-      try VolumeDirectory.makeFolder(PrivateFile.folder(of: path))
+      try VolumeDirectory.makeDirectory(PrivateFile.folder(of: path))
       try PrivateFile.replace(path, with: text)
     } else if unlink(path) == 0 {
-      try VolumeDirectory.syncFolder(PrivateFile.folder(of: path))
+      try VolumeDirectory.syncDirectory(PrivateFile.folder(of: path))
     }
   }
 }

@@ -18,19 +18,19 @@ final class MemberHealthExchange {
 
   /// Sends this node's vitals and problems to the other members. Call this once a second.
   func share(_ status: NodeStatus) {
-    measurements.vitals.keep { id in status.members.contains { $0.id == id } }
+    measurements.health.keep { id in status.members.contains { $0.id == id } }
     let lags = status.members.compactMap { member in
       status.lag(of: member).map { MemberHealth.Lag(member: member.id, entries: $0) }
     }
     let caughtUp = status.members.filter { $0.isCaughtUp == true && $0.snapshot == nil }.map(\.id)
     for member in status.members where member.id != context.identity.node && member.isReachable {
       let now = context.loop.nanoseconds
-      let heard = measurements.vitals.peer(member.id)
-      let vitals = MemberHealth(
+      let heard = measurements.health.peer(member.id)
+      let health = MemberHealth(
         time: now, echo: heard?.latest?.time ?? 0, heldNanoseconds: heard.map { now &- $0.receivedAt } ?? 0,
         traffic: measurements.traffic, space: space.volume, lags: lags,
         caughtUp: status.role == .leader ? caughtUp : nil)
-      context.send(.vitals, to: member.id) { vitals.encode(into: &$0) }
+      context.send(.health, to: member.id) { health.encode(into: &$0) }
     }
     measurements.harm.look(
       at: status, refused: context.transport.refusals.limit, now: context.loop.milliseconds,
@@ -38,23 +38,23 @@ final class MemberHealthExchange {
     share(status.problems + status.problemsOfStorage)
   }
 
-  func receiveVitals(_ frame: Frame, from peer: NodeID) {
+  func receiveHealth(_ frame: Frame, from peer: NodeID) {
     do throws(MalformedBytes) {
       var reader = frame.bodyReader()
-      let vitals = try MemberHealth(from: &reader)
-      measurements.vitals.take(vitals, from: peer, now: context.loop.nanoseconds)
-      if vitals.caughtUp?.contains(context.identity.node) == true { readiness.didCatchUp() }
+      let health = try MemberHealth(from: &reader)
+      measurements.health.take(health, from: peer, now: context.loop.nanoseconds)
+      if health.caughtUp?.contains(context.identity.node) == true { readiness.didCatchUp() }
     } catch {
       context.report(error, from: peer)
     }
   }
 
   /// Adds the data reported by the other members to a status.
-  func addVitals(to status: inout NodeStatus) {
+  func addHealth(to status: inout NodeStatus) {
     status.traffic = measurements.traffic
     let now = context.loop.nanoseconds
     let leader = status.members.first { $0.address == status.leaderAddress }
-    let told = leader.flatMap { measurements.vitals.latest(of: $0.id, now: now) }
+    let told = leader.flatMap { measurements.health.latest(of: $0.id, now: now) }
     for position in status.members.indices {
       let member = status.members[position]
       status.members[position].clientAddress =
@@ -66,7 +66,7 @@ final class MemberHealthExchange {
         status.members[position].isCaughtUp = caughtUp.contains(member.id)
       }
       status.members[position].roundTripMicroseconds =
-        member.isReachable ? measurements.vitals.peer(member.id)?.roundTrip.map { $0 / 1_000 } : nil
+        member.isReachable ? measurements.health.peer(member.id)?.roundTrip.map { $0 / 1_000 } : nil
       // A reading that has waited on a narrow link looks like that of a slow clock.
       if let clock = member.clockMilliseconds, clock < 0,
         let trip = status.members[position].roundTripMicroseconds
@@ -74,9 +74,9 @@ final class MemberHealthExchange {
         status.members[position].clockMilliseconds = min(0, clock + Int64(trip / 1_000))
       }
       status.members[position].problems = measurements.board.problems(of: member.id, at: now / 1_000_000)
-      guard let vitals = measurements.vitals.latest(of: member.id, now: now) else { continue }
-      status.members[position].traffic = vitals.traffic
-      status.members[position].space = vitals.space
+      guard let health = measurements.health.latest(of: member.id, now: now) else { continue }
+      status.members[position].traffic = health.traffic
+      status.members[position].space = health.space
     }
   }
 

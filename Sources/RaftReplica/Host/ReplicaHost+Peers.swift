@@ -57,8 +57,8 @@ extension ReplicaHost: TransportDelegate {
     }
     guard cluster.isFellow(peer) else { return receive(frame, fromStranger: peer) }
     switch frame.header.kind {
-    case .vitals: vitals.receiveVitals(frame, from: peer)
-    case .problems: vitals.receiveProblems(frame, from: peer)
+    case .health: health.receiveHealth(frame, from: peer)
+    case .problems: health.receiveProblems(frame, from: peer)
     case .processLoad, .author: recorder.receive(frame, from: peer)
     case .placement: timeouts.receive(frame, from: peer)
     case .counts, .countReceipt, .deliveryQuery, .deliveryReport: counts.receive(frame, from: peer)
@@ -151,7 +151,7 @@ extension ReplicaHost {
     compareEarlyHistories()
     let status = status
     if status.role == .leader { readiness.didCatchUp() }
-    vitals.share(status)
+    health.share(status)
     timeouts.adapt(to: status)
     recorder.recordSecond(status)
   }

@@ -62,11 +62,11 @@ extension ReplicaHost {
 
   /// Starts measuring the room that the beats announce.
   func watchSpace(of path: String) {
-    space.watch(path) { [weak self] folderBytes in
+    space.watch(path) { [weak self] directoryBytes in
       guard let self else { return }
       heartbeats.noteOwnRoom()
       running?.driver.setVolumeSpace(space.volume)
-      measurements.metrics.databaseBytes = folderBytes
+      measurements.metrics.databaseBytes = directoryBytes
     }
   }
 

@@ -104,7 +104,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   let schemas: MemberSchemas?
   let snapshots: SnapshotExporter
   let timeouts: TimeoutTuner
-  let vitals: MemberHealthExchange
+  let health: MemberHealthExchange
 
   var status: NodeStatus { reporter.status(in: cluster, dataPolicy: dataPolicy) }
   var isStopped: Bool { shutdown.isStopped }
@@ -163,9 +163,9 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     snapshots = SnapshotExporter(
       context, shutdown: shutdown, held: HeldSnapshots(disk, loop: loop, notices: observers.checks))
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
-    vitals = MemberHealthExchange(context, measurements: measurements, space: space, readiness: readiness)
+    health = MemberHealthExchange(context, measurements: measurements, space: space, readiness: readiness)
     reporter = StatusReporter(
-      context, measurements: measurements, disk: disk, space: space, clock: clock, vitals: vitals,
+      context, measurements: measurements, disk: disk, space: space, clock: clock, health: health,
       duplicates: duplicates, safeStop: safeStop, certificates: certificates, timeouts: timeouts)
     attachParts()
   }
@@ -237,7 +237,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   }
 
   /// The number of chunks from which freeing a command would hold up the loop.
-  private static var manyPieces: Int { 100_000 }
+  private static var manyChunks: Int { 100_000 }
 
   /// Accepts a command that is larger than an entry.
   func write(
@@ -252,7 +252,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     beginInput(running)
     let ticket = running.driver.submit(
       pieces, session: session, level: level, version: version, within: milliseconds, on: terms)
-    let many = pieces.count >= Self.manyPieces ? pieces : nil
+    let many = pieces.count >= Self.manyChunks ? pieces : nil
     let waiter = WriteWaiter(begunAt: latestTime) { result in
       if let many { SystemMemory.releaseLater(many) }
       handler(result)

@@ -12,11 +12,11 @@ extension ReplicaStore {
     }
   }
 
-  private var folderPath: String? {
+  private var directoryPath: String? {
     if case .durable(let options) = self { options.path } else { nil }
   }
 
-  private var isSyncedFolder: Bool {
+  private var isSyncedDirectory: Bool {
     if case .durable(let options) = self { options.isSynced } else { false }
   }
 
@@ -68,7 +68,7 @@ extension ReplicaStore {
     blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
   ) async throws -> OpenedStore<Machine> {
     // The machine's commits may reach the disk at any time, and must never be ahead of the log there.
-    guard !Machine.hasOwnFiles || isSyncedFolder else {
+    guard !Machine.hasOwnFiles || isSyncedDirectory else {
       throw ReplicaOptionsError(faults: [
         "a DurableMachine needs the store .folder, or .durable with isSynced"
       ])
@@ -76,8 +76,8 @@ extension ReplicaStore {
     @Sendable func recover() throws -> OpenedStore<Machine> {
       let machineFile = try MachineFile(
         in: self, for: replica.machineOutline, keepsState: Machine.self is any StoredStateMachine.Type)
-      if let folderPath, let code = replica.acceptedReplay {
-        try Self.acceptReplay(in: folderPath, code: code, as: newNode, at: address)
+      if let directoryPath, let code = replica.acceptedReplay {
+        try Self.acceptReplay(in: directoryPath, code: code, as: newNode, at: address)
       }
       let store: any LogStore & SnapshotStore =
         switch self {
@@ -86,9 +86,10 @@ extension ReplicaStore {
         case .custom(_, let open): try open()
         }
       var opened = try OpenedStore(
-        store, kind, blank: blank, address: address, newNode: newNode, folder: folderPath)
-      if let folderPath {
-        try ClusterNameFile(in: folderPath).claim(for: replica.clusterName, isMember: opened.recovered != nil)
+        store, kind, blank: blank, address: address, newNode: newNode, folder: directoryPath)
+      if let directoryPath {
+        try ClusterNameFile(in: directoryPath).claim(
+          for: replica.clusterName, isMember: opened.recovered != nil)
       }
       try machineFile?.claim(holding: opened.recovered)
       if case .durable(let volume) = self, let log = opened.recovered {
@@ -99,21 +100,21 @@ extension ReplicaStore {
       }
       // Like the witness, it is no reason to refuse a directory on a full disk.
       opened.checkReplay(
-        in: folderPath.flatMap { try? SystemOutcomeFile.pair(in: $0) }, of: BuildIdentity.ofProcess,
+        in: directoryPath.flatMap { try? SystemOutcomeFile.pair(in: $0) }, of: BuildIdentity.ofProcess,
         options: replica
       ) { StandardError.write("raftnode: \($0)") }
       return opened
     }
-    let parcel: NoncopyableBox<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation {
+    let box: NoncopyableBox<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation {
       done in
       DispatchQueue(label: "raftnode.start").async {
         // Counter-example to keeping the store until this block ends: the thread waits for a processor while the
         // replica runs and stops, and the folder is still locked when `stop()` returns.
-        let parcel = NoncopyableBox(Result { try recover() })
-        done.resume(returning: parcel)
+        let box = NoncopyableBox(Result { try recover() })
+        done.resume(returning: box)
       }
     }
-    guard let result = parcel.open() else { preconditionFailure("only this call opens the parcel") }
+    guard let result = box.open() else { preconditionFailure("only this call opens the parcel") }
     return try result.get()
   }
 }

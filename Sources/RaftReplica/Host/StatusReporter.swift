@@ -9,7 +9,7 @@ final class StatusReporter {
   private let disk: DiskQueue
   private let space: DiskSpace
   private let clock: ClusterClock
-  private let vitals: MemberHealthExchange
+  private let health: MemberHealthExchange
   private let duplicates: DuplicateDetector
   private let safeStop: SafeStopCoordinator
   private let certificates: CertificateMonitor
@@ -17,7 +17,7 @@ final class StatusReporter {
 
   init(
     _ context: HostContext, measurements: Measurements, disk: DiskQueue, space: DiskSpace,
-    clock: ClusterClock, vitals: MemberHealthExchange, duplicates: DuplicateDetector,
+    clock: ClusterClock, health: MemberHealthExchange, duplicates: DuplicateDetector,
     safeStop: SafeStopCoordinator, certificates: CertificateMonitor, timeouts: TimeoutTuner
   ) {
     self.context = context
@@ -25,7 +25,7 @@ final class StatusReporter {
     self.disk = disk
     self.space = space
     self.clock = clock
-    self.vitals = vitals
+    self.health = health
     self.duplicates = duplicates
     self.safeStop = safeStop
     self.certificates = certificates
@@ -51,7 +51,7 @@ final class StatusReporter {
     status.dataBytes = context.running?.driver.estimatedDataBytes ?? 0
     status.dataBytesMax = [space.dataSize.limit, dataPolicy.bytesMax].compactMap { $0 }.min()
     status.evicts = dataPolicy.evicts ? true : nil
-    vitals.addVitals(to: &status)
+    health.addHealth(to: &status)
     if let awaited = cluster.awaited { status.awaited = awaited }
     status.joinObstacle = cluster.joinObstacle
     for position in status.members.indices {
@@ -59,7 +59,7 @@ final class StatusReporter {
         of: status.members[position].id, now: context.loop.milliseconds)
     }
     status.problems = ownProblems(status)
-    status.problems += cluster.around.newcomers.problems(
+    status.problems += cluster.around.joiningNodes.problems(
       besides: status.members.map(\.address), now: context.loop.milliseconds)
     status.notes = measurements.board.notes
     return status
@@ -80,7 +80,7 @@ final class StatusReporter {
       member in
       PeerMetrics(
         address: member.address, sentBytes: context.transport.sentBytes(to: member.address),
-        roundTrips: measurements.vitals.peer(member.id)?.roundTrips ?? DurationHistogram())
+        roundTrips: measurements.health.peer(member.id)?.roundTrips ?? DurationHistogram())
     }
     return metrics
   }

@@ -29,8 +29,8 @@ final class TimeoutTuner {
       setPriority(wanted, of: own.id)
     }
     let around =
-      measurements.vitals.hasDelays || placement.isWorthTelling
-      ? surroundings(status, configuration, own: placement) : nil
+      measurements.health.hasDelays || placement.isWorthTelling
+      ? voterLatencies(status, configuration, own: placement) : nil
     running.driver.pace = around?.pace(tick: context.options.tickMilliseconds) ?? MeasuredDelays()
     problems = around?.problems(at: context.address) ?? []
     if disk.syncs.areSlow {
@@ -40,14 +40,14 @@ final class TimeoutTuner {
     if placement.isWorthTelling { context.broadcast(.placement) { placement.encode(into: &$0) } }
   }
 
-  private func surroundings(_ status: NodeStatus, _ configuration: Configuration, own: LeaderFitness)
+  private func voterLatencies(_ status: NodeStatus, _ configuration: Configuration, own: LeaderFitness)
     -> VoterLatencies
   {
     let voters = status.members.filter(\.isVoter)
     let reached = voters.compactMap { voter -> VoterLatencies.Voter? in
       guard voter.isReachable, let member = configuration.member(voter.id) else { return nil }
       if member.id == context.identity.node { return .init(member: member, placement: own) }
-      let peer = measurements.vitals.peer(member.id)
+      let peer = measurements.health.peer(member.id)
       return .init(
         member: member, placement: peer?.placement?.value ?? LeaderFitness(),
         roundTrip: peer?.recent.current ?? 0,
@@ -62,7 +62,7 @@ final class TimeoutTuner {
     do throws(MalformedBytes) {
       var reader = frame.bodyReader()
       let placement = try LeaderFitness(from: &reader)
-      measurements.vitals.take(placement, from: peer, now: context.loop.nanoseconds)
+      measurements.health.take(placement, from: peer, now: context.loop.nanoseconds)
       if let priority = placement.priority { setPriority(priority, of: peer) }
     } catch {
       context.report(error, from: peer)

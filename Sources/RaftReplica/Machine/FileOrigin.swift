@@ -41,7 +41,7 @@ enum FileOrigin {
       // Counter-example to leaving it open: the second machine waits forever for its lock on a fixed path.
       weak let former = machine
       machine = nil
-      try VolumeDirectory.makeFolder("\(path)/\(probe)")
+      try VolumeDirectory.makeDirectory("\(path)/\(probe)")
       do {
         if try !open("\(path)/\(probe)").records().isEmpty { sign = "finds the same data in a new one" }
       } catch {

@@ -16,7 +16,7 @@ package struct BufferLimits {
   }
 
   /// Returns a folder, or the nearest one above it if it doesn't exist yet.
-  package static func existingFolder(at folder: String) -> String {
+  package static func existingDirectory(at folder: String) -> String {
     var path = folder[...]
     while access(String(path), F_OK) != 0, let slash = path.lastIndex(of: "/") { path = path[..<slash] }
     return access(String(path), F_OK) == 0 ? String(path) : folder.hasPrefix("/") ? "/" : "."
@@ -57,7 +57,7 @@ package struct BufferLimits {
       Self(memory: memory, disk: nil).fit(&options)
       return store
     }
-    let limits = Self(memory: memory, disk: SystemDisk.space(at: existingFolder(at: volume.path))?.total)
+    let limits = Self(memory: memory, disk: SystemDisk.space(at: existingDirectory(at: volume.path))?.total)
     limits.fit(&options)
     limits.fit(&volume)
     return .durable(volume)

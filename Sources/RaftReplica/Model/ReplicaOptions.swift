@@ -85,7 +85,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The address that the node announces for clients; nil if they use the same one as its peers.
   package var clientAddress: String?
   /// Whether the node waits where it would bootstrap an empty cluster, so that the program can restore one instead.
-  package var defersFounding = false
+  package var defersBootstrap = false
   /// The program's reasons why the node isn't ready after its start. It ends each with `Replica.releaseReadiness`.
   package var readinessHolds: [String] = []
   /// The options that `raftnode status` compares between the nodes, each as `name=value`.

@@ -54,23 +54,23 @@ extension Replica {
     }
   }
 
-  /// Whether only ``ReplicaOptions/defersFounding`` keeps this replica from bootstrapping a cluster.
-  package var isFoundingDeferred: Bool {
-    onLoop { !host.shutdown.hasBegun && host.cluster.isFoundingDeferred }
+  /// Whether only ``ReplicaOptions/defersBootstrap`` keeps this replica from bootstrapping a cluster.
+  package var isBootstrapDeferred: Bool {
+    onLoop { !host.shutdown.hasBegun && host.cluster.isBootstrapDeferred }
   }
 
-  /// Stops the replica if ``isFoundingDeferred``, and returns whether it did. It can't join a cluster in between.
-  package func stopInsteadOfFounding() -> Bool {
+  /// Stops the replica if ``isBootstrapDeferred``, and returns whether it did. It can't join a cluster in between.
+  package func stopInsteadOfBootstrap() -> Bool {
     onLoop {
-      guard isFoundingDeferred else { return false }
+      guard isBootstrapDeferred else { return false }
       host.stop(isFailing: false)
       return true
     }
   }
 
-  /// Bootstraps the empty cluster after all, if ``isFoundingDeferred``.
-  package func resumeFounding() {
-    onLoop { if isFoundingDeferred { host.withCluster { $0.resumeFounding() } } }
+  /// Bootstraps the empty cluster after all, if ``isBootstrapDeferred``.
+  package func resumeBootstrap() {
+    onLoop { if isBootstrapDeferred { host.withCluster { $0.resumeBootstrap() } } }
   }
 
   /// Whether this replica, which was empty at its start, has bootstrapped its cluster rather than joined it.

@@ -13,7 +13,7 @@ extension Replica {
       return nil
     }
     let others = running.driver.configuration.members.filter { $0.id != host.identity.node }
-    let told = others.compactMap { host.measurements.vitals.peer($0.id)?.load?.commandBytesMax }
+    let told = others.compactMap { host.measurements.health.peer($0.id)?.load?.commandBytesMax }
     return (told.reduce(own) { min($0, Int(clamping: $1)) }, told.count == others.count)
   }
 

@@ -134,7 +134,7 @@ final class SystemOutcomeFile: OutcomeFile {
     for name in names where unlink("\(directory)/\(name)") != 0 && errno != ENOENT {
       throw .file("\(directory)/\(name)", cannotBe: "removed")
     }
-    try VolumeDirectory.syncFolder(directory)
+    try VolumeDirectory.syncDirectory(directory)
   }
 
   func read() -> Bytes { SystemFile.contents(from: descriptor, upTo: .max) ?? [] }

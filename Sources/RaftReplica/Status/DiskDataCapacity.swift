@@ -46,14 +46,15 @@ struct DiskDataCapacity {
   /// If the disk is almost full, the smaller room stops writes meanwhile.
   ///
   /// - Parameters:
-  ///   - folderBytes: The size of the node's folder.
+  ///   - directoryBytes: The size of the node's folder.
   ///   - now: The time in milliseconds.
-  mutating func measure(_ space: VolumeSpace?, folderBytes: UInt64, _ options: ReplicaOptions, at now: UInt64)
-  {
+  mutating func measure(
+    _ space: VolumeSpace?, directoryBytes: UInt64, _ options: ReplicaOptions, at now: UInt64
+  ) {
     // Some network file systems report no size.
     guard let space, space.bytes > 0 else { return }
     let bytes = Self.dataBytes(
-      fitting: Int(min(space.freeBytes, 1 << 56) + min(folderBytes, 1 << 56)), options)
+      fitting: Int(min(space.freeBytes, 1 << 56) + min(directoryBytes, 1 << 56)), options)
     var lasting = max(own?.lasting ?? 0, bytes)
     // A cache rather evicts a few keys than rejects writes.
     if space.isLow && bytes >= lasting / 16 * 15 || now >= confirmedAt + 15 * 60_000 { lasting = bytes }

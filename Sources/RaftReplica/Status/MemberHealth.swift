@@ -3,7 +3,7 @@ import RaftTransport
 
 extension FrameKind {
   /// The vitals of a node, sent to the others once a second.
-  static let vitals = FrameKind(rawValue: 27)
+  static let health = FrameKind(rawValue: 27)
 }
 
 /// A node's condition, for operators who look at another node. It also measures round trips.
@@ -109,17 +109,17 @@ struct MemberHealthTable {
   }
 
   /// Records the vitals that a member sent, received at `now`, in nanoseconds.
-  mutating func take(_ vitals: MemberHealth, from id: NodeID, now: UInt64) {
+  mutating func take(_ health: MemberHealth, from id: NodeID, now: UInt64) {
     let position = peers.firstIndex { $0.id == id } ?? peers.count
     if position == peers.count { peers.append(Peer(id: id)) }
-    peers[position].latest = vitals
+    peers[position].latest = health
     peers[position].receivedAt = now
     if let told = peers[position].placement, now &- told.receivedAt > Self.ageMax / 2 {
       peers[position].placement = nil
     }
     // A duplicate, or a message that isn't a response, yields no meaningful round-trip time.
-    let (sum, isTooFar) = vitals.echo.addingReportingOverflow(vitals.heldNanoseconds)
-    guard vitals.echo > 0, !isTooFar, sum <= now else { return }
+    let (sum, isTooFar) = health.echo.addingReportingOverflow(health.heldNanoseconds)
+    guard health.echo > 0, !isTooFar, sum <= now else { return }
     peers[position].recent.record((now - sum) / 1_000_000)
     guard now - sum < Self.ageMax else { return }
     peers[position].roundTrip = now - sum

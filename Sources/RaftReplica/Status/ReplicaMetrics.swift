@@ -65,7 +65,7 @@ final class Measurements {
   var harm = DegradationMonitor()
   /// Returns whether clients must log in; nil without a server that has users.
   var needsLogin: (() -> Bool?)?
-  var vitals = MemberHealthTable()
+  var health = MemberHealthTable()
   var clientAddresses = ClientAddresses()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?

@@ -185,7 +185,7 @@ package struct SavedSnapshot {
 
 extension NodeIdentity {
   /// Creates the identity of the first node of a new cluster.
-  package init(foundingAt address: String) {
+  package init(bootstrapAt address: String) {
     self.init(
       node: NodeID(.random(in: 1 ... .max)), cluster: ClusterID(.random(in: 1 ... .max)), address: address)
   }

@@ -56,7 +56,7 @@ extension Replica {
   public static func restore(_ machine: Machine, from path: String, into folder: String, at address: String)
     async throws
   {
-    let identity = NodeIdentity(foundingAt: try Endpoint(address).description)
+    let identity = NodeIdentity(bootstrapAt: try Endpoint(address).description)
     try await onFileThread {
       let bare = SavedSnapshot(chunks: path)
       // This detects a damaged file before there is a folder.
@@ -79,7 +79,7 @@ extension Replica {
     _ machine: Machine, from place: String, to point: RestorePoint, into folder: String, at address: String,
     options: ReplicaOptions = ReplicaOptions()
   ) async throws {
-    let identity = NodeIdentity(foundingAt: try Endpoint(address).description)
+    let identity = NodeIdentity(bootstrapAt: try Endpoint(address).description)
     try await onFileThread {
       let log = try LogArchive(at: BackupAddress(place))
       let replay = try LogReplay(log, to: point)

@@ -22,7 +22,7 @@ package enum Administration: Hashable, Sendable {
   case correctTime
 
   /// The change in words, once it is made.
-  fileprivate var deed: String {
+  fileprivate var notableAction: String {
     switch self {
     case .add(let address): "allowed \(address) to join"
     case .remove(let name): "removed member \(name)"
@@ -74,7 +74,7 @@ extension RequestFields {
 
 extension BackupChange {
   /// The change in words, if it can cost the cluster a backup.
-  fileprivate var deed: String? {
+  fileprivate var notableAction: String? {
     if case .schedule(let schedule) = self {
       return schedule.map { "set the backup schedule for \($0.place)" } ?? "turned the backup schedule off"
     }
@@ -83,8 +83,8 @@ extension BackupChange {
 }
 
 extension OperatedReplica {
-  private static func line(of deed: String, as user: Bytes?, from address: String) -> String {
-    "\(deed): \(user.map { "user \($0.quotedName), " } ?? "")address \(address)"
+  private static func line(of notableAction: String, as user: Bytes?, from address: String) -> String {
+    "\(notableAction): \(user.map { "user \($0.quotedName), " } ?? "")address \(address)"
   }
 
   /// Has all nodes log who has changed the backups.
@@ -92,8 +92,8 @@ extension OperatedReplica {
   /// - Parameter failure: The error with which the change has ended; nil if it was made.
   package func announce(_ change: BackupChange, as user: Bytes?, from address: String, failure: ReplicaError?)
   {
-    guard let deed = change.deed else { return }
-    let text = Self.line(of: deed, as: user, from: address)
+    guard let notableAction = change.notableAction else { return }
+    let text = Self.line(of: notableAction, as: user, from: address)
     if case .none = failure { announceChangeOfMembers(text) }
     if case .unknown? = failure { announceChangeOfMembers("possibly \(text)") }
   }
@@ -105,7 +105,7 @@ extension OperatedReplica {
     _ change: Administration, as user: Bytes?, from address: String,
     then handler: @escaping (Result<Void, MembershipError>) -> Void
   ) {
-    let text = Self.line(of: change.deed, as: user, from: address)
+    let text = Self.line(of: change.notableAction, as: user, from: address)
     administer(change) { [weak self] result in
       if case .success = result { self?.announceChangeOfMembers(text) }
       if case .failure(.failed(.unknown)) = result { self?.announceChangeOfMembers("possibly \(text)") }

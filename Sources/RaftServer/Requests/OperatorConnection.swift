@@ -30,7 +30,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
     }
   }
 
-  private var rights: OperatorPermissions {
+  private var userPermissions: OperatorPermissions {
     guard replica.isProtected else { return .managing }
     return connection.certificate.map { $0.isForNodes ? .managing : .watching } ?? .probing
   }
@@ -49,7 +49,8 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
     endReceiving()
     do throws(RequestRefusal) {
       let request = try OperatorRequest(json.takeDocument())
-      try request.carryOut(on: replica, with: rights, from: connection.remoteAddress) { [weak self] in
+      try request.carryOut(on: replica, with: userPermissions, from: connection.remoteAddress) {
+        [weak self] in
         self?.finish($0)
       }
     } catch {
@@ -66,11 +67,11 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
         finish(response.encoded(withoutBody: request.isHead, isLast: true))
       }
       guard !replica.answerProbe(at: request.path, then: send) else { return }
-      guard rights >= .watching else {
+      guard userPermissions >= .watching else {
         return send(
           HTTPResponse(.forbidden, "this needs a client certificate of the cluster; see raftnode key client"))
       }
-      send(replica.page(at: request.path, withNames: rights == .managing))
+      send(replica.page(at: request.path, withNames: userPermissions == .managing))
     } catch {
       connection.noteDrop(.protocolError)
       finish(HTTPResponse(error.status, error.reason).encoded(isLast: true))

@@ -17,7 +17,7 @@ struct OperatorRequest: RequestFields {
 
   /// Runs the request on the replica's loop. Unless it throws, it calls `send` once, with the line of the reply.
   func carryOut(
-    on replica: any OperatedReplica, with rights: OperatorPermissions, from address: String,
+    on replica: any OperatedReplica, with userPermissions: OperatorPermissions, from address: String,
     then send: @escaping @Sendable (Bytes) -> Void
   ) throws(RequestRefusal) {
     @Sendable func reply(_ write: (inout JSONWriter) -> Void) {
@@ -26,7 +26,7 @@ struct OperatorRequest: RequestFields {
       send(writer.bytes + [UInt8(ascii: "\n")])
     }
     let onlyLooks = name == "status" || name == "backup" && document["action"] == nil
-    guard rights >= (onlyLooks ? .watching : .managing) else {
+    guard userPermissions >= (onlyLooks ? .watching : .managing) else {
       throw refusal(.forbidden, "this needs the key of the cluster, as --key FILE")
     }
     switch name {

@@ -39,12 +39,12 @@ extension DurableStore: LazyLogStore {
     }
     let applied = base.snapshot?.last.index ?? .zero
     commitIndex = max(state.commitIndex, applied)
-    isFounded = true
+    isBootstrapped = true
     hardState = state.hardState
     // Everything is checked before anything is removed, because a snapshot under a damaged key looks like a
     // stray one.
     if let snapshot = base.snapshot { try verify(snapshot) }
-    try removeStrayPieces()
+    try removeStrayChunks()
     // Opening a volume syncs its log, and the node may now acknowledge a write whose sync was never counted.
     synced?.note(writes)
     var recovered = RecoveredState(
@@ -65,7 +65,7 @@ extension DurableStore: LazyLogStore {
     guard isEmpty else { throw .corrupt("the record of the log's first index is missing") }
     // Chunks are stored only after the log has been created durably. If there are chunks, a log has been
     // lost.
-    try data.scan(from: StoredKey.piece(generation: 0, offset: 0), to: StoredKey.piecesEnd) { _, _ in
+    try data.scan(from: StoredKey.piece(generation: 0, offset: 0), to: StoredKey.chunksEnd) { _, _ in
       isEmpty = false
       return false
     }

@@ -12,11 +12,11 @@ extension DurableStore: SnapshotStore {
     lastGeneration += 1
     let generation = lastGeneration
     var area = data
-    let (pieceBytesMax, failure) = (pieceBytesMax, failure)
+    let (chunkBytesMax, failure) = (chunkBytesMax, failure)
     let draft = SnapshotDraft(generation: generation) { offset, bytes throws(StoreError) in
       do throws(StoreError) {
         if let error = failure.error { throw error }
-        try Self.put(bytes, generation: generation, offset: offset, pieceBytesMax, into: &area)
+        try Self.put(bytes, generation: generation, offset: offset, chunkBytesMax, into: &area)
       } catch {
         failure.note(error)
         throw error
@@ -85,7 +85,7 @@ extension DurableStore: SnapshotStore {
         isSound = try files.add(bytes)
       } else {
         try Self.put(
-          bytes, generation: receiving.generation, offset: piece.offset, stores.pieceBytesMax,
+          bytes, generation: receiving.generation, offset: piece.offset, stores.chunkBytesMax,
           into: &stores.data)
       }
     }
@@ -151,13 +151,13 @@ extension DurableStore: SnapshotStore {
     }
     guard let generation = generation(of: fingerprint) else { return nil }
     // Earlier versions wrote chunks of up to a mebibyte.
-    if let content = try read(count, at: offset, of: generation, inPiecesUpTo: pieceBytesMax) {
+    if let content = try read(count, at: offset, of: generation, inChunksUpTo: chunkBytesMax) {
       return content
     }
-    return try read(count, at: offset, of: generation, inPiecesUpTo: 1 << 20)
+    return try read(count, at: offset, of: generation, inChunksUpTo: 1 << 20)
   }
 
-  private func read(_ count: Int, at offset: UInt64, of generation: UInt64, inPiecesUpTo length: Int)
+  private func read(_ count: Int, at offset: UInt64, of generation: UInt64, inChunksUpTo length: Int)
     throws(StoreError) -> Bytes?
   {
     var content: Bytes = []
@@ -165,7 +165,7 @@ extension DurableStore: SnapshotStore {
     // The range can begin in the middle of a chunk, less than the maximum chunk length after its start.
     let before = UInt64(length - 1)
     let first = offset > before ? offset - before : 0
-    try scanPieces(of: generation, from: first) { start, piece in
+    try scanChunks(of: generation, from: first) { start, piece in
       guard start < end else { return false }
       let stop = start + UInt64(piece.count)
       if stop > offset, start <= offset + UInt64(content.count) {
@@ -245,7 +245,7 @@ extension DurableStore: SnapshotStore {
     var fingerprint = SnapshotFingerprint()
     var count: UInt64 = 0
     var isWhole = true
-    try scanPieces(of: base.generation, from: 0) { offset, piece in
+    try scanChunks(of: base.generation, from: 0) { offset, piece in
       isWhole = isWhole && offset == count
       count += UInt64(piece.count)
       fingerprint.add(piece)
@@ -257,7 +257,7 @@ extension DurableStore: SnapshotStore {
   }
 
   /// Removes chunks that belong to no snapshot, because a crash interrupted receiving or saving it.
-  mutating func removeStrayPieces() throws(StoreError) {
+  mutating func removeStrayChunks() throws(StoreError) {
     lastGeneration = base.generation
     if base.generation > 0 {
       batch.deleteRange(
@@ -265,7 +265,7 @@ extension DurableStore: SnapshotStore {
         to: StoredKey.piece(generation: base.generation, offset: 0))
     }
     batch.deleteRange(
-      from: StoredKey.piece(generation: base.generation + 1, offset: 0), to: StoredKey.piecesEnd)
+      from: StoredKey.piece(generation: base.generation + 1, offset: 0), to: StoredKey.chunksEnd)
     try change { stores throws(StoreError) in try stores.data.apply(stores.batch) }
     batch.removeAll()
   }
@@ -294,11 +294,11 @@ extension DurableStore: SnapshotStore {
 
   /// Stores bytes of a snapshot, split into chunks of limited length.
   private static func put(
-    _ bytes: Bytes, generation: UInt64, offset: UInt64, _ pieceBytesMax: Int, into data: inout Backend
+    _ bytes: Bytes, generation: UInt64, offset: UInt64, _ chunkBytesMax: Int, into data: inout Backend
   ) throws(StoreError) {
-    for start in stride(from: 0, to: bytes.count, by: pieceBytesMax) {
+    for start in stride(from: 0, to: bytes.count, by: chunkBytesMax) {
       let key = StoredKey.piece(generation: generation, offset: offset + UInt64(start))
-      let content = bytes[start..<min(bytes.count, start + pieceBytesMax)]
+      let content = bytes[start..<min(bytes.count, start + chunkBytesMax)]
       var piece = WriteBatch()
       piece.put(StoredRecord.write(key) { $0.writeRaw(content) }, for: key)
       try data.apply(piece)
@@ -323,7 +323,7 @@ extension DurableStore: SnapshotStore {
     return removal
   }
 
-  private func scanPieces(
+  private func scanChunks(
     of generation: UInt64, from offset: UInt64, _ visit: (UInt64, Bytes) -> Bool
   ) throws(StoreError) {
     var fault: StoreError?

@@ -18,7 +18,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   var data: Backend
   /// The contents of the base record.
   var base = BaseRecord(base: .zero, baseConfiguration: nil, generation: 0, snapshot: nil, state: 0)
-  var isFounded = false
+  var isBootstrapped = false
   var lastIndex = LogIndex.zero
   var commitIndex = LogIndex.zero
   /// The configurations in the log, in ascending order. With this list, discarding part of the log requires
@@ -53,7 +53,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   var lastState: UInt64 = 0
   /// The maximum number of bytes in a new chunk. Counter-example to the mebibyte that the format allows: each message
   /// of a transfer reads two whole chunks, so a leader reads twenty times what it sends.
-  var pieceBytesMax = 1 << 17
+  var chunkBytesMax = 1 << 17
 
   /// The term and vote as last written.
   var hardState = HardState.initial
@@ -91,7 +91,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   ///
   /// - Throws: ``StoreError/notEmpty`` if there is one already.
   public mutating func found(_ state: RecoveredState<Bytes>) throws(StoreError) {
-    guard !isFounded else { throw .notEmpty }
+    guard !isBootstrapped else { throw .notEmpty }
     base = BaseRecord(
       base: state.base, baseConfiguration: state.baseConfiguration, generation: 0, snapshot: nil,
       state: lastState)
@@ -102,7 +102,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     for entry in state.entries { put(entry) }
     try commitBatch()
     synced?.note(writes)
-    isFounded = true
+    isBootstrapped = true
     try moveIfDue()
   }
 
@@ -179,7 +179,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   public mutating func sync() throws(StoreError) {
     guard !isSynced else { return }
     try change { stores throws(StoreError) in try stores.consensus.sync() }
-    if isFounded { synced?.note(writes) }
+    if isBootstrapped { synced?.note(writes) }
   }
 
   /// Syncs for the last time, before the store is closed.

@@ -31,7 +31,7 @@ package enum StoredKey {
 
   static func piece(generation: UInt64, offset: UInt64) -> Bytes { key(.piece, generation, offset) }
 
-  static let piecesEnd: Bytes = end(of: key(.piece))
+  static let chunksEnd: Bytes = end(of: key(.piece))
 
   /// Returns the index in the key of an entry.
   static func index(of key: Bytes) -> LogIndex? {
@@ -49,7 +49,7 @@ package enum StoredKey {
     key.count == 13 && key[4] == Table.entry.rawValue && key[0] | key[1] | key[2] | key[3] == 0
   }
 
-  static func isPiece(_ key: Bytes) -> Bool { key.starts(with: self.key(.piece)) }
+  static func isChunk(_ key: Bytes) -> Bool { key.starts(with: self.key(.piece)) }
 
   private static func key(_ table: Table, _ first: UInt64? = nil, _ second: UInt64? = nil) -> Bytes {
     Bytes(upTo: 21) {

@@ -24,7 +24,7 @@ package enum RestoredVolume {
     open: ((VolumeOptions) throws(StoreError) -> DurableStore<RocksBackend>)? = nil,
     _ fill: (MachineState) throws(StoreError) -> UInt8
   ) throws(VolumeRefusal) {
-    try inEmptyFolder(path) { () throws(StoreError) in
+    try inEmptyDirectory(path) { () throws(StoreError) in
       let options = VolumeOptions(path: path)
       var store = if let open { try open(options) } else { try Volume.open(options, keepsState: true) }
       guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
@@ -49,7 +49,7 @@ package enum RestoredVolume {
     at path: String, last: EntryID, _ identity: NodeIdentity, level: UInt8, version: UInt32, isPacked: Bool,
     _ write: (SnapshotDraft, IndexedConfiguration) throws(StoreError) -> Snapshot
   ) throws(VolumeRefusal) {
-    try inEmptyFolder(path) { () throws(StoreError) in
+    try inEmptyDirectory(path) { () throws(StoreError) in
       var options = VolumeOptions(path: path)
       // The program that wrote the snapshot may be older than the tool that restores it.
       options.beginsWithDatabases = level < Volume.filesLevel
@@ -72,10 +72,10 @@ package enum RestoredVolume {
     return isInside ? "\(folder)/\(VolumeDirectory.download)" : "\(folder).fetched"
   }
 
-  private static func inEmptyFolder(_ path: String, _ write: () throws(StoreError) -> Void)
+  private static func inEmptyDirectory(_ path: String, _ write: () throws(StoreError) -> Void)
     throws(VolumeRefusal)
   {
-    if VolumeDirectory.isFolder(path) {
+    if VolumeDirectory.isDirectory(path) {
       let names: [String]
       do throws(StoreError) { names = try VolumeDirectory.names(in: path) } catch {
         throw .failed("\(error)")

@@ -55,7 +55,7 @@ package struct VolumeCheck {
     checkEnds()
     checkSynced()
     let snapshots: (any OrderedView)? = folder.format == .files ? openChunks() : open("snapshots")
-    if let snapshots { checkPieces(in: snapshots) }
+    if let snapshots { checkChunks(in: snapshots) }
   }
 
   private mutating func countFiles() {
@@ -63,7 +63,7 @@ package struct VolumeCheck {
       report.files.append(.init(name: ".", try VolumeDirectory.sizes(in: folder.path)))
       // At a mount point, `lost+found` belongs to the file system, and only root may read it.
       for name in try VolumeDirectory.names(in: folder.path)
-      where name != "lost+found" && VolumeDirectory.isFolder("\(folder.path)/\(name)") {
+      where name != "lost+found" && VolumeDirectory.isDirectory("\(folder.path)/\(name)") {
         report.files.append(.init(name: name, try VolumeDirectory.sizes(in: "\(folder.path)/\(name)")))
       }
     } catch { report.note(error) }
@@ -100,7 +100,7 @@ package struct VolumeCheck {
 
   private mutating func open(_ name: String) -> RocksDatabase? {
     let path = "\(folder.path)/\(name)"
-    guard VolumeDirectory.isFolder(path) else {
+    guard VolumeDirectory.isDirectory(path) else {
       report.note("the directory \(path) is missing", "Put it back. \(VolumeReport.replace)")
       return nil
     }
@@ -244,7 +244,7 @@ package struct VolumeCheck {
     }
     if let applied = report.applied { checkFit(applied, base.base, last) }
     let files = "\(MachineDirectories.prefix)\(max(base.state, 1))"
-    guard !VolumeDirectory.isFolder("\(folder.path)/\(files)") else {
+    guard !VolumeDirectory.isDirectory("\(folder.path)/\(files)") else {
       return report.notes.append(
         "\(files) holds the state machine's own files, which only its program can check")
     }
@@ -276,7 +276,7 @@ package struct VolumeCheck {
       report.notes.append(
         "\(files.name) is obsolete data, or a partly received snapshot: the next start removes it")
     }
-    guard VolumeDirectory.isFolder(path), let database = open("data-\(generation)") else { return }
+    guard VolumeDirectory.isDirectory(path), let database = open("data-\(generation)") else { return }
     let state = MachineState(database, generation: generation)
     do throws(StoreError) {
       report.applied = try progress(state)
@@ -289,13 +289,13 @@ package struct VolumeCheck {
     }
   }
 
-  private mutating func checkPieces(in snapshots: any OrderedView) {
+  private mutating func checkChunks(in snapshots: any OrderedView) {
     var fingerprint = SnapshotFingerprint()
     var (count, strays): (UInt64, UInt64) = (0, 0)
     var isWhole = true
     let named = base?.snapshot == nil ? nil : base?.generation
     scan(snapshots, "snapshot chunks", from: [], to: nil) { check, key, record throws(StoreError) in
-      guard let place = StoredKey.place(of: key), StoredKey.isPiece(key) else {
+      guard let place = StoredKey.place(of: key), StoredKey.isChunk(key) else {
         throw .corrupt("\(check.folder.path)/snapshots holds a record with an unknown key: \(key)")
       }
       // A power failure may have torn the file of an unfinished snapshot.

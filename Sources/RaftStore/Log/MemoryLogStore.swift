@@ -5,7 +5,7 @@ import RaftSystem
 /// uses it is a new incarnation at every start, so its successor isn't bound by anything it acknowledged.
 public struct MemoryLogStore: LogStore, SnapshotStore, Sendable {
   private var known: NodeIdentity?
-  private var isFounded = false
+  private var isBootstrapped = false
   private var hardState = HardState.initial
   private var base = EntryID.zero
   private var baseConfiguration: IndexedConfiguration?
@@ -36,7 +36,7 @@ public struct MemoryLogStore: LogStore, SnapshotStore, Sendable {
 
   /// Returns the contents of the store, or nil if it has no log yet.
   public func recover() -> RecoveredState<Bytes>? {
-    guard isFounded else { return nil }
+    guard isBootstrapped else { return nil }
     let snapshot = snapshots.last { $0.snapshot.last.index >= base.index }?.snapshot
     let applied = max(base.index, snapshot?.last.index ?? .zero)
     return RecoveredState(
@@ -48,8 +48,8 @@ public struct MemoryLogStore: LogStore, SnapshotStore, Sendable {
   ///
   /// - Throws: ``StoreError/notEmpty`` if there is one already.
   public mutating func found(_ state: RecoveredState<Bytes>) throws(StoreError) {
-    guard !isFounded else { throw .notEmpty }
-    isFounded = true
+    guard !isBootstrapped else { throw .notEmpty }
+    isBootstrapped = true
     hardState = state.hardState
     base = state.base
     baseConfiguration = state.baseConfiguration

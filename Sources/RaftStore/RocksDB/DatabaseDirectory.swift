@@ -10,7 +10,7 @@ final class DatabaseDirectory: Sendable {
 
   deinit {
     // If the folder remains, the next start removes it.
-    if isLeaving.withLock({ $0 }) { try? VolumeDirectory.removeFolder(path) }
+    if isLeaving.withLock({ $0 }) { try? VolumeDirectory.removeDirectory(path) }
   }
 
   /// Removes the folder once the database is no longer used.

@@ -157,7 +157,7 @@ package final class RocksDatabase: @unchecked Sendable {
     if let missing = (try? LogFiles(in: path))?.missing {
       throw .corrupt("the file \(missing) is missing: put it back, or replace this member")
     }
-    try VolumeDirectory.makePrivateFolder(path)
+    try VolumeDirectory.makePrivateDirectory(path)
     unlink("\(path)/\(draftName)")
     var fault: UnsafeMutablePointer<CChar>?
     if let handle = rocksdb_open(options, path, &fault) { return handle }
@@ -358,7 +358,7 @@ package final class RocksDatabase: @unchecked Sendable {
     // would lack it.
     rocksdb_checkpoint_create(checkpoint, folder, 0, &fault)
     try check(fault, "copying")
-    try VolumeDirectory.makePrivateFolder(folder)
+    try VolumeDirectory.makePrivateDirectory(folder)
   }
 
   package func syncLog() throws(StoreError) {

@@ -76,7 +76,7 @@ package struct SystemDirectory: SegmentDirectory {
     guard unlink(file) == 0 || errno == ENOENT else { throw .file(file, cannotBe: "removed") }
   }
 
-  package func sync() throws(StoreError) { try VolumeDirectory.syncFolder(path) }
+  package func sync() throws(StoreError) { try VolumeDirectory.syncDirectory(path) }
 }
 
 /// `@unchecked Sendable` because its log uses it from one thread at a time.

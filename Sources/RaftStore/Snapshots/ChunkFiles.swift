@@ -121,7 +121,7 @@ package struct ChunkFiles: OrderedStore {
   }
 
   private mutating func append(_ record: Bytes, for key: Bytes) throws(StoreError) {
-    guard StoredKey.isPiece(key), let (number, offset) = StoredKey.place(of: key),
+    guard StoredKey.isChunk(key), let (number, offset) = StoredKey.place(of: key),
       record.count > StoredRecord.headerBytes, record.count <= Self.recordBytesMax,
       offset == generations.first(where: { $0.number == number })?.snapshotBytes ?? 0
     else { throw .failed("\(folder.path) expected the next chunk of a snapshot, but got the key \(key)") }

@@ -34,7 +34,7 @@ final class DirectorySnapshotReceiver: @unchecked Sendable {
 
   deinit {
     // If part of it remains, the next start removes it.
-    if !isTaken { try? VolumeDirectory.removeFolder(path) }
+    if !isTaken { try? VolumeDirectory.removeDirectory(path) }
   }
 
   /// Adds the next chunk.
@@ -88,7 +88,7 @@ final class DirectorySnapshotReceiver: @unchecked Sendable {
     guard let list, position == list.files.count, !isTaken else { return nil }
     for file in written { try file.sync() }
     written = []
-    try VolumeDirectory.syncFolder(path)
+    try VolumeDirectory.syncDirectory(path)
     isTaken = true
     return SnapshotFolder(list, at: path, of: owner, verified: fingerprint)
   }

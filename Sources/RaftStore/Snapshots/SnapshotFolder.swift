@@ -51,7 +51,7 @@ public final class SnapshotFolder: @unchecked Sendable {
 
   deinit {
     // If part of it remains, the next start removes it.
-    try? VolumeDirectory.removeFolder(path)
+    try? VolumeDirectory.removeDirectory(path)
   }
 
   /// Returns the state in the files, for reading.
@@ -142,7 +142,7 @@ public final class SnapshotFolder: @unchecked Sendable {
         try written.sync()
       }
     }
-    try VolumeDirectory.syncFolder(target)
+    try VolumeDirectory.syncDirectory(target)
   }
 }
 

@@ -11,7 +11,7 @@ enum ConsensusDatabase {
     at path: String, _ options: RocksDatabase.Options, against synced: any SyncedCount
   ) throws(StoreError) {
     guard synced.value > 0 else { return }
-    let files = VolumeDirectory.isFolder(path) ? try LogFiles(in: path) : nil
+    let files = VolumeDirectory.isDirectory(path) ? try LogFiles(in: path) : nil
     let ending = files?.ending ?? "the directory \(path) is missing"
     guard let files, !files.isEmpty else { return try synced.expectAll(in: MemoryBackend(), ending) }
     let database = try read(path, options, files)

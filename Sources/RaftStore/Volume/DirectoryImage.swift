@@ -11,7 +11,7 @@ package struct DirectoryImage: Sendable {
 
   package init(of path: String) throws(StoreError) {
     for name in try VolumeDirectory.names(in: path) {
-      if VolumeDirectory.isFolder("\(path)/\(name)") {
+      if VolumeDirectory.isDirectory("\(path)/\(name)") {
         folders.append((name, try DirectoryImage(of: "\(path)/\(name)")))
       } else if let content = SystemFile.contents(of: "\(path)/\(name)") {
         files.append((name, content))
@@ -33,7 +33,7 @@ package struct DirectoryImage: Sendable {
   private func fill(_ path: String) throws(StoreError) {
     for (name, content) in files { try WrittenFile("\(path)/\(name)").append(content[...]) }
     for (name, content) in folders {
-      try VolumeDirectory.makeFolder("\(path)/\(name)")
+      try VolumeDirectory.makeDirectory("\(path)/\(name)")
       try content.fill("\(path)/\(name)")
     }
   }
@@ -41,9 +41,9 @@ package struct DirectoryImage: Sendable {
   /// Removes a folder with everything in it, without following links.
   package static func remove(_ path: String) throws(StoreError) {
     var status = stat()
-    let isFolder = lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
-    if isFolder { for name in try VolumeDirectory.names(in: path) { try remove("\(path)/\(name)") } }
-    guard (isFolder ? rmdir(path) : unlink(path)) == 0 || errno == ENOENT else {
+    let isDirectory = lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
+    if isDirectory { for name in try VolumeDirectory.names(in: path) { try remove("\(path)/\(name)") } }
+    guard (isDirectory ? rmdir(path) : unlink(path)) == 0 || errno == ENOENT else {
       throw failure("\(path) cannot be removed")
     }
   }

@@ -7,9 +7,9 @@ package protocol LogVolume: Sendable {
   /// The format at the time of opening.
   var format: VolumeDirectory.Format { get }
   /// The folder with the files of the database, or the segments, or both during a move.
-  var logFolder: any SegmentDirectory { get }
+  var logDirectory: any SegmentDirectory { get }
   /// Whether that folder exists.
-  var hasLogFolder: Bool { get }
+  var hasLogDirectory: Bool { get }
   /// The length from which the next write begins a new segment.
   var segmentBytes: Int { get }
 
@@ -44,8 +44,8 @@ struct SystemVolume: LogVolume {
 
   var path: String { folder.path }
   var format: VolumeDirectory.Format { folder.format }
-  var logFolder: any SegmentDirectory { SystemDirectory(path: logPath) }
-  var hasLogFolder: Bool { VolumeDirectory.isFolder(logPath) }
+  var logDirectory: any SegmentDirectory { SystemDirectory(path: logPath) }
+  var hasLogDirectory: Bool { VolumeDirectory.isDirectory(logPath) }
   var segmentBytes: Int { SegmentLog.segmentBytes }
 
   private var logPath: String { "\(path)/consensus" }
@@ -57,14 +57,14 @@ struct SystemVolume: LogVolume {
   /// Gives a new volume of format 3 its empty log. The folder `snapshots` is made afterwards, so a volume that has it
   /// and no log has lost the log.
   func beginLog(_ synced: any SyncedCount) throws(StoreError) {
-    guard format == .files, synced.value == 0, !VolumeDirectory.isFolder(snapshotsPath) else { return }
-    try VolumeDirectory.makePrivateFolder(logPath)
-    guard try logFolder.names().allSatisfy({ SegmentName.number(in: $0) == nil }) else { return }
-    _ = try SegmentLog(copying: MemoryBackend(), to: logFolder)
+    guard format == .files, synced.value == 0, !VolumeDirectory.isDirectory(snapshotsPath) else { return }
+    try VolumeDirectory.makePrivateDirectory(logPath)
+    guard try logDirectory.names().allSatisfy({ SegmentName.number(in: $0) == nil }) else { return }
+    _ = try SegmentLog(copying: MemoryBackend(), to: logDirectory)
   }
 
   func openSnapshots() throws(StoreError) -> VolumeSnapshots {
-    try VolumeDirectory.makePrivateFolder(snapshotsPath)
+    try VolumeDirectory.makePrivateDirectory(snapshotsPath)
     return try VolumeSnapshots(in: self, SystemDirectory(path: snapshotsPath)) { () throws(StoreError) in
       try openSnapshotDatabase()
     }
@@ -87,5 +87,5 @@ struct SystemVolume: LogVolume {
 
   func mark(as format: VolumeDirectory.Format) throws(StoreError) { try folder.mark(as: format) }
 
-  func syncMark() throws(StoreError) { try VolumeDirectory.syncFolder(path) }
+  func syncMark() throws(StoreError) { try VolumeDirectory.syncDirectory(path) }
 }

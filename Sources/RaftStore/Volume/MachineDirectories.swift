@@ -29,7 +29,7 @@ final class MachineDirectories: ClusterStateStorage {
 
     func willChange() {}
 
-    func didSync() throws(StoreError) { try VolumeDirectory.syncFolder(path) }
+    func didSync() throws(StoreError) { try VolumeDirectory.syncDirectory(path) }
   }
 
   init(in volume: VolumeDirectory) { self.volume = volume }
@@ -49,7 +49,7 @@ final class MachineDirectories: ClusterStateStorage {
 
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
     let place = Place("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
-    try VolumeDirectory.makePrivateFolder(place.path)
+    try VolumeDirectory.makePrivateDirectory(place.path)
     opened.withLock { $0.append(Weak(place: place)) }
     return MachineDirectory(place, clusters: clusters)
   }

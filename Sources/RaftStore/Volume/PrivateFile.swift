@@ -66,7 +66,7 @@ package enum PrivateFile {
       try file.append(ArraySlice(text.utf8))
       try file.sync()
       // Some network drives can't sync a folder.
-      try? VolumeDirectory.syncFolder(folder(of: path))
+      try? VolumeDirectory.syncDirectory(folder(of: path))
     } catch {
       unlink(path)
       throw error
@@ -86,7 +86,7 @@ package enum PrivateFile {
     do {
       try draft.append(ArraySlice(text.utf8))
       if isOperators { try draft.copyAccess(of: path) }
-      try draft.finish(as: path, needsFolderSync: !isOperators)
+      try draft.finish(as: path, needsDirectorySync: !isOperators)
     } catch {
       unlink(draft.path)
       throw error

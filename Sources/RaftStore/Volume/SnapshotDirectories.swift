@@ -13,7 +13,7 @@ final class SnapshotDirectories: Sendable {
   init(in volume: VolumeDirectory) throws(StoreError) {
     self.volume = volume
     for name in try VolumeDirectory.names(in: volume.path) where name.hasPrefix(Self.prefix) {
-      try VolumeDirectory.removeFolder("\(volume.path)/\(name)")
+      try VolumeDirectory.removeDirectory("\(volume.path)/\(name)")
     }
   }
 
@@ -35,7 +35,7 @@ final class SnapshotDirectories: Sendable {
       try database.checkpoint(to: path)
       return SnapshotFolder(try SnapshotFileList(of: path), at: path, of: volume)
     } catch {
-      try? VolumeDirectory.removeFolder(path)
+      try? VolumeDirectory.removeDirectory(path)
       throw error
     }
   }

@@ -42,7 +42,7 @@ package final class UnsyncedMark: Sendable {
     guard write(descriptor, bytes, bytes.count) == bytes.count, SystemDisk.sync(descriptor) == 0 else {
       throw .file(path, cannotBe: "written")
     }
-    try VolumeDirectory.syncFolder(folder)
+    try VolumeDirectory.syncDirectory(folder)
   }
 
   /// Records that everything is synced and no more writes follow.
@@ -55,7 +55,7 @@ package final class UnsyncedMark: Sendable {
       if errno == ENOENT { return }
       throw .file(path, cannotBe: "removed")
     }
-    try VolumeDirectory.syncFolder(folder)
+    try VolumeDirectory.syncDirectory(folder)
   }
 
   /// Returns the system's id for the current boot of the machine, or a new one if the system hides it.

@@ -79,7 +79,7 @@ public enum Volume {
     // A volume whose state is a database gains nothing from a move.
     let snapshots = needsDatabase && folder.format != .files ? nil : try volume.openSnapshots()
     let data = if let snapshots { RocksBackend(snapshots) } else { try volume.openSnapshotDatabase() }
-    try VolumeDirectory.syncFolder(options.path)
+    try VolumeDirectory.syncDirectory(options.path)
     var states: (any StateHome)?
     if keepsState {
       states =
@@ -155,7 +155,7 @@ private final class StateDirectories: DatabaseStateStorage {
       hasLog: false, cacheBytes: options.cacheBytes, writeBufferBytes: options.writeBufferBytes)
     settings.flushBytes = options.flushBytes
     let database = try LogFiles.openDatabase(at: path(of: generation), settings, holding: folder, copies)
-    try VolumeDirectory.syncFolder(folder.path)
+    try VolumeDirectory.syncDirectory(folder.path)
     open.withLock { $0.append(Weak(place: database.place)) }
     return database
   }
@@ -181,7 +181,7 @@ private final class StateDirectories: DatabaseStateStorage {
       if let place = used.first(where: { $0.path == path(of: found) }) {
         place.leave()
       } else {
-        try VolumeDirectory.removeFolder(path(of: found))
+        try VolumeDirectory.removeDirectory(path(of: found))
       }
     }
   }

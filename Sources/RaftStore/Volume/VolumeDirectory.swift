@@ -40,7 +40,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     makeLink: (String, String) -> Int32 = { link($0, $1) == 0 ? 0 : errno }
   ) throws(StoreError) {
     self.path = path
-    try Self.makeFolder(path)
+    try Self.makeDirectory(path)
     lock = try Self.takeLock(path)
     // If this throws, the lock is released along with this object.
     if let found = try Self.checkMark(path) {
@@ -110,13 +110,13 @@ package final class VolumeDirectory: @unchecked Sendable {
   }
 
   /// Creates a folder and any missing parents, readable only by this user.
-  package static func makeFolder(_ path: String) throws(StoreError) {
+  package static func makeDirectory(_ path: String) throws(StoreError) {
     var prefix = path.hasPrefix("/") ? "" : "."
     for part in path.split(separator: "/") {
       let parent = prefix.isEmpty ? "/" : prefix
       prefix += "/\(part)"
       if mkdir(prefix, 0o700) == 0 {
-        try syncFolder(parent)
+        try syncDirectory(parent)
       } else if errno != EEXIST {
         throw .failed("the directory \(path) cannot be created: \(systemReason())")
       }
@@ -130,8 +130,8 @@ package final class VolumeDirectory: @unchecked Sendable {
 
   /// Creates a folder for a database, or tightens the permissions of an existing one, so that only this user
   /// can read it. The library that fills it asks for mode 755.
-  static func makePrivateFolder(_ path: String) throws(StoreError) {
-    try makeFolder(path)
+  static func makePrivateDirectory(_ path: String) throws(StoreError) {
+    try makeDirectory(path)
     // This is not permitted in another user's folder, or on file systems without modes. There, permissions
     // are up to the owner.
     guard chmod(path, 0o700) == 0 || errno == EPERM else {
@@ -226,7 +226,7 @@ package final class VolumeDirectory: @unchecked Sendable {
   }
 
   /// Removes a folder that contains only files.
-  static func removeFolder(_ path: String) throws(StoreError) {
+  static func removeDirectory(_ path: String) throws(StoreError) {
     for name in try names(in: path) where unlink("\(path)/\(name)") != 0 {
       throw .failed("the file \(path)/\(name) cannot be removed: \(systemReason())")
     }
@@ -243,7 +243,7 @@ package final class VolumeDirectory: @unchecked Sendable {
   }
 
   /// Makes the names in a folder durable.
-  package static func syncFolder(_ path: String) throws(StoreError) {
+  package static func syncDirectory(_ path: String) throws(StoreError) {
     let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
     guard descriptor >= 0 else { throw .failed("the directory \(path) cannot be opened: \(systemReason())") }
     defer { close(descriptor) }
@@ -273,7 +273,7 @@ package enum VolumeRefusal: Error, Hashable, Sendable, CustomStringConvertible {
 
 // Access for inspection only.
 extension VolumeDirectory {
-  static func isFolder(_ path: String) -> Bool {
+  static func isDirectory(_ path: String) -> Bool {
     var status = stat()
     return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
   }

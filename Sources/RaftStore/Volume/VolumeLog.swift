@@ -26,17 +26,17 @@ package final class VolumeLog: Sendable {
   private static func openDatabase(
     in volume: any LogVolume, _ synced: any SyncedCount
   ) throws(StoreError) -> any LogDatabase {
-    if volume.hasLogFolder { try expectDatabase(in: volume.logFolder, volume) }
+    if volume.hasLogDirectory { try expectDatabase(in: volume.logDirectory, volume) }
     try volume.checkDatabase(against: synced)
     // Any segments are left from an interrupted move, and may have filled the disk.
-    if volume.hasLogFolder { try SegmentLog.removeSegments(in: volume.logFolder) }
+    if volume.hasLogDirectory { try SegmentLog.removeSegments(in: volume.logDirectory) }
     return try volume.openDatabase()
   }
 
   private static func openSegments(
     in volume: any LogVolume, _ synced: any SyncedCount
   ) throws(StoreError) -> SegmentLog {
-    let folder = volume.logFolder
+    let folder = volume.logDirectory
     let log = try SegmentLog(in: folder, segmentBytes: volume.segmentBytes) { log, end throws(StoreError) in
       try synced.expectAll(in: log, end.cause)
       return true
@@ -66,7 +66,7 @@ package final class VolumeLog: Sendable {
   /// The file `VOLUME` switches. Until it does, the segments mean nothing, and afterwards the database doesn't.
   /// The next start removes whichever is left over.
   func moveToSegments() throws(StoreError) {
-    let folder = volume.logFolder
+    let folder = volume.logDirectory
     let hasMoved = try storage.withLock { storage throws(StoreError) in
       guard case .database(let database) = storage else { return false }
       let log: SegmentLog

@@ -65,12 +65,12 @@ package final class WrittenFile {
 
   /// Gives a draft its final name, and makes both the content and the name durable.
   ///
-  /// - Parameter needsFolderSync: Whether to fail if the folder can't be synced, as on some network drives.
-  package func finish(as name: String, needsFolderSync: Bool = true) throws(StoreError) {
+  /// - Parameter needsDirectorySync: Whether to fail if the folder can't be synced, as on some network drives.
+  package func finish(as name: String, needsDirectorySync: Bool = true) throws(StoreError) {
     try sync()
     guard rename(path, name) == 0 else { throw .failed("\(path) cannot be renamed: \(systemReason())") }
-    do { try VolumeDirectory.syncFolder(PrivateFile.folder(of: name)) } catch {
-      if needsFolderSync { throw error }
+    do { try VolumeDirectory.syncDirectory(PrivateFile.folder(of: name)) } catch {
+      if needsDirectorySync { throw error }
     }
   }
 }

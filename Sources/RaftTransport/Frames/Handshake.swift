@@ -96,7 +96,7 @@ enum HandshakeLimits {
   /// The maximum size of a handshake frame, in bytes. It has twice the space needed for an address and as
   /// many founders as a configuration has members.
   static let frameBytesMax = 40_960
-  static let foundersMax = Configuration.memberLimit
+  static let initialMembersMax = Configuration.memberLimit
   static let messageBytesMax = 1_024
 }
 
@@ -252,7 +252,7 @@ extension LocalIdentity {
 
   fileprivate static func readAddresses(from reader: inout ByteReader) throws(MalformedBytes) -> [String] {
     let count = try reader.readCount(elementBytes: 4)
-    guard count <= HandshakeLimits.foundersMax else {
+    guard count <= HandshakeLimits.initialMembersMax else {
       throw MalformedBytes("\(count) members exceed the limit of a cluster", offset: reader.offset)
     }
     var addresses: [String] = []

@@ -79,7 +79,7 @@ public struct LocalIdentity: Hashable, Sendable {
     var sorted: [String] = []
     for address in addresses.sorted() where address != sorted.last { sorted.append(address) }
     precondition(
-      sorted.count <= HandshakeLimits.foundersMax, "founders become members, of whom there is a limit")
+      sorted.count <= HandshakeLimits.initialMembersMax, "founders become members, of whom there is a limit")
     return sorted
   }
 }

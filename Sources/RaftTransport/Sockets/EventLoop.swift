@@ -64,10 +64,10 @@ public final class EventLoop: @unchecked Sendable {
   public func run<Result, Failure: Error>(_ body: () throws(Failure) -> Result) throws(Failure) -> Result {
     if isCurrent { return try body() }
     return try withoutActuallyEscaping(body) { (body) throws(Failure) -> Result in
-      let errand = BlockingCall(body)
-      thread.post { errand.run() }
+      let blockingCall = BlockingCall(body)
+      thread.post { blockingCall.run() }
       world?.turnForCaller()
-      return try errand.wait()
+      return try blockingCall.wait()
     }
   }
 

@@ -137,7 +137,7 @@ final class LoopThread: @unchecked Sendable {
   }
 
   /// Does the same on the stand-in's thread.
-  private func standInTurn() -> Bool {
+  private func standbyTurn() -> Bool {
     poller.poll(milliseconds: prepareToWait())
     return finishTurn()
   }
@@ -159,7 +159,7 @@ final class LoopThread: @unchecked Sendable {
   func turnInWorld() -> UInt64 {
     if state == .standingIn {
       name.store(SystemThread.current, ordering: .relaxed)
-      _ = standInTurn()
+      _ = standbyTurn()
       name.store(0, ordering: .relaxed)
       return prepareToWait()
     }
@@ -261,7 +261,7 @@ final class LoopThread: @unchecked Sendable {
   private func serve(as standIn: StandbyLoopThread) {
     guard state != .inlineJob else { return succeed() }
     beginStandingIn()
-    while !standIn.isWanted, standInTurn() {}
+    while !standIn.isWanted, standbyTurn() {}
     release(as: .steppedAside)
   }
 

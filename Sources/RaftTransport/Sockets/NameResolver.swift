@@ -44,7 +44,7 @@ final class NameResolver: @unchecked Sendable {
   /// The wait for a new answer, if there is an earlier one.
   private static let graceMilliseconds: UInt64 = 100
   /// The wait for an answer, if there is no earlier one.
-  private static let patienceMilliseconds: UInt64 = 30_000
+  private static let timeoutMilliseconds: UInt64 = 30_000
   private static let slowMilliseconds: UInt64 = 1_000
   private static let warningPauseMilliseconds: UInt64 = 60_000
   /// The maximum number of names, and therefore of threads.
@@ -73,7 +73,7 @@ final class NameResolver: @unchecked Sendable {
     }
     names[endpoint] = name
     lastNumber += 1
-    let wait = name.known == nil ? Self.patienceMilliseconds : Self.graceMilliseconds
+    let wait = name.known == nil ? Self.timeoutMilliseconds : Self.graceMilliseconds
     let timer = loop.schedule(after: wait) { [self, lastNumber] in endWait(lastNumber, for: endpoint) }
     name.waiters.append(Waiter(number: lastNumber, timer: timer, completion: completion))
   }

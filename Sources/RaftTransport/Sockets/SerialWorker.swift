@@ -33,9 +33,9 @@ package final class SerialWorker: Sendable {
 
   /// Runs `body` after all earlier jobs, and waits for its result.
   package func run<Value>(_ body: @escaping () -> Value) -> Value {
-    let errand = BlockingCall<Value, Never>(body)
-    if add({ errand.run() }) { runFirst(in: nil) }
-    return errand.wait()
+    let blockingCall = BlockingCall<Value, Never>(body)
+    if add({ blockingCall.run() }) { runFirst(in: nil) }
+    return blockingCall.wait()
   }
 
   /// Adds a job, which keeps the worker alive. If that was idle, this returns true, and the caller must then call

@@ -67,7 +67,7 @@ package final class TLSSession: @unchecked Sendable {
 
   /// The maximum number of bytes to encrypt or decrypt at a time. Buffers never shrink, so this also limits
   /// their size.
-  private static let pieceBytes = 16 << 10
+  private static let chunkBytes = 16 << 10
 
   /// Creates a session. Nothing expensive happens before ``shakeHands()``.
   package init(_ context: TLSContext, _ role: Role, asksHTTPClients: Bool = false) {
@@ -125,7 +125,7 @@ package final class TLSSession: @unchecked Sendable {
     head += bytes
     guard head.count >= Self.headBytes else { return }
     // A record header has 5 bytes. The message type and length follow.
-    guard head[5] != 1 || Int(head[6]) << 16 | Int(head[7]) << 8 | Int(head[8]) <= Self.pieceBytes else {
+    guard head[5] != 1 || Int(head[6]) << 16 | Int(head[7]) << 8 | Int(head[8]) <= Self.chunkBytes else {
       return fail("its first message is too long")
     }
     head.withUnsafeBytes { write(toInput: $0) }
@@ -205,7 +205,7 @@ package final class TLSSession: @unchecked Sendable {
     var plain = Bytes()
     var start = 0
     repeat {
-      let end = min(start + Self.pieceBytes, bytes.count)
+      let end = min(start + Self.chunkBytes, bytes.count)
       feed(UnsafeRawBufferPointer(rebasing: bytes[start..<end]))
       read(into: &plain)
       start = end
@@ -215,7 +215,7 @@ package final class TLSSession: @unchecked Sendable {
 
   private func read(into plain: inout Bytes) {
     guard let pointer, isEstablished, failure == nil, !hasInputEnded else { return }
-    withUnsafeTemporaryAllocation(byteCount: Self.pieceBytes, alignment: 16) { piece in
+    withUnsafeTemporaryAllocation(byteCount: Self.chunkBytes, alignment: 16) { piece in
       while true {
         ERR_clear_error()
         let count = SSL_read(pointer, piece.baseAddress, Int32(piece.count))
@@ -238,10 +238,10 @@ package final class TLSSession: @unchecked Sendable {
   package func write(_ bytes: Bytes) -> Bytes {
     guard let pointer, let output, isEstablished, failure == nil else { return [] }
     var sealed = Bytes()
-    if bytes.count > Self.pieceBytes { sealed.reserveCapacity(bytes.count + bytes.count / 256 + 64) }
+    if bytes.count > Self.chunkBytes { sealed.reserveCapacity(bytes.count + bytes.count / 256 + 64) }
     var start = 0
     while start < bytes.count {
-      let end = min(start + Self.pieceBytes, bytes.count)
+      let end = min(start + Self.chunkBytes, bytes.count)
       ERR_clear_error()
       let count = bytes[start..<end].withUnsafeBytes { SSL_write(pointer, $0.baseAddress, Int32($0.count)) }
       guard count > 0 else {
@@ -249,7 +249,7 @@ package final class TLSSession: @unchecked Sendable {
         return sealed
       }
       start += Int(count)
-      if bytes.count <= Self.pieceBytes { return output.takeAll() }
+      if bytes.count <= Self.chunkBytes { return output.takeAll() }
       sealed += output.takeAll()
     }
     return sealed

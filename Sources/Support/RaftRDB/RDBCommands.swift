@@ -13,7 +13,7 @@ package struct RDBCommands {
   private let send: ([Bytes]) throws -> Void
   /// The command that is being filled with members.
   private var piece: [Bytes] = []
-  private var (pieceMembers, pieceBytes) = (0, 0)
+  private var (chunkMembers, chunkBytes) = (0, 0)
   /// The commands that set the expiry of fields in ``piece``.
   private var fieldExpiries: [[Bytes]] = []
 
@@ -64,26 +64,26 @@ package struct RDBCommands {
   /// Sends the remaining commands.
   package mutating func finish() throws {
     for id in placeholders { try add(id.text, to: "XDEL") }
-    try sendPiece()
+    try sendChunk()
     if !streamState.isEmpty { try send(streamState) }
     if let expiry, kind != .string { try send([Bytes("PEXPIREAT".utf8), key, Bytes(decimal: expiry)]) }
   }
 
   private mutating func add(_ first: Bytes, _ second: Bytes? = nil, to command: String) throws {
     let bytes = first.count + (second?.count ?? 0)
-    if pieceMembers == Self.membersMax || pieceBytes + bytes > Self.bytesMax { try sendPiece() }
+    if chunkMembers == Self.membersMax || chunkBytes + bytes > Self.bytesMax { try sendChunk() }
     if piece.isEmpty { piece = [Bytes(command.utf8), key] }
     piece.append(first)
     if let second { piece.append(second) }
-    (pieceMembers, pieceBytes) = (pieceMembers + 1, pieceBytes + bytes)
+    (chunkMembers, chunkBytes) = (chunkMembers + 1, chunkBytes + bytes)
   }
 
-  private mutating func sendPiece() throws {
+  private mutating func sendChunk() throws {
     guard !piece.isEmpty else { return }
     try send(piece)
     // Among the fields of a small hash that expire together, the one that gets its time last comes first.
     for command in fieldExpiries.reversed() { try send(command) }
-    (piece, fieldExpiries, pieceMembers, pieceBytes) = ([], [], 0, 0)
+    (piece, fieldExpiries, chunkMembers, chunkBytes) = ([], [], 0, 0)
   }
 
   // MARK: - Streams

@@ -36,11 +36,11 @@ package enum SystemFile {
 
   /// Returns the next `limit` bytes of an open file, or fewer at its end.
   package static func contents(from descriptor: Int32, upTo limit: Int) -> [UInt8]? {
-    let pieceBytes = 1 << 20
+    let chunkBytes = 1 << 20
     var bytes: [UInt8] = []
-    while let piece = read(min(pieceBytes, limit - bytes.count), from: descriptor) {
+    while let piece = read(min(chunkBytes, limit - bytes.count), from: descriptor) {
       bytes += piece
-      if piece.count < pieceBytes { return bytes }
+      if piece.count < chunkBytes { return bytes }
     }
     return nil
   }

@@ -5,9 +5,9 @@ extension SystemUsage {
   private static let counted = Mutex<(second: Int, count: Int)?>(nil)
   private static let countSeconds = 5
   #if canImport(Darwin)
-  private static let descriptorFolder = "/dev/fd"
+  private static let descriptorDirectory = "/dev/fd"
   #else
-  private static let descriptorFolder = "/proc/self/fd"
+  private static let descriptorDirectory = "/proc/self/fd"
   #endif
 
   /// The number of files and connections that this process has open.
@@ -20,7 +20,7 @@ extension SystemUsage {
     return Self.counted.withLock { counted in
       if let counted, now.tv_sec < counted.second + Self.countSeconds { return counted.count }
       // One of the names belongs to the open folder itself.
-      let count = SystemFile.names(in: descriptorFolder)?.dropFirst().count ?? 0
+      let count = SystemFile.names(in: descriptorDirectory)?.dropFirst().count ?? 0
       counted = (now.tv_sec, count)
       return count
     }

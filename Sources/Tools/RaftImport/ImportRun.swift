@@ -85,7 +85,7 @@ struct ImportRun {
   }
 
   private func follow(_ source: SourceShards) throws -> Bool {
-    for probe in source.probes { try probe.checkRights() }
+    for probe in source.probes { try probe.checkPermissions() }
     // The comparison removes all keys that only the cluster has.
     target.needsEmptyDatabases = !command.flush
     var databases = Array(ImportTarget.databases(source.databaseCount))

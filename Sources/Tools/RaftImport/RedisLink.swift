@@ -21,7 +21,7 @@ final class RedisLink {
   /// The bytes that are next for the socket.
   private var sealed = ArraySlice<UInt8>()
 
-  private static let pieceBytes = 256 << 10
+  private static let chunkBytes = 256 << 10
 
   /// - Parameter seconds: The time for which the other side may be silent.
   init(to endpoint: Endpoint, _ session: TLSSession?, seconds: Int) throws(NodeError) {
@@ -37,7 +37,7 @@ final class RedisLink {
     queue(words.count, after: "*")
     for word in words {
       queue(word.count, after: "$")
-      output.reserveCapacity(word.count > Self.pieceBytes ? output.count + word.count + 1_024 : 0)
+      output.reserveCapacity(word.count > Self.chunkBytes ? output.count + word.count + 1_024 : 0)
       output += word
       output.append(0x0D)
       output.append(0x0A)
@@ -58,7 +58,7 @@ final class RedisLink {
   func exchange() throws(NodeError) -> Bool {
     while unsentBytes > 0 {
       if sealed.isEmpty {
-        let piece = Bytes(output[position...].prefix(Self.pieceBytes))
+        let piece = Bytes(output[position...].prefix(Self.chunkBytes))
         position += piece.count
         sealed = (session?.write(piece) ?? piece)[...]
       }

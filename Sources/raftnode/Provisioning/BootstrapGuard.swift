@@ -38,7 +38,7 @@ actor BootstrapGuard {
     // An in-memory node is empty at every start, but may have bootstrapped already.
     if mayWait, await replica.status().clusterID != nil { return }
     while await replica.status().clusterID == nil {
-      if mayWait, source == nil, await isDue(at: replica) { replica.resumeFounding() }
+      if mayWait, source == nil, await isDue(at: replica) { replica.resumeBootstrap() }
       guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
     }
     report(nil, at: replica)
@@ -57,7 +57,7 @@ actor BootstrapGuard {
 
   /// Returns whether it is this node's turn to bootstrap the cluster, and no backups speak against that.
   func isDue(at replica: KeyValueReplica) async -> Bool {
-    guard replica.isFoundingDeferred else { return false }
+    guard replica.isBootstrapDeferred else { return false }
     guard mayWait, let backups else { return true }
     switch await Self.obstacle(among: backups, restoring: source) {
     case .success(let found): report(found, at: replica)

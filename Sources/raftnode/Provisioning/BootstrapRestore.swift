@@ -51,7 +51,7 @@ actor BootstrapRestore {
         hasDraft = true
       }
       // A member of an existing cluster may have appeared during the restore.
-      if hasDraft, replica.stopInsteadOfFounding() {
+      if hasDraft, replica.stopInsteadOfBootstrap() {
         outcome = .restored
         return
       }

@@ -16,7 +16,7 @@ struct RestoreStaging: Sendable {
 
   func begin() throws(StoreError) {
     discard()
-    try VolumeDirectory.makeFolder(partial)
+    try VolumeDirectory.makeDirectory(partial)
   }
 
   func discard() { VolumeDirectory.removeTree(partial) }
@@ -34,7 +34,7 @@ struct RestoreStaging: Sendable {
       VolumeDirectory.removeTree("\(volume)/\(name)")
       try move("\(complete)/\(name)", to: "\(volume)/\(name)")
     }
-    try VolumeDirectory.syncFolder(complete)
+    try VolumeDirectory.syncDirectory(complete)
     return true
   }
 
@@ -42,6 +42,6 @@ struct RestoreStaging: Sendable {
 
   private func move(_ source: String, to target: String) throws(StoreError) {
     guard rename(source, target) == 0 else { throw .file(source, cannotBe: "renamed") }
-    try VolumeDirectory.syncFolder(volume)
+    try VolumeDirectory.syncDirectory(volume)
   }
 }

@@ -96,7 +96,7 @@ package final class BackupSimulation {
     case .move:
       let other = stage.buckets[person.destination === stage.buckets[0] ? 1 : 0]
       endStoring { person.setSchedule { $0.place = other.place } }
-    case .ownFolders: tryOwnFolders()
+    case .ownFolders: tryOwnDirectories()
     case .flush:
       writeBulk(times: 1)
       passInterval()
@@ -172,7 +172,7 @@ package final class BackupSimulation {
     person.setSchedule { $0.logSeconds = lag }
   }
 
-  private func tryOwnFolders() {
+  private func tryOwnDirectories() {
     let former = person.schedule.place
     stage.fault = nil
     person.setSchedule { $0.place = stage.ownFolders.place }

@@ -24,7 +24,7 @@ final class RetentionChecker {
   func checkDeletion(of name: String, in folder: InMemoryObjects, of destination: SimulatedDestination) {
     // A node may not know yet what the destination has lost.
     let whole = InMemoryObjects(folder.objects.merging(destination.lost) { $1 })
-    let last = InMemoryObjects.entries(ofPiece: name)?.upperBound
+    let last = InMemoryObjects.entries(ofChunk: name)?.upperBound
     guard folder.objects[name] != nil, last != nil || BackupName(name) != nil else { return }
     // A node needs a moment between reading the schedule and sending its request.
     let valid = schedules.filter {
@@ -47,7 +47,7 @@ final class RetentionChecker {
     let (backups, keep) = (folder.backups, Int(schedule.keep))
     guard let newest = backups.last else { return true }
     let base = backups.lastIndex { $0.time <= newest.time - (keep - 1) * Int(schedule.seconds) * 1_000 } ?? 0
-    if let entries = InMemoryObjects.entries(ofPiece: name) {
+    if let entries = InMemoryObjects.entries(ofChunk: name) {
       return entries.upperBound <= backups[base].last
     }
     guard let position = backups.dropLast(keep).firstIndex(where: { $0.name == name }) else { return false }

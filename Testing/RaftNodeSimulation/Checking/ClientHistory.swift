@@ -15,7 +15,7 @@ enum Keys {
   static let stream = "s"
   static let channel = "news"
   /// The name under which the history has the guest's right to write.
-  static let rights = "rights"
+  static let userPermissions = "rights"
   static let all = registers + fleeting + cache + pair + [counter, queue, stream]
 }
 

@@ -118,7 +118,7 @@ extension SimulatedClient {
     var steps = [
       { self.command(["ACL", "SETUSER", "app", "on", secret, "~*", "&*", "+@all", "-@dangerous"]) },
       { self.command(["ACL", "SETUSER", "guest", "on", "nopass", "~guest", "+@connection", "+get"]) },
-      { self.setRights(mayWrite: true) },
+      { self.setPermissions(mayWrite: true) },
     ]
     if let policy = stage.plan.policy {
       steps += [
@@ -140,7 +140,7 @@ extension SimulatedClient {
   func operate() {
     keep(pausing: 10...150) { [self] next in
       guard let policy = stage.plan.policy, !random.oneIn(3) else {
-        return send({ [self.setRights(mayWrite: self.random.oneIn(2))] }, then: next)
+        return send({ [self.setPermissions(mayWrite: self.random.oneIn(2))] }, then: next)
       }
       let (name, off, on) = random.pick([
         ("maxmemory", "0", dataLimit), ("maxmemory-policy", "noeviction", policy.name),
@@ -161,9 +161,9 @@ extension SimulatedClient {
   }
 
   /// Returns a change of the guest's right to write. To the history, that right is a key with the value 1 or 2.
-  private func setRights(mayWrite: Bool) -> Request {
+  private func setPermissions(mayWrite: Bool) -> Request {
     let words = ["ACL", "SETUSER", "guest", mayWrite ? "+set" : "-set"]
-    return operation(.redis(words), Keys.rights, .put(KeyModel.State(value: mayWrite ? 1 : 2))) {
+    return operation(.redis(words), Keys.userPermissions, .put(KeyModel.State(value: mayWrite ? 1 : 2))) {
       $0 == .ok ? 0 : nil
     }
   }
@@ -174,7 +174,7 @@ extension SimulatedClient {
     let form: Request.Form =
       isJSON ? .json("put", fields: #""key":"guest","value":1"#, Self.done) : .redis(["SET", "guest", "1"])
     let attempt = { [self] in
-      operation(form, Keys.rights, .get) { [timeline] reply in
+      operation(form, Keys.userPermissions, .get) { [timeline] reply in
         guard Answer.reply(reply).isError("NOPERM") else { return reply == .ok ? 1 : nil }
         timeline.count(.denial)
         return 2

@@ -51,12 +51,12 @@ package struct ConditionPlan: Sendable {
   /// The lead of wrong clocks over the true time.
   package var clockError = 7_200_000
   /// The mishaps in their order. Only the first may be one before the cluster has formed.
-  package var mishaps: [OperationalFault]
+  package var operationalFaults: [OperationalFault]
   /// The codes of problems that are taken out of every report, to show that the judge misses them.
   package var blindSpots: [String] = []
 
   /// Creates a plan with fast disks and links.
-  package init(_ mishaps: [OperationalFault]) { self.mishaps = mishaps }
+  package init(_ operationalFaults: [OperationalFault]) { self.operationalFaults = operationalFaults }
 
   package init(seed: UInt64) {
     var random = RandomSource(seed: seed)
@@ -68,9 +68,9 @@ package struct ConditionPlan: Sendable {
     if roundTrip <= 20, random.oneIn(5) { farRoundTrip = random.pick([100, 200]) }
     clockError = random.pick([600_000, 7_200_000, 60 * 86_400_000]) * random.pick([1, -1])
     let possible = OperationalFault.allCases.filter { hasDisks || !$0.needsDisks }
-    if random.oneIn(4) { mishaps.append(random.pick(possible.filter(\.isAtBoot))) }
+    if random.oneIn(4) { operationalFaults.append(random.pick(possible.filter(\.isAtBoot))) }
     for _ in 0..<random.pick([0, 1, 1, 1, 2, 2]) {
-      mishaps.append(random.pick(possible.filter { !$0.isAtBoot }))
+      operationalFaults.append(random.pick(possible.filter { !$0.isAtBoot }))
     }
   }
 
@@ -92,6 +92,6 @@ extension ConditionPlan: CustomStringConvertible {
       "\(hosts) nodes", hasDisks ? "syncs of \(sync) ms" : "in memory", "round trips of \(roundTrip) ms",
       farRoundTrip.map { "\($0) ms to a second site" }, bitsPerSecond.map { "\($0 / 1_000_000) Mbit/s" },
     ]
-    return (parts.compactMap { $0 } + mishaps.map(\.rawValue)).joined(separator: ", ")
+    return (parts.compactMap { $0 } + operationalFaults.map(\.rawValue)).joined(separator: ", ")
   }
 }

@@ -54,14 +54,14 @@ package final class ConditionSimulation {
 
   private func live() {
     var stage = OperationalFaultInjector(plan: plan, cluster: cluster, probe: probe, random: random.split())
-    if plan.mishaps.first?.isAtBoot != true {
+    if plan.operationalFaults.first?.isAtBoot != true {
       probe.requireProgress(at: cluster.running)
       requireSilence(within: plan.electionTime)
     }
-    for mishap in plan.mishaps where isSound {
-      let spared = stage.play(mishap)
+    for operationalFault in plan.operationalFaults where isSound {
+      let spared = stage.play(operationalFault)
       if isSound { probe.requireProgress(at: spared) }
-      mend(hasTwoHistories: mishap.makesTwoHistories, probe.findHarms)
+      mend(hasTwoHistories: operationalFault.makesTwoHistories, probe.findHarms)
     }
     if let far = plan.farHosts.last, isSound {
       person.askLeader(#"{"type":"transfer","addr":"\#(cluster.address(of: far))"}"#, at: far)

@@ -12,11 +12,12 @@ struct OperationalFaultInjector {
   private var all: [Int] { Array(0..<plan.hosts) }
 
   /// Returns the hosts that the mishap has left running, connected, and with their own data.
-  mutating func play(_ mishap: OperationalFault) -> [Int] {
-    cluster.timeline.note("MISHAP: \(mishap.rawValue)")
-    let host = (mishap == .leaderCrash || random.oneIn(3) ? cluster.leader : nil) ?? random.pick(all)
+  mutating func play(_ operationalFault: OperationalFault) -> [Int] {
+    cluster.timeline.note("MISHAP: \(operationalFault.rawValue)")
+    let host =
+      (operationalFault == .leaderCrash || random.oneIn(3) ? cluster.leader : nil) ?? random.pick(all)
     let others = all.filter { $0 != host }.shuffled(using: &random)
-    switch mishap {
+    switch operationalFault {
     case .triedAlone: tryEachAlone()
     case .mistypedPeer: cluster.machines[host].peers[others[0]] = 98
     case .missingPeer: cluster.machines[host].peers.remove(at: others[0])
@@ -45,7 +46,7 @@ struct OperationalFaultInjector {
       restart([host]) { $0.machines[host].disk = old }
     case .rolledBackMajority: fork(rollingBack: host, others)
     }
-    return switch mishap {
+    return switch operationalFault {
     case .triedAlone, .mistypedPeer, .missingPeer, .majorityCrash, .rolledBackMajority: []
     case .leaderCrash, .cutOff, .wrongClock, .lostVolume, .emptyWithoutPeers, .copiedVolume, .rolledBack:
       others

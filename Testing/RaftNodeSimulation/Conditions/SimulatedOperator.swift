@@ -26,7 +26,7 @@ struct SimulatedOperator {
     }
     cluster.timeline.note("status at node \(host):\n\(report.text)")
     report.notes.forEach(heed)
-    let problems = report.troubles
+    let problems = report.foundProblems
     for problem in problems where problem.code == "conflicting_history" {
       guard let node = problem.node, report.verdict.stoppable.contains(node) else { continue }
       cluster.timeline.fail("status calls a copy of lost writes dispensable: \(node)")

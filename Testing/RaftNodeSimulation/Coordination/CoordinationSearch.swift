@@ -31,7 +31,7 @@ struct CoordinationViolation: Error, CustomStringConvertible {
 
 extension TestCluster where Node == KeyValueStore {
   /// Returns a client that learns the members, and outlasts the faults of a search.
-  func connectPatiently() async throws -> KeyValueStore {
+  func connectWithRetries() async throws -> KeyValueStore {
     var options = KeyValueStore.Options()
     options.learnsMembers = true
     options.timeout = .seconds(120)

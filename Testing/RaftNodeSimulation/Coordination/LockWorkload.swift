@@ -14,7 +14,7 @@ final class LockWorkload: @unchecked Sendable {
   init(on cluster: TestCluster<KeyValueStore>) { self.cluster = cluster }
 
   func run() async throws {
-    let observer = try await cluster.connectPatiently()
+    let observer = try await cluster.connectWithRetries()
     let watch = try await observer.watch("count", as: Int64.self).started()
     try await withThrowingTaskGroup(of: Void.self) { group in
       group.addTask { try await Self.follow(watch) }
@@ -42,7 +42,7 @@ final class LockWorkload: @unchecked Sendable {
 
   /// Takes the lock until it has counted twice under it.
   private func contend() async throws {
-    let store = try await cluster.connectPatiently()
+    let store = try await cluster.connectWithRetries()
     var doneCount = 0
     while doneCount < 2 {
       do {

@@ -6,7 +6,7 @@ struct RegistrationWorkload {
   let cluster: TestCluster<KeyValueStore>
 
   func run() async throws {
-    let store = try await cluster.connectPatiently()
+    let store = try await cluster.connectWithRetries()
     var registration = Registration("service", json: [0x31], lifetime: .seconds(10), in: store)
     try await registration.set()
     var absences = 0

@@ -45,7 +45,7 @@ final class WatchWorkload: @unchecked Sendable {
   }
 
   private func write() async throws {
-    let store = try await cluster.connectPatiently()
+    let store = try await cluster.connectWithRetries()
     var random = RandomSource(seed: cluster.seed)
     while !hasBegun { try await cluster.advance(by: .milliseconds(100)) }
     for number in 1...16 as ClosedRange<UInt64> {
@@ -60,7 +60,7 @@ final class WatchWorkload: @unchecked Sendable {
   }
 
   private func follow() async throws {
-    let store = try await cluster.connectPatiently()
+    let store = try await cluster.connectWithRetries()
     var follower = PrefixFollower(of: "k/", in: store) { try self.take($0) }
     try await follower.run(withCurrentValues: true)
   }

@@ -44,7 +44,7 @@ final class SimulatedProcess: @unchecked Sendable {
   private static func options(_ plan: NodePlan) -> ReplicaOptions {
     var options = ReplicaOptions()
     options.foundsWithLeaseReads = plan.usesLeases
-    if plan.isCalm { return options }
+    if plan.isUncongested { return options }
     (options.commandBytesMax, options.largeCommandBytesMax) = (commandBytesMax, 1 << 20)
     (options.retainedEntries, options.logEntriesMax, options.snapshotEntries) = (20, 100, 150)
     (options.stateBytes, options.requestMilliseconds) = (32 << 10, 1_500)
@@ -72,7 +72,7 @@ final class SimulatedProcess: @unchecked Sendable {
     node = (replica, ExpiryClock(of: replica), equip(replica, system))
     replica.observeEvents { [weak self] in self?.note($0) }
     if let audit { replica.observeChanges { audit.check($0) } }
-    if !plan.isCalm { replica.observeChecks { [weak self] in self?.note(check: $0) } }
+    if !plan.isUncongested { replica.observeChecks { [weak self] in self?.note(check: $0) } }
   }
 
   private func note(check notice: CheckNotice) {

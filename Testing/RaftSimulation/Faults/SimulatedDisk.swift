@@ -13,7 +13,7 @@ package final class SimulatedDisk {
   }
 
   /// Removes the real files, once no machine has them open.
-  package func removeFolders() { device.folders?.erase() }
+  package func removeDirectories() { device.folders?.erase() }
 
   /// The number of syncs that have begun.
   package var syncCount: Int { device.syncCount }

@@ -19,7 +19,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
   private static let databaseFiles = ["000001.log", "CURRENT"]
 
   let path = "volume"
-  let hasLogFolder = true
+  let hasLogDirectory = true
   let segmentBytes: Int
   private(set) var format = VolumeDirectory.Format.database
   private(set) var value: UInt64 = 0
@@ -117,7 +117,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
 
   // MARK: - The volume as the log sees it
 
-  var logFolder: any SegmentDirectory { folder }
+  var logDirectory: any SegmentDirectory { folder }
 
   func note(_ value: UInt64) { self.value = value }
 

@@ -48,12 +48,12 @@ struct TriggeredFault {
   }
 
   /// The faults that don't need a message.
-  private static let deedsWithoutMessage: [NotableAction] = [
+  private static let notableActionsWithoutMessage: [NotableAction] = [
     .crash, .isolate, .cut, .cutHalves, .cutHalves, .mend, .pause, .lossBurst, .crashAndRecall, .recall,
   ]
 
   var occasion: Occasion
-  var deed: NotableAction
+  var notableAction: NotableAction
   /// The host that can trigger the ambush; nil for any host.
   var slot: Int?
   var until: UInt64
@@ -75,8 +75,9 @@ struct TriggeredFault {
     case 8: occasion = .joint
     default: occasion = .elected
     }
-    let deeds = occasion == .joint || occasion == .elected ? Self.deedsWithoutMessage : NotableAction.allCases
-    deed = deeds[Int.random(in: deeds.indices, using: &random)]
+    let notableActions =
+      occasion == .joint || occasion == .elected ? Self.notableActionsWithoutMessage : NotableAction.allCases
+    notableAction = notableActions[Int.random(in: notableActions.indices, using: &random)]
     slot = Bool.random(using: &random) ? Int.random(in: 0..<count, using: &random) : nil
     until = now + UInt64.random(in: 50...600, using: &random)
     self.random = RandomSource(seed: random.next())

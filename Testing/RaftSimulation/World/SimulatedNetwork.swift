@@ -78,7 +78,7 @@ struct SimulatedNetwork {
   var duplicatePerMille: Int
   var delayTicksMax: Int
   /// Whether the next snapshot chunk arrives corrupted.
-  var garblesNextPiece = false
+  var garblesNextChunk = false
   /// The end of the current burst of message loss.
   var burstUntil: UInt64 = 0
 

@@ -109,15 +109,15 @@ extension SimulatedWorld {
   func disturb() { disturbedAt = now }
 
   /// Checks whether any fault keeps nodes from working or from communicating.
-  func watchForTrouble() {
-    let isTroubled =
+  func watchForProblem() {
+    let hasProblem =
       network.burstUntil > now || network.blocked.contains(true) || !network.links.indices.allSatisfy(isWell)
       || nodes.contains { node in
         node.isStopped || node.pausedUntil > now || node.slowUntil > now || node.stalledUntil > now
           || node.device.isFull || node.glance?.configuration.isJoint == true
           || node.glance?.configuration.member(node.id)?.address != node.address
       }
-    if isTroubled || isOverloaded { disturb() }
+    if hasProblem || isOverloaded { disturb() }
   }
 
   private func isWell(_ place: Int) -> Bool {

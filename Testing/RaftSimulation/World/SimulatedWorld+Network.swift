@@ -131,10 +131,10 @@ extension SimulatedWorld {
   /// Returns a copy of the frame with a corrupted last byte, if it carries the snapshot chunk that should
   /// arrive corrupted. The chunk's bytes are at the end of the frame.
   private func garbled(_ frame: Frame) -> Frame? {
-    guard network.garblesNextPiece, frame.header.kind == .message, frame.header.trafficClass == .bulk,
+    guard network.garblesNextChunk, frame.header.kind == .message, frame.header.trafficClass == .bulk,
       let last = frame.bodyRange.last
     else { return nil }
-    network.garblesNextPiece = false
+    network.garblesNextChunk = false
     var buffer = frame.buffer
     buffer[last] ^= 0x40
     return Frame(header: frame.header, buffer: buffer, bodyRange: frame.bodyRange)

@@ -36,8 +36,8 @@ extension SimulatedWorld {
     else { return nil }
     var ambush = ambushes.remove(at: position)
     hash.add(UInt64(position) << 8 | UInt64(actor))
-    recorder.note(now, actor, .fault(text: "ambush: \(ambush.deed)"))
-    switch ambush.deed {
+    recorder.note(now, actor, .fault(text: "ambush: \(ambush.notableAction)"))
+    switch ambush.notableAction {
     case .crash: crashSoon(actor, &ambush.random)
     case .crashOther: crashSoon(other ?? actor, &ambush.random)
     case .crashBoth:

@@ -154,9 +154,9 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     let members = (1...plan.nodes).map {
       Member(id: NodeID(nodeRandom.next() | 1), address: "10.0.0.\($0):5000", store: drawStore())
     }
-    let foundersCount =
+    let initialMembersCount =
       Bool.random(using: &clusterRandom) ? plan.nodes : Int.random(in: 1...plan.nodes, using: &clusterRandom)
-    let founders = members.prefix(foundersCount).map(\.address)
+    let founders = members.prefix(initialMembersCount).map(\.address)
     guard let configuration = try? Configuration(voters: members) else {
       preconditionFailure("drawn node ids differ")
     }
@@ -195,7 +195,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     if now % 16 == 0 { operate() }
     if now % 4 == 0 {
       if plan.checksStates { tendDifferences() }
-      watchForTrouble()
+      watchForProblem()
       inspectWaitingWrites()
       inspectLeases()
     }

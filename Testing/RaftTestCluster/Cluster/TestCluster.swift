@@ -293,7 +293,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     network.listeners = network.listeners.map { _ in nil }
     testRun.spawn { [self] in
       for closing in hosts.map(\.closing) { await closing?.value }
-      for machine in network.machines { machine.disk?.removeFolders() }
+      for machine in network.machines { machine.disk?.removeDirectories() }
     }
   }
 }

@@ -19,11 +19,11 @@ package struct NodePlan: Sendable {
   /// The size of the buffers of clients' sockets.
   package let socketBytes: Int
   /// One in this many commands and queries takes so long that the stand-in runs the loop.
-  package let standInRarity: Int
+  package let standbyRarity: Int
   /// The time that bytes take from node to node, besides short random delays, in nanoseconds.
   package private(set) var distance: UInt64 = 0
   /// Whether the nodes have their real limits, and no packet or disk is ever held up.
-  package private(set) var isCalm = false
+  package private(set) var isUncongested = false
   /// The number of machines for nodes.
   package private(set) var hosts = 3
   /// Whether no volume is ever copied or rolled back, and all nodes have the right peers.
@@ -35,7 +35,7 @@ package struct NodePlan: Sendable {
     (hasDisks, usesLeases) = (random.oneIn(2), random.oneIn(3))
     policyIndex = random.oneIn(2) ? random.draw(0...4) : nil
     socketBytes = random.pick([512, 4 << 10, 64 << 10])
-    standInRarity = random.pick([15, 60, 400])
+    standbyRarity = random.pick([15, 60, 400])
     (hasPassword, longReads) = (random.oneIn(50), random.pick([0, 0, 1, 4]))
     if allowsLargeRequests, random.oneIn(16) { largeRequests = 1 }
     hasFastDisks = hasDisks && !random.oneIn(4)
@@ -46,8 +46,8 @@ package struct NodePlan: Sendable {
   package init(seed: UInt64, distance: UInt64) {
     self.seed = seed
     (hasDisks, usesLeases, policyIndex) = (seed & 1 != 0, seed & 2 != 0, nil)
-    (socketBytes, standInRarity, hasPassword, longReads) = (64 << 10, .max, false, 0)
-    (self.distance, isCalm) = (distance, true)
+    (socketBytes, standbyRarity, hasPassword, longReads) = (64 << 10, .max, false, 0)
+    (self.distance, isUncongested) = (distance, true)
   }
 
   /// Creates a calm plan for machines whose conditions the caller sets.

@@ -155,7 +155,9 @@ package final class SimulatedSocket {
     let count = if case .bytes(let bytes) = segment { bytes.count } else { 0 }
     let arrival = isBetweenNodes ? network.routes[host][remoteHost].carry(count, at: now) : now
     travelling.append((segment, now, arrival))
-    if travelling.count == 1 { travel(!network.plan.isCalm && random.oneIn(100) ? 1_000...15_000 : 50...400) }
+    if travelling.count == 1 {
+      travel(!network.plan.isUncongested && random.oneIn(100) ? 1_000...15_000 : 50...400)
+    }
   }
 
   private func travel(_ microseconds: ClosedRange<Int>) {

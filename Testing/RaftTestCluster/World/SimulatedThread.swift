@@ -133,7 +133,7 @@ package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
   @discardableResult
   private func enqueue(_ body: @escaping () -> Void, on label: String) -> UInt64 {
     let isOfDisk = system.hasPower && (label == "raftnode.disk" || label == "raftnode.state")
-    let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
+    let isHeldUp = !system.network.plan.isUncongested && system.random.oneIn(60)
     let usual = isOfDisk && system.network.plan.hasFastDisks ? 50...600 : 100...2_000
     let delay = system.random.duration(microseconds: isHeldUp ? 5_000...80_000 : usual)
     let sync = isOfDisk ? UInt64.milliseconds(system.machine.syncMilliseconds) : 0
@@ -147,7 +147,7 @@ package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
 
   /// Lets the world go on inside this call. The work itself takes no time, and runs at the beginning or at the end.
   package func stepAside(for work: () -> Void, standIn: () -> Void) {
-    guard system.hasPower, system.random.oneIn(system.network.plan.standInRarity) else { return work() }
+    guard system.hasPower, system.random.oneIn(system.network.plan.standbyRarity) else { return work() }
     let end =
       timeline.now + system.random.duration(milliseconds: system.random.oneIn(50) ? 100...500 : 6...30)
     withoutActuallyEscaping(work) { work in

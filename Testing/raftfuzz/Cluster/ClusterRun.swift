@@ -13,7 +13,7 @@ final class ClusterRun: @unchecked Sendable {
   private let honest: HonestClient
   private let hostile: [HostileClient]
   private let queue = DispatchQueue(label: "troubles")
-  private var troubles: [String] = []
+  private var foundProblems: [String] = []
   private var isOver = false
 
   /// - Parameter isPatient: Whether only a node that no longer answers counts as a failure.
@@ -45,9 +45,9 @@ final class ClusterRun: @unchecked Sendable {
     return report()
   }
 
-  private func tell(_ trouble: String, isEnd: Bool = false) {
+  private func tell(_ finding: String, isEnd: Bool = false) {
     queue.sync {
-      if !troubles.contains(trouble) { troubles.append(trouble) }
+      if !foundProblems.contains(finding) { foundProblems.append(finding) }
       isOver = isOver || isEnd
     }
   }
@@ -89,12 +89,12 @@ final class ClusterRun: @unchecked Sendable {
     if slow > Self.latencyMax, !isPatient {
       tell("one in a hundred honest requests took longer than \(Int(Self.latencyMax)) ms")
     }
-    for trouble in troubles { print("! \(trouble)") }
+    for finding in foundProblems { print("! \(finding)") }
     if isOver {
       for client in hostile {
         for batch in client.last { print("sent before: \(Corpus.escaped(Bytes(batch.prefix(2_000))))") }
       }
     }
-    return isPatient ? !isOver : troubles.isEmpty
+    return isPatient ? !isOver : foundProblems.isEmpty
   }
 }

@@ -19,8 +19,8 @@ final class HangingDisk: Sendable {
 
   /// The shim, which is built once.
   private static let shim = Result { () throws -> String in
-    let library = BuiltProduct.packageFolder.appending(path: ".build/failing.so").path
-    let source = BuiltProduct.packageFolder.appending(path: "Scripts/faults/failing.c").path
+    let library = BuiltProduct.packageDirectory.appending(path: ".build/failing.so").path
+    let source = BuiltProduct.packageDirectory.appending(path: "Scripts/faults/failing.c").path
     let compiler = try ChildProcess("clang", ["-O2", "-shared", "-fPIC", "-o", library, source, "-ldl"])
     guard try compiler.awaitEnd() == .exited(0) else {
       throw NeverHappened("the shim is built: \(compiler.errors)")

@@ -25,8 +25,10 @@ final class ObjectStore: Sendable {
   init(_ kind: Kind, faults: [String] = []) throws {
     let python = try #require(Self.python)
     let port = try Port()
-    let program = BuiltProduct.packageFolder.appending(path: "Tests/EndToEndTests/Programs/object_store.py")
-      .path
+    let program = BuiltProduct.packageDirectory.appending(
+      path: "Tests/EndToEndTests/Programs/object_store.py"
+    )
+    .path
     let child = try ChildProcess(python, [program, kind.rawValue, "\(port.number)"] + faults)
     let words = try eventually("the object store is ready; it printed:\n\(child.errors)", within: 120) {
       child.output.split(separator: "\n").first { $0.hasPrefix("ready ") }?.split(separator: " ").map(

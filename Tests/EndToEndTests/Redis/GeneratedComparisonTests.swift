@@ -7,7 +7,8 @@ extension EndToEnd {
   @Suite("Generated commands and scripts beside Redis", .enabled(if: RedisComparisonTests.hasReference))
   struct GeneratedComparisonTests {
     static func compare(seeds: Int, commands: Int, scripts: Int, options: [String] = []) throws {
-      let program = BuiltProduct.packageFolder.appendingPathComponent("Tests/Scenarios/compare-redis.py").path
+      let program = BuiltProduct.packageDirectory.appendingPathComponent("Tests/Scenarios/compare-redis.py")
+        .path
       let sizes = ["--seeds", "\(seeds)", "--commands", "\(commands)", "--scripts", "\(scripts)"]
       let process = try ChildProcess(
         scenarioPython, [program, try BuiltProduct.path("raftnode")] + sizes + options)

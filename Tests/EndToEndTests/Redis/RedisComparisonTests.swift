@@ -7,7 +7,7 @@ extension EndToEnd {
   @Suite("Answers beside those of Redis")
   struct RedisComparisonTests {
     /// Redis 7.4, where `Scripts/install-redis.sh` puts it.
-    static let reference = BuiltProduct.packageFolder.appendingPathComponent(
+    static let reference = BuiltProduct.packageDirectory.appendingPathComponent(
       ".build/redis-7.4/bin/redis-server"
     ).path
     static let hasReference = FileManager.default.isExecutableFile(atPath: reference)
@@ -19,7 +19,7 @@ extension EndToEnd {
     }()
 
     private static func cases() throws -> [(file: String, cases: [RedisCase])] {
-      let folder = BuiltProduct.packageFolder.appendingPathComponent("Tests/EndToEndTests/Redis/cases")
+      let folder = BuiltProduct.packageDirectory.appendingPathComponent("Tests/EndToEndTests/Redis/cases")
       return try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted().map { file in
         let text = try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8)
         return (file, try RedisCase.parse(text))

@@ -34,7 +34,7 @@ final class SoakClients: Sendable {
     var written = 0
     // The time of the first attempt since the last success, and the failures since then.
     var since: UInt64?
-    var troubles: [String] = []
+    var foundProblems: [String] = []
     while let epoch = record.begin() {
       let start = monotonicNanoseconds()
       let begun = since ?? start
@@ -46,22 +46,22 @@ final class SoakClients: Sendable {
         Operation(key: key, action: action, start: start, ending: .unknown, client: number))
       if connection == nil, let node = cluster.serving.randomElement(using: &random) {
         connection = (try? node.connect(patience: 5)).map { ($0, node.address) }
-        if connection == nil { attempt.trouble = "\(node.address) cannot be reached" }
+        if connection == nil { attempt.finding = "\(node.address) cannot be reached" }
       }
       if let connection { attempt.run(over: connection.client) }
       record.end(epoch, connection == nil ? nil : attempt.known)
-      if let trouble = attempt.trouble {
+      if let finding = attempt.finding {
         let milliseconds = (start - begun) / 1_000_000
-        troubles.append("after \(milliseconds) ms, \(connection?.address ?? "nobody"): \(trouble)")
+        foundProblems.append("after \(milliseconds) ms, \(connection?.address ?? "nobody"): \(finding)")
         connection = nil
         usleep(1_000)
         continue
       }
       record.note(
         insisted: waited(since: begun),
-        "client \(number), through \(connection?.address ?? ""), at \(Date()): \(troubles.joined(separator: "; "))"
+        "client \(number), through \(connection?.address ?? ""), at \(Date()): \(foundProblems.joined(separator: "; "))"
       )
-      (since, troubles) = (nil, [])
+      (since, foundProblems) = (nil, [])
       if !number.isMultiple(of: 2), Int.random(in: 0..<64, using: &random) == 0 { connection = nil }
       // Keeps the load below the machine's capacity, even if the machine is busy with something else. Long
       // delays should come from the cluster, and not from a queue for the CPU.
@@ -70,7 +70,7 @@ final class SoakClients: Sendable {
     guard let since else { return }
     record.note(
       insisted: waited(since: since),
-      "client \(number), at the end: \(troubles.joined(separator: "; "))")
+      "client \(number), at the end: \(foundProblems.joined(separator: "; "))")
   }
 
   /// The time that a client has waited for the cluster.
@@ -98,7 +98,7 @@ final class SoakClients: Sendable {
         Operation(
           key: key, action: .read(nil), start: monotonicNanoseconds(), ending: .unknown, client: -1))
       attempt.run(over: client)
-      return attempt.trouble == nil ? attempt.operation : nil
+      return attempt.finding == nil ? attempt.operation : nil
     }
   }
 }
@@ -110,14 +110,14 @@ final class SoakClients: Sendable {
 private struct Attempt {
   var operation: SoakRecord.Operation
   /// The reason for the failure.
-  var trouble: String?
+  var finding: String?
 
   init(_ operation: SoakRecord.Operation) { self.operation = operation }
 
   private var isWrite: Bool { if case .write = operation.action { true } else { false } }
 
   /// The operation, if its outcome tells anything.
-  var known: SoakRecord.Operation? { isWrite || trouble == nil ? operation : nil }
+  var known: SoakRecord.Operation? { isWrite || finding == nil ? operation : nil }
 
   mutating func run(over client: SocketClient) {
     let request =
@@ -131,14 +131,14 @@ private struct Attempt {
       let answer = try client.ask(request)
       let end = monotonicNanoseconds()
       guard answer.isSuccess else {
-        trouble = answer.refusal.map { "\($0.code), \($0.message)" } ?? answer.description
+        finding = answer.refusal.map { "\($0.code), \($0.message)" } ?? answer.description
         if isWrite, answer.refusal?.isNotExecuted == true { operation.ending = .notExecuted }
         return
       }
       operation.ending = .acknowledged(at: end)
       if !isWrite { operation.action = .read(Self.token(of: answer.value)) }
     } catch {
-      trouble = "\(error)"
+      finding = "\(error)"
     }
   }
 

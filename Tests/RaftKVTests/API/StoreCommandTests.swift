@@ -67,7 +67,7 @@ struct StoreCommandTests {
   }
 
   @Test("a client has the rights of its user, and an embedded store has all")
-  func rights() async throws {
+  func userPermissions() async throws {
     try await withStore(.client) { anonymous, node in
       try await node.run("ACL SETUSER ann on >secret ~a* +@all")
       try await node.run("ACL SETUSER root on nopass ~* &* +@all")

@@ -62,7 +62,7 @@ struct GeoCommandTests {
       ("GEORADIUSBYMEMBER own a 3 m STORE store", false),
       ("GEOSEARCHSTORE own other FROMMEMBER a BYRADIUS 1 m", false),
     ])
-  func rights(line: String, isAllowed: Bool) throws {
+  func userPermissions(line: String, isAllowed: Bool) throws {
     var (user, meter) = (User(name: [0x75]), WorkMeter())
     try user.apply(["~own*", "+@geo"].map { Bytes($0.utf8) })
     let words = Words(line.split(separator: " ").map { Bytes($0.utf8) })

@@ -110,13 +110,13 @@ struct HiddenWorkTests {
   }
 
   @Test("a script pays for checking its right to a command that it can't run")
-  func rights() throws {
+  func userPermissions() throws {
     var user = User(name: Bytes("app".utf8))
     try user.apply(["+@all", "&*" + String(repeating: "a", count: 100) + "b"].map { Bytes($0.utf8) })
     let script = "redis.pcall('subscribe', ('a'):rep(2000))"
     _ = run("EVAL_RO", script, "0")
     let unchecked = units
-    bench.context = CommandContext(rights: UserPermissions(user))
+    bench.context = CommandContext(userPermissions: UserPermissions(user))
     _ = run("EVAL_RO", script, "0")
     #expect(units > unchecked + 100_000)
   }

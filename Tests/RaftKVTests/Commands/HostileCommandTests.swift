@@ -147,7 +147,7 @@ struct HostileCommandTests {
       ("~* &a*", "PUBLISH ab x", "PUBLISH b x"), ("~* &a*", "SUBSCRIBE a ab", "SUBSCRIBE a b"),
       ("~* &a?", "PSUBSCRIBE a?", "PSUBSCRIBE a*"),
     ])
-  func rights(_ rules: String, _ allowed: String, _ denied: String) throws {
+  func userPermissions(_ rules: String, _ allowed: String, _ denied: String) throws {
     let results = [try allows(rules, allowed), try allows(rules, denied)]
     #expect(results == [true, false])
   }
@@ -160,9 +160,9 @@ struct HostileCommandTests {
   func notices() throws {
     var user = User(name: Bytes("app".utf8))
     try user.apply(split("~a* db=shop"))
-    let rights = UserPermissions(user)
+    let userPermissions = UserPermissions(user)
     let events = [deletion("a", in: "shop"), deletion("b", in: "shop"), deletion("a", in: "bank")]
-    let results: [Bool] = events.map { rights.maySee($0) }
+    let results: [Bool] = events.map { userPermissions.maySee($0) }
     #expect(results == [true, false, false])
   }
 

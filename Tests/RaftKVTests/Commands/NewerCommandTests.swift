@@ -146,11 +146,11 @@ struct NewerCommandTests {
   }
 
   @Test("A user who may only write can't guess a value with a condition")
-  func rights() throws {
+  func userPermissions() throws {
     var user = User(name: Bytes("app".utf8))
     try user.apply([Bytes("%W~k".utf8)])
     let bench = CommandBench()
-    bench.context = CommandContext(rights: UserPermissions(user))
+    bench.context = CommandContext(userPermissions: UserPermissions(user))
     check("SET k v => OK; SET k w IFEQ v => NOPERM", on: bench)
   }
 

@@ -86,7 +86,7 @@ struct CallBundleTests {
   }
 
   @Test("a reading transaction isn't denied because its rights take long to check")
-  func slowRights() throws {
+  func slowPermissions() throws {
     var user = User(name: Bytes("app".utf8))
     let rules = ["on", "nopass", "+@all"] + (0..<200).map { "~*:\($0):*" }
     try user.apply(rules.map { Bytes($0.utf8) })

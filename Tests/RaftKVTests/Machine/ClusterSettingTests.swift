@@ -69,7 +69,7 @@ struct ClusterSettingTests {
   }
 
   @Test("changing them needs the right to CONFIG SET, but evicting needs no user")
-  func rights() {
+  func userPermissions() {
     var log = MachineLog()
     var admin = User.untouchedDefault
     admin.name = Bytes("admin".utf8)

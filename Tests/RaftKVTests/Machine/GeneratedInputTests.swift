@@ -52,7 +52,7 @@ struct GeneratedInputTests {
   }
 
   @Test("a limited user's script may ask about a command without arguments")
-  func rightsToBareCommand() {
+  func permissionsToBareCommand() {
     var (log, user) = (MachineLog(), User.untouchedDefault)
     user.keys = [User.KeyRule(access: .all, pattern: Bytes("app:*".utf8))]
     log.apply(.users([UserChange(name: user.name, expected: 0, user: user)]))

@@ -21,7 +21,7 @@ struct RESPConnectionTests {
     var steps: [RESPOperation] = []
     var facts = ServerInfo()
     /// The largest number of bytes sent at once.
-    var largestPiece = 0
+    var largestChunk = 0
     var largestHeldBytes = 0
     var knowsUsers = true
 
@@ -46,7 +46,7 @@ struct RESPConnectionTests {
           machine.users.isOpen && connection.state.session.login.isAnonymous ? nil : machine.users
         let step = connection.next { [facts] in facts }
         let piece = connection.takeOutput()
-        largestPiece = max(largestPiece, piece.count)
+        largestChunk = max(largestChunk, piece.count)
         output += piece
         if let step {
           steps.append(step)
@@ -121,7 +121,7 @@ struct RESPConnectionTests {
   }
 
   @Test("a node that can't learn the current rights forbids no command on data")
-  func unconfirmedRights() {
+  func unconfirmedPermissions() {
     var client = Client()
     #expect(client.send("ACL SETUSER guest on nopass ~* +get\nAUTH guest x\n") == "+OK|+OK|")
     for (knowsUsers, request, code) in [
@@ -259,11 +259,11 @@ struct RESPConnectionTests {
     #expect(answer.utf8.count == 40 * (value.count + 10))
     #expect(client.steps.count == 10)
     // A piece is never larger than one step's reads plus the reply that exceeds the limit.
-    #expect(client.largestPiece <= AnswerLimit.readBytes + value.count + 1_000)
+    #expect(client.largestChunk <= AnswerLimit.readBytes + value.count + 1_000)
     // The same holds for replies from the connection itself.
     let words = String(repeating: "x", count: 1_000)
     #expect(client.send(String(repeating: "ECHO \(words)\n", count: 4_000)).utf8.count == 4_000 * 1_007)
-    #expect(client.largestPiece <= AnswerLimit.readBytes + value.count + 1_000)
+    #expect(client.largestChunk <= AnswerLimit.readBytes + value.count + 1_000)
   }
 
   @Test("the replies of a transaction are limited, and beyond the limit nothing runs")

@@ -254,7 +254,7 @@ struct SharedStepTests {
   }
 
   @Test("a user's rights apply from the moment they change", arguments: [false, true])
-  func rights(isDurable: Bool) async throws {
+  func userPermissions(isDurable: Bool) async throws {
     let stage = try await Stage(clients: 3, isDurable: isDurable)
     #expect(stage.ask(0, "ACL SETUSER ada on nopass ~* &* +@all") == "+OK\r\n")
     for client in [1, 2] { #expect(stage.ask(client, "AUTH ada any") == "+OK\r\n") }

@@ -120,12 +120,12 @@ struct TopologyTests {
       ("~* &* +monitor", "MONITOR", true), ("~a* &* +monitor", "MONITOR", false),
       ("~* &c +monitor", "MONITOR", false), ("~* &* db=1 +monitor", "MONITOR", false),
     ])
-  func rights(rules: String, line: String, isAllowed: Bool) throws {
-    let (rights, info) = (
+  func userPermissions(rules: String, line: String, isAllowed: Bool) throws {
+    let (userPermissions, info) = (
       UserPermissions(try user(rules)), try #require(CommandTable.command(of: words(line)))
     )
     var meter = WorkMeter()
-    #expect(((try? rights.check(words(line), info, in: [0x31], &meter)) != nil) == isAllowed)
+    #expect(((try? userPermissions.check(words(line), info, in: [0x31], &meter)) != nil) == isAllowed)
   }
 
   @Test(

@@ -26,7 +26,7 @@ struct TrackingTests {
 
     init(bytesMax: Int = .max) {
       table = TrackingTable(bytesMax: bytesMax)
-      for client: UInt64 in [1, 2] { table.set(TrackingOptions(mode: .on), of: client, rights: nil) }
+      for client: UInt64 in [1, 2] { table.set(TrackingOptions(mode: .on), of: client, userPermissions: nil) }
     }
 
     mutating func read(_ line: String, by client: UInt64) {
@@ -89,7 +89,7 @@ struct TrackingTests {
   }
 
   @Test("invalidations follow redirects, and show a user only its own keys")
-  func rights() async throws {
+  func userPermissions() async throws {
     let stage = try await Stage(clients: 3)
     let target = stage.ask(2, "CLIENT ID").filter(\.isNumber)
     stage.play([

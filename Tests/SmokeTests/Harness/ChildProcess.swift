@@ -204,7 +204,7 @@ enum BuiltProduct {
 
   /// The path of a program that was built together with these tests, or of its release build.
   static func path(_ name: String) throws -> String {
-    if optimized.contains(name) { return packageFolder.appending(path: ".build/release/\(name)").path }
+    if optimized.contains(name) { return packageDirectory.appending(path: ".build/release/\(name)").path }
     // The tests are either a separate program or a bundle in the build folder.
     #if canImport(Darwin)
     var folder = Bundle(for: ChildProcess.self).bundleURL
@@ -220,7 +220,7 @@ enum BuiltProduct {
   }
 
   /// The folder of the package's sources.
-  static var packageFolder: URL {
+  static var packageDirectory: URL {
     var folder = URL(fileURLWithPath: #filePath)
     for _ in 0..<4 { folder = folder.deletingLastPathComponent() }
     return folder

@@ -19,7 +19,7 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
 
   /// Takes over the options and the rights of a client.
   func update(_ handler: RESPHandler) {
-    table.set(handler.tracking, of: handler.client.id, rights: handler.limitedRights)
+    table.set(handler.tracking, of: handler.client.id, userPermissions: handler.limitedPermissions)
     // The feed holds its followers, so this one leaves when it has no clients.
     if feed.followers.isEmpty == isFollowing { feed.followers = isFollowing ? [self] : [] }
     if isFollowing { feed.start(on: handler.replica) }
@@ -44,7 +44,7 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
 
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     // The revisions go back if the cluster has started over.
-    table.note(last + 1 < first ? nil : events) { [clients] in clients?[$0]?.limitedRights }
+    table.note(last + 1 < first ? nil : events) { [clients] in clients?[$0]?.limitedPermissions }
     send()
   }
 

@@ -16,7 +16,7 @@ struct TrackingTable {
   private struct Cache {
     var options = TrackingOptions()
     /// The rights under which it was filled; nil for all.
-    var rights: UserPermissions?
+    var userPermissions: UserPermissions?
     var keys: Set<Bytes> = []
     /// The changes that the client wasn't told yet. The revision is 0 if no client has made the change.
     var changes: [(key: Bytes, revision: UInt64)] = []
@@ -53,7 +53,7 @@ struct TrackingTable {
   // MARK: - Clients
 
   /// Starts, changes or ends the tracking for a client.
-  mutating func set(_ options: TrackingOptions, of client: UInt64, rights: UserPermissions?) {
+  mutating func set(_ options: TrackingOptions, of client: UInt64, userPermissions: UserPermissions?) {
     let former = caches[client]?.options.prefixes ?? []
     if former != options.prefixes {
       for prefix in former {
@@ -70,8 +70,8 @@ struct TrackingTable {
       due.remove(client)
       return
     }
-    caches[client, default: Cache(rights: rights)].options = options
-    renew(rights, of: client)
+    caches[client, default: Cache(userPermissions: userPermissions)].options = options
+    renew(userPermissions, of: client)
   }
 
   /// Begins a group, with the calls whose replies the client may cache.
@@ -121,9 +121,9 @@ struct TrackingTable {
   }
 
   /// Voids a cache if its rights have changed. Otherwise, it would keep the keys whose changes are now hidden from it.
-  private mutating func renew(_ rights: UserPermissions?, of client: UInt64) {
-    guard caches[client]?.rights !== rights else { return }
-    caches[client]?.rights = rights
+  private mutating func renew(_ userPermissions: UserPermissions?, of client: UInt64) {
+    guard caches[client]?.userPermissions !== userPermissions else { return }
+    caches[client]?.userPermissions = userPermissions
     void(client)
   }
 
@@ -145,17 +145,17 @@ struct TrackingTable {
 
   /// Notes the changes that the node has applied; nil if some are unknown.
   ///
-  /// - Parameter rights: Returns the current rights of a client, or nil for all.
-  mutating func note(_ events: [KeyEvent]?, rights: (UInt64) -> UserPermissions?) {
+  /// - Parameter userPermissions: Returns the current rights of a client, or nil for all.
+  mutating func note(_ events: [KeyEvent]?, userPermissions: (UInt64) -> UserPermissions?) {
     guard let events else {
       for client in Array(caches.keys) { void(client) }
       return
     }
     for event in events where event.content.isWatched {
       for client in clients(concernedBy: event) where caches[client]?.isVoid == false {
-        let rights = rights(client)
-        renew(rights, of: client)
-        guard rights?.maySee(event) != false, caches[client]?.isVoid == false else { continue }
+        let userPermissions = userPermissions(client)
+        renew(userPermissions, of: client)
+        guard userPermissions?.maySee(event) != false, caches[client]?.isVoid == false else { continue }
         guard event.content != .cleared else {
           void(client)
           continue

@@ -4,7 +4,7 @@ import RaftStateMachine
 extension WorkMeter {
   /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request
   /// of a pipeline gets its own.
-  package static var forRights: WorkMeter {
+  package static var forPermissions: WorkMeter {
     var meter = WorkMeter()
     try? meter.charge(unitsMax - unitsMax / 16)
     return meter
@@ -173,7 +173,7 @@ package final class UserPermissions: Sendable {
   /// Returns the reason why a request isn't allowed, or nil if it is. This is for checks outside the log.
   package func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> Denial? {
     do throws(Denial) {
-      var meter = WorkMeter.forRights
+      var meter = WorkMeter.forPermissions
       try check(request, info, in: namespace, &meter)
       return nil
     } catch {
@@ -244,7 +244,7 @@ package final class UserPermissions: Sendable {
 
   /// Whether the user may learn that a key has changed, or that a database was emptied.
   package func maySee(_ event: KeyEvent) -> Bool {
-    var meter = WorkMeter.forRights
+    var meter = WorkMeter.forPermissions
     do throws(Denial) {
       if let namespace = event.namespace { try checkDatabase(namespace) }
       if event.content != .cleared { try checkKey(event.key, [], &meter) }

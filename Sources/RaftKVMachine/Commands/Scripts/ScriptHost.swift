@@ -218,7 +218,9 @@ final class ScriptHost: LuaMemoryHost {
     keyspace.meter.leave(run.unitsLeft)
     defer { run.unitsLeft = keyspace.meter.unitsLeft }
     if info.isConnection {
-      do throws(CommandError) { try checkRights(words, info, &keyspace) } catch { return .error(error.text) }
+      do throws(CommandError) { try checkPermissions(words, info, &keyspace) } catch {
+        return .error(error.text)
+      }
       if let reply = answer(words, info.name) { return reply }
     }
     guard info.body != nil, info.isScriptable, info.part(for: words).isScriptable else {
@@ -235,7 +237,7 @@ final class ScriptHost: LuaMemoryHost {
     if hasTotal { shareMemory(with: run) }
     do throws(CommandError) {
       let reply = try CommandInterpreter.run(words, info, namespace: namespace, in: context, on: &keyspace) {
-        keyspace throws(CommandError) in try checkRights(words, info, &keyspace)
+        keyspace throws(CommandError) in try checkPermissions(words, info, &keyspace)
       }
       keyspace.makeChanges()
       run.bytesLeft -= reply.bytes
@@ -280,7 +282,7 @@ final class ScriptHost: LuaMemoryHost {
     keyspace.meter.leave(run.unitsLeft)
     defer { run.unitsLeft = keyspace.meter.unitsLeft }
     do throws(CommandError) {
-      try checkRights(words, info, &keyspace)
+      try checkPermissions(words, info, &keyspace)
       return true
     } catch {
       return false
@@ -288,17 +290,17 @@ final class ScriptHost: LuaMemoryHost {
   }
 
   /// Checks that the script's user has the right to run a command.
-  private func checkRights(_ words: Words, _ info: CommandInfo, _ keyspace: inout Keyspace)
+  private func checkPermissions(_ words: Words, _ info: CommandInfo, _ keyspace: inout Keyspace)
     throws(CommandError)
   {
-    guard let rights = context.rights else { return }
+    guard let userPermissions = context.userPermissions else { return }
     // Older replicas check the right to the command itself if they don't know the subcommand.
     let isKnown = keyspace.rules.letsScriptsCall(commandOf: info.part(for: words).level)
     do throws(Denial) {
       guard isKnown else {
-        return try rights.check(Words(words.prefix(1)), info, in: namespace, &keyspace.meter)
+        return try userPermissions.check(Words(words.prefix(1)), info, in: namespace, &keyspace.meter)
       }
-      try rights.check(words, info, in: namespace, &keyspace.meter)
+      try userPermissions.check(words, info, in: namespace, &keyspace.meter)
     } catch {
       throw CommandError(error.text)
     }

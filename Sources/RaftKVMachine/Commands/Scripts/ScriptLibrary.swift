@@ -39,7 +39,7 @@ enum ScriptLibrary {
 
   private static func table(version: String, _ versionNumber: Int) -> LuaTable {
     let table = LuaLibrary.table([
-      ("acl_check_cmd", checkRights), ("breakpoint", breakpoint), ("call", call), ("debug", nothing),
+      ("acl_check_cmd", checkPermissions), ("breakpoint", breakpoint), ("call", call), ("debug", nothing),
       ("error_reply", errorReply),
       ("log", log), ("pcall", protectedCall), ("register_function", register),
       ("replicate_commands", yes), ("set_repl", setReplication),
@@ -86,7 +86,8 @@ enum ScriptLibrary {
   }
 
   /// Returns whether the script's user has the right to run a command.
-  private static func checkRights(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func checkPermissions(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue]
+  {
     for case .number(let number) in arguments { try run.charge(LuaNumber.units(number)) }
     let texts: [Bytes] = arguments.map { $0.bytes ?? [] }
     for text in texts { try run.charge(WorkMeter.wordUnits + text.count) }

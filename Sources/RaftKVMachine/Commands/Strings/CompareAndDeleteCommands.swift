@@ -11,7 +11,7 @@ enum ValueCondition: String {
   func holds(for call: CommandCall, wordAt index: Int, _ store: inout Keyspace) throws(CommandError) -> Bool {
     // The reply tells about the value. A plain SET needs only the right to write.
     do throws(Denial) {
-      try call.context.rights?.checkKey(call[1], .all, &store.meter)
+      try call.context.userPermissions?.checkKey(call[1], .all, &store.meter)
     } catch {
       throw CommandError(error.text)
     }

@@ -54,11 +54,11 @@ struct HistoryConflictDetector: Sendable {
     rivals.removeAll { $0.node == peer }
     // Every entry of a term comes from its leader, whose log only grows.
     let denied = written.flatMap { end in
-      note.record.lineage.spans.first { $0.term == end.term && $0.last > end.index }
+      note.record.fingerprints.spans.first { $0.term == end.term && $0.last > end.index }
         .map { EntryID(term: $0.term, index: max($0.first, end.index.next)) }
     }
-    let disowned = note.denied.flatMap { record.lineage.contains($0) ? $0 : nil }
-    let conflict = record.lineage.conflict(with: note.record.lineage) ?? (denied ?? disowned)?.index
+    let disowned = note.denied.flatMap { record.fingerprints.contains($0) ? $0 : nil }
+    let conflict = record.fingerprints.conflict(with: note.record.fingerprints) ?? (denied ?? disowned)?.index
     guard let index = note.record.stoppedAt ?? conflict else { return }
     let hasStopped = note.record.stoppedAt != nil
     rivals.append(

@@ -22,7 +22,7 @@ struct RepairSource: Sendable {
     to peer: NodeID, _ number: UInt64, lowest: LogIndex, offset: UInt64, isRepairing: Bool,
     in node: CheckInputs
   ) -> [CheckAction] {
-    let deadline = node.deadline(in: StateRepair.patienceMilliseconds)
+    let deadline = node.deadline(in: StateRepair.timeoutMilliseconds)
     guard let loan else {
       guard offset == 0 else {
         return answer(peer, number, .refusal("the source no longer has the snapshot"))

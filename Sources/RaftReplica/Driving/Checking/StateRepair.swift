@@ -41,7 +41,7 @@ struct StateRepair: Sendable {
   }
 
   /// The time without progress after which either side gives up, in milliseconds.
-  static var patienceMilliseconds: Int { 30_000 }
+  static var timeoutMilliseconds: Int { 30_000 }
 
   private var attempt: Attempt?
   /// The progress or the result of the latest repair.
@@ -54,7 +54,7 @@ struct StateRepair: Sendable {
   mutating func begin(_ id: UInt64, from source: NodeID, lowest: LogIndex, in node: CheckInputs)
     -> [CheckAction]
   {
-    let (name, deadline) = (node.configuration.name(of: source), node.deadline(in: Self.patienceMilliseconds))
+    let (name, deadline) = (node.configuration.name(of: source), node.deadline(in: Self.timeoutMilliseconds))
     attempt = Attempt(id: id, source: source, lowest: lowest, deadline: deadline)
     status = .init(source: name)
     return [.notify(.repairBegan, "repairing this node with the state of \(name)"), .updateWithdrawal]
@@ -85,7 +85,7 @@ struct StateRepair: Sendable {
     guard attempt?.id == message.id, attempt?.source == peer, attempt?.stage == .asking else { return [] }
     switch message.body {
     case .ask, .end: break
-    case .wait: attempt?.deadline = node.deadline(in: Self.patienceMilliseconds)
+    case .wait: attempt?.deadline = node.deadline(in: Self.timeoutMilliseconds)
     case .refusal(let reason): return fail("\(node.configuration.name(of: peer)) refuses: \(reason)")
     case .piece(let snapshot, let offset, let bytes):
       guard offset == attempt?.storedBytes, attempt?.snapshot ?? snapshot == snapshot else { break }
@@ -103,7 +103,7 @@ struct StateRepair: Sendable {
   mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: CheckInputs) -> [CheckAction]? {
     guard attempt?.stage == .storing, attempt?.snapshot?.fingerprint == piece.fingerprint else { return nil }
     guard isSound else { return fail("the snapshot arrived damaged") }
-    attempt?.deadline = node.deadline(in: Self.patienceMilliseconds)
+    attempt?.deadline = node.deadline(in: Self.timeoutMilliseconds)
     attempt?.storedBytes = piece.end
     status?.receivedBytes = piece.end
     attempt?.stage = piece.end < piece.bytes ? .asking : .copied

@@ -104,7 +104,7 @@ final class HTTPConnection {
           [("host", endpoint.authority)] + fields + length, for: forwarder))
       var start = 0
       while start < body.count {
-        let end = min(start + Self.pieceBytes, body.count)
+        let end = min(start + Self.chunkBytes, body.count)
         try write(Bytes(UnsafeRawBufferPointer(rebasing: body[start..<end])))
         start = end
       }
@@ -130,7 +130,7 @@ final class HTTPConnection {
 
   // MARK: - Bytes
 
-  private static let pieceBytes = 64 << 10
+  private static let chunkBytes = 64 << 10
 
   private func write(_ bytes: Bytes) throws(BackupError) {
     do { try stream.write(bytes) } catch { throw Self.explain(error, at: endpoint) }

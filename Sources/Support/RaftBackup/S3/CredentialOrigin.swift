@@ -15,7 +15,7 @@ indirect enum CredentialOrigin: Equatable {
   /// A role that other credentials may assume.
   case role(Role, from: CredentialOrigin)
   /// The service of the container, or else that of the virtual machine.
-  case surroundings
+  case voterLatencies
 }
 
 extension StorageSettings {
@@ -27,7 +27,7 @@ extension StorageSettings {
     if let keys = try keysOfEnvironment() { return .keys(keys) }
     try checkProfile()
     if let origin = try origin(of: profileName, after: []) { return origin }
-    guard let file = self["AWS_WEB_IDENTITY_TOKEN_FILE"] else { return .surroundings }
+    guard let file = self["AWS_WEB_IDENTITY_TOKEN_FILE"] else { return .voterLatencies }
     guard let arn = self["AWS_ROLE_ARN"] else {
       throw BackupError("AWS_WEB_IDENTITY_TOKEN_FILE is set, and AWS_ROLE_ARN is not")
     }
@@ -105,7 +105,7 @@ extension StorageSettings {
     }
     switch fields["credential_source"]?.lowercased() {
     case nil: return nil
-    case "ec2instancemetadata", "ecscontainer": return .surroundings
+    case "ec2instancemetadata", "ecscontainer": return .voterLatencies
     default:
       guard let keys = try keysOfEnvironment() else {
         throw BackupError("the credential_source of the profile '\(name)' has no credentials")

@@ -60,7 +60,7 @@ final class CredentialSource {
     case .role(let role, let source):
       let fields = role.externalID.map { [("ExternalId", $0)] } ?? []
       return try assume(role, "AssumeRole", fields, as: try find(source))
-    case .surroundings:
+    case .voterLatencies:
       if let container = try ofContainer() { return container }
       if settings["AWS_EC2_METADATA_DISABLED"]?.lowercased() != "true", let machine = try ofMachine() {
         return machine

@@ -131,7 +131,9 @@ final class DirectoryBackupStore: BackupStore {
     }
 
     func complete() throws(BackupError) {
-      try BackupError.wrapping { () throws(StoreError) in try draft.finish(as: path, needsFolderSync: false) }
+      try BackupError.wrapping { () throws(StoreError) in
+        try draft.finish(as: path, needsDirectorySync: false)
+      }
     }
 
     func abandon() { unlink(draft.path) }

@@ -93,7 +93,7 @@ package struct DeclaredUser: Sendable {
 
   package var isAdministrator: Bool {
     guard let user, user.isOn, hasPassword else { return false }
-    return UserTable(only: user)[name]?.rights.isAdministrator == true
+    return UserTable(only: user)[name]?.userPermissions.isAdministrator == true
   }
 
   /// Returns whether a stored user has the declared flags and rules. It ignores passwords, whose hashes are slow to compare.

@@ -32,15 +32,15 @@ final class GzipReader {
   func read(at offset: UInt64) throws -> Bytes {
     if offset < output.start { (status, input, output) = (inflateReset(stream), ([], 0), ([], 0)) }
     while case let end = output.start + UInt64(output.piece.count), end <= offset {
-      let piece = try nextPiece()
+      let piece = try nextChunk()
       guard !piece.isEmpty else { return [] }
       output = (piece, end)
     }
     return Bytes(output.piece[Int(offset - output.start)...])
   }
 
-  private func nextPiece() throws -> Bytes {
-    var (piece, room) = (Bytes(repeating: 0, count: InputFile.pieceBytes), InputFile.pieceBytes)
+  private func nextChunk() throws -> Bytes {
+    var (piece, room) = (Bytes(repeating: 0, count: InputFile.chunkBytes), InputFile.chunkBytes)
     while room > 0 {
       guard status == Z_OK || status == Z_STREAM_END else {
         let reason = stream.pointee.msg.map { String(cString: $0) } ?? "error \(status) of zlib"

@@ -11,13 +11,13 @@ struct InputFile {
   /// Returns the piece at an offset, and no bytes at the end.
   let read: (_ offset: UInt64) throws -> Bytes
 
-  static let pieceBytes = 1 << 20
+  static let chunkBytes = 1 << 20
 
   /// Opens a file, or standard input for `-`.
   static func open(_ path: String) throws -> InputFile {
     let descriptor = path == "-" ? STDIN_FILENO : RaftSystem.open(path, O_RDONLY | O_CLOEXEC)
     func piece(at offset: UInt64?) throws(VolumeRefusal) -> Bytes {
-      if descriptor >= 0, let bytes = SystemFile.read(pieceBytes, at: offset, from: descriptor) {
+      if descriptor >= 0, let bytes = SystemFile.read(chunkBytes, at: offset, from: descriptor) {
         return bytes
       }
       throw .noVolume("the file \(path) cannot be read: \(systemReason())")
@@ -30,9 +30,9 @@ struct InputFile {
         while !hasEnded, copy.bytes <= offset {
           let next = try piece(at: nil)
           try copy.append(next[...])
-          hasEnded = next.count < pieceBytes
+          hasEnded = next.count < chunkBytes
         }
-        return try copy.read(pieceBytes, at: offset)
+        return try copy.read(chunkBytes, at: offset)
       }
     }
     guard try file.read(0).starts(with: GzipReader.mark) else { return file }
@@ -47,6 +47,6 @@ struct InputFile {
 
 extension InputFile {
   init(_ file: ScratchFile, named name: String) {
-    self.init(name: name) { try file.read(Self.pieceBytes, at: $0) }
+    self.init(name: name) { try file.read(Self.chunkBytes, at: $0) }
   }
 }

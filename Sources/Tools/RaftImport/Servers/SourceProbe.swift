@@ -109,7 +109,7 @@ final class SourceProbe: KeyServer {
   }
 
   /// Throws if the source forbids what following needs, so that this doesn't turn out after a long copy.
-  func checkRights() throws {
+  func checkPermissions() throws {
     do { _ = try copy([RDBKey(Bytes("any key".utf8), in: 0)]) } catch is Redirection {}
   }
 

@@ -34,8 +34,8 @@ final class SourceRetrier {
     var (deadline, attempts) = (Int.max, 0)
     while true {
       let failure: NodeError
-      do { return try body() } catch let trouble as TransientProblem {
-        failure = .notInTime("\(trouble)")
+      do { return try body() } catch let transientProblem as TransientProblem {
+        failure = .notInTime("\(transientProblem)")
       } catch NodeError.unreachable(let address, let obstacle) where isKnown {
         failure = .unreachable(address, obstacle)
       }

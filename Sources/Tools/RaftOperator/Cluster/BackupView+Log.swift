@@ -49,9 +49,9 @@ extension BackupView {
 }
 
 extension ClusterReport {
-  var troublesOfStoredLog: [Problem] {
+  var problemsOfStoredLog: [Problem] {
     guard let backup, let place = backup.place else { return [] }
-    var troubles = zip(backup.keptBackups, backup.kept).map {
+    var foundProblems = zip(backup.keptBackups, backup.kept).map {
       Problem(
         .dataShrunk, at: nil, "The cluster keeps the backup \($0).",
         advice: "To see what happened, or to dismiss this if it was intended:",
@@ -61,14 +61,14 @@ extension ClusterReport {
         ])
     }
     if let reason = backup.log["failure"]?.string, !backup.isFailing {
-      troubles.append(
+      foundProblems.append(
         Problem(
           .logNotStored, at: nil, "Log archiving to \(place) is failing: \(reason).",
           advice: "All members keep trying. To see which nodes can write there:",
           commands: [Words.command("raftnode", "backup", "test", "--ip", askedAt)]))
     }
     if let reason = backup.checked["failure"]?.string {
-      troubles.append(
+      foundProblems.append(
         Problem(
           .notRestorable, at: nil,
           "Some backups or archived log segments at \(place) cannot be restored: \(reason).",
@@ -76,6 +76,6 @@ extension ClusterReport {
             + "To test that, and to continue from a new backup:",
           commands: ["test", "now"].map { Words.command("raftnode", "backup", $0, "--ip", askedAt) }))
     }
-    return troubles
+    return foundProblems
   }
 }

@@ -127,7 +127,7 @@ extension ClusterReport {
     return ["The last good backup is \(Words.time(age)) old."]
   }
 
-  var troublesOfBackups: [Problem] {
+  var problemsOfBackups: [Problem] {
     guard let backup, let place = backup.place, !backup.isPaused else { return [] }
     let test = [Words.command("raftnode", "backup", "test", "--ip", askedAt)]
     if backup.isFailing, let failure = backup.failure {

@@ -4,8 +4,8 @@ import RaftServer
 
 extension ClusterReport {
   /// The problems that these checks found.
-  var troublesOfChecks: [Problem] {
-    views.compactMap(troubleOfLag) + troublesOfVersions + troublesOfBackups + troublesOfStoredLog
+  var problemsOfChecks: [Problem] {
+    views.compactMap(problemOfLag) + problemsOfVersions + problemsOfBackups + problemsOfStoredLog
   }
 
   /// The checks that couldn't run, with the reason.
@@ -53,7 +53,7 @@ extension ClusterReport {
     return (view.appliedIndex.distance(to: leader.commitIndex), next.appliedIndex.distance(to: commit))
   }
 
-  private func troubleOfLag(_ view: NodeStatus) -> Problem? {
+  private func problemOfLag(_ view: NodeStatus) -> Problem? {
     guard let leader, lagging.contains(view), let next = later.first(where: { $0.id == view.id }),
       let lag = lag(of: view)
     else { return nil }
@@ -78,7 +78,7 @@ extension ClusterReport {
   /// The followers that are far behind, but catching up.
   var notesOfLag: [String] {
     views.compactMap { view in
-      guard !view.isLeader, let leader, troubleOfLag(view) == nil else { return nil }
+      guard !view.isLeader, let leader, problemOfLag(view) == nil else { return nil }
       let lag = view.appliedIndex.distance(to: leader.commitIndex)
       guard lag > Self.behindMax else { return nil }
       let snapshot = leader.member(at: view.address)?.snapshot
@@ -106,7 +106,7 @@ extension ClusterReport {
     return parts(version).lexicographicallyPrecedes(parts(other), by: <)
   }
 
-  private var troublesOfVersions: [Problem] {
+  private var problemsOfVersions: [Problem] {
     let versions = Set(views.map(\.version)).subtracting([""]).sorted(by: Self.isOlder)
     guard versions.count > 1, let newest = versions.last else { return [] }
     let older = views.filter { $0.version != newest && !$0.version.isEmpty }

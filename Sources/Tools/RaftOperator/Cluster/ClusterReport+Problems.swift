@@ -4,18 +4,19 @@ import RaftServer
 // the fix.
 
 extension ClusterReport {
-  package var troubles: [Problem] {
+  package var foundProblems: [Problem] {
     var reported: [Problem] = []
     for view in findings.compactMap(\.view) { reported.merge(view.problems) }
     guard asked.clusterID != nil else {
       // The other advice would be to start a node that doesn't exist.
-      reported.merge(troublesOfPeers.isEmpty ? troublesWithoutCluster : troublesOfPeers)
+      reported.merge(problemsOfPeers.isEmpty ? problemsWithoutCluster : problemsOfPeers)
       return reported
     }
-    var found = troubleOfQuorum + troubleOfLeadership + findings.compactMap(trouble) + troublesOfLinks
-    found += views.flatMap(troubles(with:)) + troublesOfChecks + troublesOfOutsider
+    var found =
+      problemOfQuorum + problemOfLeadership + findings.compactMap(transientProblem) + problemsOfLinks
+    found += views.flatMap(foundProblems(with:)) + problemsOfChecks + problemsOfOutsider
     found.merge(reported)
-    found.merge(troublesOfVerdict(besides: found))
+    found.merge(problemsOfVerdict(besides: found))
     found.dropEffects()
     return found
   }
@@ -39,7 +40,7 @@ extension ClusterReport {
 
   /// Nodes that were started with the address of a node that doesn't exist. No node answers there, and no
   /// other list contains it. If there are none, the nodes whose lists are too short.
-  private var troublesOfPeers: [Problem] {
+  private var problemsOfPeers: [Problem] {
     let waiting = findings.compactMap(\.view).filter {
       $0.clusterID == nil && $0.founders.contains($0.address)
     }
@@ -77,7 +78,7 @@ extension ClusterReport {
     "Stop \(view.address), and start it again with --peers \(founders.filter { $0 != view.address }.joined(separator: ","))."
   }
 
-  private var troublesWithoutCluster: [Problem] {
+  private var problemsWithoutCluster: [Problem] {
     guard !asked.awaited.isEmpty || asked.joinObstacle == nil else {
       return [.notAdmitted(asked.address, reason: asked.joinObstacle)]
     }
@@ -101,7 +102,7 @@ extension ClusterReport {
 
   // MARK: - The cluster as a whole
 
-  private var troubleOfQuorum: [Problem] {
+  private var problemOfQuorum: [Problem] {
     guard aliveVoters.count < quorum else { return [] }
     let missing = voters.filter { !answers($0) && !isHidden($0) }
     let names = Words.list(missing.map(\.address))
@@ -151,10 +152,10 @@ extension ClusterReport {
     }
   }
 
-  private var troubleOfLeadership: [Problem] {
-    var troubles: [Problem] = []
+  private var problemOfLeadership: [Problem] {
+    var foundProblems: [Problem] = []
     for view in views where view.isLeader && view.term < newest.term {
-      troubles.append(
+      foundProblems.append(
         Problem(
           .formerLeader, at: view.address,
           "\(view.address) still believes that it leads, in term \(view.term), but the others are in term \(newest.term).",
@@ -163,13 +164,13 @@ extension ClusterReport {
         ))
     }
     if let leader, let silence = leader.silenceMilliseconds, silence > Self.silenceMillisecondsMax {
-      troubles.append(
+      foundProblems.append(
         Problem(
           .leaderAlone, at: leader.address,
           "\(leader.address) leads, but has not heard from a majority for \(Words.time(silence)).",
           advice: "Check the network between it and the other nodes."))
     }
-    guard leaderAddress == nil, aliveVoters.count >= quorum else { return troubles }
+    guard leaderAddress == nil, aliveVoters.count >= quorum else { return foundProblems }
     let cuts = views.filter { view in
       !reached(by: view).isEmpty && 1 + reached(by: view).filter(\.isVoter).count < quorum
     }
@@ -182,14 +183,14 @@ extension ClusterReport {
     } else {
       what = "There is no leader at the moment: nothing can be written or read until one is elected."
     }
-    troubles.append(
+    foundProblems.append(
       Problem(
         .noLeader, at: elsewhere, what,
         advice: cuts.isEmpty
           ? "An election takes about a second. If this lasts longer, check the network between the nodes, and their disks."
           : "\(Words.list(cuts.map(\.address))) cannot reach enough of the others: check the network between them."
       ))
-    return troubles
+    return foundProblems
   }
 
   private func reached(by view: NodeStatus) -> [NodeStatus.MemberStatus] {
@@ -198,7 +199,7 @@ extension ClusterReport {
 
   // MARK: - Nodes that don't answer as they should
 
-  private func trouble(with finding: Finding) -> Problem? {
+  private func transientProblem(with finding: Finding) -> Problem? {
     let address = finding.address
     guard let member = newest.member(at: address) ?? asked.member(at: address) else { return nil }
     switch finding.result {
@@ -256,76 +257,80 @@ extension ClusterReport {
     let address = member.address
     let isHeard =
       (leader?.member(at: address)?.silenceMilliseconds).map { $0 < Self.silenceMillisecondsMax } ?? false
-    var trouble = Problem(
+    var transientProblem = Problem(
       .noAnswer, at: address, "", advice: "")
     guard case .unreachable(_, let obstacle) = error else {
-      trouble = Problem(
+      transientProblem = Problem(
         .noNode, at: address, "\(address) answers, but not as a node of this cluster: \(error).")
-      trouble.advice =
+      transientProblem.advice =
         "Check which program listens at that address. Start the node there, or elsewhere with a new --ip."
       if case .refused(let failure) = error, failure.code == "too_many_connections" {
-        trouble.what = "\(address) has reached its limit of clients, and accepts no more."
-        trouble.advice = "Close client connections, or restart it with a larger --max-clients."
+        transientProblem.what = "\(address) has reached its limit of clients, and accepts no more."
+        transientProblem.advice = "Close client connections, or restart it with a larger --max-clients."
       }
-      return trouble
+      return transientProblem
     }
-    trouble.what = "\(address) does not answer: \(obstacle)."
+    transientProblem.what = "\(address) does not answer: \(obstacle)."
     // A container takes its name and its route with it.
     if let words = lastWords(of: address), obstacle == .refused || obstacle.isOfNetwork && !member.isReachable
     {
       return stopped(member, words)
     }
     if isHeard, member.isReachable, obstacle.isOfNetwork {
-      trouble.advice =
+      transientProblem.advice =
         "It is running: the leader hears from it. Check the network between this machine and the node."
-      return trouble
+      return transientProblem
     }
     switch obstacle {
     case .refused:
-      trouble.advice =
+      transientProblem.advice =
         "Check the end of its log, and its disk. If the log gives no reason, the node was killed: see journalctl -k. "
-      addWayBack(of: member, to: &trouble)
+      addWayBack(of: member, to: &transientProblem)
     case .silent:
-      trouble.advice =
+      transientProblem.advice =
         "Its process is suspended (to resume it: kill -CONT PID), its disk hangs, or its machine is overloaded. If it does "
         + "not recover, kill it and start it again."
     case .noConnection, .noWay:
-      trouble.advice = "Its machine is off, or the network to it is down. Check both, and any firewalls. "
-      addWayBack(of: member, to: &trouble)
+      transientProblem.advice =
+        "Its machine is off, or the network to it is down. Check both, and any firewalls. "
+      addWayBack(of: member, to: &transientProblem)
     case .noAddress:
-      trouble.what =
+      transientProblem.what =
         "\(address) is down: \(newest.address) does not hear from it, and its name does not resolve here."
-      addWayBack(of: member, to: &trouble)
+      addWayBack(of: member, to: &transientProblem)
     case .notSecure:
-      trouble.advice =
+      transientProblem.advice =
         "Start it with the same --key as the other nodes, and use that key for this command, too."
     case .closed, .endless, .other:
-      trouble.advice = "Check its log. If it does not recover, start it again with the same command."
+      transientProblem.advice = "Check its log. If it does not recover, start it again with the same command."
     }
-    return trouble
+    return transientProblem
   }
 
-  private func addWayBack(of member: NodeStatus.MemberStatus, to trouble: inout Problem) {
+  private func addWayBack(of member: NodeStatus.MemberStatus, to transientProblem: inout Problem) {
     if member.isVoter, voters.count > 3,
       findings.contains(where: { $0.address == member.address && $0.isUnresolved })
     {
-      trouble.what +=
+      transientProblem.what +=
         " If the cluster was scaled down, it still counts as one of \(voters.count) voters until it is removed."
     }
-    trouble.advice += "Start it again with the same command."
+    transientProblem.advice += "Start it again with the same command."
     if !member.isVoter {
-      trouble.advice += " If you have scaled down, and use --remove-dead-after, just wait for its removal."
+      transientProblem.advice +=
+        " If you have scaled down, and use --remove-dead-after, just wait for its removal."
     }
     // Without a majority, no member can be removed.
     guard aliveVoters.count >= quorum else { return }
-    trouble.commands = [Words.command("raftnode", "member", "remove", name(of: member), "--ip", contact)]
+    transientProblem.commands = [
+      Words.command("raftnode", "member", "remove", name(of: member), "--ip", contact)
+    ]
     if member.store == .durable {
-      trouble.advice +=
+      transientProblem.advice +=
         " If it is gone for good, either remove it, or replace it with a new node that you start there with an empty --volume:"
-      trouble.isChoice = true
-      trouble.commands.append(replaceCommand(member.address))
+      transientProblem.isChoice = true
+      transientProblem.commands.append(replaceCommand(member.address))
     } else {
-      trouble.advice += " If it is gone for good, remove it:"
+      transientProblem.advice += " If it is gone for good, remove it:"
     }
   }
 
@@ -333,11 +338,11 @@ extension ClusterReport {
     let address = member.address
     let time = Words.ago(words.ageMilliseconds)
     guard words.isFailure else {
-      var trouble = Problem(
+      var transientProblem = Problem(
         .stopped, at: address, "\(address) does not answer: it was shut down \(time), by SIGTERM or SIGINT.",
         advice: "")
-      addWayBack(of: member, to: &trouble)
-      return trouble
+      addWayBack(of: member, to: &transientProblem)
+      return transientProblem
     }
     let isFull = ["No space left", "Disk quota", "File too large", "disk is full"].contains {
       words.reason.contains($0)
@@ -372,7 +377,7 @@ extension ClusterReport {
   // MARK: - Nodes that answer, but have a problem
 
   /// The missing connections between nodes that both answer here.
-  private var troublesOfLinks: [Problem] {
+  private var problemsOfLinks: [Problem] {
     views.compactMap { view in
       let cut = view.members.filter { !$0.isReachable && $0.address != view.address && answers($0) }
       guard !cut.isEmpty else { return nil }
@@ -386,10 +391,10 @@ extension ClusterReport {
     }
   }
 
-  private func troubles(with view: NodeStatus) -> [Problem] {
-    var troubles = view.problemsOfStorage
+  private func foundProblems(with view: NodeStatus) -> [Problem] {
+    var foundProblems = view.problemsOfStorage
     if leader != nil, view.leaderAddress == nil {
-      troubles.append(
+      foundProblems.append(
         Problem(
           .knowsNoLeader, at: view.address,
           "\(view.address) knows no leader, although there is one, and cannot serve its clients.",
@@ -398,7 +403,7 @@ extension ClusterReport {
             + "network between it and \(newest.address)."
         ))
     }
-    return troubles
+    return foundProblems
   }
 
   // MARK: - Notes

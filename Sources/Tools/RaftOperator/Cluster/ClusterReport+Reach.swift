@@ -43,7 +43,7 @@ extension ClusterReport {
   }
 
   /// The problem of a queried node that is in no cluster, and isn't at a member's address either.
-  var troublesOfOutsider: [Problem] {
+  var problemsOfOutsider: [Problem] {
     guard let outsider, newest.member(at: outsider.address) == nil else { return [] }
     return [.notAdmitted(outsider.address, reason: outsider.joinObstacle)]
   }

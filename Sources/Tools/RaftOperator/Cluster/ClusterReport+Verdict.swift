@@ -35,34 +35,34 @@ extension ClusterReport {
 
   /// Returns the problems that only the verdict finds. A node that has a problem among `others` is late for
   /// that reason.
-  func troublesOfVerdict(besides others: [Problem]) -> [Problem] {
+  func problemsOfVerdict(besides others: [Problem]) -> [Problem] {
     verdict.problems.compactMap { problem in
-      var trouble = problem
+      var finding = problem
       let verify = Words.command("raftnode", "verify", "--ip", askedAt)
       switch problem.kind {
       // The answers of all nodes say more about these.
       case .noQuorum, .noLeader, .noAnswer, .notFounded: return nil
       case .catchingUp:
         guard !others.contains(where: { $0.node == problem.node }) else { return nil }
-        trouble.advice =
+        finding.advice =
           "This resolves by itself. Until then, check with --can-stop before you stop another node."
       case .dataDiffers:
-        trouble.advice =
+        finding.advice =
           "Until all nodes agree, the feature level stays, and no old backup is deleted. To see the keys, and how to repair them:"
-        trouble.commands = [verify]
+        finding.commands = [verify]
       case .notServing:
         let repair = views.first { $0.address == problem.node }?.checks?.repair
         if let repair, repair.isRunning {
-          trouble.what =
+          finding.what =
             "\(problem.node ?? "") serves no clients while it copies the data of \(repair.source)."
-          trouble.advice = "It serves again once a verification has confirmed the copy."
+          finding.advice = "It serves again once a verification has confirmed the copy."
         } else {
-          trouble.advice =
+          finding.advice =
             "It still stores the log, and votes. It serves again once a verification finds that it agrees."
         }
       default: break
       }
-      return trouble
+      return finding
     }
   }
 

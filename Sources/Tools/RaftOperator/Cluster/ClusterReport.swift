@@ -120,12 +120,12 @@ package struct ClusterReport {
       }
     }
     var lines = [TextTable(Self.heads, rows).text, ""]
-    lines += troubles.map(\.text)
+    lines += foundProblems.map(\.text)
     lines += notes.map { "- \($0)" }
     if !checklist.isEmpty { lines.append("- For production: \(checklist.joined(separator: "; ")).") }
     if asked.clusterID != nil { lines.append("- \(verdict.summary)") }
     lines += unchecked.map { "? Not checked: \($0)." }
-    if troubles.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
+    if foundProblems.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
     return lines.joined(separator: "\n")
   }
 
@@ -159,11 +159,13 @@ package struct ClusterReport {
     var object: [String: any JSONConvertible] = [
       "nodes": nodes, "unreachable": findings.filter { $0.view == nil }.map(\.address), "notes": notes,
       "unchecked": unchecked, "checklist": checklist,
-      "troubles": troubles.map { JSONValue.object(($0.json.members ?? []).filter { $0.value != .null }) },
+      "troubles": foundProblems.map {
+        JSONValue.object(($0.json.members ?? []).filter { $0.value != .null })
+      },
     ]
     // The troubles include the verdict's problems, in more detail.
     let judgment = (verdict.json.members ?? []).filter { !["healthy", "problems"].contains($0.name) }
-    object["verdict"] = JSONValue.object([.init("healthy", troubles.isEmpty.json)] + judgment)
+    object["verdict"] = JSONValue.object([.init("healthy", foundProblems.isEmpty.json)] + judgment)
     object["cluster"] = asked.clusterID
     object["leader"] = leaderAddress
     return JSONLine.text(object)

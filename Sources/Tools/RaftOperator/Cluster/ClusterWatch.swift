@@ -110,9 +110,9 @@ extension ClusterReport {
     var lines = [
       "\(head); \(writes) writes/s, \(reads) reads/s", "", TextTable(Self.liveHeads, rows).text, "",
     ]
-    lines += troubles.map(\.text)
+    lines += foundProblems.map(\.text)
     if asked.clusterID != nil { lines.append("- \(verdict.summary)") }
-    if troubles.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
+    if foundProblems.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
     return lines.joined(separator: "\n")
   }
 

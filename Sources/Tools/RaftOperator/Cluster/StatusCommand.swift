@@ -43,7 +43,7 @@ struct StatusCommand: OperatorCommand {
       let report = try ClusterProbe.report(askingAnyOf: node.addresses, seconds: node.patience)
       if let canStop { return try answer(canStop, by: report) }
       print(node.json ? report.json() : report.text)
-      if !report.troubles.isEmpty { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+      if !report.foundProblems.isEmpty { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
       return
     }
     try ClusterWatch(node: node, seconds: watch).run()

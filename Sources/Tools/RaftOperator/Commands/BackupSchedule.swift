@@ -79,7 +79,7 @@ extension BackupCommand {
       guard let view = BackupView(try node.ask(NodeRequest("backup"))) else {
         throw NodeError.unreadable(node.ip)
       }
-      warnOfUnusableFolder()
+      warnOfUnusableDirectory()
       let seconds =
         timetable.every.flatMap(Timetable.seconds) ?? view.options["every"]?.integer(UInt64.self) ?? 3_600
       let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
@@ -112,7 +112,7 @@ extension BackupCommand {
     }
 
     /// Tests a folder from one node. A failure doesn't prevent the schedule, because a drive may be mounted later.
-    private func warnOfUnusableFolder() {
+    private func warnOfUnusableDirectory() {
       guard case .folder? = try? BackupAddress(place) else { return }
       do throws(NodeError) {
         let request = NodeRequest("backup", [("action", "test"), ("to", place)])

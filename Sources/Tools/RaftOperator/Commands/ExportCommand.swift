@@ -56,7 +56,7 @@ struct ExportCommand: OperatorCommand {
       bytes += piece.count
       line.tell("writing \(file): \(bytes >> 20) MiB")
     }
-    try Self.onDisk { try draft?.finish(as: file, needsFolderSync: false) }
+    try Self.onDisk { try draft?.finish(as: file, needsDirectorySync: false) }
     for (name, keys) in export.otherNamespaces {
       omit(
         "\(TextFormatting.count(keys, "key")) of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace"

@@ -85,7 +85,7 @@ struct RecoverCommand: OperatorCommand {
     if let id, record?.isDone(nowIn: cluster) == true {
       return try skip(id, as: known, isAlone: members.count == 1)
     }
-    let new = NodeIdentity(foundingAt: endpoint ?? known.address)
+    let new = NodeIdentity(bootstrapAt: endpoint ?? known.address)
     let cut = try before.map { try self.cut(before: UInt64(clamping: $0), in: report) }
     // At an address of its own, a copy of the directory may become a separate cluster.
     if (members + [known.address]).contains(new.address) {

@@ -62,7 +62,7 @@ struct SnapshotCommand: ParsableCommand {
       let past = try PastState(source, at: moment, beside: volume)
       defer { past.copy.remove() }
       let file = past.copy.file
-      let identity = NodeIdentity(foundingAt: address)
+      let identity = NodeIdentity(bootstrapAt: address)
       // This detects a damaged file before there is a directory.
       let head = try SnapshotCommand.verified(file)
       let saved = try SavedSnapshot(file: file)

@@ -78,7 +78,7 @@ struct HistoryCommand: OperatorCommand {
     throws -> Bool
   {
     let log = try PastState.log(at: place)
-    guard log.hasPieces else {
+    guard log.hasChunks else {
       throw NodeError.notInTime(
         "\(place) has no log archive yet. A change takes up to a minute; "
           + "raftnode backup shows whether the log is archived"

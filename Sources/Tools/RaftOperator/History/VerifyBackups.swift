@@ -67,12 +67,12 @@ private struct RestoreTestReport {
         return try restore(PastState(place, at: moment, beside: nil))
       }
       let log = try readAll()
-      if !log.hasPieces {
+      if !log.hasChunks {
         notes.append("there is no log archive, so only the moments of the backups can be restored")
       }
       try restore(
-        PastState(place, replay: log.hasPieces ? LogReplay(log, to: .latest) : nil, beside: nil),
-        lacksLog: !log.hasPieces && promise == nil)
+        PastState(place, replay: log.hasChunks ? LogReplay(log, to: .latest) : nil, beside: nil),
+        lacksLog: !log.hasChunks && promise == nil)
     } catch  where !(error is UsageError) {
       problems.append("\(error)")
     }
@@ -142,7 +142,7 @@ private struct RestoreTestReport {
     let later = LaterChanges(in: log, after: base, through: next?.index ?? .max)
     let promised = promisedFrom == nil ? nil : promise?.log["index"]?.integer(UInt64.self)
     guard let failure = later.failure else {
-      if let next, log.hasPieces, later.index < next.index {
+      if let next, log.hasChunks, later.index < next.index {
         notes.append("the log archive does not reach from \(base.name) to the next backup")
       }
       guard next == nil, let promised, later.index < promised else { return nil }

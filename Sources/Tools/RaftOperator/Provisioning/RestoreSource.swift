@@ -65,7 +65,7 @@ package struct RestoreSource: Hashable, Sendable {
         throw VolumeRefusal.unfit(
           "\(source) is the backup of a custom state machine, not of a key-value node")
       }
-      _ = try saved.restore(KeyValueMachine(), into: volume, as: NodeIdentity(foundingAt: address))
+      _ = try saved.restore(KeyValueMachine(), into: volume, as: NodeIdentity(bootstrapAt: address))
     }
     past.tellMoment()
     _ = try SnapshotCommand.verified(volume: volume)
