@@ -1,7 +1,7 @@
 import RaftCore
 
 extension KeyValueStore {
-  /// Runs a Redis command in the store's namespace, with the rights and limits of a Redis client.
+  /// Runs a Redis command in the store's namespace, with the permissions and limits of a Redis client.
   ///
   /// If a connection is lost, the store repeats a read on the next node. A write or a blocking command that it has sent
   /// throws ``KeyValueError/Code/outcomeUnknown`` instead. Commands that change their connection, such as `SUBSCRIBE`

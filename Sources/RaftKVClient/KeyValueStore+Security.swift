@@ -26,7 +26,7 @@ extension KeyValueStore {
       .context(try TLSContext(certificate: Bytes(certificate), authority: Bytes(authority)))
     }
 
-    /// Uses the key of the cluster, which gives all rights.
+    /// Uses the key of the cluster, which gives all permissions.
     ///
     /// - Throws: `TLSError` if the text isn't a cluster key.
     public static func clusterKey(_ text: some Sequence<UInt8>) throws -> Security {

@@ -1,17 +1,17 @@
 import RaftCore
 
-/// The encoding of a large command, as pieces that share their memory with the command. Each piece is made when it
+/// The encoding of a large command, as chunks that share their memory with the command. Each chunk is made when it
 /// is needed.
 ///
 /// Counter-example to encoding it at once: the loop stands still for a tenth of a second, and the node holds a request
 /// of 128 MiB twice.
 package struct CommandChunks: Sendable {
-  /// The number of pieces, and their size together.
+  /// The number of chunks, and their size together.
   package let count: Int
   package let bytes: Int
-  /// Returns a piece, which may be empty.
+  /// Returns a chunk, which may be empty.
   package let piece: @Sendable (Int) -> ArraySlice<UInt8>
-  /// The command that the pieces decode to; nil if only its bytes are known.
+  /// The command that the chunks decode to; nil if only its bytes are known.
   package var command: (any Sendable)?
   /// Whether an ``IdempotencyStamp`` precedes the command.
   package private(set) var isKeyed = false
@@ -29,7 +29,7 @@ package struct CommandChunks: Sendable {
     self.isKeyed = isKeyed
   }
 
-  /// Returns the same pieces after another one.
+  /// Returns the same chunks after another one.
   package func preceded(by head: Bytes) -> CommandChunks {
     CommandChunks(count: count + 1, bytes: bytes + head.count) { [piece] in
       $0 == 0 ? head[...] : piece($0 - 1)

@@ -140,7 +140,7 @@ struct LaunchPlan: Hashable, Sendable {
   ///
   /// - Parameters:
   ///   - memory: The memory that the node may use, in bytes.
-  ///   - space: Returns the bytes on the disk of a folder.
+  ///   - space: Returns the bytes on the disk of a directory.
   /// - Throws: ``UsageError`` for the first invalid option.
   init(
     _ options: Options, memory: Int = MemoryLimit().bytes,

@@ -1,12 +1,12 @@
 import RaftCore
 import RaftStore
 
-/// A folder in memory that knows what a power failure could leave of it: any version of each unsynced sector
+/// A directory in memory that knows what a power failure could leave of it: any version of each unsynced sector
 /// and length, and any of the unsynced changes to names. The tests of the log and the simulator share it.
 ///
 /// `@unchecked Sendable` because both use it on one thread.
 package final class PowerLossDirectory: SegmentDirectory, @unchecked Sendable {
-  /// A step that changes a file or the folder.
+  /// A step that changes a file or the directory.
   package enum Change: Equatable {
     case create, rename, syncFile, syncNames
     case write(isGrowing: Bool)
@@ -82,14 +82,14 @@ package final class PowerLossDirectory: SegmentDirectory, @unchecked Sendable {
   /// Runs before each change. It may throw, which makes the change fail. A write that fails leaves its first half.
   package var beforeChange: (Change) throws -> Void = { _ in }
 
-  /// Creates a folder whose contents are durable. The seed decides salts, and what a failed sync leaves.
+  /// Creates a directory whose contents are durable. The seed decides salts, and what a failed sync leaves.
   package init(_ contents: [String: Bytes] = [:], seed: UInt64 = 1) {
     random = RandomSource(seed: seed)
     files = contents.mapValues { File($0, in: self) }
     durableFiles = files
   }
 
-  /// Returns a folder that a power failure could leave now.
+  /// Returns a directory that a power failure could leave now.
   package func remains(_ random: inout RandomSource) -> PowerLossDirectory {
     var left: [String: Bytes] = [:]
     for name in Set(files.keys).union(durableFiles.keys).sorted() {

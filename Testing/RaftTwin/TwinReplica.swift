@@ -14,7 +14,7 @@ struct TwinReplica {
   private var fetches = 0
   private var flushes = 0
 
-  /// Creates an empty replica. A database is in a temporary folder, which is removed with it.
+  /// Creates an empty replica. A database is in a temporary directory, which is removed with it.
   init(hasDatabase: Bool) throws(FuzzFailure) {
     guard hasDatabase else { return }
     let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"

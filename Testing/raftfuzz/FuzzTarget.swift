@@ -9,7 +9,7 @@ protocol FuzzTarget {
   /// Creates the target in a fresh state, so that the result depends only on one block of inputs.
   init()
 
-  /// Receives an input in pieces.
+  /// Receives an input in chunks.
   ///
   /// - Throws: ``FuzzFailure`` if the input breaks a rule.
   mutating func take(_ pieces: [Bytes]) throws(FuzzFailure)

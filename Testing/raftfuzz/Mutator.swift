@@ -71,7 +71,7 @@ struct Mutator {
     input.insert(contentsOf: repeatElement(part, count: count).joined(), at: range.lowerBound)
   }
 
-  /// Splits an input into the pieces in which it arrives. Usually there is one piece, sometimes a few, and
+  /// Splits an input into the chunks in which it arrives. Usually there is one chunk, sometimes a few, and
   /// sometimes one per byte.
   static func pieces(of input: Bytes, _ random: inout FuzzRandom) -> [Bytes] {
     switch random.below(8) {

@@ -12,7 +12,7 @@ extension EndToEnd {
     /// The number of writes after which the first commands are compacted away.
     private static let writes = 1_400
 
-    /// Runs `body` with the leader, and a folder for other nodes.
+    /// Runs `body` with the leader, and a directory for other nodes.
     private func withFilled(
       _ store: StoreChoice, _ options: [String] = [], _ body: (NodeProcess, String) async throws -> Void
     ) async throws {

@@ -18,7 +18,7 @@ extension EndToEnd {
       return try #require(blocks.first { $0.contains(text) }, "the README has a block with \(text)")
     }
 
-    /// The README's package, in a folder beside a clone. The folder is kept, so that the next run only
+    /// The README's package, in a directory beside a clone. The directory is kept, so that the next run only
     /// compiles what has changed.
     private struct Package {
       let path: String

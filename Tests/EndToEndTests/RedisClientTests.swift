@@ -124,7 +124,7 @@ extension EndToEnd {
           try client.send(bytes)
           #expect(String(decoding: try client.receiveToEnd(), as: UTF8.self) == error)
         }
-        // Sends requests in pieces, and several at once.
+        // Sends requests in chunks, and several at once.
         let client = try node.connect()
         for byte in "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\n\r\n\r\nGET k\r\nPING\r\n".utf8 {
           try client.send([byte])

@@ -7,7 +7,7 @@ extension EndToEnd {
   @Suite("Memory clusters that stopped as a whole, or during bootstrap")
   struct RepeatedBootstrapTests {
     /// Runs `body` with memory nodes that were started to bootstrap a cluster. Each remembers it in its own
-    /// folder.
+    /// directory.
     private func withInitialMembers(
       _ count: Int, _ options: [String] = [], _ body: ([NodeProcess]) throws -> Void
     )

@@ -9,7 +9,7 @@ import Testing
 extension EndToEnd {
   @Suite("A cluster with a key")
   struct SecurityTests {
-    /// A folder with key and certificate files.
+    /// A directory with key and certificate files.
     private final class Files {
       let folder: TemporaryDirectory
       let key: ClusterKey

@@ -107,7 +107,7 @@ extension EndToEnd {
         #expect(try survivor.status()?.members.count == 1)
         try lost.end(by: SIGKILL)
 
-        // With an empty folder, it's a new node.
+        // With an empty directory, it's a new node.
         try FileManager.default.removeItem(atPath: try Self.volume(of: lost))
         try lost.startAgain()
         try eventually("it votes") {

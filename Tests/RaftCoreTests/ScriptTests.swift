@@ -6,7 +6,7 @@ import Testing
 struct Script: Sendable, CustomTestStringConvertible {
   static let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "Scripts")
 
-  /// The path below the folder.
+  /// The path below the directory.
   let path: String
   let text: String
 

@@ -369,7 +369,7 @@ struct ClientConnectionTests {
     #expect(bytes == Bytes((got("k", value) + "\n").utf8))
   }
 
-  // MARK: - Pieces
+  // MARK: - Chunks
 
   @Test("the responses do not depend on how the bytes are split")
   func everyCut() {

@@ -15,7 +15,7 @@ struct MemberFileTests {
       SavedMembership(FormerClusters(ids: ids.map { ClusterID($0) }, members: members), isFresh: isFresh))
   }
 
-  /// Runs `body` with the path of a file in a folder that doesn't exist yet.
+  /// Runs `body` with the path of a file in a directory that doesn't exist yet.
   private func withPath(_ body: (String) async throws -> Void) async throws {
     let folder = FileManager.default.temporaryDirectory.appending(path: "raftnode-test-\(UUID().uuidString)")
     defer { try? FileManager.default.removeItem(at: folder) }

@@ -70,7 +70,7 @@ struct StoreUnderTest {
   }
 }
 
-/// A folder that's removed when the last reference to it goes away.
+/// A directory that's removed when the last reference to it goes away.
 final class TestDirectory {
   let path: String
 

@@ -3,7 +3,7 @@ import RaftStore
 import RaftStoreConformance
 import Testing
 
-/// A volume whose log is in segments, on folders that can lose power. In format 2, a store in memory stands for the database
+/// A volume whose log is in segments, on directories that can lose power. In format 2, a store in memory stands for the database
 /// of snapshots, and the file `CURRENT` for its files.
 private final class PowerLossVolume: LogVolume, SyncedCount, @unchecked Sendable {
   let path = "volume"

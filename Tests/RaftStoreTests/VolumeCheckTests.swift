@@ -129,7 +129,7 @@ struct VolumeCheckTests {
 
   @Test("a state must fit the log: not after its end, not before its beginning, and not of another term")
   func states() throws {
-    // The folder contains an arbitrary database. The test provides its position in the log.
+    // The directory contains an arbitrary database. The test provides its position in the log.
     _ = try RocksDatabase(
       at: path + "/data-1", .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20))
     func defects(_ applied: EntryID?) throws -> [String] {

@@ -334,7 +334,7 @@ struct ClientConnectionTests {
   }
 }
 
-/// Pauses after each piece and continues in a later turn. Responds with the number of bytes.
+/// Pauses after each chunk and continues in a later turn. Responds with the number of bytes.
 private final class PausingHandler: StreamHandler, @unchecked Sendable {
   private var count = 0
 

@@ -141,7 +141,7 @@ final class TestNode: TransportDelegate, @unchecked Sendable {
   }
 }
 
-/// Echoes every piece. It continues to send after the client has ended its output, and then closes the
+/// Echoes every chunk. It continues to send after the client has ended its output, and then closes the
 /// connection.
 final class EchoHandler: StreamHandler {
   func received(_ bytes: Bytes, on connection: StreamConnection) { connection.write(bytes) }
@@ -155,7 +155,7 @@ final class EchoHandler: StreamHandler {
   static let noPlace = Bytes("no place".utf8)
 }
 
-/// Responds to the first piece with fixed bytes, and closes the connection.
+/// Responds to the first chunk with fixed bytes, and closes the connection.
 final class AnswerHandler: StreamHandler {
   private let answer: Bytes
   private let closes: Bool

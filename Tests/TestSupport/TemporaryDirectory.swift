@@ -1,6 +1,6 @@
 import Foundation
 
-/// A folder that's removed after the test.
+/// A directory that's removed after the test.
 package final class TemporaryDirectory: Sendable {
   package let path: String
 

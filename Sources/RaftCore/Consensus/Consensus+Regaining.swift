@@ -1,5 +1,5 @@
 // Recovery of a node whose log may have lost its end, because its machine failed before writes were synced,
-// or its folder was restored from a copy. The lost entries may be committed, and this node may have been part
+// or its directory was restored from a copy. The lost entries may be committed, and this node may have been part
 // of the majority that held them.
 
 extension Consensus {

@@ -28,7 +28,7 @@ package final class ClientStatistics: @unchecked Sendable {
   /// The number of keys that had expired at the last reset.
   private(set) var expiredBefore: UInt64 = 0
 
-  /// The latest requests that were rejected because of missing rights.
+  /// The latest requests that were rejected because of missing permissions.
   var denials = DenialLog()
 
   /// The requests answered since the node started, for metrics.

@@ -8,7 +8,7 @@ final class CommandCounts: @unchecked Sendable {
   struct Command {
     let name: String
     var calls: UInt64 = 0
-    /// The number of requests that didn't run, for example because of their arity or missing rights.
+    /// The number of requests that didn't run, for example because of their arity or missing permissions.
     var rejected: UInt64 = 0
     /// The number of calls that ended with an error.
     var failed: UInt64 = 0

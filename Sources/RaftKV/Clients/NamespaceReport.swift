@@ -76,7 +76,7 @@ final class NamespaceReport: @unchecked Sendable {
   }
 
   /// Returns the namespaces that a user may know of, in the order of their names. Clients choose most names, which may tell about
-  /// their data, so those need the right to NAMESPACES.
+  /// their data, so those need the permission for NAMESPACES.
   func rows(for userPermissions: UserPermissions?, figures: KeyspaceFigures?) -> [Row] {
     let figures = figures ?? KeyspaceFigures.unknown
     var records = Dictionary(figures.namespaces.map { ($0.name, $0) }) { first, _ in first }

@@ -87,7 +87,7 @@ extension HTTPClientHandler {
     }
   }
 
-  /// Checks whether the client may see the state of the cluster. Users need the right to `INFO`, which every
+  /// Checks whether the client may see the state of the cluster. Users need the permission for `INFO`, which every
   /// role has.
   private func refusal(of login: Login) -> HTTPResponse? {
     let access = context.access

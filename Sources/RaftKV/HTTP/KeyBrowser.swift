@@ -3,7 +3,7 @@ import RaftServer
 import RaftText
 
 /// Answers one request of the status page for keys or a value. It runs ordinary commands in queries, as the viewer's
-/// user. So it can't write, and the machine checks the current rights.
+/// user. So it can't write, and the machine checks the current permissions.
 struct KeyBrowser {
   /// The bytes that are shown of a key or a member, and of a string at a time.
   private static let nameBytesMax = 1_024

@@ -3,7 +3,7 @@ import RaftServer
 import RaftText
 import RaftTransport
 
-/// The parts of the status page that only a key-value node has. Each needs the right to the command that tells the same.
+/// The parts of the status page that only a key-value node has. Each needs the permission for the command that tells the same.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class PageSources: @unchecked Sendable {

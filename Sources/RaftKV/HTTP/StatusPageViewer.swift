@@ -1,9 +1,9 @@
 import RaftCore
 
-/// A client that may see the status page, with its rights.
+/// A client that may see the status page, with its permissions.
 struct StatusPageViewer {
   let login: Login
-  /// The rights of its user; none while the node doesn't know the users.
+  /// The permissions of its user; none while the node doesn't know the users.
   let userPermissions: UserPermissions
   /// Whether it has shown a password or a certificate. Counter-example to accepting any login: a user without a
   /// password, such as `default`, lets any web page log in.

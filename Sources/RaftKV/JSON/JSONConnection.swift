@@ -78,7 +78,7 @@ package struct JSONConnection: Sendable {
   private static let largeBytes = 4 << 20
   /// The client's watches.
   private(set) var watches: WatchTable
-  /// Whether no operation may start, because the node is checking a login or the rights for the last
+  /// Whether no operation may start, because the node is checking a login or the permissions for the last
   /// operation.
   var isHeld = false
   /// Whether the connection stays open after the last request so far. It always does after the earlier ones,

@@ -6,7 +6,7 @@ import RaftTransport
 // The parts of operators' requests that depend on users or keys.
 
 extension JSONHandler {
-  /// Runs a request about backups. A change carries its user, whose rights the machine checks.
+  /// Runs a request about backups. A change carries its user, whose permissions the machine checks.
   func carryOut(_ request: BackupRequest, _ number: UInt64) {
     guard case .change(let change) = request else {
       return request.carryOut(

@@ -3,7 +3,7 @@ import RaftServer
 import RaftTransport
 
 extension JSONHandler {
-  /// Runs an operation if the connection's user has the right to request it.
+  /// Runs an operation if the connection's user has the permission to request it.
   func admit(_ operation: ClientOperation, _ number: UInt64) {
     switch operation {
     case .logIn(let credentials):
@@ -16,7 +16,7 @@ extension JSONHandler {
     let users =
       isAdministrative ? access.source?.users() : access.users(for: login)
     if isAdministrative {
-      // Until the node knows the users, it can't check any rights.
+      // Until the node knows the users, it can't check any permissions.
       guard users != nil || access.source == nil, !access.isOutdated(login) else {
         let refusal = RequestRefusal(.notReady, "this node does not know the users yet; try again later")
         return client.refuse(number, refusal)
@@ -177,7 +177,7 @@ extension ClientOperation {
 }
 
 extension UserTable {
-  /// Returns the reason why a client has no right to an operation, or nil if it has.
+  /// Returns the reason why a client has no permission for an operation, or nil if it has.
   fileprivate func denial(of operation: ClientOperation, by login: Login) -> Denial? {
     if case .ping = operation { return nil }
     guard let entry = entry(for: login) else { return .loginRequired }
@@ -201,7 +201,7 @@ extension UserTable {
           return .command("admin")
         }
       case .users:
-        // If no administrator can log in, any client with all rights can create the first one.
+        // If no administrator can log in, any client with all permissions can create the first one.
         guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword || !hasAdministrator else {
           return .command("admin")
         }

@@ -230,9 +230,9 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     }
   }
 
-  /// Runs an operation that the connection's user has the right to request.
+  /// Runs an operation that the connection's user has the permission to request.
   ///
-  /// - Parameter author: The user whose rights the state machine checks.
+  /// - Parameter author: The user whose permissions the state machine checks.
   func carryOut(_ operation: ClientOperation, _ number: UInt64, as author: Login) {
     statistics.countCommand()
     commandCount &+= 1

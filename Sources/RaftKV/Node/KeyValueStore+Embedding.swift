@@ -2,7 +2,7 @@ import RaftTransport
 
 extension KeyValueStore {
   /// Starts a node in this process, and returns its store. The node runs until ``close()``. It removes expired
-  /// keys by itself, and the store has all rights, whichever users the cluster has.
+  /// keys by itself, and the store has all permissions, whichever users the cluster has.
   ///
   /// - Parameters:
   ///   - address: The address at which peers and clients reach the node, as `host:port`.

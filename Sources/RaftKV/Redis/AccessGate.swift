@@ -1,7 +1,7 @@
 import RaftCore
 import RaftServer
 
-/// Logs a client in, and checks its rights to commands that touch no data. The state machine checks access to data.
+/// Logs a client in, and checks its permissions for commands that touch no data. The state machine checks access to data.
 final class AccessGate {
   let statistics: ClientStatistics
   /// The users, if requests need checks.
@@ -17,7 +17,7 @@ final class AccessGate {
   }
   /// The ``AccessControl/edition`` of ``users``; nil if they weren't set for this login.
   var edition: Int?
-  /// The rights of the login, if requests need checks.
+  /// The permissions of the login, if requests need checks.
   private var userPermissions: UserPermissions?
   /// Whether the node knows the latest users; nil until it has tried to find out for the current request.
   var isCurrent: Bool?
@@ -41,7 +41,7 @@ final class AccessGate {
     userPermissions?.allowsAnyRequest(for: info) ?? true
   }
 
-  /// Returns the reason why the user has no right to send a request. Returns nil if it's allowed, as far as
+  /// Returns the reason why the user has no permission to send a request. Returns nil if it's allowed, as far as
   /// this node knows.
   func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> Denial? {
     guard let userPermissions, !info.needsNoLogin,

@@ -51,7 +51,7 @@ final class RDBTransfer: @unchecked Sendable {
 
   private func begin(as login: Login) {
     guard let client, !client.isOver else { return }
-    // A copy has the keys of all users, so it needs the same rights as a snapshot.
+    // A copy has the keys of all users, so it needs the same permissions as a snapshot.
     let access = client.context.access
     guard let users = access.source?.users() else {
       return refuse("TRYAGAIN not executed: this node does not know the users yet")

@@ -279,7 +279,7 @@ final class RESPClientState {
       && gate.denial(of: request, info, in: session.namespace) != nil
   }
 
-  /// Records a request for `ACL LOG`, if its user certainly has no right to it.
+  /// Records a request for `ACL LOG`, if its user certainly has no permission for it.
   private func noteDenial(of request: Words, _ info: CommandInfo, _ facts: () -> ServerInfo) {
     guard let denial = gate.denial(of: request, info, in: session.namespace), denial != .loginRequired,
       !gate.doubtsDenial(of: info)

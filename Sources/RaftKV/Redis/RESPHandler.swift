@@ -140,7 +140,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if messages.count >= Self.messageBytesMax { sendMessages() }
   }
 
-  /// The current rights of the client; nil if it has all.
+  /// The current permissions of the client; nil if it has all.
   var limitedPermissions: UserPermissions? {
     let login = state.session.login
     let userPermissions = access.users(for: login)?.userPermissions(of: login)

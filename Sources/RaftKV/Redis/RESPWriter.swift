@@ -3,7 +3,7 @@ import RaftSystem
 
 /// Writes answers in the client's version of the protocol, RESP2 or RESP3.
 ///
-/// Long answers are encoded in pieces, as the output is taken. Counter-example to encoding them at once: ten million
+/// Long answers are encoded in chunks, as the output is taken. Counter-example to encoding them at once: ten million
 /// members hold up the loop for a second, and are in memory twice. For long lists, the shell can ``lend()`` that work to
 /// another thread.
 package struct RESPWriter: Sendable {
@@ -25,7 +25,7 @@ package struct RESPWriter: Sendable {
     }
   }
 
-  /// The output that isn't encoded yet, for another thread to encode its next piece.
+  /// The output that isn't encoded yet, for another thread to encode its next chunk.
   struct EncodingJob: Sendable {
     fileprivate var writer = RESPWriter()
     fileprivate let budget: YieldBudget
@@ -41,14 +41,14 @@ package struct RESPWriter: Sendable {
 
   /// The number of elements from which a list is long. Encoding them takes about half a millisecond.
   static let longCount = 2_048
-  /// The size of the pieces after the first. Other clients may have to wait for one of them.
+  /// The size of the chunks after the first. Other clients may have to wait for one of them.
   private static let laterChunkBytes = 32 << 10
   /// The maximum size of the buffer that an idle client keeps.
   private static let keptBytes = 512
 
   /// The next piece of the output, which isn't empty if more follows.
   private(set) var bytes = ByteBuffer()
-  /// The output after that piece, in order, with its version of the protocol.
+  /// The output after that chunk, in order, with its version of the protocol.
   private var rest: [(item: Rest, version: Int)] = []
   /// Whether an ``EncodingJob`` has the output before those items.
   private(set) var isLent = false
@@ -72,9 +72,9 @@ package struct RESPWriter: Sendable {
 
   /// The memory use in bytes.
   var heldBytes: Int { bytes.count + restBytes }
-  /// Whether ``heldBytes`` lacks an answer until the next piece is encoded.
+  /// Whether ``heldBytes`` lacks an answer until the next chunk is encoded.
   var hasUnmeasured: Bool { !unmeasured.isEmpty }
-  /// Whether more output follows the next piece.
+  /// Whether more output follows the next chunk.
   var hasRest: Bool { isLent || !rest.isEmpty }
   private var isFull: Bool { bytes.count >= chunkBytes || hasRest }
 
@@ -162,7 +162,7 @@ package struct RESPWriter: Sendable {
     if hasRest { measure(.array(Array(replies))) }
   }
 
-  /// Counts the memory of an answer that isn't encoded whole. For a long list, the next piece does that.
+  /// Counts the memory of an answer that isn't encoded whole. For a long list, the next chunk does that.
   private mutating func measure(_ reply: Reply) {
     if rest.contains(where: \.item.isOfLongList) {
       unmeasured.append(reply)

@@ -243,7 +243,7 @@ final class AccessControl: @unchecked Sendable {
     then handler: @escaping (Result<Login, LoginRefusal>) -> Void
   ) {
     source?.currentUsers { [self] result in
-      // Counter-example to judging without them: a memory node restarts, knows no users yet, and rejects a right password.
+      // Counter-example to judging without them: a memory node restarts, knows no users yet, and rejects a correct password.
       guard case .success(let users) = result else {
         guard generation == nil else { return refuse(as: .unconfirmed, handler) }
         return refuseUnknown(credentials, from: client, as: .unconfirmed, handler)

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The latest requests that a node has rejected because of missing rights, for `ACL LOG`. It holds no
+/// The latest requests that a node has rejected because of missing permissions, for `ACL LOG`. It holds no
 /// passwords.
 struct DenialLog: Sendable {
   /// A rejected request, or several similar ones.

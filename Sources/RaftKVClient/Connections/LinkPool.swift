@@ -88,7 +88,7 @@ final class LinkPool: @unchecked Sendable {
 
   func closeAll() { for link in links { link.fail(.closed) } }
 
-  // MARK: - Patience
+  // MARK: - Timeouts
 
   var timeoutMax: UInt64 { 16 * timeoutMin }
 

@@ -18,7 +18,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   private var parser = JSONParser(limits: StoreAnswer.limits)
   private var replies = ReplyParser(.node)
   /// Whether the node has answered the greetings. Nothing else is sent before. Counter-example: a login fails,
-  /// and the write behind it runs with the rights of the default user.
+  /// and the write behind it runs with the permissions of the default user.
   private var isReady = false
   private var hasAnsweredGreeting = false
   private var isOver = false

@@ -44,7 +44,7 @@ struct StoreRequest: Sendable {
   var isRepeatable: Bool { command == nil || lane.commandKind == .read }
 
   /// A request that a node answers only while it is in contact with a majority. It is a linearizable read
-  /// that needs no rights to any key, and has a short answer.
+  /// that needs no permissions for any key, and has a short answer.
   static func probe(on lane: Lane) -> StoreRequest { StoreRequest("backup", on: lane) }
 
   static var status: StoreRequest { StoreRequest("status", on: .local) }

@@ -8,7 +8,7 @@ struct CommandCall {
   var namespace: Bytes
   /// The definition of the command.
   var info: CommandInfo
-  /// The rights and caches.
+  /// The permissions and caches.
   var context = CommandContext.standalone
   /// The rules of the log entry that contains the command.
   var rules = Rules.latest

@@ -1,8 +1,8 @@
-/// A command's inputs besides the data: the rights of its user, and the caches of this node.
+/// A command's inputs besides the data: the permissions of its user, and the caches of this node.
 final class CommandContext: Sendable {
   /// The cache of compiled scripts.
   let scripts: CompiledScripts
-  /// The rights for the commands in scripts and in bundles; nil for all rights.
+  /// The permissions for the commands in scripts and in bundles; nil for all permissions.
   let userPermissions: UserPermissions?
   /// The position of RANDOMKEY among the keys; nil for commands in the log.
   let walk: RandomWalk?
@@ -31,7 +31,7 @@ final class CommandContext: Sendable {
       use: use)
   }
 
-  /// Returns the context with a user's rights, or with all rights for nil.
+  /// Returns the context with a user's permissions, or with all permissions for nil.
   func limited(to userPermissions: UserPermissions?) -> CommandContext {
     guard userPermissions !== self.userPermissions else { return self }
     return CommandContext(

@@ -45,7 +45,7 @@ public final class CommandInfo: Sendable {
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
   let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)
-  /// The further things in a request that a user needs the rights to.
+  /// The further things in a request that a user needs the permissions for.
   let reach: UserPermissions.Reach
   /// Whether the connection layer runs the command.
   public let isConnection: Bool

@@ -17,7 +17,7 @@ package enum CommandInterpreter {
     execute(arguments, namespace: namespace, in: .standalone, on: &keyspace)
   }
 
-  /// Runs a command with the rights and caches of a context.
+  /// Runs a command with the permissions and caches of a context.
   static func execute(
     _ arguments: Words, namespace: Bytes, in context: CommandContext, on keyspace: inout Keyspace
   ) -> Reply {

@@ -42,7 +42,7 @@ enum ConnectionCommands {
         of: "pubsub", "channels+ numpat numsub+ shardchannels+ shardnumsub+", "pubsub loading stale @pubsub")),
     connection("wait", 3, "@connection"),
     connection("waitaof", 4, "@connection"),
-    // Libraries send these to find a node, so every user that may connect has the right to them.
+    // Libraries send these to find a node, so every user that may connect has the permission for them.
     connection("cluster", -2, "", subcommands: clusterCommands),
     connection("sentinel", -2, "noscript", subcommands: sentinelCommands),
     connection("role", 1, "noscript loading stale fast @connection"),

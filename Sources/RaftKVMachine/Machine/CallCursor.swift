@@ -66,7 +66,7 @@ extension KeyValueMachine {
       return info.keys == .behindStreams ? reply.isWaiting : reply == .null || reply == .nullArray
     }
 
-    // MARK: - Rights
+    // MARK: - Permissions
 
     /// Finds the calls that must not run.
     @inline(__always)

@@ -164,7 +164,7 @@ public struct KeyChangeRefusal: ByteCodable, Hashable {
     case tooMuchWork = 4
     /// The client has to log in first.
     case loginRequired = 5
-    /// The user doesn't have the right to make the change.
+    /// The user doesn't have the permission to make the change.
     case forbidden = 6
   }
 

@@ -6,7 +6,7 @@ import struct RaftSystem.ByteFiller
 extension KeyValueMachine: MachineWithPieces {
   package static func pieces(of command: KeyValueCommand, over bytesMax: Int) -> CommandChunks? {
     guard command.payloadBytes > bytesMax else { return nil }
-    // No replica can decode a command that names two users. With pieces, its own node would run it nevertheless.
+    // No replica can decode a command that names two users. With chunks, its own node would run it nevertheless.
     if case .by(_, .by) = command { return nil }
     return command.pieces
   }

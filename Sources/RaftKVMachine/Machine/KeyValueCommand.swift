@@ -30,7 +30,7 @@ public enum KeyValueCommand: ByteCodable, Hashable {
   case change([KeyChange])
   /// Changes users atomically, or not at all.
   case users([UserChange])
-  /// Runs a command with a user's rights.
+  /// Runs a command with a user's permissions.
   indirect case by(Login, KeyValueCommand)
   /// Changes the backup schedule or the recorded state of backups.
   indirect case backup(BackupChange)
@@ -251,7 +251,7 @@ public enum KeyValueQuery: Hashable, Sendable {
   case users
   /// The backup schedule, and the results of backups.
   case backups
-  /// Answers a query with a user's rights.
+  /// Answers a query with a user's permissions.
   indirect case by(Login, KeyValueQuery)
 }
 
@@ -290,7 +290,7 @@ public enum KeyValueAnswer: Hashable, Sendable {
   indirect case users(UserTable)
   /// The backup schedule, and the results of backups.
   indirect case backups(BackupState)
-  /// The user doesn't have the right to ask, or has to log in first.
+  /// The user doesn't have the permission to ask, or has to log in first.
   case forbidden(needsLogin: Bool)
 }
 

@@ -4,7 +4,7 @@ import RaftStateMachine
 // The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``ReservedCall``.
 
 extension KeyValueMachine {
-  /// Runs those calls that the rights allow; all if the rights are nil.
+  /// Runs those calls that the permissions allow; all if the permissions are nil.
   mutating func perform(
     _ calls: [KeyValueCall], watched: [WatchedKey], with userPermissions: UserPermissions?
   )
@@ -83,7 +83,7 @@ extension KeyValueMachine {
     }
     logContext = logContext.limited(to: userPermissions)
     var cursor = CallCursor(calls, from: first, in: logContext, timedBy: startStopwatch())
-    // All rights are charged before any command.
+    // All permissions are charged before any command.
     if let userPermissions { cursor.checkAll(against: userPermissions, &keyspace.meter) }
     guard areUnchanged(watched) else { return .changed }
     keyspace.isFull = marks.contains(.whileFull)
@@ -224,7 +224,7 @@ extension KeyValueMachine {
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
   }
 
-  /// Passes those calls of a bundle to `run` that the rights allow. Returns the bundle's reply, and the first denial.
+  /// Passes those calls of a bundle to `run` that the permissions allow. Returns the bundle's reply, and the first denial.
   @inline(never)
   mutating func execute(
     _ bundle: CallBundle, in context: CommandContext, by run: (inout Self, KeyValueCall) -> Reply

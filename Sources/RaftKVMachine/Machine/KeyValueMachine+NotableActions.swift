@@ -6,7 +6,7 @@ extension KeyValueMachine {
   /// The number of notable changes that the machine keeps for its replica.
   private static var notableMax: Int { 256 }
 
-  /// Turns the deeds of a command that has ended into a notable change.
+  /// Turns the notable actions of a command that has ended into a notable change.
   mutating func concludeNotableActions(of command: KeyValueCommand) {
     let notableActions = exchange(&keyspace.notableActions, with: NotableActions())
     guard let kind = notableActions.kept.first?.kind else { return }

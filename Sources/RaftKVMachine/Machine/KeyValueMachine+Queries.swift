@@ -5,7 +5,7 @@ import RaftStateMachine
 // caches, on which no later result depends.
 
 extension KeyValueMachine {
-  /// Answers a query with the rights of its user.
+  /// Answers a query with the permissions of its user.
   ///
   /// - Parameter isBrief: Whether to answer only the calls that fit into ``briefUnits``, which may be none.
   mutating func ask(_ query: KeyValueQuery, isBrief: Bool) -> KeyValueAnswer {
@@ -13,7 +13,7 @@ extension KeyValueMachine {
     return users.isOpen ? answer(query, isBrief: isBrief) : answer(query, by: .anonymous, isBrief: isBrief)
   }
 
-  /// Answers a query without checking any rights.
+  /// Answers a query without checking any permissions.
   mutating func answer(_ query: KeyValueQuery, isBrief: Bool = false) -> KeyValueAnswer {
     if case .run(let calls) = query { return answer(calls, with: nil, isBrief: isBrief) }
     return reading(in: query.firstNamespace) { $0.look(for: query) }
@@ -98,7 +98,7 @@ extension KeyValueMachine {
 
   // MARK: - Calls
 
-  /// Runs those calls that the rights allow; all if the rights are nil.
+  /// Runs those calls that the permissions allow; all if the permissions are nil.
   mutating func answer(_ calls: [KeyValueCall], with userPermissions: UserPermissions?, isBrief: Bool)
     -> KeyValueAnswer
   {
@@ -193,7 +193,7 @@ extension KeyValueMachine {
     return nil
   }
 
-  /// Runs the calls of a transaction that the rights allow as a whole. If they exceed a limit, it stops, and returns that error.
+  /// Runs the calls of a transaction that the permissions allow as a whole. If they exceed a limit, it stops, and returns that error.
   private mutating func read(_ cursor: inout CallCursor, upTo end: Int) -> CommandError? {
     while cursor.position < end, !keyspace.meter.hasRefused {
       readNext(of: &cursor, isInTransaction: true)
@@ -201,7 +201,7 @@ extension KeyValueMachine {
     return keyspace.meter.refusal
   }
 
-  /// Answers the next call if its user has no right to it, and returns whether that is so.
+  /// Answers the next call if its user has no permission for it, and returns whether that is so.
   @inline(__always)
   private mutating func denyNext(of cursor: inout CallCursor) -> Bool {
     guard
@@ -225,7 +225,7 @@ extension KeyValueMachine {
   @inline(never)
   private mutating func read(other call: KeyValueCall, takesBundle: Bool) -> Reply {
     if takesBundle, let bundle = CallBundle(call) {
-      // The rights to its calls are already checked, and paid for.
+      // The permissions for its calls are already checked, and paid for.
       return execute(bundle, in: .standalone) { $0.read(other: $1, takesBundle: false) }.reply
     }
     guard call.info?.isWrite != true else {

@@ -2,7 +2,7 @@ import RaftCore
 import RaftStateMachine
 import RaftText
 
-// Rights are checked when data is accessed, that is, when a command is applied or a query is answered. So a
+// Permissions are checked when data is accessed, that is, when a command is applied or a query is answered. So a
 // change to a user is effective on all nodes as soon as it's acknowledged.
 //
 // Counter-example to checking only on the node that receives the request: the node lags behind, and doesn't
@@ -26,9 +26,9 @@ extension KeyValueMachine {
     }
   }
 
-  /// Applies the parts of a command that its user has the right to run.
+  /// Applies the parts of a command that its user has the permission to run.
   mutating func perform(_ command: KeyValueCommand, by login: Login) -> KeyValueOutcome {
-    // Time passes regardless of rights.
+    // Time passes regardless of permissions.
     if case .tick = command { return perform(command) }
     // Nodes report on backups themselves, without a user.
     if case .backup(let change) = command, !change.isOfOperator { return perform(command) }
@@ -60,7 +60,7 @@ extension KeyValueMachine {
     }
   }
 
-  /// Answers the parts of a query that its user has the right to ask.
+  /// Answers the parts of a query that its user has the permission to ask.
   mutating func answer(_ query: KeyValueQuery, by login: Login, isBrief: Bool) -> KeyValueAnswer {
     let userPermissions = users.userPermissions(of: login)
     if case .run(let calls) = query {
@@ -69,7 +69,7 @@ extension KeyValueMachine {
     return answer(query, checking: userPermissions)
   }
 
-  /// Answers a query other than a list of commands, if the rights allow it or are nil.
+  /// Answers a query other than a list of commands, if the permissions allow it or are nil.
   mutating func answer(_ query: KeyValueQuery, checking userPermissions: UserPermissions?) -> KeyValueAnswer {
     guard let userPermissions, query.isOfClient, !userPermissions.isUnrestricted else { return answer(query) }
     keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)

@@ -26,7 +26,7 @@ public struct KeyValueMachine: StateMachine {
 
   /// The data.
   package internal(set) var keyspace: Keyspace
-  /// The users and their rights.
+  /// The users and their permissions.
   var users: UserTable
   var memory: MemoryGuard
   var renewable = RenewableKeys()
@@ -35,7 +35,7 @@ public struct KeyValueMachine: StateMachine {
   let timerSlot = CallTimerSlot()
   /// The latest notable changes, which the replica logs.
   var notable: [NotableChange] = []
-  /// The context for commands in the log, and the one for reads that only this node runs. Each has the rights
+  /// The context for commands in the log, and the one for reads that only this node runs. Each has the permissions
   /// of its latest user.
   var logContext = CommandContext()
   var readContext: CommandContext
@@ -110,7 +110,7 @@ public struct KeyValueMachine: StateMachine {
     use.note(logged: keyspace.touched.take(), at: keyspace.revision, counts: countsUses)
   }
 
-  /// Applies a command without checking any rights.
+  /// Applies a command without checking any permissions.
   mutating func perform(_ command: KeyValueCommand) -> KeyValueOutcome {
     switch command {
     case .put(let namespace, let key, let value):

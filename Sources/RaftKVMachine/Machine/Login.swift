@@ -10,7 +10,7 @@ public struct Login: ByteCodable, Hashable {
   /// A connection without a login. It belongs to `default` if that user needs no password.
   public static let anonymous = Login(user: User.defaultName, generation: 0)
 
-  /// The holder of the cluster's key, who has all rights regardless of the users. No user can have this name,
+  /// The holder of the cluster's key, who has all permissions regardless of the users. No user can have this name,
   /// because it contains a space, and no client can name a generation.
   package static let keyHolder = Login(user: Bytes("cluster key".utf8), generation: .max)
 

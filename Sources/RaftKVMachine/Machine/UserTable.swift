@@ -33,7 +33,7 @@ public struct UserTable: Sendable {
   /// An object that copies of the table share until one of them changes.
   private(set) var identity = Identity()
   private var defaultEntry = untouchedDefault
-  /// Whether every connection has all rights without a login.
+  /// Whether every connection has all permissions without a login.
   package private(set) var isOpen = true
 
   /// Creates the initial table, in which no user has been changed.
@@ -99,7 +99,7 @@ public struct UserTable: Sendable {
     return entry
   }
 
-  /// Returns the rights of a login, which are ``UserPermissions/beforeLogin`` if it isn't valid.
+  /// Returns the permissions of a login, which are ``UserPermissions/beforeLogin`` if it isn't valid.
   package func userPermissions(of login: Login) -> UserPermissions {
     entry(for: login)?.userPermissions ?? .beforeLogin
   }

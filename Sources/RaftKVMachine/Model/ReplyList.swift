@@ -14,7 +14,7 @@ extension [Bytes]: ByteStringList {
 
 /// Builds the reply that lists members or values. If its receiver takes a ``FlatReply``, a short list becomes one.
 struct ReplyList: ByteStringList {
-  /// The size up to which a list stays flat. Connections encode a longer one in pieces.
+  /// The size up to which a list stays flat. Connections encode a longer one in chunks.
   private static var flatBytesMax: Int { 64 << 10 }
 
   private let shape: FlatReply.Shape

@@ -76,7 +76,7 @@ struct CheckDirectory: CheckStorage {
 }
 
 extension CheckDirectory {
-  /// Creates the place for a node's ``HistoryRecord``. Returns nil if the node has no folder or no cluster.
+  /// Creates the place for a node's ``HistoryRecord``. Returns nil if the node has no directory or no cluster.
   init?(forHistoryIn path: String?, of node: NodeID, _ cluster: ClusterID?) {
     guard let path, let cluster else { return nil }
     self.init(path: path, node: node, cluster: cluster, isDurable: true, recordName: "HISTORY")

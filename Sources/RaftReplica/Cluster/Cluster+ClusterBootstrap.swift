@@ -72,7 +72,7 @@ extension Cluster {
     refreshPeers()
   }
 
-  /// Becomes a founding member.
+  /// Becomes an initial member.
   private mutating func begin(_ founded: BootstrapNotice) {
     guard founding != nil, beginning == nil else { return }
     self.founded = founded
@@ -134,7 +134,7 @@ extension Cluster {
     act(.identify(identity))
   }
 
-  /// Notifies a new node that it is a founder of this cluster, if it is.
+  /// Notifies a new node that it is an initial member of this cluster, if it is.
   mutating func tellBootstrapped(_ peer: RemotePeer) {
     guard let founded, peer.cluster == nil, founded.configuration.member(peer.node) != nil else { return }
     send(founded, .founded, to: peer.node)
@@ -160,7 +160,7 @@ extension Cluster {
   /// receives B's vote. After a restart, A is a different node. It asks B to let it join, while B waits
   /// forever for the vote of the former A.
   ///
-  /// This is safe. The node holds nothing but the entry that all founders hold, and returns under another ID.
+  /// This is safe. The node holds nothing but the entry that all initial members hold, and returns under another ID.
   @discardableResult
   mutating func reconsiderBootstrap() -> Bool {
     guard identity.store == .memory, let founded, !isStopping, departure == nil, standing?.isNew == true

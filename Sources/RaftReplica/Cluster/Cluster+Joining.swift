@@ -97,7 +97,7 @@ extension Cluster {
   mutating func answerJoiningNodes() {
     let around = around
     for newcomer in self.around.joiningNodes.takeAsking(linked: { around.isProven($0) }) {
-      // A founder that hasn't learned of its cluster starts with the entry that all logs start with.
+      // An initial member that hasn't learned of its cluster starts with the entry that all logs start with.
       if let founded, founded.configuration.member(newcomer.id) == newcomer {
         send(founded, .founded, to: newcomer.id)
       } else if let reply = reply(to: newcomer) {

@@ -102,7 +102,7 @@ package struct Cluster: Sendable {
   /// The leader's view of the other members.
   var peers: [PeerStatus] = []
 
-  /// The cluster as it was bootstrapped, for founders that haven't learned of it.
+  /// The cluster as it was bootstrapped, for initial members that haven't learned of it.
   var founded: BootstrapNotice?
   /// Whether the program has ended the wait of ``ReplicaOptions/defersBootstrap``.
   var isBootstrapResumed = false
@@ -112,7 +112,7 @@ package struct Cluster: Sendable {
   var departure: LeaveState?
   /// Whether the node is being stopped.
   package var isStopping = false
-  /// The addresses in the last report about missing founders.
+  /// The addresses in the last report about missing initial members.
   var lastWaiting: [String]?
 
   /// The current time in milliseconds.
@@ -167,7 +167,7 @@ package struct Cluster: Sendable {
   var address: String { identity.address }
   /// The addresses of the nodes that bootstrap a cluster with this one; empty if it is already in a cluster.
   var founders: [String] { founding?.founders ?? [] }
-  /// The founders that this node is waiting for; nil if it isn't waiting.
+  /// The initial members that this node is waiting for; nil if it isn't waiting.
   var awaited: [String]? {
     if let founding, founding.isSuperseded { return founding.survivors }
     guard case .wait(let addresses)? = founding?.decide() else { return nil }
@@ -261,7 +261,7 @@ package struct Cluster: Sendable {
 
   /// Resumes as a member after a restart.
   ///
-  /// - Parameter recovered: The state recovered from the store. If some founders haven't learned of their
+  /// - Parameter recovered: The state recovered from the store. If some initial members haven't learned of their
   ///   cluster, only nodes that still hold the entry that all logs start with can notify them.
   package mutating func resumed(from recovered: RecoveredState<Bytes>) {
     if let first = recovered.entries.first, first.id.index == LogIndex(1),

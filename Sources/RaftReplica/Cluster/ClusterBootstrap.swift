@@ -19,7 +19,7 @@ import RaftTransport
 struct ClusterBootstrap: Sendable {
   /// The next step.
   enum Decision: Hashable, Sendable {
-    /// Wait for these addresses. If the list is empty, wait for a message from the founder with the lowest
+    /// Wait for these addresses. If the list is empty, wait for a message from the initial member with the lowest
     /// address.
     case wait(for: [String])
     /// Bootstrap the cluster with these members.
@@ -29,19 +29,19 @@ struct ClusterBootstrap: Sendable {
   }
 
   let own: Member
-  /// The addresses of all founders, including this node unless it is extra, sorted and without duplicates; empty if the node
+  /// The addresses of all initial members, including this node unless it is extra, sorted and without duplicates; empty if the node
   /// must not bootstrap a cluster.
   let founders: [String]
   /// The clusters that the node has lost.
   let former: FormerClusters?
   /// Whether the node was never in a cluster that is known to have served requests.
   let isFresh: Bool
-  /// The addresses of possible founders, and of possible members of a running cluster.
+  /// The addresses of possible initial members, and of possible members of a running cluster.
   let peerAddresses: [String]
   private var peers: [Peer] = []
   /// Whether the node isn't a permanent member of its elastic cluster, and so only joins.
   private let isExtra: Bool
-  /// The disk-backed members of a cluster that were seen outside the list of founders. They are never forgotten, because
+  /// The disk-backed members of a cluster that were seen outside the list of initial members. They are never forgotten, because
   /// the operator stops them to recover the cluster.
   private(set) var survivors: [String] = []
 
@@ -83,7 +83,7 @@ struct ClusterBootstrap: Sendable {
     return sorted
   }
 
-  /// The founders that this node announces to others; empty if it has lost a cluster.
+  /// The initial members that this node announces to others; empty if it has lost a cluster.
   ///
   /// Counter-example to always announcing them: A joined a cluster through D, which has since left it. A is
   /// killed and restarted with the same command, and looks for the other members, which its note names. At
@@ -92,7 +92,7 @@ struct ClusterBootstrap: Sendable {
   /// accept writes that the first cluster never sees.
   var announced: [String] { isFresh && !isExtra && survivors.isEmpty ? founders : [] }
 
-  /// Records a node if it proves that a cluster exists beyond the founders. Returns whether that is news.
+  /// Records a node if it proves that a cluster exists beyond the initial members. Returns whether that is news.
   ///
   /// Otherwise, if a cluster has grown from three to five, and the first three lose their disks, they bootstrap a second one.
   @discardableResult
@@ -104,7 +104,7 @@ struct ClusterBootstrap: Sendable {
     return true
   }
 
-  /// Whether there are survivors, and the founders that were met are all empty. Only then does the node turn to the
+  /// Whether there are survivors, and the initial members that were met are all empty. Only then does the node turn to the
   /// survivors. Otherwise, a cluster that once had this address could capture a node that is meant for another one.
   var isSuperseded: Bool {
     let met = peers.filter { founders.contains($0.address) }
@@ -126,11 +126,11 @@ struct ClusterBootstrap: Sendable {
   /// Removes a peer whose connection broke.
   mutating func lost(_ address: String) { peers.removeAll { $0.address == address } }
 
-  /// Returns the highest level that all founders support, where this one supports `level`. See
+  /// Returns the highest level that all initial members support, where this one supports `level`. See
   /// ``FeatureLevel``.
   func level(reading level: UInt8) -> UInt8 { peers.reduce(level) { min($0, $1.identity.level) } }
 
-  /// Returns the highest version of the state machine that all founders run, where this one runs `version`.
+  /// Returns the highest version of the state machine that all initial members run, where this one runs `version`.
   func version(running version: UInt32) -> UInt32 {
     peers.reduce(version) { min($0, $1.identity.machineVersion) }
   }
@@ -152,9 +152,9 @@ struct ClusterBootstrap: Sendable {
         })
   }
 
-  // MARK: - What the founders have in common
+  // MARK: - What the initial members have in common
 
-  /// Something that all founders must have in common.
+  /// Something that all initial members must have in common.
   ///
   /// After an interrupted bootstrap, a node can have several: the cluster that was being bootstrapped, which
   /// some nodes haven't learned of, and whatever came before. One match is enough.
@@ -167,7 +167,7 @@ struct ClusterBootstrap: Sendable {
 
   private var bonds: [Bond] { (isFresh ? [.sameStart] : []) + (former?.ids.map { .lost($0) } ?? []) }
 
-  /// The founders that are absent, or don't have enough in common with this node.
+  /// The initial members that are absent, or don't have enough in common with this node.
   private var missing: [String] {
     let others = founders.filter { $0 != own.address }
     let missing = bonds.map { bond in others.filter { !shares(bond, $0) } }
@@ -213,10 +213,10 @@ struct ClusterBootstrap: Sendable {
   }
 }
 
-/// A founder's message to the other founders about the new cluster.
+/// An initial member's message to the other initial members about the new cluster.
 struct BootstrapNotice: ByteCodable, Hashable {
   var cluster: ClusterID
-  /// The configuration that every founder's log starts with.
+  /// The configuration that every initial member's log starts with.
   var configuration: Configuration
 
   init(cluster: ClusterID, configuration: Configuration) {

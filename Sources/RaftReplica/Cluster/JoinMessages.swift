@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 
 extension FrameKind {
-  /// A member notifies a founder that their cluster was bootstrapped.
+  /// A member notifies an initial member that their cluster was bootstrapped.
   static let founded = FrameKind(rawValue: 18)
   /// A node without a cluster asks a member to let it join. A learner asks for its vote.
   static let join = FrameKind(rawValue: 19)

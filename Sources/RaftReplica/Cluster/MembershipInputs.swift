@@ -7,7 +7,7 @@ package struct MembershipInputs: Hashable, Sendable {
   var newest: IndexedConfiguration
   /// The configuration as of the last committed entry; nil if the log doesn't contain it.
   var committed: IndexedConfiguration?
-  /// Whether anything was committed after the entry that all founders start with.
+  /// Whether anything was committed after the entry that all initial members start with.
   var hasServed: Bool
   /// Whether all members hold the last configuration, as far as this node knows.
   var isHeldByAll: Bool

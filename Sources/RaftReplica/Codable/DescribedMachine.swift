@@ -2,7 +2,7 @@ import RaftTransport
 
 /// A ``CodableMachine`` as a starting replica sees it, whatever its state is.
 protocol DescribedMachine {
-  /// The names by which it recognizes its folder and its peers; nil if it has no fields.
+  /// The names by which it recognizes its directory and its peers; nil if it has no fields.
   var outline: MachineSchema? { get }
   var commandSchema: CommandSchema { get }
   var emptiedFields: EmptiedFields { get }

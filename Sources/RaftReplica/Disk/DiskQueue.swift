@@ -279,7 +279,7 @@ final class DiskQueue: @unchecked Sendable {
   ) {
     isClosing.store(true, ordering: .relaxed)
     // Counter-example to only queueing behind the pending work: a snapshot passes from queue to queue. Its draft
-    // outlives the closed store, and the folder is still locked when the caller opens it again.
+    // outlives the closed store, and the directory is still locked when the caller opens it again.
     guard pendingCount == 0 else {
       whenIdle = { [self] in close(writing: state, saving: snapshot, then: handler) }
       return
@@ -294,7 +294,7 @@ final class DiskQueue: @unchecked Sendable {
     let rest = state?.leftover()
     let box = NoncopyableBox(state)
     loop.offload(to: stateQueue) { [self] in
-      // Release the state before the store closes, because callers may then reopen the folder.
+      // Release the state before the store closes, because callers may then reopen the directory.
       do {
         let state = box.open() ?? nil
         if let state, let rest, case .success = syncLog() { try? state.flush(rest) }

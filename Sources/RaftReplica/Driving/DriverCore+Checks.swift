@@ -1,7 +1,7 @@
 import RaftCore
 import RaftTransport
 
-// The driver passes inputs to the values in the folder Checking, and carries out their actions.
+// The driver passes inputs to the values in the directory Checking, and carries out their actions.
 
 extension DriverCore {
   /// The getter is inlined, so that callers don't copy the driver for it.

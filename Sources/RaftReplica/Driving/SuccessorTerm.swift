@@ -10,12 +10,12 @@ enum SuccessorTerm {
 
   /// Returns a node's log with that term if this is the first start of such a cluster, and otherwise unchanged.
   ///
-  /// The node does this, and not the tool that made its folder, because only the node knows which versions may join.
+  /// The node does this, and not the tool that made its directory, because only the node knows which versions may join.
   static func raising(_ log: RecoveredState<Bytes>, of node: NodeID, announcing level: UInt8, at date: UInt64)
     -> RecoveredState<Bytes>
   {
     let last = log.entries.last?.id ?? log.base
-    // A sole member that has ever run has voted for itself. The log of a founder has one entry.
+    // A sole member that has ever run has voted for itself. The log of an initial member has one entry.
     guard log.hardState == HardState(term: last.term, votedFor: nil), last.index > LogIndex(1),
       let configuration = finalConfiguration(of: log), configuration.members.map(\.id) == [node]
     else { return log }

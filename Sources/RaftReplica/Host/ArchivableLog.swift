@@ -19,7 +19,7 @@ package protocol AppliedLog: AnyObject {
   /// Returns the time of the first entry after an index that isn't the cluster's own housekeeping; 0 if that entry
   /// shouldn't wait.
   func timeOfChange(after index: LogIndex) -> UInt64?
-  /// Returns the last entry of the piece that begins after an index, and whether that piece is large enough.
+  /// Returns the last entry of the chunk that begins after an index, and whether that chunk is large enough.
   func endOfChunk(after index: LogIndex) -> (last: LogIndex, isFull: Bool)
   /// Reads entries. The handler gets none if the log no longer has all of them.
   func readEntries(

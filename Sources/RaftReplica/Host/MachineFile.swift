@@ -3,18 +3,18 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-/// The file `MACHINE` in a replica's folder, with the outline of the machine that has last used the folder.
+/// The file `MACHINE` in a replica's directory, with the outline of the machine that has last used the directory.
 ///
-/// Counter-example to checking only snapshots: two machines take strings as commands. One opens the other's folder
+/// Counter-example to checking only snapshots: two machines take strings as commands. One opens the other's directory
 /// before its first snapshot, applies the log, and later replaces it with a snapshot of its own.
 struct MachineFile {
   private let path: String
   private let own: MachineSchema
   private let stored: MachineSchema?
 
-  /// Reads the file. Returns nil if the store has no folder, or the machine no outline.
+  /// Reads the file. Returns nil if the store has no directory, or the machine no outline.
   ///
-  /// - Throws: `StoreError` if the folder is that of another machine.
+  /// - Throws: `StoreError` if the directory is that of another machine.
   init?(in store: ReplicaStore, for outline: MachineSchema?, keepsState: Bool) throws(StoreError) {
     guard case .durable(let volume) = store else { return nil }
     let path = "\(volume.path)/MACHINE"
@@ -31,7 +31,7 @@ struct MachineFile {
 
   /// Records this machine, once the store is open.
   ///
-  /// Counter-example to claiming any folder without the file: the wrong program opens a log of version 0.4, and stops
+  /// Counter-example to claiming any directory without the file: the wrong program opens a log of version 0.4, and stops
   /// at its first command. The right one would then be refused.
   func claim(holding recovered: RecoveredState<Bytes>?) throws(StoreError) {
     guard stored != own, stored != nil || recovered == nil || recovered?.snapshot != nil else { return }

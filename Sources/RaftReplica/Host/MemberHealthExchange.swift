@@ -2,7 +2,7 @@ import RaftCore
 import RaftJSON
 import RaftTransport
 
-/// Exchanges the vitals and problems of the members, so that each of them can show the whole cluster.
+/// Exchanges the health figures and problems of the members, so that each of them can show the whole cluster.
 final class MemberHealthExchange {
   private let context: HostContext
   private let measurements: Measurements
@@ -16,7 +16,7 @@ final class MemberHealthExchange {
     self.readiness = readiness
   }
 
-  /// Sends this node's vitals and problems to the other members. Call this once a second.
+  /// Sends this node's health figures and problems to the other members. Call this once a second.
   func share(_ status: NodeStatus) {
     measurements.health.keep { id in status.members.contains { $0.id == id } }
     let lags = status.members.compactMap { member in

@@ -109,7 +109,7 @@ extension ReplicaStore {
       done in
       DispatchQueue(label: "raftnode.start").async {
         // Counter-example to keeping the store until this block ends: the thread waits for a processor while the
-        // replica runs and stops, and the folder is still locked when `stop()` returns.
+        // replica runs and stops, and the directory is still locked when `stop()` returns.
         let box = NoncopyableBox(Result { try recover() })
         done.resume(returning: box)
       }

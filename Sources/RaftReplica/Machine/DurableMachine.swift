@@ -11,8 +11,8 @@ public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, 
 
   /// Creates a machine that isn't open yet.
   ///
-  /// - Parameter open: Opens the machine whose files are in a folder, or creates them if the folder is empty. For each
-  ///   snapshot that it installs, the replica opens a second machine in a new folder, and then removes the old one.
+  /// - Parameter open: Opens the machine whose files are in a directory, or creates them if the directory is empty. For each
+  ///   snapshot that it installs, the replica opens a second machine in a new directory, and then removes the old one.
   public init(open: @escaping @Sendable (_ folder: String) throws -> Machine) { self.open = open }
 
   package var opened: AnyObject? { files }

@@ -20,9 +20,9 @@ enum FileOrigin {
     )
   }
 
-  /// Throws if a machine has the same data whichever folder it gets. To find out, it may close the machine and open it again.
+  /// Throws if a machine has the same data whichever directory it gets. To find out, it may close the machine and open it again.
   ///
-  /// An empty folder is only a hint. Counter-example to refusing that: a machine has a schema on a server for each folder.
+  /// An empty directory is only a hint. Counter-example to refusing that: a machine has a schema on a server for each directory.
   static func expectOwnFiles<Machine: DurableStateMachine>(
     of machine: inout Machine?, in path: String, _ open: (String) throws -> Machine
   ) throws {

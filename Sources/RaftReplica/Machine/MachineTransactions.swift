@@ -29,7 +29,7 @@ extension StateMachine {
   }
 }
 
-/// A ``DurableStateMachine`` that is open in the folder of a state.
+/// A ``DurableStateMachine`` that is open in the directory of a state.
 ///
 /// It is `@unchecked Sendable` because, like the state, it is used by one thread at a time.
 final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
@@ -99,7 +99,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   /// Returns a function that writes the present data into a snapshot, or makes that snapshot fail.
   func freeze() -> @Sendable (inout SnapshotWriter) -> Void {
     let frozen = Result { try machine.freeze() }
-    // It holds the folder, which is removed as soon as a snapshot has replaced it and nothing uses it.
+    // It holds the directory, which is removed as soon as a snapshot has replaced it and nothing uses it.
     return { [folder] writer in
       do throws(StoreError) {
         try Self.calling("write a snapshot", in: folder.place.path) {

@@ -6,7 +6,7 @@ package struct SnapshotLabel: ByteCodable, Sendable {
   /// The first byte. Every other snapshot has its feature level there.
   package static var mark: UInt8 { 0 }
 
-  /// Whether the machine keeps its state in the node's folder, and not in snapshots.
+  /// Whether the machine keeps its state in the node's directory, and not in snapshots.
   package let keepsState: Bool
   /// The version of the cluster's state machine, which otherwise only the configuration records.
   package let version: UInt32

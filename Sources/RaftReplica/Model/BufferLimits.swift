@@ -15,7 +15,7 @@ package struct BufferLimits {
     self.disk = disk.flatMap { $0 > 0 ? max(Int(clamping: $0), 64 << 20) : nil } ?? .max
   }
 
-  /// Returns a folder, or the nearest one above it if it doesn't exist yet.
+  /// Returns a directory, or the nearest one above it if it doesn't exist yet.
   package static func existingDirectory(at folder: String) -> String {
     var path = folder[...]
     while access(String(path), F_OK) != 0, let slash = path.lastIndex(of: "/") { path = path[..<slash] }

@@ -49,7 +49,7 @@ public protocol DurableStateMachine: AnyObject, Sendable {
   /// runs on another thread, any number of times. It must write equal data as equal chunks, best of a megabyte or less.
   func freeze() throws -> @Sendable (_ write: (Bytes) throws -> Void) throws -> Void
 
-  /// Fills a machine in a new folder, in the open transaction. `next` returns each chunk as it was written, and then nil.
+  /// Fills a machine in a new directory, in the open transaction. `next` returns each chunk as it was written, and then nil.
   func restore(from next: () throws -> Bytes?) throws
 
   /// The approximate size of the data in bytes. It is read after each commit. With the default, 0, the replica can't tell

@@ -7,9 +7,9 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
   /// A peer was started with a different set of addresses than this node. They can't bootstrap a cluster
   /// until the sets match.
   case foundersDiffer(address: String, theirs: [String], own: [String])
-  /// The node bootstrapped a cluster and is one of its founders.
+  /// The node bootstrapped a cluster and is one of its initial members.
   case founded(cluster: ClusterID, members: [String])
-  /// Most founders restarted before their cluster came up. The node bootstraps another one with them.
+  /// Most initial members restarted before their cluster came up. The node bootstraps another one with them.
   case foundingFailed(cluster: ClusterID)
   /// The node resumed as a member of its cluster. It recovered its state as of entry `applied`, and its log
   /// is known to be committed up to entry `through`.

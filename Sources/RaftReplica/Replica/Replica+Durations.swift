@@ -38,7 +38,7 @@ extension Replica {
 
   /// Stops the replica like ``stop()``, but waits at most `timeout` for pending requests and the next leader.
   ///
-  /// If a command or query still runs a second after that, the call returns without it. The folder then stays locked until
+  /// If a command or query still runs a second after that, the call returns without it. The directory then stays locked until
   /// the machine returns. To wait for that, call ``stop()``. The timeout doesn't cover storing the state, which for a state in
   /// memory takes a whole snapshot.
   public func stop(timeout: Duration) async {

@@ -81,7 +81,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
         faults: ["\(peers.count) peers are given; a cluster has at most \(Configuration.memberLimit) members"]
       )
     }
-    // That way in would bypass the rights of users.
+    // That way in would bypass the permissions of users.
     guard options.operatorService == nil || Machine.knownBackups == nil else {
       throw ReplicaOptionsError(faults: [
         "servesOperators is for a custom state machine; the key-value store serves operators through ClientPort"
@@ -252,7 +252,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   public func leave() async { await end { [host] in host.leave(then: $0) } }
 
   /// Begins to stop, and waits until the store is closed. That wait can't be cancelled, because the caller may
-  /// reopen the folder next.
+  /// reopen the directory next.
   ///
   /// - Parameter awaitsMachine: Whether a cancelled call also waits for a state machine that hangs.
   func end(awaitsMachine: Bool = true, _ begin: @escaping @Sendable (@escaping @Sendable () -> Void) -> Void)

@@ -21,7 +21,7 @@ final class ApplyRecorder: @unchecked Sendable {
   /// Reports the operation that has ended earlier runs, if there is one. Returns nil if the file can't be opened.
   ///
   /// - Parameters:
-  ///   - folder: The node's folder.
+  ///   - folder: The node's directory.
   ///   - applied: The last entry in the state that the node starts from.
   ///   - end: The last entry of its log.
   ///   - tell: Writes a line before it returns. Counter-example to an event: the process traps again before a task has

@@ -42,7 +42,7 @@ extension ApplyingMark {
   }
 }
 
-/// The file `APPLYING` in a node's folder. A mark only has to outlive the process, so it isn't synced. A failed write is
+/// The file `APPLYING` in a node's directory. A mark only has to outlive the process, so it isn't synced. A failed write is
 /// ignored, because it can only cost a hint.
 final class ApplyingFile: Sendable {
   enum Slot: Int, CaseIterable {
@@ -66,7 +66,7 @@ final class ApplyingFile: Sendable {
     descriptor = try PrivateFile.openLasting(Self.name, in: folder)
   }
 
-  /// Returns nil if the folder has no such file.
+  /// Returns nil if the directory has no such file.
   init?(reading folder: String) {
     let descriptor = open("\(folder)/\(Self.name)", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
     guard descriptor >= 0 else { return nil }

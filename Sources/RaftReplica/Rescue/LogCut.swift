@@ -12,7 +12,7 @@ package struct LogCut {
   /// The rest of that entry, and all later entries.
   package let removed: [Entry<Bytes>]
 
-  /// Divides the log in a sound folder, and changes nothing in it.
+  /// Divides the log in a sound directory, and changes nothing in it.
   ///
   /// Only the revision that has ended this node is accepted. Counter-example to any other: a digit is mistyped, and an hour
   /// of acknowledged writes is cut off.

@@ -1,12 +1,12 @@
 import RaftSystem
 
-/// The size of a node's folder, and the space beside it. Their sum limits the data, so nothing may count twice.
+/// The size of a node's directory, and the space beside it. Their sum limits the data, so nothing may count twice.
 struct DirectoryUsage {
-  /// The size of the files in the folder and its subfolders.
+  /// The size of the files in the directory and its subdirectories.
   let bytes: UInt64
   let space: VolumeSpace?
 
-  /// Measures a folder whose files may come and go in the meantime.
+  /// Measures a directory whose files may come and go in the meantime.
   ///
   /// Counter-example to asking for the free space only afterwards: a compaction removes files that were just counted.
   init(at path: String, space: (String) -> VolumeSpace? = { VolumeSpace(at: $0) }) {

@@ -24,12 +24,12 @@ struct DiskDataCapacity {
   private(set) var own: Size?
   private var confirmedAt: UInt64 = 0
 
-  /// Returns the size of the data that fits into a node's folder.
+  /// Returns the size of the data that fits into a node's directory.
   ///
   /// Files may be half as large again as the data before their space is returned. A compaction writes up to 2 GiB
   /// before it removes anything. On a small disk, clients can also replace all data while a check keeps the former state.
   ///
-  /// - Parameter capacity: The size of the folder and the free space together.
+  /// - Parameter capacity: The size of the directory and the free space together.
   static func dataBytes(fitting capacity: Int, _ options: ReplicaOptions) -> Int {
     let log = min(Int(clamping: options.logBytesMax), capacity) + 2 * min(options.snapshotBytes, capacity)
     // A buffer grows by itself only where it is a tiny share of the disk. Counter-example to setting more aside for it: a
@@ -46,7 +46,7 @@ struct DiskDataCapacity {
   /// If the disk is almost full, the smaller room stops writes meanwhile.
   ///
   /// - Parameters:
-  ///   - directoryBytes: The size of the node's folder.
+  ///   - directoryBytes: The size of the node's directory.
   ///   - now: The time in milliseconds.
   mutating func measure(
     _ space: VolumeSpace?, directoryBytes: UInt64, _ options: ReplicaOptions, at now: UInt64

@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 
 extension FrameKind {
-  /// The vitals of a node, sent to the others once a second.
+  /// The health figures of a node, sent to the others once a second.
   static let health = FrameKind(rawValue: 27)
 }
 
@@ -76,7 +76,7 @@ struct MemberHealth: ByteCodable, Hashable, Sendable {
   }
 }
 
-/// The vitals received from the other members, and the round-trip times to them.
+/// The health figures received from the other members, and the round-trip times to them.
 struct MemberHealthTable {
   struct Peer {
     let id: NodeID
@@ -94,7 +94,7 @@ struct MemberHealthTable {
 
   private(set) var peers: [Peer] = []
 
-  /// The age in nanoseconds from which vitals count as outdated.
+  /// The age in nanoseconds from which health figures count as outdated.
   static let ageMax: UInt64 = 5_000_000_000
 
   /// Whether any member is slow or far enough to matter.
@@ -102,13 +102,13 @@ struct MemberHealthTable {
 
   func peer(_ id: NodeID) -> Peer? { peers.first { $0.id == id } }
 
-  /// Returns a member's latest vitals, unless they are outdated.
+  /// Returns a member's latest health figures, unless they are outdated.
   func latest(of id: NodeID, now: UInt64) -> MemberHealth? {
     guard let peer = peer(id), now &- peer.receivedAt < Self.ageMax else { return nil }
     return peer.latest
   }
 
-  /// Records the vitals that a member sent, received at `now`, in nanoseconds.
+  /// Records the health figures that a member sent, received at `now`, in nanoseconds.
   mutating func take(_ health: MemberHealth, from id: NodeID, now: UInt64) {
     let position = peers.firstIndex { $0.id == id } ?? peers.count
     if position == peers.count { peers.append(Peer(id: id)) }

@@ -13,7 +13,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
   private let worker: BackupWorker
   private var store: (any BackupStore)?
   private var handler: ((Result<BackupHistoryChange, BackupError>) -> Void)?
-  /// The last piece that was tried.
+  /// The last segment that was tried.
   private var last: (span: UInt64, after: LogIndex, through: LogIndex, isStored: Bool)?
 
   init(place: String, beside loop: EventLoop) {
@@ -27,9 +27,9 @@ final class ArchiveUploadQueue: @unchecked Sendable {
     return max(LogIndex(span.stored), last.isStored ? last.through : last.after)
   }
 
-  /// Stores the piece after an entry, and passes on the report for the cluster. No other upload may be running.
+  /// Stores the segment after an entry, and passes on the report for the cluster. No other upload may be running.
   ///
-  /// A repeated piece keeps its end, and so its name. Counter-example to adding the newer entries: only the step after
+  /// A repeated segment keeps its end, and so its name. Counter-example to adding the newer entries: only the step after
   /// the upload fails, and each attempt leaves a longer copy.
   func upload(
     after: LogIndex, of span: BackupHistory.Span, from replica: any BackupSource,

@@ -79,7 +79,7 @@ final class BackupChecker: @unchecked Sendable {
       check.expiry = check.due &+ graceMilliseconds &+ extra
     } catch {
       (check.failure, check.damaged) = (error.description, claim.former.damaged)
-      // The new pieces remain unread, and the next check is a full one.
+      // The new segments remain unread, and the next check is a full one.
       (check.stored, check.backup, check.due) = (claim.checked, 0, check.time)
       check.expiry = check.time &+ graceMilliseconds
     }

@@ -103,7 +103,7 @@ package final class BackupScheduler: @unchecked Sendable {
   /// Keeps the snapshot alive during the upload, and reports the progress.
   ///
   /// It sends no report while the upload makes no progress. Counter-example to always reporting that the node
-  /// is alive: the backup folder is on a network disk that hangs. No other member takes over, and there is
+  /// is alive: the backup directory is on a network disk that hangs. No other member takes over, and there is
   /// never another backup.
   private func follow(_ work: BackupWork, as run: BackupState.Run?) {
     guard let replica, run?.index == work.run.index, run?.attempt == work.run.attempt else { return }

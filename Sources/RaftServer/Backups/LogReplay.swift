@@ -3,7 +3,7 @@ import RaftCore
 import RaftStore
 import RaftText
 
-/// Brings the state of a backup forward to a moment, with the entries of the stored log.
+/// Brings the state of a backup forward to a moment, with the entries of the log archive.
 package final class LogReplay {
   /// The size of the changes that may wait in memory, in bytes.
   private static var unwrittenBytesMax: Int { 32 << 20 }
@@ -17,9 +17,9 @@ package final class LogReplay {
   package private(set) var failure: BackupError?
   /// Whether the log may end before the moment.
   package var mayEndEarly = false
-  /// Whether all of the stored log was applied.
+  /// Whether all of the log archive was applied.
   package private(set) var isAtEndOfLog = false
-  /// Receives the time that was reached, after each piece.
+  /// Receives the time that was reached, after each segment.
   package var progress: (UInt64) -> Void = { _ in }
 
   /// Plans a replay, by default from the newest backup before the moment.
@@ -93,7 +93,7 @@ package final class LogReplay {
       }
     } catch {
       let isGap = error.code == LogArchive.gapCode
-      // A time isn't enough here, because the missing piece may begin in the same millisecond.
+      // A time isn't enough here, because the missing segment may begin in the same millisecond.
       if isGap, !point.includes(revision: reached.revision &+ 1, time: 0) { return [] }
       failure = error
       throw isGap

@@ -2,11 +2,11 @@ import RaftBackup
 import RaftCore
 import RaftTransport
 
-/// Stores the committed log in the place of the backups, one piece at a time.
+/// Stores the committed log in the place of the backups, one segment at a time.
 ///
-/// The leader does this, and reports each piece to the cluster. All members retain the entries after the last report, so
+/// The leader does this, and reports each segment to the cluster. All members retain the entries after the last report, so
 /// the next leader continues without a gap. While the leader reports a failure, every member tries. Reports are
-/// housekeeping, which never makes a piece due.
+/// housekeeping, which never makes a segment due.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 final class LogUploader: @unchecked Sendable {
@@ -133,7 +133,7 @@ final class LogUploader: @unchecked Sendable {
 // MARK: - The end of the storing
 
 extension LogUploader: LogArchiver {
-  /// The time between the uploads of members that stop together, so that they find each other's pieces.
+  /// The time between the uploads of members that stop together, so that they find each other's segments.
   private static var turnMilliseconds: UInt64 { 100 }
 
   /// Counter-example to leaving this to the leader: all nodes stop at once, and hand the leadership to each other.

@@ -67,9 +67,9 @@ package struct SavedSnapshot {
     try load(machine, in: nil, observe: observe).machine
   }
 
-  /// Creates the folder of the only voter of a new cluster.
+  /// Creates the directory of the only voter of a new cluster.
   ///
-  /// - Returns: The schedule of backups, which is paused in that folder.
+  /// - Returns: The schedule of backups, which is paused in that directory.
   package func restore<Machine: StateMachine>(
     _ machine: Machine, into folder: String, as identity: NodeIdentity
   ) throws(VolumeRefusal) -> BackupState.Schedule? {
@@ -93,7 +93,7 @@ package struct SavedSnapshot {
     }
     // Only the machine itself can replay entries.
     guard Machine.knownBackups != nil || replay != nil else {
-      // Counter-example to filling the state directly: the machine fails and rolls back, and the folder starts as a new,
+      // Counter-example to filling the state directly: the machine fails and rolls back, and the directory starts as a new,
       // empty node.
       try save(UnknownMachine(), isPacked: true)
       do throws(StoreError) {
@@ -119,7 +119,7 @@ package struct SavedSnapshot {
     return paused
   }
 
-  /// Loads a machine that stores its state into a temporary folder, and lends it to `body`.
+  /// Loads a machine that stores its state into a temporary directory, and lends it to `body`.
   package func examine<Machine: StateMachine>(
     _ machine: Machine, in folder: String, observe: Observer<Machine>?, preview: Preview<Machine>? = nil,
     _ body: (Machine) throws -> Void

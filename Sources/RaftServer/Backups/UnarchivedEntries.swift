@@ -46,7 +46,7 @@ final class UnarchivedEntries: @unchecked Sendable {
 
   func begin(at time: UInt64) { nextTry = nextTry ?? time }
 
-  /// Uploads the next piece, if one is due.
+  /// Uploads the next segment, if one is due.
   func advance(_ replica: any BackupSource) {
     guard isPending, replica.loop.milliseconds >= nextTry ?? .max, lane.uploadingSince == nil else { return }
     lane.upload(after: stored, of: span, from: replica) { [self, loop = replica.loop] result in

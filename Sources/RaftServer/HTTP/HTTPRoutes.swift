@@ -2,7 +2,7 @@ import RaftCore
 import RaftJSON
 
 extension OperatedReplica {
-  /// Answers a health probe, which needs no rights. Returns false if the path isn't that of a probe.
+  /// Answers a health probe, which needs no permissions. Returns false if the path isn't that of a probe.
   package func answerProbe(at path: String, then send: @escaping (HTTPResponse) -> Void) -> Bool {
     switch path {
     // The node is alive if it can answer at all. Counter-example to requiring a leader: in a cluster without

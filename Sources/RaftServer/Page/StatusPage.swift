@@ -4,7 +4,7 @@ import RaftText
 
 /// The page that shows the state of the cluster, as known to one node. It loads nothing from other servers.
 ///
-/// Package.swift compiles the web files of this folder into `PackageResources`.
+/// Package.swift compiles the web files of this directory into `PackageResources`.
 enum StatusPage {
   private static let style = PackageResources.page_css
   private static let script = Bytes(

@@ -43,23 +43,23 @@ extension Replica {
     try await onFileThread { try file.writer.finish() }
   }
 
-  /// Creates the folder of the only voter of a new cluster from a snapshot, like `raftnode snapshot restore`. Start a replica
-  /// on that folder, and then others with empty folders and its address as a peer. A schedule of backups is paused until
+  /// Creates the directory of the only voter of a new cluster from a snapshot, like `raftnode snapshot restore`. Start a replica
+  /// on that directory, and then others with empty directories and its address as a peer. A schedule of backups is paused until
   /// it is set again.
   ///
   /// - Parameters:
   ///   - machine: The state machine in its initial state.
   ///   - path: A saved snapshot, a backup, or a file with the chunks of ``readSnapshot(_:from:then:)``.
-  ///   - folder: The folder, which must be empty or missing.
+  ///   - folder: The directory, which must be empty or missing.
   ///   - address: The address of the new replica, as `host:port`.
-  /// - Throws: `EndpointError`, or `StoreError` if the machine can't read the file, or the folder can't be made.
+  /// - Throws: `EndpointError`, or `StoreError` if the machine can't read the file, or the directory can't be made.
   public static func restore(_ machine: Machine, from path: String, into folder: String, at address: String)
     async throws
   {
     let identity = NodeIdentity(bootstrapAt: try Endpoint(address).description)
     try await onFileThread {
       let bare = SavedSnapshot(chunks: path)
-      // This detects a damaged file before there is a folder.
+      // This detects a damaged file before there is a directory.
       if bare == nil { _ = try SnapshotFile.verify(path) }
       try (bare ?? SavedSnapshot(file: path)).restore(machine, named: path, into: folder, as: identity)
     }
@@ -69,9 +69,9 @@ extension Replica {
   ///
   /// - Parameters:
   ///   - machine: The state machine in its initial state.
-  ///   - place: The place of the schedule, or the folder of one cluster in it.
+  ///   - place: The place of the schedule, or the directory of one cluster in it.
   ///   - point: The moment.
-  ///   - folder: The folder, which must be empty or missing. A backup is downloaded next to it.
+  ///   - folder: The directory, which must be empty or missing. A backup is downloaded next to it.
   ///   - address: The address of the new replica, as `host:port`.
   ///   - options: The options of the cluster, if it has its own limits on sessions.
   /// - Throws: `EndpointError`, or `StoreError`, which names a missing or damaged piece of the log.
@@ -94,7 +94,7 @@ extension Replica {
     }
   }
 
-  /// Creates the folder of the only voter of a new cluster with the state that a ``CodableStateMachine`` had at a moment.
+  /// Creates the directory of the only voter of a new cluster with the state that a ``CodableStateMachine`` had at a moment.
   public static func restore<State>(
     _ state: State, from place: String, to point: RestorePoint, into folder: String, at address: String,
     options: ReplicaOptions = ReplicaOptions()
@@ -103,7 +103,7 @@ extension Replica {
       CodableMachine(state), from: place, to: point, into: folder, at: address, options: options)
   }
 
-  /// Creates the folder of the only voter of a new cluster from a snapshot of a ``CodableStateMachine``.
+  /// Creates the directory of the only voter of a new cluster from a snapshot of a ``CodableStateMachine``.
   public static func restore<State>(
     _ state: State, from path: String, into folder: String, at address: String
   ) async throws

@@ -76,12 +76,12 @@ struct OperatorRequest: RequestFields {
   private func typed(_ error: RequestRefusal) -> RequestRefusal { refusal(error.code, error.message) }
 }
 
-/// The rights of a connection to a replica that has no users.
+/// The permissions of a connection to a replica that has no users.
 enum OperatorPermissions: Comparable {
   /// The right to health probes only.
   case probing
   /// The right to see the state of the cluster, but not its data.
   case watching
-  /// All rights.
+  /// All permissions.
   case managing
 }

@@ -63,7 +63,7 @@ package struct RequestRefusal: Error, Hashable, Sendable {
     case badLease = "bad_lease"
     /// The connection has to log in first.
     case loginRequired = "login_required"
-    /// The user doesn't have the right to make this request.
+    /// The user doesn't have the permission to make this request.
     case forbidden
     /// The user doesn't exist or is off, or the password is wrong.
     case wrongPassword = "wrong_password"

@@ -28,7 +28,7 @@ package struct BackupAudit: Hashable, Sendable {
   /// Whether a check has found a part of the span restorable.
   package var isConfirmed = false
   /// Whether a backup was started for the current failure. Counter-example to starting one after each check: every node
-  /// has its own folder, and makes backups without a pause.
+  /// has its own directory, and makes backups without a pause.
   var hasForced = false
   /// The schedule that was turned off, until there is another one or an operator dismisses it.
   package var former: BackupState.Schedule?

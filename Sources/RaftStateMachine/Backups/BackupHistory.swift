@@ -7,7 +7,7 @@ package struct BackupHistory: Hashable, Sendable {
   package struct Span: Hashable, Sendable {
     /// The revision at which it began. A report about another span is ignored.
     package var id: UInt64
-    /// The cluster whose folder has the pieces; 0 until a leader has begun the span.
+    /// The cluster whose directory has the segments; 0 until a leader has begun the span.
     package var cluster: UInt64 = 0
     /// The entries `(start, stored]` are in the place, unless they were deleted with old backups.
     package var start: UInt64 = 0

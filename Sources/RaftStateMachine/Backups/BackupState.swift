@@ -14,7 +14,7 @@ public struct BackupState: Hashable, Sendable {
     public var seconds: UInt64
     /// The number of backups to keep. Extra backups never shorten the time that so many intervals cover.
     public var keep: UInt32
-    /// The time by which the stored log may lag behind, in seconds, up to an hour. With 0, no log is stored. That is
+    /// The time by which the log archive may lag behind, in seconds, up to an hour. With 0, no log is stored. That is
     /// also so if the schedule was set below ``FeatureLevel`` 7.
     public var logSeconds: UInt32 = Self.standardLogSeconds
 

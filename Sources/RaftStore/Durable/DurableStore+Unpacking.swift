@@ -1,9 +1,9 @@
 import RaftCore
 
-// A folder that was restored without the code of its machine. It has a snapshot in place of the machine's stored state.
+// A directory that was restored without the code of its machine. It has a snapshot in place of the machine's stored state.
 
 extension BaseRecord {
-  /// The value of ``state`` in such a folder.
+  /// The value of ``state`` in such a directory.
   ///
   /// Counter-example to unpacking any snapshot: a machine has become a stored one, and has built its state from the log.
   /// The snapshot from before that change would replace the newer state.
@@ -11,7 +11,7 @@ extension BaseRecord {
 }
 
 extension DurableStore {
-  /// In such a folder, replaces the snapshot with a state. Call this before ``recover()``. After a crash, it starts over.
+  /// In such a directory, replaces the snapshot with a state. Call this before ``recover()``. After a crash, it starts over.
   ///
   /// - Parameter fill: Fills a ``newState()`` from the snapshot, flushes it and closes it.
   package mutating func unpack(_ fill: (Snapshot, inout Self) throws(StoreError) -> Void) throws(StoreError) {

@@ -2,7 +2,7 @@ import RaftCore
 
 /// Recovers a node whose cluster can't go on. The node becomes the only voter of a new cluster.
 package enum ForcedCluster {
-  /// Changes the folder of a stopped node that has passed ``VolumeCheck``.
+  /// Changes the directory of a stopped node that has passed ``VolumeCheck``.
   ///
   /// Identity, hard state and the new end of the log are written as one batch to one database,
   /// with one sync. A crash therefore leaves either the unchanged member of the old cluster or the member of
@@ -10,7 +10,7 @@ package enum ForcedCluster {
   /// entry has a term of its own, so that no log of the old cluster contains an entry with the same id.
   ///
   /// - Parameters:
-  ///   - path: The folder.
+  ///   - path: The directory.
   ///   - identity: The node's new identity: a new id in a new cluster.
   ///   - cut: The first entry to remove, which the stored state must not include; nil to keep the whole log.
   ///   - last: The entry that takes its place.

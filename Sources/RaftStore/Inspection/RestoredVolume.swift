@@ -1,20 +1,20 @@
 import RaftCore
 import RaftSystem
 
-/// Creates a folder for the only voter of a new cluster that starts with an existing state.
+/// Creates a directory for the only voter of a new cluster that starts with an existing state.
 package enum RestoredVolume {
-  /// Creates the folder, which must be missing or empty.
+  /// Creates the directory, which must be missing or empty.
   ///
   /// The state is made durable first, then the node's identity, and finally the log that continues the state,
-  /// with a sync. A crash before the end leaves a state without a log. No node starts from such a folder, and
+  /// with a sync. A crash before the end leaves a state without a log. No node starts from such a directory, and
   /// it is not empty, so it can't be used for another attempt.
   ///
   /// - Parameters:
-  ///   - path: The folder.
+  ///   - path: The directory.
   ///   - last: The last entry reflected in the state. Like the version, it is evaluated after `fill`.
   ///   - identity: The node's identity in the new cluster.
   ///   - version: The version of the state machine.
-  ///   - open: Opens the folder, if the machine needs that done in its own way.
+  ///   - open: Opens the directory, if the machine needs that done in its own way.
   ///   - fill: Writes the state, and returns its feature level. Counter-example to starting at level 1: the level
   ///     rises only after a check of all data, and until then the node refuses most commands.
   /// - Throws: ``VolumeRefusal``.
@@ -30,7 +30,7 @@ package enum RestoredVolume {
       guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
       let level: UInt8
       do throws(StoreError) { level = try fill(state) } catch {
-        // The folder was empty, and is still locked. This lets the operator try another moment in it.
+        // The directory was empty, and is still locked. This lets the operator try another moment in it.
         for name in (try? VolumeDirectory.names(in: path)) ?? [] where name != "lost+found" {
           VolumeDirectory.removeTree("\(path)/\(name)")
         }
@@ -64,7 +64,7 @@ package enum RestoredVolume {
     }
   }
 
-  /// Returns the path for a download: next to the folder, or inside it if only that is writable, as at a mount point.
+  /// Returns the path for a download: next to the directory, or inside it if only that is writable, as at a mount point.
   package static func downloadPath(beside volume: String) -> String {
     var folder = volume[...]
     while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }

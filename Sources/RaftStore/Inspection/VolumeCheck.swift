@@ -1,6 +1,6 @@
 import RaftCore
 
-/// Checks everything in the folder of a stopped node without changing it.
+/// Checks everything in the directory of a stopped node without changing it.
 package struct VolumeCheck {
   /// Returns the last entry applied to a kept state.
   package typealias Progress = (MachineState) throws(StoreError) -> EntryID?
@@ -19,13 +19,13 @@ package struct VolumeCheck {
   /// The number of records between two progress messages.
   private static let recordsPerWord = 10_000
 
-  /// Checks a folder.
+  /// Checks a directory.
   ///
   /// - Parameters:
-  ///   - path: The folder.
+  ///   - path: The directory.
   ///   - progress: Returns the last entry applied to a kept state.
   ///   - tell: Receives repeated progress messages.
-  /// - Throws: ``VolumeRefusal`` if the folder is not a volume or is in use.
+  /// - Throws: ``VolumeRefusal`` if the directory is not a volume or is in use.
   package static func report(
     on path: String, progress: @escaping Progress, tell: @escaping (String) -> Void = { _ in }
   ) throws(VolumeRefusal) -> VolumeReport {

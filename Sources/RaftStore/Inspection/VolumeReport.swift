@@ -1,8 +1,8 @@
 import RaftCore
 
-/// The result of checking the folder of a stopped node.
+/// The result of checking the directory of a stopped node.
 package struct VolumeReport: Sendable {
-  /// A problem in the folder.
+  /// A problem in the directory.
   package struct Defect: Hashable, Sendable {
     /// A description of the problem and its location.
     package var what: String
@@ -10,7 +10,7 @@ package struct VolumeReport: Sendable {
     package var advice: String
   }
 
-  /// A folder and the size of its files.
+  /// A directory and the size of its files.
   package struct Files: Hashable, Sendable {
     package var name: String
     package var count: Int
@@ -22,7 +22,7 @@ package struct VolumeReport: Sendable {
     }
   }
 
-  /// The folder that was checked.
+  /// The directory that was checked.
   package let path: String
   /// The node's identity, or nil if none was stored or it cannot be read.
   package var identity: NodeIdentity?
@@ -44,7 +44,7 @@ package struct VolumeReport: Sendable {
   package var snapshot: Snapshot?
   /// The newest configuration and its position in the log.
   package var configuration: IndexedConfiguration?
-  /// The number and size of the files, by folder.
+  /// The number and size of the files, by directory.
   package var files: [Files] = []
   /// Observations that are not defects.
   package var notes: [String] = []

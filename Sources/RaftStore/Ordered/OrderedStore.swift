@@ -6,7 +6,7 @@ import RaftCore
 /// A batch is atomic. After a crash, either all of it is there or none of it. Batches become durable in the
 /// order in which they were applied, at the latest when ``sync()`` or ``flush()`` returns.
 public protocol OrderedStore: OrderedView {
-  /// The type of a checkpoint, which is a value for an in-memory store and a folder for one on disk.
+  /// The type of a checkpoint, which is a value for an in-memory store and a directory for one on disk.
   associatedtype Checkpoint: Sendable
 
   /// Applies all changes in the batch atomically.

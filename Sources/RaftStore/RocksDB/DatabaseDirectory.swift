@@ -1,6 +1,6 @@
 import Synchronization
 
-/// The folder of a database. It lives at least until the database is closed, and keeps the volume locked.
+/// The directory of a database. It lives at least until the database is closed, and keeps the volume locked.
 final class DatabaseDirectory: Sendable {
   let path: String
   private let volume: (any Sendable)?
@@ -9,10 +9,10 @@ final class DatabaseDirectory: Sendable {
   init(_ path: String, holding volume: (any Sendable)?) { (self.path, self.volume) = (path, volume) }
 
   deinit {
-    // If the folder remains, the next start removes it.
+    // If the directory remains, the next start removes it.
     if isLeaving.withLock({ $0 }) { try? VolumeDirectory.removeDirectory(path) }
   }
 
-  /// Removes the folder once the database is no longer used.
+  /// Removes the directory once the database is no longer used.
   func leave() { isLeaving.withLock { $0 = true } }
 }

@@ -62,7 +62,7 @@ public struct RocksBackend: OrderedStore {
     }
   }
 
-  /// Creates a folder next to the database with everything applied so far.
+  /// Creates a directory next to the database with everything applied so far.
   ///
   /// - Throws: ``StoreError``, also for a log or snapshots, because a node must never start from a copy of them.
   public mutating func checkpoint() throws(StoreError) -> String {

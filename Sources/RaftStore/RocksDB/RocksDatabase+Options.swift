@@ -20,7 +20,7 @@ extension RocksDatabase {
     package var eagerFilterBytes: Int?
     /// The length from which a value of a state may be a ``ChunkedValue``.
     package var chunkedBytesMin = 2 << 20
-    /// The function that measures the disk of a folder, in bytes.
+    /// The function that measures the disk of a directory, in bytes.
     var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
     /// The text that follows each report of damage.
     var remedy =

@@ -4,7 +4,7 @@ import RaftSystem
 import RaftCore
 import Synchronization
 
-/// One RocksDB database. No file outside of this folder uses the RocksDB library.
+/// One RocksDB database. No file outside of this directory uses the RocksDB library.
 ///
 /// `@unchecked Sendable` because all threads may use the library's handle, and the lock guards the reused
 /// batch.
@@ -347,7 +347,7 @@ package final class RocksDatabase: @unchecked Sendable {
     try check(fault, "flushing")
   }
 
-  /// Copies everything applied so far to a folder that must not exist yet. Later changes do not affect the
+  /// Copies everything applied so far to a directory that must not exist yet. Later changes do not affect the
   /// copy.
   func checkpoint(to folder: String) throws(StoreError) {
     var fault: UnsafeMutablePointer<CChar>?
@@ -402,7 +402,7 @@ extension RocksDatabase: StateDevice {
     Int(truncatingIfNeeded: FileReads().tombstones &- repeatedTombstones.load(ordering: .relaxed))
   }
 
-  /// Removes the folder once the database is no longer used.
+  /// Removes the directory once the database is no longer used.
   package func leave() { place.leave() }
 }
 #endif

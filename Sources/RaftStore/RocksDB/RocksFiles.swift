@@ -89,7 +89,7 @@ struct RocksFiles: @unchecked Sendable {
   /// Runs `change`, which adds a file, and then has the library remove the files that compactions have replaced. Otherwise,
   /// those that a lookup used as their compaction ended would stay until the next one, which may be days away.
   ///
-  /// Counter-example to making it search the folder with `rocksdb_enable_file_deletions`: after a failed change of the
+  /// Counter-example to making it search the directory with `rocksdb_enable_file_deletions`: after a failed change of the
   /// manifest, RocksDB 7.8 would remove the valid one.
   func removeReplaced(after change: () -> Void) {
     let options = rocksdb_readoptions_create()

@@ -22,7 +22,7 @@ struct SegmentContents {
   ///
   /// - Parameters:
   ///   - number: The segment.
-  ///   - folder: The folder.
+  ///   - folder: The directory.
   ///   - next: The head of the next segment, or nil if this is the newest. Only the newest may end in an
   ///     interrupted write that no head accounts for.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of the file, if anything is damaged that was synced.

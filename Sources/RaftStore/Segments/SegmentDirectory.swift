@@ -1,7 +1,7 @@
 import RaftCore
 import RaftSystem
 
-/// The folder of a ``SegmentLog``. Tests and the simulator replace it with a `PowerLossDirectory`.
+/// The directory of a ``SegmentLog``. Tests and the simulator replace it with a `PowerLossDirectory`.
 package protocol SegmentDirectory: Sendable {
   /// The path, for messages.
   var path: String { get }
@@ -34,7 +34,7 @@ package protocol SegmentFile: AnyObject, Sendable {
   func sync() throws(StoreError)
 }
 
-/// A folder of the file system.
+/// A directory of the file system.
 package struct SystemDirectory: SegmentDirectory {
   package let path: String
 

@@ -20,7 +20,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   /// The oldest segment that a restart reads.
   private var oldest: UInt64 = 1
 
-  /// Creates a log with the pairs of `source`, and makes it durable. It replaces all segments in the folder.
+  /// Creates a log with the pairs of `source`, and makes it durable. It replaces all segments in the directory.
   package init(
     copying source: some OrderedView, to folder: any SegmentDirectory,
     segmentBytes: Int = SegmentLog.segmentBytes
@@ -54,7 +54,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   /// Reads and checks a log. Nothing is changed before `accept` has returned.
   ///
   /// - Parameters:
-  ///   - folder: The folder.
+  ///   - folder: The directory.
   ///   - segmentBytes: The length from which the next write begins a new segment.
   ///   - accept: Gets the log and its newest segment. Returns whether to open it for writing.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of a file that is damaged or missing.

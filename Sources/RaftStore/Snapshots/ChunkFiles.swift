@@ -55,7 +55,7 @@ package struct ChunkFiles: OrderedStore {
   /// In ascending order.
   private var generations: [Generation] = []
 
-  /// Finds the chunks in a folder, without changing it. A file ends before its first incomplete record; the
+  /// Finds the chunks in a directory, without changing it. A file ends before its first incomplete record; the
   /// ``DurableStore`` notices if its snapshot is too short.
   package init(in folder: any SegmentDirectory) throws(StoreError) {
     self.folder = folder
@@ -68,7 +68,7 @@ package struct ChunkFiles: OrderedStore {
     }
   }
 
-  /// Creates a durable store with the chunks of `source`, in a folder that has no such files.
+  /// Creates a durable store with the chunks of `source`, in a directory that has no such files.
   init(copying source: some OrderedView, to folder: any SegmentDirectory) throws(StoreError) {
     self.folder = folder
     var fault: StoreError?
@@ -80,14 +80,14 @@ package struct ChunkFiles: OrderedStore {
     try flush()
   }
 
-  /// Returns the generations that have a file in a folder, in ascending order.
+  /// Returns the generations that have a file in a directory, in ascending order.
   static func numbers(in folder: any SegmentDirectory) throws(StoreError) -> [UInt64] {
     try folder.names().compactMap { name in
       UInt64(name.dropLast(suffix.count)).flatMap { Generation(number: $0).name == name ? $0 : nil }
     }.sorted()
   }
 
-  /// Removes the files of all generations, and nothing else in their folder.
+  /// Removes the files of all generations, and nothing else in their directory.
   static func remove(from folder: any SegmentDirectory) throws(StoreError) {
     for number in try numbers(in: folder) { try folder.remove(Generation(number: number).name) }
   }

@@ -100,6 +100,6 @@ struct SnapshotReceiver: Sendable {
   var progress: SnapshotReception
   var generation: UInt64 = 0
   var files: DirectorySnapshotReceiver?
-  /// The folder, once all files have arrived.
+  /// The directory, once all files have arrived.
   var folder: SnapshotFolder?
 }

@@ -9,7 +9,7 @@ import Synchronization
 ///
 /// `@unchecked Sendable` because the only thing that changes is the open file, which the lock guards.
 public final class SnapshotFolder: @unchecked Sendable {
-  /// The folder, which this object owns.
+  /// The directory, which this object owns.
   let path: String
   private let files: SnapshotFileList
   private let head: Bytes
@@ -24,7 +24,7 @@ public final class SnapshotFolder: @unchecked Sendable {
   /// The ``SnapshotFingerprint`` of the bytes.
   public private(set) var fingerprint: UInt64 = 0
 
-  /// Takes ownership of a folder whose files do not change.
+  /// Takes ownership of a directory whose files do not change.
   init(_ files: SnapshotFileList, at path: String, of owner: VolumeDirectory) {
     self.path = path
     self.files = files
@@ -41,7 +41,7 @@ public final class SnapshotFolder: @unchecked Sendable {
     bytes = next
   }
 
-  /// Takes ownership of a received folder whose bytes match their fingerprint.
+  /// Takes ownership of a received directory whose bytes match their fingerprint.
   convenience init(
     _ files: SnapshotFileList, at path: String, of owner: VolumeDirectory, verified fingerprint: UInt64
   ) {
@@ -123,7 +123,7 @@ public final class SnapshotFolder: @unchecked Sendable {
     if piece.isEmpty { piece = content } else { piece += content }
   }
 
-  /// Creates a new folder with the files, which may then be changed. Files that a database never changes are
+  /// Creates a new directory with the files, which may then be changed. Files that a database never changes are
   /// shared.
   ///
   /// - Throws: ``StoreError``.
@@ -163,7 +163,7 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
 
   init(files: [File]) { self.files = files }
 
-  /// Lists the files in a folder.
+  /// Lists the files in a directory.
   init(of path: String) throws(StoreError) {
     files = []
     for name in try VolumeDirectory.names(in: path) {
@@ -202,7 +202,7 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
     }
   }
 
-  /// Whether a name received from another node stays within its folder.
+  /// Whether a name received from another node stays within its directory.
   private static func isName(_ name: String) -> Bool {
     (1...128).contains(name.utf8.count) && !name.hasPrefix(".")
       && name.utf8.allSatisfy {

@@ -5,7 +5,7 @@ enum ConsensusDatabase {
   /// Checks that no synced writes are missing from the database.
   ///
   /// Opening it for writing moves its log into a table, and so makes a shortened log permanent. It is therefore
-  /// read first. Counter-example: a copy of the folder was interrupted. The node refuses to start, and still
+  /// read first. Counter-example: a copy of the directory was interrupted. The node refuses to start, and still
   /// does after the file has been copied again.
   static func check(
     at path: String, _ options: RocksDatabase.Options, against synced: any SyncedCount
@@ -34,7 +34,7 @@ enum ConsensusDatabase {
     return last == state.lastIndex
   }
 
-  /// Removes the files of a closed database, and nothing else in their folder.
+  /// Removes the files of a closed database, and nothing else in their directory.
   static func remove(from folder: any SegmentDirectory) throws(StoreError) {
     for name in try folder.names()
     where ["CURRENT", "IDENTITY", "LOCK", "LOG"].contains(name)

@@ -1,12 +1,12 @@
 import RaftCore
 import RaftSystem
 
-/// The contents of a small folder, as a process that is killed at this moment would leave them.
+/// The contents of a small directory, as a process that is killed at this moment would leave them.
 package struct DirectoryImage: Sendable {
   private var files: [(name: String, content: Bytes)] = []
   private var folders: [(name: String, content: DirectoryImage)] = []
 
-  /// Creates the image of an empty folder.
+  /// Creates the image of an empty directory.
   package init() {}
 
   package init(of path: String) throws(StoreError) {
@@ -21,7 +21,7 @@ package struct DirectoryImage: Sendable {
     }
   }
 
-  /// Writes the contents into a new folder inside `parent`, and returns its path.
+  /// Writes the contents into a new directory inside `parent`, and returns its path.
   package func write(in parent: String) throws(StoreError) -> String {
     var name = Array("\(parent)/raft-XXXXXX".utf8CString)
     guard mkdtemp(&name) != nil else { throw Self.failure("no directory can be created in \(parent)") }
@@ -38,7 +38,7 @@ package struct DirectoryImage: Sendable {
     }
   }
 
-  /// Removes a folder with everything in it, without following links.
+  /// Removes a directory with everything in it, without following links.
   package static func remove(_ path: String) throws(StoreError) {
     var status = stat()
     let isDirectory = lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR

@@ -6,9 +6,9 @@ package protocol LogVolume: Sendable {
   var path: String { get }
   /// The format at the time of opening.
   var format: VolumeDirectory.Format { get }
-  /// The folder with the files of the database, or the segments, or both during a move.
+  /// The directory with the files of the database, or the segments, or both during a move.
   var logDirectory: any SegmentDirectory { get }
-  /// Whether that folder exists.
+  /// Whether that directory exists.
   var hasLogDirectory: Bool { get }
   /// The length from which the next write begins a new segment.
   var segmentBytes: Int { get }
@@ -54,7 +54,7 @@ struct SystemVolume: LogVolume {
     RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
   }
 
-  /// Gives a new volume of format 3 its empty log. The folder `snapshots` is made afterwards, so a volume that has it
+  /// Gives a new volume of format 3 its empty log. The directory `snapshots` is made afterwards, so a volume that has it
   /// and no log has lost the log.
   func beginLog(_ synced: any SyncedCount) throws(StoreError) {
     guard format == .files, synced.value == 0, !VolumeDirectory.isDirectory(snapshotsPath) else { return }

@@ -2,7 +2,7 @@ import RaftCore
 import RaftSystem
 import Synchronization
 
-/// The states of a machine that lives in its own files, each in a folder of the volume: `machine-1`, and so on.
+/// The states of a machine that lives in its own files, each in a directory of the volume: `machine-1`, and so on.
 final class MachineDirectories: ClusterStateStorage {
   static let prefix = "machine-"
 
@@ -14,7 +14,7 @@ final class MachineDirectories: ClusterStateStorage {
     weak var place: Place?
   }
 
-  /// A folder in use. It keeps the volume locked.
+  /// A directory in use. It keeps the volume locked.
   private final class Place: GenerationDirectory {
     let path: String
     let isObsolete = Atomic(false)

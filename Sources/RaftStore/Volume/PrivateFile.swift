@@ -1,11 +1,11 @@
 import RaftSystem
 
-/// Files that only their owner can read, in folders that others may write to.
+/// Files that only their owner can read, in directories that others may write to.
 package enum PrivateFile {
   /// Creates a file for writing, and locks it until the descriptor is closed.
   ///
   /// A draft that a killed process left behind is replaced. Any other file with that name causes an error.
-  /// Counter-example: in a shared folder, another user makes `backup.partial` a link to a file of this user.
+  /// Counter-example: in a shared directory, another user makes `backup.partial` a link to a file of this user.
   /// If it were opened without this check, the snapshot would overwrite that file.
   ///
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
@@ -39,8 +39,8 @@ package enum PrivateFile {
 
   /// Opens a permanent file for reading and writing, or creates it if it is missing.
   ///
-  /// The file may belong to this user or to the owner of the folder. That allows a node to run as root in
-  /// another user's folder.
+  /// The file may belong to this user or to the owner of the directory. That allows a node to run as root in
+  /// another user's directory.
   ///
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
   package static func openLasting(_ name: String, in folder: String) throws(StoreError) -> Int32 {
@@ -65,7 +65,7 @@ package enum PrivateFile {
     do {
       try file.append(ArraySlice(text.utf8))
       try file.sync()
-      // Some network drives can't sync a folder.
+      // Some network drives can't sync a directory.
       try? VolumeDirectory.syncDirectory(folder(of: path))
     } catch {
       unlink(path)
@@ -76,8 +76,8 @@ package enum PrivateFile {
   /// Replaces a small file atomically. After a power failure, it holds either the old content or the new.
   ///
   /// - Parameter isOperators: Whether the file is an operator's, and not a node's. It may then be on a drive that can't sync
-  ///   folders. Its owner and permissions stay, so that a service can still read what root has replaced.
-  ///   Counter-example to always keeping them: in a shared folder, another user creates a
+  ///   directories. Its owner and permissions stay, so that a service can still read what root has replaced.
+  ///   Counter-example to always keeping them: in a shared directory, another user creates a
   ///   node's file first, and can then change each later version.
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
   package static func replace(_ path: String, with text: String, isOperators: Bool = false) throws(StoreError)
@@ -93,7 +93,7 @@ package enum PrivateFile {
     }
   }
 
-  /// Returns the folder that contains a file.
+  /// Returns the directory that contains a file.
   package static func folder(of path: String) -> String {
     path.lastIndex(of: "/").map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
   }

@@ -1,7 +1,7 @@
 import RaftCore
 import Synchronization
 
-/// The folders for the files of snapshots: `copy-1`, and so on. They are temporary. If any are left behind,
+/// The directories for the files of snapshots: `copy-1`, and so on. They are temporary. If any are left behind,
 /// the next start removes them.
 final class SnapshotDirectories: Sendable {
   private static let prefix = "copy-"
@@ -9,7 +9,7 @@ final class SnapshotDirectories: Sendable {
   private let volume: VolumeDirectory
   private let last = Mutex<UInt64>(0)
 
-  /// Removes folders left by a former process.
+  /// Removes directories left by a former process.
   init(in volume: VolumeDirectory) throws(StoreError) {
     self.volume = volume
     for name in try VolumeDirectory.names(in: volume.path) where name.hasPrefix(Self.prefix) {
@@ -17,7 +17,7 @@ final class SnapshotDirectories: Sendable {
     }
   }
 
-  /// Whether a folder in a volume is one of these.
+  /// Whether a directory in a volume is one of these.
   static func contains(_ name: String) -> Bool { name.hasPrefix(prefix) }
 
   private func nextPath() -> String {

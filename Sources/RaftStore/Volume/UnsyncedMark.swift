@@ -13,10 +13,10 @@ package final class UnsyncedMark: Sendable {
 
   private var path: String { "\(folder)/UNSYNCED" }
 
-  /// Checks a node's folder for the file.
+  /// Checks a node's directory for the file.
   ///
   /// - Parameters:
-  ///   - folder: The folder.
+  ///   - folder: The directory.
   ///   - isSynced: Whether the node now syncs writes before it acknowledges them.
   ///   - boot: The machine's boot id.
   /// - Throws: ``StoreError`` if the file cannot be written.

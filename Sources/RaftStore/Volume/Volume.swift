@@ -3,7 +3,7 @@ import Synchronization
 
 /// The location and settings of a durable node's storage.
 public struct VolumeOptions: Hashable, Sendable {
-  /// The folder. Each node needs its own. It is created if it is missing.
+  /// The directory. Each node needs its own. It is created if it is missing.
   public var path: String
   /// The size of the database's read cache, in bytes. Default 32 MiB.
   public var cacheBytes = 32 << 20
@@ -24,11 +24,11 @@ public struct VolumeOptions: Hashable, Sendable {
   /// The size that flushes of the state may reach, if that exceeds ``writeBufferBytes``.
   package var flushBytes = 0
 
-  /// Creates the default options for a folder.
+  /// Creates the default options for a directory.
   public init(path: String) { self.path = path }
 }
 
-/// A folder that holds everything a node stores.
+/// A directory that holds everything a node stores.
 public enum Volume {
   /// Whether this build can open every volume. True unless the package trait `RocksDB` was disabled. Without it, a volume
   /// can't keep a ``MachineState``, and one from a version before 0.7 doesn't open.
@@ -59,10 +59,10 @@ public enum Volume {
   /// Opens a node's stores.
   ///
   /// - Parameters:
-  ///   - options: The folder and its settings.
+  ///   - options: The directory and its settings.
   ///   - keepsState: Whether the state machine keeps its state here (``MachineState``), in a separate
   ///     database. Otherwise, it starts from snapshots.
-  /// - Throws: ``StoreError`` with a message that names the folder, the problem and a remedy.
+  /// - Throws: ``StoreError`` with a message that names the directory, the problem and a remedy.
   public static func open(
     _ options: VolumeOptions, keepsState: Bool = false
   ) throws(StoreError) -> DurableStore<RocksBackend> {
@@ -102,7 +102,7 @@ extension DurableStore<RocksBackend> {
   /// afterwards: the manifest was cut, and putting it back no longer helps.
   ///
   /// - Parameters:
-  ///   - path: The folder of the volume.
+  ///   - path: The directory of the volume.
   ///   - progress: Returns the last entry applied to a state.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of the manifest.
   package func expectState(in path: String, progress: VolumeCheck.Progress) throws(StoreError) {
@@ -137,7 +137,7 @@ private final class StateDirectories: DatabaseStateStorage {
   private let copies: SnapshotDirectories
   private let open = Mutex<[Weak]>([])
 
-  /// A reference that does not keep a folder in use. One to the database itself would slow all its reference counting.
+  /// A reference that does not keep a directory in use. One to the database itself would slow all its reference counting.
   private struct Weak {
     weak var place: DatabaseDirectory?
   }

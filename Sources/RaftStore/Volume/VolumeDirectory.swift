@@ -1,6 +1,6 @@
 import RaftSystem
 
-/// A node's folder. This object creates it, marks it, and locks it against other processes.
+/// A node's directory. This object creates it, marks it, and locks it against other processes.
 ///
 /// `@unchecked Sendable` because nothing in it changes once it is open, and the lock belongs to the open file.
 package final class VolumeDirectory: @unchecked Sendable {
@@ -14,7 +14,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     case files = 3
   }
 
-  /// The name of a backup that is downloaded into the folder in which it will be restored.
+  /// The name of a backup that is downloaded into the directory in which it will be restored.
   package static let download = "backup.fetched"
   private static let mark = "raftnode volume, format "
   /// The name of the hard link that tests a new volume's file system.
@@ -26,15 +26,15 @@ package final class VolumeDirectory: @unchecked Sendable {
   /// The format at the time of opening.
   private(set) var format = Format.database
 
-  /// Creates or opens a folder.
+  /// Creates or opens a directory.
   ///
   /// - Parameters:
-  ///   - path: The folder.
+  ///   - path: The directory.
   ///   - needsLinks: Whether to refuse a new volume on a file system without hard links. An existing volume
   ///     opens anyway, so that its data can be moved.
   ///   - newFormat: The format of a new volume.
   ///   - makeLink: Makes a hard link, and returns 0 or the error number.
-  /// - Throws: ``StoreError/failed(_:)`` with a message that names the folder, the problem and a remedy.
+  /// - Throws: ``StoreError/failed(_:)`` with a message that names the directory, the problem and a remedy.
   init(
     at path: String, needsLinks: Bool, newFormat: Format = .database,
     makeLink: (String, String) -> Int32 = { link($0, $1) == 0 ? 0 : errno }
@@ -52,7 +52,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     }
   }
 
-  /// Locks a folder without changing anything in it.
+  /// Locks a directory without changing anything in it.
   ///
   /// - Throws: ``VolumeRefusal`` if it is not a volume or is in use.
   init(reading path: String) throws(VolumeRefusal) {
@@ -109,7 +109,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     close(lock)
   }
 
-  /// Creates a folder and any missing parents, readable only by this user.
+  /// Creates a directory and any missing parents, readable only by this user.
   package static func makeDirectory(_ path: String) throws(StoreError) {
     var prefix = path.hasPrefix("/") ? "" : "."
     for part in path.split(separator: "/") {
@@ -128,11 +128,11 @@ package final class VolumeDirectory: @unchecked Sendable {
     guard status.st_mode & S_IFMT == S_IFDIR else { throw .failed("\(path) is not a directory") }
   }
 
-  /// Creates a folder for a database, or tightens the permissions of an existing one, so that only this user
+  /// Creates a directory for a database, or tightens the permissions of an existing one, so that only this user
   /// can read it. The library that fills it asks for mode 755.
   static func makePrivateDirectory(_ path: String) throws(StoreError) {
     try makeDirectory(path)
-    // This is not permitted in another user's folder, or on file systems without modes. There, permissions
+    // This is not permitted in another user's directory, or on file systems without modes. There, permissions
     // are up to the owner.
     guard chmod(path, 0o700) == 0 || errno == EPERM else {
       throw .failed(
@@ -176,7 +176,7 @@ package final class VolumeDirectory: @unchecked Sendable {
         + "a disk-backed node needs: use a directory on another file system, such as ext4 or XFS")
   }
 
-  /// Returns the format in the mark; nil if the folder is empty.
+  /// Returns the format in the mark; nil if the directory is empty.
   private static func checkMark(_ path: String) throws(StoreError) -> Format? {
     let file = "\(path)/VOLUME"
     guard let text = try contents(of: file) else {
@@ -217,7 +217,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     }
   }
 
-  /// Returns the names of the items in a folder, sorted.
+  /// Returns the names of the items in a directory, sorted.
   package static func names(in path: String) throws(StoreError) -> [String] {
     guard let names = SystemFile.names(in: path) else {
       throw .failed("the directory \(path) cannot be read: \(systemReason())")
@@ -225,7 +225,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     return names.sorted()
   }
 
-  /// Removes a folder that contains only files.
+  /// Removes a directory that contains only files.
   static func removeDirectory(_ path: String) throws(StoreError) {
     for name in try names(in: path) where unlink("\(path)/\(name)") != 0 {
       throw .failed("the file \(path)/\(name) cannot be removed: \(systemReason())")
@@ -235,14 +235,14 @@ package final class VolumeDirectory: @unchecked Sendable {
     }
   }
 
-  /// Removes a file, or a folder with all that it holds, as far as possible.
+  /// Removes a file, or a directory with all that it holds, as far as possible.
   package static func removeTree(_ path: String) {
     guard unlink(path) != 0 else { return }
     for name in (try? names(in: path)) ?? [] { removeTree("\(path)/\(name)") }
     rmdir(path)
   }
 
-  /// Makes the names in a folder durable.
+  /// Makes the names in a directory durable.
   package static func syncDirectory(_ path: String) throws(StoreError) {
     let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
     guard descriptor >= 0 else { throw .failed("the directory \(path) cannot be opened: \(systemReason())") }
@@ -253,11 +253,11 @@ package final class VolumeDirectory: @unchecked Sendable {
   }
 }
 
-/// An error from inspecting or changing the folder of a stopped node by hand.
+/// An error from inspecting or changing the directory of a stopped node by hand.
 package enum VolumeRefusal: Error, Hashable, Sendable, CustomStringConvertible {
-  /// The folder is not a volume, or not one of this version.
+  /// The directory is not a volume, or not one of this version.
   case noVolume(String)
-  /// A process is using the folder.
+  /// A process is using the directory.
   case inUse(String)
   /// The contents do not allow the requested operation.
   case unfit(String)
@@ -278,7 +278,7 @@ extension VolumeDirectory {
     return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
   }
 
-  /// Returns the number and total size of the files in a folder, without subfolders.
+  /// Returns the number and total size of the files in a directory, without subdirectories.
   static func sizes(in path: String) throws(StoreError) -> (count: Int, bytes: UInt64) {
     guard let sizes = SystemFile.sizes(in: path, depth: 0) else {
       throw .failed("the directory \(path) cannot be read: \(systemReason())")

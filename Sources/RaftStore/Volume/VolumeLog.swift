@@ -1,7 +1,7 @@
 import RaftCore
 import Synchronization
 
-/// The consensus store of a volume, in the folder `consensus`. It is a RocksDB database in format 1, and
+/// The consensus store of a volume, in the directory `consensus`. It is a RocksDB database in format 1, and
 /// a ``SegmentLog`` in later formats.
 package final class VolumeLog: Sendable {
   private enum Storage {

@@ -1,7 +1,7 @@
 import RaftCore
 import Synchronization
 
-/// The data store of a volume, in the folder `snapshots`. It is a RocksDB database in formats 1 and 2, and
+/// The data store of a volume, in the directory `snapshots`. It is a RocksDB database in formats 1 and 2, and
 /// ``ChunkFiles`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
 package final class VolumeSnapshots: Sendable {
   private let volume: any LogVolume

@@ -65,7 +65,7 @@ package final class WrittenFile {
 
   /// Gives a draft its final name, and makes both the content and the name durable.
   ///
-  /// - Parameter needsDirectorySync: Whether to fail if the folder can't be synced, as on some network drives.
+  /// - Parameter needsDirectorySync: Whether to fail if the directory can't be synced, as on some network drives.
   package func finish(as name: String, needsDirectorySync: Bool = true) throws(StoreError) {
     try sync()
     guard rename(path, name) == 0 else { throw .failed("\(path) cannot be renamed: \(systemReason())") }

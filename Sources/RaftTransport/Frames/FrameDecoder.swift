@@ -56,7 +56,7 @@ public struct Frame: Hashable, Sendable {
 /// Splits received bytes into frames. Sans-I/O, so the bytes may arrive in pieces of any size.
 ///
 /// The caller takes all frames after each ``append(_:)``. Less than one frame then remains buffered, and the
-/// buffer never holds more than ``frameBytesMax`` plus the piece appended last. For each byte consumed, at
+/// buffer never holds more than ``frameBytesMax`` plus the chunk appended last. For each byte consumed, at
 /// most one other byte is moved.
 public struct FrameDecoder: Sendable {
   /// The maximum size of a frame including its header, in bytes.
@@ -78,7 +78,7 @@ public struct FrameDecoder: Sendable {
   public mutating func append(_ bytes: Bytes) {
     guard failure == nil else { return }
     if start == buffer.count {
-      // The piece becomes the buffer, so a frame that arrives in one piece is never copied.
+      // The chunk becomes the buffer, so a frame that arrives in one piece is never copied.
       buffer = bytes
       start = 0
       return

@@ -94,7 +94,7 @@ public struct Refusal: Error, Hashable, Sendable, CustomStringConvertible {
 /// The limits of handshake frames. They restrict how much data a stranger can make a node buffer.
 enum HandshakeLimits {
   /// The maximum size of a handshake frame, in bytes. It has twice the space needed for an address and as
-  /// many founders as a configuration has members.
+  /// many initial members as a configuration has members.
   static let frameBytesMax = 40_960
   static let initialMembersMax = Configuration.memberLimit
   static let messageBytesMax = 1_024

@@ -56,9 +56,9 @@ public struct LocalIdentity: Hashable, Sendable {
   /// The maximum size of ``commandSchema`` in bytes. A larger one isn't sent.
   package static let commandSchemaBytesMax = 32_768
 
-  /// Creates an identity. The founders may be in any order.
+  /// Creates an identity. The initial members may be in any order.
   ///
-  /// - Precondition: There are at most `Configuration.memberLimit` founders, and the node id is not 0.
+  /// - Precondition: There are at most `Configuration.memberLimit` initial members, and the node id is not 0.
   public init(
     node: NodeID, boot: UInt64, cluster: ClusterID?, address: String, founders: [String], store: StoreKind,
     former: FormerClusters? = nil, level: UInt8 = 1

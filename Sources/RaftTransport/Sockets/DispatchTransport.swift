@@ -20,7 +20,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   public let options: TransportOptions
   /// The receiver of events.
   public weak var delegate: (any TransportDelegate)?
-  /// Called up to 50 times a second for each link on which a frame is arriving in pieces.
+  /// Called up to 50 times a second for each link on which a frame is arriving in chunks.
   package var whileArriving: ((PartialFrameArrival) -> Void)?
   /// This node's identity, or nil until ``setIdentity(_:)`` is called. Peers that dial earlier are turned
   /// away and try again.

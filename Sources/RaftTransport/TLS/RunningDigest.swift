@@ -1,7 +1,7 @@
 import RaftCOpenSSL
 import RaftCore
 
-/// The SHA-256 digest of bytes that arrive in pieces.
+/// The SHA-256 digest of bytes that arrive in chunks.
 package final class RunningDigest {
   private let context: OpaquePointer?
 

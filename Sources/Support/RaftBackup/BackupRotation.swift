@@ -29,7 +29,7 @@ package struct BackupRotation {
   private let newest: BackupName
   private let listing: LogListing
 
-  /// Lists the cluster's folder. Like every other call, it blocks.
+  /// Lists the cluster's directory. Like every other call, it blocks.
   package init(in store: any BackupStore, after newest: BackupName) throws(BackupError) {
     (self.store, self.newest) = (store, newest)
     listing = LogListing(try store.names(below: newest.cluster), in: newest.cluster + "/")
@@ -49,7 +49,7 @@ package struct BackupRotation {
       names.append(backups[place].description)
     }
     names.removeAll { name in promise.spared.contains { $0.name == name } }
-    // Only a readable backup tells which pieces it needs. Waiting for one in an archive class would keep all pieces forever.
+    // Only a readable backup tells which segments it needs. Waiting for one in an archive class would keep all segments forever.
     var readable: BackupPosition?
     for place in regular where first > 0 && readable == nil {
       readable = try BackupPosition.unlessCold(of: backups[place].description, in: store)
@@ -60,7 +60,7 @@ package struct BackupRotation {
       if promise.spared.contains(where: { piece.last > $0.after && piece.first <= $0.through }) { continue }
       names.append(piece.description)
     }
-    // That mark no longer moves, so it would hide the loss of the newest piece together with its own mark.
+    // That mark no longer moves, so it would hide the loss of the newest segment together with its own mark.
     if listing.hasOldEnd, listing.end != nil, !promise.isForOldReaders {
       names.append(listing.folder + LogEnd.oldName)
     }
@@ -89,7 +89,7 @@ package struct BackupRotation {
       let earlier = try? BackupPosition(of: former.description, in: store)
     else { return false }
     let isReached = listing.start(ofChainTo: own.index) <= earlier.index
-    // Before that time, a piece may be listed and yet be damaged.
+    // Before that time, a segment may be listed and yet be damaged.
     if let from = promise.restorableFrom { return isReached && own.logTime > from }
     return isReached || listing.start(ofChainTo: own.index &+ 1) > own.index
   }

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// Reads the numbers and strings of the format from bytes that arrive in pieces. It trusts no length: memory grows
+/// Reads the numbers and strings of the format from bytes that arrive in chunks. It trusts no length: memory grows
 /// only with bytes that have arrived.
 package final class RDBInput {
   /// The maximum size of a string in bytes. Longer ones are skipped.

@@ -19,7 +19,7 @@ package final class RDBWriter {
   /// Starts the dump of one value.
   package init() { output = nil }
 
-  /// Starts a file, which `output` receives in pieces.
+  /// Starts a file, which `output` receives in chunks.
   package init(file output: @escaping (Bytes) -> Void) {
     self.output = output
     bytes = Bytes("REDIS00\(Self.version)".utf8)

@@ -1,5 +1,5 @@
 // The system's C library. All other modules import this one instead. Code that depends on the operating
-// system belongs in this folder, and nowhere else.
+// system belongs in this directory, and nowhere else.
 
 #if os(Linux)
 // Types that its headers declare first, such as `tm`, belong to this module.

@@ -1,6 +1,6 @@
 /// The memory available to this process: that of the machine, or less if control groups or `ulimit -d` limit it.
 package struct MemoryLimit {
-  /// The root of the system's files: `/`, or a folder of a test.
+  /// The root of the system's files: `/`, or a directory of a test.
   private let root: String
 
   package init(root: String = "/") { self.root = root }

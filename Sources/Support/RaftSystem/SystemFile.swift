@@ -1,7 +1,7 @@
 /// Returns the system's message for an error number, by default for that of the last call.
 package func systemReason(_ number: Int32 = errno) -> String { String(cString: strerror(number)) }
 
-/// Reads and writes files, and lists folders. After a failure, the result is nil or false, and `errno` has the reason.
+/// Reads and writes files, and lists directories. After a failure, the result is nil or false, and `errno` has the reason.
 package enum SystemFile {
   /// Reads `count` bytes, or fewer at the end of the file. Without an offset, it continues after the last read.
   package static func read(_ count: Int, at offset: UInt64? = nil, from descriptor: Int32) -> [UInt8]? {
@@ -76,7 +76,7 @@ package enum SystemFile {
     bytes.withUnsafeBytes { write($0, at: offset, to: descriptor) }
   }
 
-  /// Returns the names of the items in a folder, in no particular order.
+  /// Returns the names of the items in a directory, in no particular order.
   package static func names(in path: String) -> [String]? {
     guard let folder = opendir(path) else { return nil }
     defer { closedir(folder) }
@@ -90,7 +90,7 @@ package enum SystemFile {
     return names
   }
 
-  /// Returns the number and total size of the files in a folder, and in `depth` levels of subfolders.
+  /// Returns the number and total size of the files in a directory, and in `depth` levels of subdirectories.
   ///
   /// A file with several names counts once. Counter-example: a snapshot consists of links to the files of the
   /// database, so the disk seems to grow by the size of the data while a member joins.

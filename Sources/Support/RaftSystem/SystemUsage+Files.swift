@@ -19,7 +19,7 @@ extension SystemUsage {
     clock_gettime(CLOCK_MONOTONIC, &now)
     return Self.counted.withLock { counted in
       if let counted, now.tv_sec < counted.second + Self.countSeconds { return counted.count }
-      // One of the names belongs to the open folder itself.
+      // One of the names belongs to the open directory itself.
       let count = SystemFile.names(in: descriptorDirectory)?.dropFirst().count ?? 0
       counted = (now.tv_sec, count)
       return count

@@ -73,7 +73,7 @@ struct ImportRun {
       )
     }
     let start = "only one shard of the Redis Cluster is imported"
-    // Scripts for version 0.4 import each primary in turn, as a user without these rights.
+    // Scripts for version 0.4 import each primary in turn, as a user without these permissions.
     guard try !source.isCluster || source.mayListShards() else {
       return ("\(start). Import each other primary too, or allow INFO and CLUSTER NODES", false)
     }

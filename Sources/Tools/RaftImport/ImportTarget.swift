@@ -63,7 +63,7 @@ final class ImportTarget: KeyServer {
   private var finder: NodeFinder
   /// The failure that ends the use of the present connections.
   private var interruption: NodeError?
-  /// The end of the patience, after an interruption.
+  /// The end of the timeout, after an interruption.
   private var deadline: Int?
   private var lanes: [Lane]
   private var turn = 0
@@ -101,7 +101,7 @@ final class ImportTarget: KeyServer {
     }
   }
 
-  /// Renews the patience.
+  /// Renews the timeout.
   func noteProgress() { deadline = nil }
 
   private func reconnect(after failure: NodeError) throws {
@@ -175,14 +175,14 @@ final class ImportTarget: KeyServer {
     0..<min(max(count ?? 0, UInt64(Databases.count)), 1_024)
   }
 
-  /// Returns those of ``databases(_:)`` and of the ones used so far that the user has the right to.
+  /// Returns those of ``databases(_:)`` and of the ones used so far that the user has the permission to.
   func usableDatabases(_ count: UInt64?) throws -> [UInt64] {
     try Set(Self.databases(count)).union(databases.keys).sorted().filter { try state(of: $0).refusal == nil }
   }
 
   /// Returns the reason why a database can't be used, and whether it had no keys when it was first asked for.
   ///
-  /// This waits for the answer. Counter-example to a pipeline: a user lacks the right to database 3, so SELECT fails,
+  /// This waits for the answer. Counter-example to a pipeline: a user lacks the permission for database 3, so SELECT fails,
   /// and the following keys overwrite those of database 0.
   func state(of database: UInt64) throws -> (refusal: String?, wasEmpty: Bool) {
     if let known = databases[database] { return known }

@@ -51,7 +51,7 @@ final class RedisLink {
     output.append(0x0A)
   }
 
-  /// Sends what the socket takes, and receives one piece, without waiting.
+  /// Sends what the socket takes, and receives one chunk, without waiting.
   ///
   /// - Returns: Whether anything arrived.
   @discardableResult

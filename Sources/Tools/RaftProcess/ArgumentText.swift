@@ -84,7 +84,7 @@ package enum ArgumentText {
 
   /// Expands a leading `~` or `~USER`, as shells don't after `=`, in quotes or in files.
   ///
-  /// A path that exists as written stays. Counter-example: version 0.3 stored a node's data in a folder
+  /// A path that exists as written stays. Counter-example: version 0.3 stored a node's data in a directory
   /// named `~`, and after an upgrade the node starts empty.
   package static func path(_ text: String) throws(UsageError) -> String {
     // The message must not repeat the secret.

@@ -6,7 +6,7 @@ final class BackupRunContext {
   let record: StateRecord
   let promises: RetentionChecker
   let buckets = [SimulatedDestination("s3://first"), SimulatedDestination("s3://second")]
-  /// A folder that each machine has for itself.
+  /// A directory that each machine has for itself.
   let ownFolders: SimulatedDestination
   let isWriteOnce: Bool
   let bug: BackupBug?

@@ -3,7 +3,7 @@ import RaftJSON
 import RaftKV
 import RaftServer
 
-/// Judges the backups and the stored log of whole nodes. See Docs/internals/simulation.md.
+/// Judges the backups and the log archive of whole nodes. See Docs/internals/simulation.md.
 package final class BackupSimulation {
   private let plan: BackupScenario
   private let cluster: SimulatedCluster

@@ -8,9 +8,9 @@ package enum BackupBug: String, CaseIterable, Sendable {
   case rotatesByCount = "rotates-by-count"
   /// The rotation deletes one backup too many.
   case extraBackup = "deletes-extra-backup"
-  /// The rotation deletes the piece that continues the oldest backup.
+  /// The rotation deletes the segment that continues the oldest backup.
   case extraPiece = "deletes-extra-piece"
-  /// A piece lacks the commands of its last entry, under a valid checksum.
+  /// A segment lacks the commands of its last entry, under a valid checksum.
   case emptyEntry = "stores-empty-entry"
   /// A node that stops doesn't store the rest of the log.
   case forgetsRest = "forgets-rest-at-stop"

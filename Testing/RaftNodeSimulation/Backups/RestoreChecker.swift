@@ -30,7 +30,7 @@ struct RestoreChecker {
     }
   }
 
-  /// Returns why the end of the stored log lacks the last write; nil if it has it.
+  /// Returns why the end of the log archive lacks the last write; nil if it has it.
   func obstacleToRestoringAll(from folder: InMemoryObjects) -> String? {
     do {
       let reached = try restore(to: .latest, from: folder)
@@ -62,7 +62,7 @@ struct RestoreChecker {
   private func restore(at time: UInt64, from folder: InMemoryObjects, startingBy start: UInt64? = nil) throws
   {
     let reached = try restore(to: .at(milliseconds: time), from: folder, startingBy: start)
-    // The stored log may end within that millisecond.
+    // The log archive may end within that millisecond.
     require(
       reached, includes: record.lastChange { $0.time < time },
       andAtMost: record.lastChange { $0.time <= time })

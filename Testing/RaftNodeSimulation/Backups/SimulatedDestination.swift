@@ -4,7 +4,7 @@ import RaftCore
 /// A place for backups.
 final class SimulatedDestination {
   let place: String
-  /// One folder for all hosts, or one for each.
+  /// One directory for all hosts, or one for each.
   let folders: [InMemoryObjects]
   /// The objects as they were before something other than a node removed or damaged them.
   var lost: [String: Bytes] = [:]

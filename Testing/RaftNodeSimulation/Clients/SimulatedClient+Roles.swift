@@ -136,7 +136,7 @@ extension SimulatedClient {
   /// A limit that about half of the cache fits into.
   private var dataLimit: String { stage.plan.hasDisks ? "20000" : "28000" }
 
-  /// Starts to change rights and settings.
+  /// Starts to change permissions and settings.
   func operate() {
     keep(pausing: 10...150) { [self] next in
       guard let policy = stage.plan.policy, !random.oneIn(3) else {
@@ -168,7 +168,7 @@ extension SimulatedClient {
     }
   }
 
-  /// Starts to try whether the guest may write. It has no right to the keys of others, so their calls would fail in
+  /// Starts to try whether the guest may write. It has no permission for the keys of others, so their calls would fail in
   /// its steps.
   func visit() {
     let form: Request.Form =

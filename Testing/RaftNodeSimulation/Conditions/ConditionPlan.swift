@@ -36,7 +36,7 @@ package enum OperationalFault: String, CaseIterable, Sendable {
   }
 }
 
-/// The lasting conditions of one run, and its mishaps. All times are in milliseconds.
+/// The lasting conditions of one run, and its faults. All times are in milliseconds.
 package struct ConditionPlan: Sendable {
   package var seed: UInt64 = 1
   package var hosts = 3
@@ -50,7 +50,7 @@ package struct ConditionPlan: Sendable {
   package var farRoundTrip: Int?
   /// The lead of wrong clocks over the true time.
   package var clockError = 7_200_000
-  /// The mishaps in their order. Only the first may be one before the cluster has formed.
+  /// The faults in their order. Only the first may be one before the cluster has formed.
   package var operationalFaults: [OperationalFault]
   /// The codes of problems that are taken out of every report, to show that the judge misses them.
   package var blindSpots: [String] = []

@@ -13,7 +13,7 @@ package struct ConditionReport: Sendable, Equatable {
 package final class ConditionSimulation {
   private typealias Reading = (host: Int, problems: [Problem])
 
-  /// The number of times that the operator follows advice for one mishap.
+  /// The number of times that the operator follows advice for one fault.
   private static let roundsMax = 8
   /// The time for which `status` may go on reporting what has ended, in milliseconds.
   private static let memory = 120_000
@@ -27,7 +27,7 @@ package final class ConditionSimulation {
 
   /// Runs a plan.
   ///
-  /// - Parameter log: Receives each request, mishap, event of a node, and output of `status`.
+  /// - Parameter log: Receives each request, fault, event of a node, and output of `status`.
   package static func run(_ plan: ConditionPlan, log: ((String) -> Void)? = nil) -> ConditionReport {
     log?("\(plan)")
     let simulation = ConditionSimulation(plan, log: log)
@@ -67,7 +67,7 @@ package final class ConditionSimulation {
       person.askLeader(#"{"type":"transfer","addr":"\#(cluster.address(of: far))"}"#, at: far)
     }
     guard isSound, !probe.slowness.isEmpty || plan.farRoundTrip != nil else { return }
-    // The operator sees to disks and distance last, so that all mishaps happen under them.
+    // The operator sees to disks and distance last, so that all faults happen under them.
     mend(hasTwoHistories: false) { probe.findHarms() + probe.slowness }
   }
 

@@ -2,7 +2,7 @@ import RaftCore
 import RaftKVMachine
 import RaftSimulation
 
-/// Lets mishaps happen to a cluster, and leaves it as an operator would find it.
+/// Lets faults happen to a cluster, and leaves it as an operator would find it.
 struct OperationalFaultInjector {
   let plan: ConditionPlan
   let cluster: SimulatedCluster
@@ -11,7 +11,7 @@ struct OperationalFaultInjector {
 
   private var all: [Int] { Array(0..<plan.hosts) }
 
-  /// Returns the hosts that the mishap has left running, connected, and with their own data.
+  /// Returns the hosts that the fault has left running, connected, and with their own data.
   mutating func play(_ operationalFault: OperationalFault) -> [Int] {
     cluster.timeline.note("MISHAP: \(operationalFault.rawValue)")
     let host =

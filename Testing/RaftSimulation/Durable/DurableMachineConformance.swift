@@ -19,8 +19,8 @@ public struct DurableMachineConformance: Sendable {
   /// Runs the test, and returns a description of the fault if it finds one.
   ///
   /// - Parameters:
-  ///   - folder: An existing folder, in which the test creates and removes its own.
-  ///   - open: Opens the machine whose files are in a folder.
+  ///   - folder: An existing directory, in which the test creates and removes its own.
+  ///   - open: Opens the machine whose files are in a directory.
   ///   - next: Draws a command. Most commands should change the data.
   public func faults<Machine: DurableStateMachine>(
     in folder: String, opening open: @escaping (_ folder: String) throws -> Machine,

@@ -2,7 +2,7 @@ import RaftCore
 import RaftReplica
 import RaftStore
 
-/// Runs the commands of a simulation again in new folders, for the checks that need copies of a machine.
+/// Runs the commands of a simulation again in new directories, for the checks that need copies of a machine.
 struct DurableReplay<Durable: DurableStateMachine> {
   typealias Machine = DurableMachine<Durable>
 
@@ -12,7 +12,7 @@ struct DurableReplay<Durable: DurableStateMachine> {
   /// The number of commands that the search for a shorter run may apply. Each is a transaction in real files.
   private static var searchStepsMax: Int { 2_000 }
 
-  /// Returns a new machine, whose folder lasts as long as it does.
+  /// Returns a new machine, whose directory lasts as long as it does.
   func opened() throws(StoreError) -> Machine {
     var machine = machine
     let state = MachineState(MachineDirectory(try ScratchDirectory(in: parent)), generation: 1)

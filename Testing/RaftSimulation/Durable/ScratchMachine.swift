@@ -2,7 +2,7 @@ import RaftCore
 import RaftReplica
 import RaftStore
 
-/// A machine that is open in a temporary folder.
+/// A machine that is open in a temporary directory.
 struct ScratchMachine<Machine: DurableStateMachine> {
   let machine: Machine
   let folder: ScratchDirectory

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStore
 
-/// A real folder that is removed when it is no longer used.
+/// A real directory that is removed when it is no longer used.
 final class ScratchDirectory: GenerationDirectory {
   let path: String
 
@@ -16,7 +16,7 @@ final class ScratchDirectory: GenerationDirectory {
   func didSync() {}
 }
 
-/// The folders of a simulated host whose machine lives in its own files. The files are real. A crash puts them back to
+/// The directories of a simulated host whose machine lives in its own files. The files are real. A crash puts them back to
 /// a moment since their last sync, which may be in the middle of a transaction.
 ///
 /// The classes are `@unchecked Sendable` because a simulation runs on one thread.

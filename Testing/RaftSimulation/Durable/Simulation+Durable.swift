@@ -13,7 +13,7 @@ extension Simulation {
   ///
   /// - Parameters:
   ///   - machine: The machine.
-  ///   - folder: An existing folder, in which the run creates and removes the folders of its hosts.
+  ///   - folder: An existing directory, in which the run creates and removes the directories of its hosts.
   ///   - plan: The run.
   ///   - next: Draws the next operation of the client with the given number. It must depend only on its arguments.
   public init<Durable>(

@@ -3,7 +3,7 @@ import RaftStore
 import RaftStoreConformance
 
 /// The files of a simulated host's log, below the shipped `VolumeLog`: the mark of the format, the count of synced
-/// writes, and a folder for the segments. An area of the device stands for the database of format 1.
+/// writes, and a directory for the segments. An area of the device stands for the database of format 1.
 ///
 /// `@unchecked Sendable` because a simulation runs on one thread.
 final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
@@ -30,7 +30,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
   var isDamaged = false
   private var durableFormat = VolumeDirectory.Format.database
   private var folder: PowerLossDirectory
-  /// Whether a process has opened the log. From then on, only a move changes the folder of format 1.
+  /// Whether a process has opened the log. From then on, only a move changes the directory of format 1.
   private var isOpen = false
   private unowned let device: SimulatedDevice
 

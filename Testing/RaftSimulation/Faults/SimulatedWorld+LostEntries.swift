@@ -1,7 +1,7 @@
 import RaftCore
 import RaftReplica
 
-// Hosts whose log has lost its end. Most know it when they start. Some don't, like a node whose folder was
+// Hosts whose log has lost its end. Most know it when they start. Some don't, like a node whose directory was
 // restored from a copy, and learn it from the leader.
 
 extension SimulatedWorld {

@@ -10,7 +10,7 @@ struct SimulatedProgram<Machine: StateMachine> {
   /// The feature levels that a host supports before and after its upgrade.
   var levels = (old: FeatureLevel.highest, new: FeatureLevel.highest)
   var invariants: [Invariant<Machine>] = []
-  /// The folder for the files of a machine that has its own; nil for any other.
+  /// The directory for the files of a machine that has its own; nil for any other.
   var folder: String?
   /// The means to plant differences; nil if there are none.
   var flaw: HiddenDivergence<Machine>?

@@ -169,7 +169,7 @@ extension SimulatedWorld {
           recovered.appliedIndex == .zero
             ? .startFromLog : recovered.snapshot == nil ? .startFromState : .startFromSnapshot)
         guard run(slot, from: recovered) else { return }
-        // A founder may have crashed after its log was written, and before it reported the cluster.
+        // An initial member may have crashed after its log was written, and before it reported the cluster.
         if let cluster = identity.cluster { didFound(cluster, at: slot) }
         tell(slot) { $0.start() }
         tell(slot) { $0.resumed(from: recovered) }
@@ -205,7 +205,7 @@ extension SimulatedWorld {
   }
 
   /// Returns the addresses that the operator starts a process with. A node whose member file is damaged gets those of
-  /// all hosts. Counter-example to its usual ones: it founded the cluster alone, and so has nobody to ask.
+  /// all hosts. Counter-example to its usual ones: it bootstrapped the cluster alone, and so has nobody to ask.
   private func peers(of node: SimulatedNode<Machine>) -> [String] {
     node.file?.isDamaged == true ? nodes.map(\.address) : node.peers
   }

@@ -6,7 +6,7 @@ extension TestCluster {
   ///
   /// - Parameters:
   ///   - machine: The machine in its initial state. The expression is evaluated for each start of a node.
-  ///   - folder: For a `DurableMachine`, an existing folder in which the nodes keep its files during the test.
+  ///   - folder: For a `DurableMachine`, an existing directory in which the nodes keep its files during the test.
   ///   - nodes: The number of nodes, 1 to 9.
   ///   - seed: The source of all delays and random choices.
   ///   - options: The options of each replica.

@@ -9,7 +9,7 @@ extension TestCluster {
   ///
   /// - Parameters:
   ///   - machine: The machine in its initial state. The expression is evaluated for each start of a node.
-  ///   - folder: For a `DurableMachine`, an existing folder in which the nodes keep its files during the test.
+  ///   - folder: For a `DurableMachine`, an existing directory in which the nodes keep its files during the test.
   ///   - nodes: The number of nodes, 1 to 9.
   ///   - seeds: The seeds to try, in this order.
   ///   - faults: The kinds of faults. They go on until ``settle()``, or for half of `timeLimit`.

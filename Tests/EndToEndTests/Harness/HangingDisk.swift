@@ -2,7 +2,7 @@ import Foundation
 
 @testable import RaftSmokeTests
 
-/// A disk under a node's folder that can hang. `Scripts/faults/failing.c`, which is preloaded into the node,
+/// A disk under a node's directory that can hang. `Scripts/faults/failing.c`, which is preloaded into the node,
 /// blocks calls until the disk resumes.
 final class HangingDisk: Sendable {
   /// The part of the node's data whose disk hangs.
@@ -29,7 +29,7 @@ final class HangingDisk: Sendable {
   }
 
   /// - Parameters:
-  ///   - volume: The node's folder.
+  ///   - volume: The node's directory.
   ///   - part: The part whose calls block while the disk hangs.
   init(of volume: String, _ part: Part) throws {
     mark = volume + ".hangs"

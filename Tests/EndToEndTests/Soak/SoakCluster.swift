@@ -7,7 +7,7 @@ import Synchronization
 final class SoakCluster: Sendable {
   struct Node: Sendable {
     let process: NodeProcess
-    /// The node's folder. For a memory node, it contains the file of members.
+    /// The node's directory. For a memory node, it contains the file of members.
     let volume: String
     /// Whether the node leaves the cluster when it stops.
     let leavesOnStop: Bool

@@ -127,7 +127,7 @@ struct HostileCommandTests {
     #expect(results == [true, true, false, false])
   }
 
-  // MARK: - Rights
+  // MARK: - Permissions
 
   private func allows(_ rules: String, _ line: String) throws -> Bool {
     var user = User(name: Bytes("app".utf8))

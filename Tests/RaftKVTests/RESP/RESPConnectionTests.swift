@@ -258,7 +258,7 @@ struct RESPConnectionTests {
     let answer = client.send(String(repeating: "GET k\n", count: 40))
     #expect(answer.utf8.count == 40 * (value.count + 10))
     #expect(client.steps.count == 10)
-    // A piece is never larger than one step's reads plus the reply that exceeds the limit.
+    // A chunk is never larger than one step's reads plus the reply that exceeds the limit.
     #expect(client.largestChunk <= AnswerLimit.readBytes + value.count + 1_000)
     // The same holds for replies from the connection itself.
     let words = String(repeating: "x", count: 1_000)

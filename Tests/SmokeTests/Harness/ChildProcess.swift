@@ -205,7 +205,7 @@ enum BuiltProduct {
   /// The path of a program that was built together with these tests, or of its release build.
   static func path(_ name: String) throws -> String {
     if optimized.contains(name) { return packageDirectory.appending(path: ".build/release/\(name)").path }
-    // The tests are either a separate program or a bundle in the build folder.
+    // The tests are either a separate program or a bundle in the build directory.
     #if canImport(Darwin)
     var folder = Bundle(for: ChildProcess.self).bundleURL
     #else
@@ -219,7 +219,7 @@ enum BuiltProduct {
     throw NeverHappened("\(name) was built beside the tests; build it with 'swift build --build-tests'")
   }
 
-  /// The folder of the package's sources.
+  /// The directory of the package's sources.
   static var packageDirectory: URL {
     var folder = URL(fileURLWithPath: #filePath)
     for _ in 0..<4 { folder = folder.deletingLastPathComponent() }

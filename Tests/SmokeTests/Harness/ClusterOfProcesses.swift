@@ -3,7 +3,7 @@ import Foundation
 /// Nodes that bootstrap a cluster together.
 final class ClusterOfProcesses: Sendable {
   let nodes: [NodeProcess]
-  /// The folder with the nodes' volumes.
+  /// The directory with the nodes' volumes.
   private let folder: TemporaryDirectory
 
   /// The nodes' power supplies, if the test may cut them off.

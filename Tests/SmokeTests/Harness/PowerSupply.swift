@@ -33,10 +33,10 @@ final class PowerSupply: Sendable {
     ]) { $1 }
   }
 
-  /// Restores the folder to its durable state. A random part of the unsynced data at the end of a file may
+  /// Restores the directory to its durable state. A random part of the unsynced data at the end of a file may
   /// survive.
   func fail(_ random: inout SeededRandom) throws {
-    // The node was killed before it could write anything, so everything in the folder is durable.
+    // The node was killed before it could write anything, so everything in the directory is durable.
     guard FileManager.default.fileExists(atPath: "\(shadow)/complete") else {
       if FileManager.default.fileExists(atPath: shadow) {
         try FileManager.default.removeItem(atPath: shadow)
@@ -47,7 +47,7 @@ final class PowerSupply: Sendable {
     try restore(names: "root", live: volume, to: restored, &random)
     try FileManager.default.removeItem(atPath: volume)
     try FileManager.default.moveItem(atPath: restored, toPath: volume)
-    // Everything in the folder at the next start is durable.
+    // Everything in the directory at the next start is durable.
     try FileManager.default.removeItem(atPath: shadow)
   }
 

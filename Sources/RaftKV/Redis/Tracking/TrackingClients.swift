@@ -17,7 +17,7 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
 
   var isFollowing: Bool { table.clientCount > 0 }
 
-  /// Takes over the options and the rights of a client.
+  /// Takes over the options and the permissions of a client.
   func update(_ handler: RESPHandler) {
     table.set(handler.tracking, of: handler.client.id, userPermissions: handler.limitedPermissions)
     // The feed holds its followers, so this one leaves when it has no clients.

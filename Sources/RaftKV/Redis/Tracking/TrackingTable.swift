@@ -15,7 +15,7 @@ struct TrackingTable {
 
   private struct Cache {
     var options = TrackingOptions()
-    /// The rights under which it was filled; nil for all.
+    /// The permissions under which it was filled; nil for all.
     var userPermissions: UserPermissions?
     var keys: Set<Bytes> = []
     /// The changes that the client wasn't told yet. The revision is 0 if no client has made the change.
@@ -120,7 +120,7 @@ struct TrackingTable {
     due.insert(client)
   }
 
-  /// Voids a cache if its rights have changed. Otherwise, it would keep the keys whose changes are now hidden from it.
+  /// Voids a cache if its permissions have changed. Otherwise, it would keep the keys whose changes are now hidden from it.
   private mutating func renew(_ userPermissions: UserPermissions?, of client: UInt64) {
     guard caches[client]?.userPermissions !== userPermissions else { return }
     caches[client]?.userPermissions = userPermissions
@@ -145,7 +145,7 @@ struct TrackingTable {
 
   /// Notes the changes that the node has applied; nil if some are unknown.
   ///
-  /// - Parameter userPermissions: Returns the current rights of a client, or nil for all.
+  /// - Parameter userPermissions: Returns the current permissions of a client, or nil for all.
   mutating func note(_ events: [KeyEvent]?, userPermissions: (UInt64) -> UserPermissions?) {
     guard let events else {
       for client in Array(caches.keys) { void(client) }

@@ -4,7 +4,7 @@ package struct CommandSet: Hashable, Sendable {
 
   /// The denials that also cover a later command with the same effect.
   ///
-  /// Counter-example to separate rights: stored users with the role `read` have `+@pubsub -publish`, and would gain the
+  /// Counter-example to separate permissions: stored users with the role `read` have `+@pubsub -publish`, and would gain the
   /// right to publish on shard channels.
   private static let impliedRules: [String: [String]] = [
     "-publish": ["-spublish"], "-xdel": ["-xdelex", "-xackdel"], "-xack": ["-xackdel"],

@@ -58,10 +58,10 @@ public struct User: ByteCodable, Hashable {
   /// this name.
   package var firstValidGeneration: UInt64 = 0
 
-  /// Creates a user without any rights.
+  /// Creates a user without any permissions.
   package init(name: Bytes) { self.name = name }
 
-  /// The user `default` before its first change. It needs no password, and has all rights.
+  /// The user `default` before its first change. It needs no password, and has all permissions.
   package static let untouchedDefault: User = {
     var user = User(name: defaultName)
     user.flags = [.on, .noPassword, .allDatabases]
@@ -92,7 +92,7 @@ public struct User: ByteCodable, Hashable {
     for item in list { writer.write(item) }
   }
 
-  /// Reads the value back. Unknown rules are rejected, because skipping one could grant more rights than
+  /// Reads the value back. Unknown rules are rejected, because skipping one could grant more permissions than
   /// intended.
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
     guard try reader.readUInt8() == Self.version else {

@@ -2,7 +2,7 @@ import RaftCore
 import RaftStateMachine
 
 extension WorkMeter {
-  /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request
+  /// A budget for checking the permissions for one request outside the log, about four milliseconds. Each request
   /// of a pipeline gets its own.
   package static var forPermissions: WorkMeter {
     var meter = WorkMeter()
@@ -15,7 +15,7 @@ extension WorkMeter {
 ///
 /// The result of a check depends only on the rules and the command, so all replicas agree.
 package final class UserPermissions: Sendable {
-  /// The rights of a connection that has to log in first. They allow no command.
+  /// The permissions of a connection that has to log in first. They allow no command.
   package static let beforeLogin = UserPermissions(User(name: []), former: nil, needsLogin: true)
 
   /// The things that a command can reach besides the keys at its positions, in its own database.
@@ -55,9 +55,9 @@ package final class UserPermissions: Sendable {
   private let allowsAllChannels: Bool
   /// The allowed databases by name; nil for all.
   private let databases: [Bytes]?
-  /// Whether these rights give the verdicts of version 0.5.
+  /// Whether these permissions give the verdicts of version 0.5.
   private let isFormer: Bool
-  /// The same rules with the verdicts of version 0.5, for a log below level 8; nil if these are such rights.
+  /// The same rules with the verdicts of version 0.5, for a log below level 8; nil if these are such permissions.
   package let former: UserPermissions?
 
   convenience init(_ user: User) { self.init(user, former: UserPermissions(user, former: nil)) }
@@ -149,7 +149,7 @@ package final class UserPermissions: Sendable {
     if !allowsAllKeys { try checkKeys(request, part, &meter) }
   }
 
-  /// Older replicas check the right to the command itself if they don't know the subcommand.
+  /// Older replicas check the permission for the command itself if they don't know the subcommand.
   private func subcommand(of info: CommandInfo, in request: Words) -> CommandInfo {
     let part = info.part(for: request)
     return isFormer && part.level >= FeatureLevel.ofKeyEffects ? info : part
@@ -165,7 +165,7 @@ package final class UserPermissions: Sendable {
   /// Whether a command is allowed whatever its words are, so that ``check(_:_:in:_:)`` would pass without a charge.
   @inline(__always)
   package func allowsAnyRequest(for info: CommandInfo) -> Bool {
-    // Most users have no right to channels, which doesn't matter to other commands.
+    // Most users have no permission for channels, which doesn't matter to other commands.
     !(info.reach == .more ? limitsArguments : limitsData) && info.subcommands.isEmpty
       && commands.contains(info)
   }

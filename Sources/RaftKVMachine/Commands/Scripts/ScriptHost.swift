@@ -289,12 +289,12 @@ final class ScriptHost: LuaMemoryHost {
     }
   }
 
-  /// Checks that the script's user has the right to run a command.
+  /// Checks that the script's user has the permission to run a command.
   private func checkPermissions(_ words: Words, _ info: CommandInfo, _ keyspace: inout Keyspace)
     throws(CommandError)
   {
     guard let userPermissions = context.userPermissions else { return }
-    // Older replicas check the right to the command itself if they don't know the subcommand.
+    // Older replicas check the permission for the command itself if they don't know the subcommand.
     let isKnown = keyspace.rules.letsScriptsCall(commandOf: info.part(for: words).level)
     do throws(Denial) {
       guard isKnown else {

@@ -85,7 +85,7 @@ enum ScriptLibrary {
     return [value]
   }
 
-  /// Returns whether the script's user has the right to run a command.
+  /// Returns whether the script's user has the permission to run a command.
   private static func checkPermissions(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue]
   {
     for case .number(let number) in arguments { try run.charge(LuaNumber.units(number)) }

@@ -89,7 +89,7 @@ final class HTTPConnection {
   /// - Parameters:
   ///   - target: The encoded path and query.
   ///   - fields: The header fields besides the host and the length.
-  ///   - take: Receives the body of the response piece by piece.
+  ///   - take: Receives the body of the response chunk by chunk.
   func exchange(
     _ method: String, _ target: String, _ fields: [(String, String)], _ body: UnsafeRawBufferPointer,
     _ take: (HTTPAnswerHead, Bytes) throws(BackupError) -> Void

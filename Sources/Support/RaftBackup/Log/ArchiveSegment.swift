@@ -4,14 +4,14 @@ import RaftText
 
 /// An object with consecutive committed entries: `CLUSTER/FIRST-LAST.log`.
 ///
-/// Committed entries are the same on all members. Pieces may therefore overlap, and any member may store one at any time.
+/// Committed entries are the same on all members. Segments may therefore overlap, and any member may store one at any time.
 ///
 /// Layout: `RAFTLOG1`, the cluster (8 bytes), the entries, and a CRC-32C of all before it (4 bytes).
 package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
   static let suffix = ".log"
   private static let mark = Bytes("RAFTLOG1".utf8)
 
-  /// The cluster's folder with its slash; empty if that folder is the place.
+  /// The cluster's directory with its slash; empty if that directory is the place.
   let folder: String
   let first: UInt64
   let last: UInt64
@@ -23,7 +23,7 @@ package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
 
   package var description: String { folder + fileName }
 
-  /// Stores entries as a piece, and marks it as the end of the log.
+  /// Stores entries as a segment, and marks it as the end of the log.
   ///
   /// - Parameter isForOldReaders: Whether version 0.5 must be able to restore it.
   package static func put(
@@ -45,7 +45,7 @@ package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
     try? store.delete(LogEnd(folder: piece.folder, last: piece.first - 1).description)
   }
 
-  /// Returns the entries in the piece's content; nil if anything is wrong with them.
+  /// Returns the entries in the segment's content; nil if anything is wrong with them.
   func entries(in content: Bytes, of cluster: ClusterID) -> [Entry<Bytes>]? {
     let end = content.count - 4
     guard end > Self.mark.count, content.starts(with: Self.mark) else { return nil }
@@ -66,7 +66,7 @@ package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension ArchiveSegment {
-  /// Parses a name. Returns nil if it isn't that of a piece in the folder.
+  /// Parses a name. Returns nil if it isn't that of a segment in the directory.
   init?(_ name: String, in folder: String) {
     let numbers = name.dropFirst(folder.count).dropLast(Self.suffix.count).split(separator: "-")
       .compactMap { UInt64($0) }

@@ -2,13 +2,13 @@ import RaftCore
 
 /// The backups of one cluster in a place, and the pieces of its log. Every call blocks.
 package struct LogArchive {
-  /// The code of an error that names a missing or damaged piece.
+  /// The code of an error that names a missing or damaged segment.
   package static let gapCode = "gap"
 
   package let store: any BackupStore
   /// The backups, oldest first.
   private let backups: [(name: String, backup: BackupName)]
-  /// The pieces, in the order of their last entries.
+  /// The segments, in the order of their last entries.
   private let pieces: [ArchiveSegment]
   /// The last entry that was stored; nil if nothing tells.
   private let end: UInt64?
@@ -21,13 +21,13 @@ package struct LogArchive {
     try self.init(in: try place.open(), at: "\(place)/")
   }
 
-  /// Lists a store. In errors, the prefix comes before the folders of clusters.
+  /// Lists a store. In errors, the prefix comes before the directories of clusters.
   package init(in store: any BackupStore, at prefix: String = "") throws(BackupError) {
     let names = try store.names(below: "")
     backups = try BackupName.ofOneCluster(in: names, at: prefix)
     let cluster = backups[0].name.split(separator: "/").dropLast().joined()
     let folder = cluster.isEmpty ? "" : cluster + "/"
-    // The end comes from an earlier list than the pieces, which could otherwise lack one that was stored in between.
+    // The end comes from an earlier list than the segments, which could otherwise lack one that was stored in between.
     let earlier = LogListing(names, in: folder)
     let text = earlier.hasOldEnd ? try store.content(of: folder + LogEnd.oldName) : []
     let oldEnd = ArchiveSegment(folder + String(decoding: text, as: UTF8.self), in: folder)?.last
@@ -58,7 +58,7 @@ package struct LogArchive {
     return try BackupPosition(of: backups[backups.count - 1].name, in: store)
   }
 
-  /// Returns the oldest backup beyond an entry that a piece continues.
+  /// Returns the oldest backup beyond an entry that a segment continues.
   package func continuedBackup(after index: UInt64) throws(BackupError) -> BackupPosition? {
     for (name, _) in backups {
       guard let position = try BackupPosition.unlessCold(of: name, in: store) else { continue }
@@ -71,7 +71,7 @@ package struct LogArchive {
     pieces.filter { $0.first - 1 <= index && index < $0.last }
   }
 
-  /// Returns some entries that directly follow an index; none only at the end of the stored log.
+  /// Returns some entries that directly follow an index; none only at the end of the log archive.
   ///
   /// - Throws: ``BackupError``, with ``gapCode`` if those entries are missing or damaged.
   package func entries(after index: UInt64, of cluster: ClusterID) throws(BackupError) -> [Entry<Bytes>] {
@@ -97,7 +97,7 @@ package struct LogArchive {
     return []
   }
 
-  /// Checks that other pieces agree with one. Counter-example to trusting names: a copy of the nodes' disks runs under
+  /// Checks that other segments agree with one. Counter-example to trusting names: a copy of the nodes' disks runs under
   /// the same cluster ID, and a restore joins two histories into a state that never existed.
   private func checkOverlaps(with piece: ArchiveSegment, _ entries: [Entry<Bytes>], of cluster: ClusterID)
     throws(BackupError)

@@ -1,9 +1,9 @@
 import RaftText
 
-/// An object whose name tells how far the log is stored: `CLUSTER/LAST.end.log`. Without it, the loss of the newest piece
+/// An object whose name tells how far the log is stored: `CLUSTER/LAST.end.log`. Without it, the loss of the newest segment
 /// would pass for the end of the log.
 struct LogEnd: CustomStringConvertible {
-  /// The single object that version 0.5 overwrites with the name of each new piece.
+  /// The single object that version 0.5 overwrites with the name of each new segment.
   static let oldName = "end" + ArchiveSegment.suffix
 
   let folder: String
@@ -20,13 +20,13 @@ extension LogEnd {
   }
 }
 
-/// The objects in the folder of a cluster, as their names describe them.
+/// The objects in the directory of a cluster, as their names describe them.
 struct LogListing {
-  /// The cluster's folder with its slash; empty if that folder is the place.
+  /// The cluster's directory with its slash; empty if that directory is the place.
   let folder: String
   /// The backups, oldest first.
   private(set) var backups: [BackupName] = []
-  /// The pieces, in the order of their last entries.
+  /// The segments, in the order of their last entries.
   private(set) var pieces: [ArchiveSegment] = []
   private(set) var ends: [LogEnd] = []
   private(set) var hasOldEnd = false
@@ -56,7 +56,7 @@ struct LogListing {
     hasOldEnd = names.contains(folder + LogEnd.oldName)
   }
 
-  /// Returns the earliest entry from which pieces lead to an entry without a gap.
+  /// Returns the earliest entry from which segments lead to an entry without a gap.
   func start(ofChainTo index: UInt64, without damaged: Set<String> = []) -> UInt64 {
     var start = index
     for piece in pieces.reversed() where piece.first <= start {

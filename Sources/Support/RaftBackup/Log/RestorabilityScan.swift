@@ -3,7 +3,7 @@ import RaftSystem
 
 /// Finds out what a destination can restore, again and again, and at a bounded cost. Every call blocks.
 ///
-/// The names show whether pieces lead from a backup to the last stored entry. The checksums of new objects are compared
+/// The names show whether segments lead from a backup to the last stored entry. The checksums of new objects are compared
 /// at once, and those of the others in turn.
 package final class RestorabilityScan {
   /// The things that the writers have reported.
@@ -40,7 +40,7 @@ package final class RestorabilityScan {
   private static var oldBytes: Int { 256 << 10 }
   /// The number of new objects, and of older ones, that a check reads at most.
   private static var objectsMax: Int { 16 }
-  /// The CRC-32C of any bytes that end with their own CRC-32C, as pieces and backups do.
+  /// The CRC-32C of any bytes that end with their own CRC-32C, as segments and backups do.
   private static var soundChecksum: UInt32 { 0x4867_4BC7 }
 
   private let cluster: String
@@ -62,7 +62,7 @@ package final class RestorabilityScan {
 
   /// Compares a claim with the destination.
   ///
-  /// - Parameter isFull: Whether to list the whole folder, and not only what follows the former check.
+  /// - Parameter isFull: Whether to list the whole directory, and not only what follows the former check.
   package func check(_ claim: Claim, in store: any BackupStore, isFull: Bool) throws(BackupError) -> Finding {
     do throws(BackupError) {
       let finding = try look(at: claim, in: store, isFull: isFull)

@@ -1,10 +1,10 @@
 import RaftCore
 
-/// A location for backups, either part of a bucket or a folder.
+/// A location for backups, either part of a bucket or a directory.
 package enum BackupAddress: Hashable, Sendable, CustomStringConvertible {
   /// The objects in `bucket` whose names begin with `prefix`. The prefix is empty or ends with a slash.
   case bucket(String, prefix: String)
-  /// A folder, given by its absolute path without a trailing slash.
+  /// A directory, given by its absolute path without a trailing slash.
   case folder(String)
 
   /// The maximum length of an address in bytes.

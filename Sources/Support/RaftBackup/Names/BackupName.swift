@@ -57,7 +57,7 @@ package struct BackupName: Hashable, Sendable, CustomStringConvertible {
   /// its high revisions, and stays the newest long after another has replaced it.
   static func listed(in names: [String]) -> [(name: String, backup: BackupName)] {
     let found = names.compactMap { name in
-      // If the place is the folder of a cluster, names do not include that folder.
+      // If the place is the directory of a cluster, names do not include that directory.
       (BackupName(name) ?? BackupName("c/\(name)")).map { (name: name, backup: $0) }
     }.sorted { isOlder($0.backup, $1.backup) }
     // No backup counts as later than the next one of its cluster.

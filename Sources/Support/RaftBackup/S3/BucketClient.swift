@@ -87,7 +87,7 @@ final class BucketClient {
       ? digest.base64Text : nil
   }
 
-  /// Reads an object piece by piece. If the connection breaks, it continues at the next byte, for as long as the
+  /// Reads an object chunk by chunk. If the connection breaks, it continues at the next byte, for as long as the
   /// attempts bring new ones.
   func read(_ key: String, _ take: (Bytes, _ total: UInt64?) throws(BackupError) -> Void) throws(BackupError)
   {

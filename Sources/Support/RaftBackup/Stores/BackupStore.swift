@@ -1,6 +1,6 @@
 import RaftCore
 
-/// A location for backups, which is a bucket or a folder. Every call blocks, so use it on a separate thread.
+/// A location for backups, which is a bucket or a directory. Every call blocks, so use it on a separate thread.
 package protocol BackupStore: AnyObject {
   /// Writes a small object.
   func put(_ content: UnsafeRawBufferPointer, as name: String) throws(BackupError)
@@ -8,19 +8,19 @@ package protocol BackupStore: AnyObject {
   func begin(_ name: String) throws(BackupError) -> any ObjectDraft
   /// Returns the size of an object in bytes, or nil if it does not exist.
   func length(of name: String) throws(BackupError) -> UInt64?
-  /// Returns the names of all objects below a folder. If `folder` is empty, returns all names in the
+  /// Returns the names of all objects below a directory. If `folder` is empty, returns all names in the
   /// location.
   func names(below folder: String) throws(BackupError) -> [String]
   /// Returns only those that sort after a name.
   func names(below folder: String, after start: String) throws(BackupError) -> [String]
   /// Deletes an object if it exists.
   func delete(_ name: String) throws(BackupError)
-  /// Reads an object piece by piece. `take` also receives the size of the object, if that is known.
+  /// Reads an object chunk by chunk. `take` also receives the size of the object, if that is known.
   func read(_ name: String, _ take: (Bytes, _ total: UInt64?) throws(BackupError) -> Void) throws(BackupError)
   /// Removes leftovers from unfinished runs if they are older than a day.
   ///
   /// - Parameters:
-  ///   - folder: The cluster's folder.
+  ///   - folder: The cluster's directory.
   ///   - now: Seconds since 1970.
   func removeRemains(in folder: String, at now: UInt64) throws(BackupError)
 }

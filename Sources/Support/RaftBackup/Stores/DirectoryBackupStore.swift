@@ -2,9 +2,9 @@ import RaftCore
 import RaftStore
 import RaftSystem
 
-/// Backups in a folder that all members should share, such as a mounted network drive.
+/// Backups in a directory that all members should share, such as a mounted network drive.
 ///
-/// The folder must exist. Counter-example to creating it: the drive is not mounted, and backups fill the disk
+/// The directory must exist. Counter-example to creating it: the drive is not mounted, and backups fill the disk
 /// that holds the data.
 final class DirectoryBackupStore: BackupStore {
   private static let draftSuffix = ".partial"
@@ -77,7 +77,7 @@ final class DirectoryBackupStore: BackupStore {
     return names.filter { !$0.hasSuffix(Self.draftSuffix) }.sorted()
   }
 
-  /// Counter-example to skipping a folder that can't be read: it passes for one without backups.
+  /// Counter-example to skipping a directory that can't be read: it passes for one without backups.
   private func entries(inCluster folder: String) throws(BackupError) -> [String] {
     // IDs are long, so a neighbor such as `cache` is no obstacle.
     let (path, isCluster) = (file(folder), folder.count > 10 && ClusterID(folder) != nil)

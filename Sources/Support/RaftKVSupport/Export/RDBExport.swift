@@ -26,7 +26,7 @@ package struct RDBExport {
   ///   - only: A namespace that becomes database 0, and the only one. If it's nil, the file has all numbered ones.
   ///   - isForLaterServers: Whether streams get the form of Redis 8.8 instead of that of Redis 7.0.
   ///   - omit: Receives each such filter or hash, with the reason.
-  ///   - output: Receives the file in pieces.
+  ///   - output: Receives the file in chunks.
   package init(
     _ records: SnapshotRecords, only: Bytes? = nil, isForLaterServers: Bool = false,
     omit: (RDBKey, String) -> Void = { _, _ in },

@@ -9,7 +9,7 @@ package final class ScratchFile {
   private let folder: String
   private let space: (String) -> (free: UInt64, total: UInt64)?
 
-  /// Creates the file in `TMPDIR`, or else in `/var/tmp`. The folder `/tmp` is often in memory.
+  /// Creates the file in `TMPDIR`, or else in `/var/tmp`. The directory `/tmp` is often in memory.
   package init(space: @escaping (String) -> (free: UInt64, total: UInt64)? = SystemDisk.space)
     throws(VolumeRefusal)
   {

@@ -6,7 +6,7 @@ import RaftSystem
 
 /// An `appendonlydir`. Its manifest names a base, and the files with the later changes.
 enum AppendOnlyDirectory {
-  /// Returns the paths of the files in order; nil if the path is neither a folder nor a manifest.
+  /// Returns the paths of the files in order; nil if the path is neither a directory nor a manifest.
   static func parts(at path: String) throws -> [String]? {
     guard let manifest = try manifest(in: path) ?? (path.hasSuffix(".manifest") ? path : nil) else {
       return nil
@@ -35,12 +35,12 @@ enum AppendOnlyDirectory {
     return parts
   }
 
-  /// Whether a path has the name that Redis gives to a file in such a folder.
+  /// Whether a path has the name that Redis gives to a file in such a directory.
   static func isPart(_ path: String) -> Bool {
     [".base.rdb", ".base.aof", ".incr.aof"].contains { path.hasSuffix($0) || path.hasSuffix($0 + ".gz") }
   }
 
-  /// Returns nil if the path is no folder.
+  /// Returns nil if the path is no directory.
   private static func manifest(in path: String) throws(VolumeRefusal) -> String? {
     guard path != "-", let all = try? VolumeDirectory.names(in: path) else { return nil }
     let names = all.filter { $0.hasSuffix(".manifest") && !$0.hasPrefix("temp-") && !$0.hasPrefix(".") }

@@ -13,7 +13,7 @@ final class GzipReader {
   private var status: Int32
   /// The packed bytes that zlib hasn't taken yet, and the offset after them.
   private var input: (rest: ArraySlice<UInt8>, end: UInt64) = ([], 0)
-  /// The latest unpacked piece, and its offset.
+  /// The latest unpacked chunk, and its offset.
   private var output: (piece: Bytes, start: UInt64) = ([], 0)
 
   init(_ file: InputFile) {
@@ -28,7 +28,7 @@ final class GzipReader {
     stream.deallocate()
   }
 
-  /// Returns the unpacked piece at an offset, and no bytes at the end.
+  /// Returns the unpacked chunk at an offset, and no bytes at the end.
   func read(at offset: UInt64) throws -> Bytes {
     if offset < output.start { (status, input, output) = (inflateReset(stream), ([], 0), ([], 0)) }
     while case let end = output.start + UInt64(output.piece.count), end <= offset {

@@ -8,7 +8,7 @@ import RaftSystem
 /// Bytes that can be read several times. What has been read from a pipe is kept in a temporary file.
 struct InputFile {
   let name: String
-  /// Returns the piece at an offset, and no bytes at the end.
+  /// Returns the chunk at an offset, and no bytes at the end.
   let read: (_ offset: UInt64) throws -> Bytes
 
   static let chunkBytes = 1 << 20

@@ -28,7 +28,7 @@ final class SavedData {
   convenience init(path: String, _ line: ProgressLine) throws {
     let parts = try AppendOnlyDirectory.parts(at: path)
     let files = try (parts ?? [path]).map(InputFile.open)
-    // A new folder has empty files.
+    // A new directory has empty files.
     try self.init(try files.filter { try parts == nil || $0.name.hasSuffix(".rdb") || !$0.read(0).isEmpty }) {
       line.tell("checking \(path): \($0 >> 20) MiB")
     }

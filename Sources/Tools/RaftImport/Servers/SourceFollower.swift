@@ -14,7 +14,7 @@ final class SourceFollower {
     case comparing
     /// The comparison keeps up too.
     case following
-    /// One side has a trouble, or the source can't vouch for its data.
+    /// One side has a problem, or the source can't vouch for its data.
     case waiting(String)
     /// The source gets no writes, and both sides are equal.
     case safe
@@ -39,7 +39,7 @@ final class SourceFollower {
   private var samples: [(offsets: [UInt64], time: Int)] = []
   /// The times of the latest sample, and of the latest one that the cluster has reached.
   private var (polledAt, reachedAt) = (0, 0)
-  /// The time of the latest write or trouble, and the latest time when the comparison had work left.
+  /// The time of the latest write or problem, and the latest time when the comparison had work left.
   private var (disturbedAt, comparedAt) = (SystemClock.milliseconds, 0)
   private var writtenOffsets: [UInt64] = []
   private var isStopping = false

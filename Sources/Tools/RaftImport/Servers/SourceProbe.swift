@@ -113,7 +113,7 @@ final class SourceProbe: KeyServer {
     do { _ = try copy([RDBKey(Bytes("any key".utf8), in: 0)]) } catch is Redirection {}
   }
 
-  /// Returns whether the source runs a command for this user. Unlike other requests, it needs no right to INFO.
+  /// Returns whether the source runs a command for this user. Unlike other requests, it needs no permission for INFO.
   func allows(_ command: [Bytes]) throws -> Bool {
     try patience.outlast { try exchange([command]) }[0].failure == nil
   }

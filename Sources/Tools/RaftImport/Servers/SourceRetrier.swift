@@ -1,7 +1,7 @@
 import RaftOperator
 import RaftSystem
 
-/// Repeats requests to the source while it has a trouble that may pass.
+/// Repeats requests to the source while it has a problem that may pass.
 final class SourceRetrier {
   /// The source answers, but can't serve the request now.
   struct TransientProblem: Error, CustomStringConvertible {
@@ -27,7 +27,7 @@ final class SourceRetrier {
     (self.seconds, self.announce) = (seconds, announce)
   }
 
-  /// Runs `body` until it succeeds, or the patience ends.
+  /// Runs `body` until it succeeds, or the timeout ends.
   ///
   /// - Parameter isKnown: Whether the source has answered before. If not, its address may be mistyped.
   func outlast<Value>(isKnown: Bool = true, _ body: () throws -> Value) throws -> Value {

@@ -40,7 +40,7 @@ final class SourceShards {
     }
   }
 
-  /// Returns whether the user has the rights for ``addOtherShards()``.
+  /// Returns whether the user has the permissions for ``addOtherShards()``.
   func mayListShards() throws -> Bool {
     try [Self.listing, SourceProbe.information].allSatisfy(probes[0].allows)
   }

@@ -163,7 +163,7 @@ package struct ClusterReport {
         JSONValue.object(($0.json.members ?? []).filter { $0.value != .null })
       },
     ]
-    // The troubles include the verdict's problems, in more detail.
+    // The problems include the verdict's problems, in more detail.
     let judgment = (verdict.json.members ?? []).filter { !["healthy", "problems"].contains($0.name) }
     object["verdict"] = JSONValue.object([.init("healthy", foundProblems.isEmpty.json)] + judgment)
     object["cluster"] = asked.clusterID

@@ -126,7 +126,7 @@ package struct OptionSources {
 
   /// Returns a value without the quotes and the comment that Docker and systemd keep from a file of variables.
   ///
-  /// A path that exists as written stays. Counter-example: version 0.4 stored a node's data in a folder whose name ends
+  /// A path that exists as written stays. Counter-example: version 0.4 stored a node's data in a directory whose name ends
   /// with the comment, and after an upgrade the node starts empty.
   private static func content(of value: String) -> String {
     let whole = ArgumentText.unquoted(TextFile.trimmed(value))

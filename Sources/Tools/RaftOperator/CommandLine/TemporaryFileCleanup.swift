@@ -42,7 +42,7 @@ package enum TemporaryFileCleanup {
   /// Leaves the signals to a node, which must stop gracefully. Call this first.
   static func leaveSignalsAlone() { handlesSignals.store(false, ordering: .relaxed) }
 
-  /// Announces a file or a folder of this process.
+  /// Announces a file or a directory of this process.
   static func add(_ path: String) { withPaths { $0.append(path) } }
 
   static func keep(_ path: String) { withPaths { $0.removeAll { $0 == path } } }
@@ -69,7 +69,7 @@ package enum TemporaryFileCleanup {
 
   private static func end() -> Never {
     for path in paths {
-      // Under another name, a folder gets no more files from the threads that still run.
+      // Under another name, a directory gets no more files from the threads that still run.
       let aside = "\(path).\(getpid()).removed"
       if rename(path, aside) == 0 { VolumeDirectory.removeTree(aside) }
       VolumeDirectory.removeTree(path)

@@ -111,7 +111,7 @@ extension BackupCommand {
       return max(count, min(found, most - 1) + 1)
     }
 
-    /// Tests a folder from one node. A failure doesn't prevent the schedule, because a drive may be mounted later.
+    /// Tests a directory from one node. A failure doesn't prevent the schedule, because a drive may be mounted later.
     private func warnOfUnusableDirectory() {
       guard case .folder? = try? BackupAddress(place) else { return }
       do throws(NodeError) {

@@ -15,7 +15,7 @@ package struct FetchedBackup {
   /// Downloads a backup, if `source` is the address of one.
   ///
   /// - Parameters:
-  ///   - source: A file, the address of a backup, or a bucket or folder, for its newest backup.
+  ///   - source: A file, the address of a backup, or a bucket or directory, for its newest backup.
   ///   - volume: The directory that the command will create. The download is next to it in the meantime,
   ///     or inside it if only that is writable, as at a mount point. Without one, it is a temporary file.
   /// - Throws: ``NodeError`` if the backup doesn't exist or can't be read, and `VolumeRefusal` if it can't be

@@ -31,7 +31,7 @@ struct HistoryCommand: OperatorCommand {
     false
   @OptionGroup var node: NodeOptions
 
-  /// Whether the first argument is the place. A folder without `file://` gets the error for a place.
+  /// Whether the first argument is the place. A directory without `file://` gets the error for a place.
   private var hasPlace: Bool {
     guard let place else { return false }
     return key != nil || place.contains("://") || place.hasPrefix("/") && access(place, F_OK) == 0
@@ -43,7 +43,7 @@ struct HistoryCommand: OperatorCommand {
     guard first?.milliseconds ?? 0 <= last?.milliseconds ?? .max else {
       throw UsageError("--since is later than --until")
     }
-    // The temporary folder must be removed, also after `| head`.
+    // The temporary directory must be removed, also after `| head`.
     signal(SIGPIPE, SIG_IGN)
     if let user = node.login.user, hasPlace, authors.by == nil {
       StandardError.write(

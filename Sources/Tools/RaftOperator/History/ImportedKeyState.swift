@@ -27,7 +27,7 @@ package struct ImportedKeyState {
   package var value: SavedKey?
   /// The condition of an undo; nil to replace any value.
   package var trace: Trace?
-  /// The changes of others after the accident, and within it, that the stored log has.
+  /// The changes of others after the accident, and within it, that the log archive has.
   package var later: OtherChange?
   package var earlier: OtherChange?
   /// The key from which the accident has moved data to this one, if that data doesn't return there.

@@ -4,7 +4,7 @@ import RaftKVClient
 import RaftServer
 import RaftText
 
-/// The changes that the stored log has after a backup. Finding them reads and checks the pieces, but applies nothing.
+/// The changes that the log archive has after a backup. Finding them reads and checks the segments, but applies nothing.
 struct LaterChanges {
   /// The number of commands, apart from the cluster's housekeeping. Short writes share one.
   private(set) var count = 0

@@ -7,7 +7,7 @@ import RaftServer
 import RaftSystem
 import RaftText
 
-/// The options that choose a moment in the stored log.
+/// The options that choose a moment in the log archive.
 package struct MomentOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(

@@ -7,12 +7,12 @@ import RaftStore
 import RaftSystem
 import RaftText
 
-/// A snapshot file or a backup, with the part of the stored log that brings it to a moment.
+/// A snapshot file or a backup, with the part of the log archive that brings it to a moment.
 package struct PastState {
   package let copy: FetchedBackup
   var replay: LogReplay?
   private let source: String
-  /// The time that was asked for, if no cluster has confirmed that the stored log has all changes up to it.
+  /// The time that was asked for, if no cluster has confirmed that the log archive has all changes up to it.
   private var unconfirmedTime: UInt64?
   /// The time that was asked for, in the cluster's time; nil for any other kind of moment.
   private var wantedTime: UInt64?
@@ -118,7 +118,7 @@ package struct PastState {
     }
   }
 
-  /// Rebuilds the keys in a temporary folder, because they may not fit into memory.
+  /// Rebuilds the keys in a temporary directory, because they may not fit into memory.
   package func examine(
     observe: SavedSnapshot.Observer<KeyValueMachine>?, preview: SavedSnapshot.Preview<KeyValueMachine>? = nil,
     _ body: (KeyValueMachine) throws -> Void

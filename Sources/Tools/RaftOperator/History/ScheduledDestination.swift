@@ -8,7 +8,7 @@ import RaftText
 
 /// The destination of a running cluster's backups, and how far the cluster has stored its log there.
 struct ScheduledDestination {
-  /// The cluster's own folder, because clusters can share a destination.
+  /// The cluster's own directory, because clusters can share a destination.
   let address: String
   private(set) var view: BackupView
   private let node: NodeOptions
