@@ -13,7 +13,7 @@ extension ClusterReport {
       return reported
     }
     var found =
-      problemOfQuorum + problemOfLeadership + findings.compactMap(transientProblem) + problemsOfLinks
+      problemOfQuorum + problemOfLeadership + findings.compactMap(problem) + problemsOfLinks
     found += views.flatMap(foundProblems(with:)) + problemsOfChecks + problemsOfOutsider
     found.merge(reported)
     found.merge(problemsOfVerdict(besides: found))
@@ -199,7 +199,7 @@ extension ClusterReport {
 
   // MARK: - Nodes that don't answer as they should
 
-  private func transientProblem(with finding: Finding) -> Problem? {
+  private func problem(with finding: Finding) -> Problem? {
     let address = finding.address
     guard let member = newest.member(at: address) ?? asked.member(at: address) else { return nil }
     switch finding.result {
@@ -257,80 +257,80 @@ extension ClusterReport {
     let address = member.address
     let isHeard =
       (leader?.member(at: address)?.silenceMilliseconds).map { $0 < Self.silenceMillisecondsMax } ?? false
-    var transientProblem = Problem(
+    var problem = Problem(
       .noAnswer, at: address, "", advice: "")
     guard case .unreachable(_, let obstacle) = error else {
-      transientProblem = Problem(
+      problem = Problem(
         .noNode, at: address, "\(address) answers, but not as a node of this cluster: \(error).")
-      transientProblem.advice =
+      problem.advice =
         "Check which program listens at that address. Start the node there, or elsewhere with a new --ip."
       if case .refused(let failure) = error, failure.code == "too_many_connections" {
-        transientProblem.what = "\(address) has reached its limit of clients, and accepts no more."
-        transientProblem.advice = "Close client connections, or restart it with a larger --max-clients."
+        problem.what = "\(address) has reached its limit of clients, and accepts no more."
+        problem.advice = "Close client connections, or restart it with a larger --max-clients."
       }
-      return transientProblem
+      return problem
     }
-    transientProblem.what = "\(address) does not answer: \(obstacle)."
+    problem.what = "\(address) does not answer: \(obstacle)."
     // A container takes its name and its route with it.
     if let words = lastWords(of: address), obstacle == .refused || obstacle.isOfNetwork && !member.isReachable
     {
       return stopped(member, words)
     }
     if isHeard, member.isReachable, obstacle.isOfNetwork {
-      transientProblem.advice =
+      problem.advice =
         "It is running: the leader hears from it. Check the network between this machine and the node."
-      return transientProblem
+      return problem
     }
     switch obstacle {
     case .refused:
-      transientProblem.advice =
+      problem.advice =
         "Check the end of its log, and its disk. If the log gives no reason, the node was killed: see journalctl -k. "
-      addWayBack(of: member, to: &transientProblem)
+      addWayBack(of: member, to: &problem)
     case .silent:
-      transientProblem.advice =
+      problem.advice =
         "Its process is suspended (to resume it: kill -CONT PID), its disk hangs, or its machine is overloaded. If it does "
         + "not recover, kill it and start it again."
     case .noConnection, .noWay:
-      transientProblem.advice =
+      problem.advice =
         "Its machine is off, or the network to it is down. Check both, and any firewalls. "
-      addWayBack(of: member, to: &transientProblem)
+      addWayBack(of: member, to: &problem)
     case .noAddress:
-      transientProblem.what =
+      problem.what =
         "\(address) is down: \(newest.address) does not hear from it, and its name does not resolve here."
-      addWayBack(of: member, to: &transientProblem)
+      addWayBack(of: member, to: &problem)
     case .notSecure:
-      transientProblem.advice =
+      problem.advice =
         "Start it with the same --key as the other nodes, and use that key for this command, too."
     case .closed, .endless, .other:
-      transientProblem.advice = "Check its log. If it does not recover, start it again with the same command."
+      problem.advice = "Check its log. If it does not recover, start it again with the same command."
     }
-    return transientProblem
+    return problem
   }
 
-  private func addWayBack(of member: NodeStatus.MemberStatus, to transientProblem: inout Problem) {
+  private func addWayBack(of member: NodeStatus.MemberStatus, to problem: inout Problem) {
     if member.isVoter, voters.count > 3,
       findings.contains(where: { $0.address == member.address && $0.isUnresolved })
     {
-      transientProblem.what +=
+      problem.what +=
         " If the cluster was scaled down, it still counts as one of \(voters.count) voters until it is removed."
     }
-    transientProblem.advice += "Start it again with the same command."
+    problem.advice += "Start it again with the same command."
     if !member.isVoter {
-      transientProblem.advice +=
+      problem.advice +=
         " If you have scaled down, and use --remove-dead-after, just wait for its removal."
     }
     // Without a majority, no member can be removed.
     guard aliveVoters.count >= quorum else { return }
-    transientProblem.commands = [
+    problem.commands = [
       Words.command("raftnode", "member", "remove", name(of: member), "--ip", contact)
     ]
     if member.store == .durable {
-      transientProblem.advice +=
+      problem.advice +=
         " If it is gone for good, either remove it, or replace it with a new node that you start there with an empty --volume:"
-      transientProblem.isChoice = true
-      transientProblem.commands.append(replaceCommand(member.address))
+      problem.isChoice = true
+      problem.commands.append(replaceCommand(member.address))
     } else {
-      transientProblem.advice += " If it is gone for good, remove it:"
+      problem.advice += " If it is gone for good, remove it:"
     }
   }
 
@@ -338,11 +338,11 @@ extension ClusterReport {
     let address = member.address
     let time = Words.ago(words.ageMilliseconds)
     guard words.isFailure else {
-      var transientProblem = Problem(
+      var problem = Problem(
         .stopped, at: address, "\(address) does not answer: it was shut down \(time), by SIGTERM or SIGINT.",
         advice: "")
-      addWayBack(of: member, to: &transientProblem)
-      return transientProblem
+      addWayBack(of: member, to: &problem)
+      return problem
     }
     let isFull = ["No space left", "Disk quota", "File too large", "disk is full"].contains {
       words.reason.contains($0)

@@ -37,32 +37,32 @@ extension ClusterReport {
   /// that reason.
   func problemsOfVerdict(besides others: [Problem]) -> [Problem] {
     verdict.problems.compactMap { problem in
-      var finding = problem
+      var detailed = problem
       let verify = Words.command("raftnode", "verify", "--ip", askedAt)
       switch problem.kind {
       // The answers of all nodes say more about these.
       case .noQuorum, .noLeader, .noAnswer, .notFounded: return nil
       case .catchingUp:
         guard !others.contains(where: { $0.node == problem.node }) else { return nil }
-        finding.advice =
+        detailed.advice =
           "This resolves by itself. Until then, check with --can-stop before you stop another node."
       case .dataDiffers:
-        finding.advice =
+        detailed.advice =
           "Until all nodes agree, the feature level stays, and no old backup is deleted. To see the keys, and how to repair them:"
-        finding.commands = [verify]
+        detailed.commands = [verify]
       case .notServing:
         let repair = views.first { $0.address == problem.node }?.checks?.repair
         if let repair, repair.isRunning {
-          finding.what =
+          detailed.what =
             "\(problem.node ?? "") serves no clients while it copies the data of \(repair.source)."
-          finding.advice = "It serves again once a verification has confirmed the copy."
+          detailed.advice = "It serves again once a verification has confirmed the copy."
         } else {
-          finding.advice =
+          detailed.advice =
             "It still stores the log, and votes. It serves again once a verification finds that it agrees."
         }
       default: break
       }
-      return finding
+      return detailed
     }
   }
 
