@@ -96,6 +96,7 @@ extension LogHeader: ByteCodable {
   }
 }
 
+// example: record-coding
 extension LogRecord: ByteCodable {
   func encode(into writer: inout ByteWriter) {
     writer.write(hardState: hardState)
@@ -113,3 +114,4 @@ extension LogRecord: ByteCodable {
     self.entries = entries
   }
 }
+// end

@@ -26,12 +26,14 @@ private let (datagramType, suspendAwareClock) = (SOCK_DGRAM, CLOCK_MONOTONIC)
 func syncToDisk(_ descriptor: Int32) throws { try check(fcntl(descriptor, F_FULLFSYNC), "sync") }
 #endif
 
+// example: clock
 /// Returns the time in ticks of 10 ms, on a clock that also counts while the machine sleeps.
 func now() -> Ticks {
   var time = timespec()
   clock_gettime(suspendAwareClock, &time)
   return Ticks(UInt64(time.tv_sec) * 100 + UInt64(time.tv_nsec) / 10_000_000)
 }
+// end
 
 /// A directory that is locked until this process ends, because two processes under one ID could vote twice in a term.
 struct Directory {
