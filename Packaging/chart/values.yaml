@@ -111,7 +111,8 @@ dashboard:
   enabled: false
   labels: {grafana_dashboard: "1"}
 
-# Admits only the nodes, pods of this namespace with the label NAME-client=true, and the peers in `from`.
+# Admits only the nodes, pods of this namespace with the label NAME-client=true, and the peers in `from`, at port 5000.
+# List Prometheus there. The port of a sidecar needs a policy of its own.
 networkPolicy:
   enabled: false
   from: []
@@ -130,6 +131,7 @@ livenessProbe: {}
 readinessProbe: {}
 
 # Further objects of the release. Each is a map or a text, and may use the template syntax.
+# To keep braces for another tool, write {{ `{{ .password }}` }}.
 extraObjects: []
 
 # These go into the pods as they are. Other containers can see the node's process and its files.

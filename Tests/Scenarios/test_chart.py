@@ -104,6 +104,22 @@ def test_accounts_probes_sidecars_and_extra_objects():
     assert pod_template("serviceAccountName: own")["spec"]["serviceAccountName"] == "own"
 
 
+def test_all_pods_get_the_labels_and_annotations():
+    objects = render("{podLabels: {team: shop}, podAnnotations: {mesh.example/inject: never}}")
+    pods = [
+        item.get("spec", {}).get("template", item)
+        for (kind, _), item in objects.items()
+        if kind in {"StatefulSet", "Job", "Pod"}
+    ]
+    assert [pod["metadata"]["labels"]["team"] for pod in pods] == ["shop"] * 3
+    assert [pod["metadata"]["annotations"]["mesh.example/inject"] for pod in pods] == ["never"] * 3
+
+
+def test_an_extra_object_can_keep_its_braces():
+    objects = render("extraObjects: [{kind: ConfigMap, metadata: {name: map}, data: {key: '{{ `{{ .password }}` }}'}}]")
+    assert objects["ConfigMap", "map"]["data"] == {"key": "{{ .password }}"}
+
+
 @pytest.mark.parametrize(
     ("values", "actions"),
     [

@@ -2,6 +2,8 @@
 {{- define "raftnode.secretsJob" -}}
 {{- $name := include "raftnode.name" . }}
 {{- $pod := include "raftnode.secretsPod" . }}
+{{- /* They can keep a service mesh from adding its proxy, with which the Job would never end. */}}
+{{- $metadata := dict "labels" (omit (.Values.podLabels | default dict) "app.kubernetes.io/name") "annotations" (.Values.podAnnotations | default dict) | toYaml }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -30,10 +32,12 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job's pod can't be changed, so each version of it has its own name.
-  name: {{ trunc 46 $name }}-secrets-{{ print $name $pod | sha256sum | trunc 8 }}
+  name: {{ trunc 46 $name }}-secrets-{{ print $name $metadata $pod | sha256sum | trunc 8 }}
   {{- include "raftnode.metadata" . | nindent 2 }}
 spec:
   template:
+    metadata:
+      {{- $metadata | nindent 6 }}
     spec:
       {{- $pod | nindent 6 }}
 {{- end }}

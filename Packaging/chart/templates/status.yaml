@@ -5,9 +5,10 @@ metadata:
   name: {{ $name }}-status
   namespace: {{ quote .Release.Namespace }}
   labels:
-    {{ $name }}-client: "true"
+    {{- merge (dict (print $name "-client") "true") (omit (.Values.podLabels | default dict) "app.kubernetes.io/name") | toYaml | nindent 4 }}
   annotations:
     helm.sh/hook: test
+    {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   {{- include "raftnode.pod" . | nindent 2 }}
   {{- with include "raftnode.serviceAccount" . }}
