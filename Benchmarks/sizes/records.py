@@ -1,4 +1,4 @@
-"""Writes results into the manual and the README."""
+"""Writes results into the manual."""
 
 import os
 import shutil
@@ -17,10 +17,10 @@ def table(rows: Sequence[Row]) -> str:
     return "\n".join([f"| on {machine} | measured | result |", "|---|---|---|", *(row.cells for row in rows)])
 
 
-def replace_section(document: str, part: str, text: str) -> None:
+def replace_section(part: str, text: str) -> None:
     begin, end = f"<!-- {part}: written by make bench WHAT=sizes RECORD=1 -->", f"<!-- end of {part} -->"
-    page = (ROOT / document).read_text()
-    (ROOT / document).write_text(f"{page[: page.index(begin)]}{begin}\n\n{text}\n\n{page[page.index(end) :]}")
+    page = (ROOT / PAGE).read_text()
+    (ROOT / PAGE).write_text(f"{page[: page.index(begin)]}{begin}\n\n{text}\n\n{page[page.index(end) :]}")
 
 
 def record(part: str, output: Path) -> None:
@@ -29,5 +29,4 @@ def record(part: str, output: Path) -> None:
     if part == "steady":
         shutil.copy(output / "steady.svg", (ROOT / PAGE).with_name(CHART))
         text += f"\n\n![The rate and the p99 of three nodes, through a backup and a verification]({CHART})"
-        replace_section("README.md", part, (output / "headline.md").read_text())
-    replace_section(PAGE, part, text)
+    replace_section(part, text)

@@ -11,7 +11,6 @@ from harness.cluster import Cluster, eventually
 
 from .chart import Sample, Span, chart
 from .loads import Plan, Row, await_idle, write
-from .records import PAGE
 
 MIX = {"reads": 0.8, "distribution": "zipfian"}
 
@@ -72,9 +71,3 @@ def steady(plan: Plan) -> Iterator[Row]:
     yield Row("the rate, to the capacity", rate / capacity, 0.49, served, is_minimum=True)
     latency = f"p99: median {statistics.median(p99):.1f} ms, highest {max(p99):,.0f} ms"
     yield Row(f"elections in {samples[-1].second:.0f} s", elections, 0, latency)
-    headline = [
-        f"| with [{plan.keys:,} keys]({PAGE}) | requests per second | p99 at half that rate |",
-        "|---|---|---|",
-        f"| 80% reads of skewed keys, from 50 clients | {capacity:,.0f} | {statistics.median(p99):.1f} ms |",
-    ]
-    (plan.output / "headline.md").write_text("\n".join(headline))
