@@ -56,7 +56,29 @@ struct EntryMaker {
     let filling = lists.map { KeyValueCommand.run($0.map { call($0, in: Self.namespaces[0]) }) }
     let wide = hasSettings ? [KeyValueCommand.set([SettingChange(.workLimit, to: 50)])] : []
     let users = level >= 2 ? [UserMaker.entry(UserMaker.user(&random))] : []
-    return wide + filling + users + namespaceOpening() + [limits()].compactMap { $0 }
+    return wide + filling + bulkRemovals() + users + namespaceOpening() + [limits()].compactMap { $0 }
+  }
+
+  /// Returns entries that remove many short members at once. Single commands rarely meet a collection that is large enough.
+  private func bulkRemovals() -> [KeyValueCommand] {
+    // With a copy of the generator, these draws don't change the other entries of a seed.
+    var random = random
+    guard hasNamespaceSettings, random.isOne(in: 2) else { return [] }
+    let members = 0..<random.one(of: 600, 900)
+    var lines = [
+      "zadd ranking " + members.map { "\($0 % 97) m\($0)" }.joined(separator: " "),
+      "sadd visitors " + members.map { "m\($0)" }.joined(separator: " "),
+    ]
+    for _ in 0..<3 {
+      let (first, count) = (random.below(100), random.one(of: 32, 100, 300, 550))
+      lines += [
+        random.one(of: "zremrangebyrank ranking \(first) \(first + count)", "zpopmax ranking \(count)"),
+        random.one(of: "spop visitors \(count)", "srandmember visitors \(1 + first / 20)"),
+      ]
+    }
+    return (lines + ["unlink ranking visitors"]).map { line in
+      .run(CommandExamples.commands(line).map { call($0, in: Self.namespaces[0]) })
+    }
   }
 
   /// Returns the entries that give namespaces records. Some have more keys than one command measures, or a flush removes singly.
