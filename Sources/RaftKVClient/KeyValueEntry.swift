@@ -15,7 +15,7 @@ public struct KeyValueEntry<Value: Sendable>: Sendable {
 
 extension KeyValueEntry: Equatable where Value: Equatable {}
 
-extension StoreAnswer {
+extension NodeResponseMessage {
   /// Returns the key of an entry or event.
   func key() throws(KeyValueError) -> String {
     if let key = self["key"]?.string { return key }

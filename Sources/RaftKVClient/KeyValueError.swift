@@ -117,7 +117,7 @@ extension KeyValueError {
   }
 
   /// Reads the `error` of an answer.
-  init(refusal: StoreAnswer) {
+  init(refusal: NodeResponseMessage) {
     self.init(
       code: refusal["code"]?.string ?? "", message: refusal["message"]?.string ?? "the node gave no reason",
       outcome: refusal["outcome"]?.string)

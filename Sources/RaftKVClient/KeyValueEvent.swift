@@ -32,7 +32,8 @@ public struct KeyValueEventKind: Hashable, Sendable, CustomStringConvertible {
 
 extension KeyValueEvent where Value: Decodable {
   /// Reads an event of the JSON protocol, whose value is in `content`.
-  init(_ line: StoreAnswer, content: StoreAnswer, isConventional: Bool) throws(KeyValueError) {
+  init(_ line: NodeResponseMessage, content: NodeResponseMessage, isConventional: Bool) throws(KeyValueError)
+  {
     let isCleared = line["cleared"]?.bool == true
     let key = isCleared ? "" : try line.key()
     let value = try content.value(as: Value.self, of: key, isConventional: isConventional)

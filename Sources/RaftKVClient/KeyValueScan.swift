@@ -5,7 +5,7 @@
 public struct KeyValueScan<Element: Sendable>: AsyncSequence, Sendable {
   let pages: ScanPages
   /// Converts an item of a page. Nil omits it.
-  let convert: @Sendable (StoreAnswer) throws(KeyValueError) -> Element?
+  let convert: @Sendable (NodeResponseMessage) throws(KeyValueError) -> Element?
 
   /// Starts a scan from the first key.
   public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(pages: pages, convert: convert) }
@@ -13,7 +13,7 @@ public struct KeyValueScan<Element: Sendable>: AsyncSequence, Sendable {
   /// The position of a scan.
   public struct AsyncIterator: AsyncIteratorProtocol {
     var pages: ScanPages
-    let convert: @Sendable (StoreAnswer) throws(KeyValueError) -> Element?
+    let convert: @Sendable (NodeResponseMessage) throws(KeyValueError) -> Element?
 
     /// Returns the next key, or nil at the end.
     ///
@@ -30,20 +30,20 @@ public struct KeyValueScan<Element: Sendable>: AsyncSequence, Sendable {
 /// The items in the answers to a scan.
 struct ScanPages: Sendable {
   private let store: KeyValueStore
-  private let request: StoreRequest
+  private let request: EncodedClientRequest
   private let timeout: Duration?
-  private var items: ArraySlice<StoreAnswer> = []
+  private var items: ArraySlice<NodeResponseMessage> = []
   private var cursor: String?
   private var isLastPage = false
   var includesLocks = false
   /// The version as of which the first page was read.
   private(set) var firstVersion: UInt64?
 
-  init(store: KeyValueStore, request: StoreRequest, timeout: Duration?) {
+  init(store: KeyValueStore, request: EncodedClientRequest, timeout: Duration?) {
     (self.store, self.request, self.timeout) = (store, request, timeout)
   }
 
-  mutating func next() async throws(KeyValueError) -> StoreAnswer? {
+  mutating func next() async throws(KeyValueError) -> NodeResponseMessage? {
     guard !Task.isCancelled else { throw .cancelled }
     while items.isEmpty, !isLastPage {
       let page = try await store.perform(request.with("cursor", cursor), until: store.deadline(timeout))

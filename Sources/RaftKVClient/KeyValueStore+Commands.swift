@@ -20,7 +20,7 @@ extension KeyValueStore {
   /// Runs a Redis command whose words needn't be text, like ``command(_:timeout:)``.
   @discardableResult
   public func command(bytes words: [[UInt8]], timeout: Duration? = nil) async throws(KeyValueError) -> Reply {
-    let command = try StoreCommand(words)
+    let command = try ClientRedisCommand(words)
     guard fences.isEmpty || !command.mayChangeData else {
       throw KeyValueError(.invalidArgument, "a Redis command can't check a fencing token; use put or apply")
     }
@@ -31,7 +31,7 @@ extension KeyValueStore {
         "SELECT can't reach the namespace \(namespace.debugDescription); use a name, or the number of a database from 1 on"
       )
     }
-    let request = StoreRequest(
+    let request = EncodedClientRequest(
       command.words, on: .redis(command.kind, name), mayChangeData: command.mayChangeData)
     guard let reply = try await perform(request, until: deadline(timeout)).reply else { throw .unreadable }
     if case .error(let text) = reply { throw command.failure(text) }

@@ -54,7 +54,7 @@ extension KeyValueStore {
     var names: [String] = []
     var cursor: String?
     repeat {
-      let request = StoreRequest("namespaces", on: .read).with("limit", 1_000).with("cursor", cursor)
+      let request = EncodedClientRequest("namespaces", on: .read).with("limit", 1_000).with("cursor", cursor)
       let answer = try await perform(request, until: deadline)
       names += answer["data"]?.elements?.compactMap(\.string) ?? []
       cursor = answer["cursor"]?.string
@@ -65,9 +65,9 @@ extension KeyValueStore {
   /// Returns the key, value, version and time to live of a key.
   func lookUp(
     _ key: String, _ consistency: ReadConsistency = .linearizable, until deadline: Deadline
-  ) async throws(KeyValueError) -> StoreAnswer {
+  ) async throws(KeyValueError) -> NodeResponseMessage {
     let isStale = consistency == .stale
-    let request = StoreRequest("get", on: isStale ? .local : .read).with("namespace", namespace).with(
+    let request = EncodedClientRequest("get", on: isStale ? .local : .read).with("namespace", namespace).with(
       "key", key
     )
     .with("version", true).with("ttl", true).with("consistency", isStale ? "stale" : "linearizable")
@@ -78,7 +78,7 @@ extension KeyValueStore {
   }
 
   func pages(prefix: String, hasValues: Bool, timeout: Duration?) -> ScanPages {
-    let request = StoreRequest("scan", on: .read).with("namespace", namespace).with("prefix", prefix)
+    let request = EncodedClientRequest("scan", on: .read).with("namespace", namespace).with("prefix", prefix)
       .with("limit", 1_000).with("version", true).with("values", hasValues)
     return ScanPages(store: self, request: request, timeout: timeout)
   }

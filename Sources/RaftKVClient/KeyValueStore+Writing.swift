@@ -101,21 +101,21 @@ extension KeyValueStore {
   }
 
   /// Returns the request for some writes, behind the checks of the fencing tokens.
-  func batch(_ writes: [KeyValueWrite]) throws(KeyValueError) -> StoreRequest {
+  func batch(_ writes: [KeyValueWrite]) throws(KeyValueError) -> EncodedClientRequest {
     var list = Bytes("[".utf8)
     for write in fences.map(\.check) + writes {
       if list.count > 1 { list += ",".utf8 }
       list += try write.object(isConventional: usesConventionalJSON)
     }
-    return StoreRequest("batch", on: .write, needsSession: true).with("namespace", namespace)
+    return EncodedClientRequest("batch", on: .write, needsSession: true).with("namespace", namespace)
       .with("ops", json: list + "]".utf8)
   }
 
   func commit(
     _ writes: [KeyValueWrite], until deadline: Deadline
-  ) async throws(KeyValueError) -> (version: UInt64, results: [StoreAnswer]) {
+  ) async throws(KeyValueError) -> (version: UInt64, results: [NodeResponseMessage]) {
     let request = try batch(writes)
-    let answer: StoreAnswer
+    let answer: NodeResponseMessage
     do {
       answer = try await perform(request, until: deadline)
     } catch {

@@ -44,7 +44,7 @@ public struct KeyValueStore: Sendable {
   }
 
   /// Closes the connections of a client when the last copy of its store is gone.
-  private final class Lifetime: Sendable {
+  private final class ConnectionOwner: Sendable {
     let client: StoreClient
 
     init(_ client: StoreClient) { self.client = client }
@@ -54,7 +54,7 @@ public struct KeyValueStore: Sendable {
 
   package static let loopLabel = "raftnode.store"
 
-  private let lifetime: Lifetime
+  private let lifetime: ConnectionOwner
   /// The timeout of a call that names none.
   public let timeout: Duration
   /// The namespace of the keys and locks. Redis clients know the default one as database 0.
@@ -70,13 +70,13 @@ public struct KeyValueStore: Sendable {
 
   private init(_ client: StoreClient, options: Options) {
     (lifetime, timeout, usesConventionalJSON) = (
-      Lifetime(client), options.timeout, options.usesConventionalJSON
+      ConnectionOwner(client), options.timeout, options.usesConventionalJSON
     )
   }
 
   package init(embedding node: any EmbeddedNode, options: Options, on loop: EventLoop) {
     let client = StoreClient(
-      LocalNode(node: node), on: loop, patience: options.failoverTimeout,
+      EmbeddedNodeBackend(node: node), on: loop, patience: options.failoverTimeout,
       window: min(StoreClient.windowMax, options.replica.sessionOutcomesMax))
     self.init(client, options: options)
   }
@@ -117,8 +117,9 @@ public struct KeyValueStore: Sendable {
     guard user != nil || password.isEmpty else {
       throw KeyValueError(.invalidArgument, "a password is given, but no user; name one, such as \"default\"")
     }
-    let ping = StoreRequest("ping", on: .local)
-    let nodes = RemoteNodes(endpoints: endpoints, security: security, login: user.map { ($0, password) })
+    let ping = EncodedClientRequest("ping", on: .local)
+    let nodes = RemoteClusterBackend(
+      endpoints: endpoints, security: security, login: user.map { ($0, password) })
     let store = KeyValueStore(
       StoreClient(nodes, on: loop, patience: options.failoverTimeout), options: options)
     _ = try await store.perform(ping, until: store.deadline(nil))
@@ -153,12 +154,14 @@ public struct KeyValueStore: Sendable {
   }
 
   func perform(
-    _ request: StoreRequest, about key: String? = nil, until deadline: Deadline
-  ) async throws(KeyValueError) -> StoreAnswer {
-    do { return try await perform(StoreCall(request, until: deadline)) } catch { throw error.about(key) }
+    _ request: EncodedClientRequest, about key: String? = nil, until deadline: Deadline
+  ) async throws(KeyValueError) -> NodeResponseMessage {
+    do { return try await perform(RetriedClientCall(request, until: deadline)) } catch {
+      throw error.about(key)
+    }
   }
 
-  func perform(_ call: StoreCall) async throws(KeyValueError) -> StoreAnswer {
+  func perform(_ call: RetriedClientCall) async throws(KeyValueError) -> NodeResponseMessage {
     // This may be the last use of the store, and its end would close the connections under the call.
     defer { withExtendedLifetime(lifetime) {} }
     return try await client.perform(call)

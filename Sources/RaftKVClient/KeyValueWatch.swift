@@ -38,7 +38,7 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
   /// matters for ``KeyValueWatchStart/now``.
   public func started() async throws(KeyValueError) -> KeyValueWatch<Value> {
     guard start == .now else { return self }
-    var changes = ChangeReader(of: store, key: key, isPrefix: isPrefix, from: nil)
+    var changes = ResumableWatchReader(of: store, key: key, isPrefix: isPrefix, from: nil)
     var watch = self
     watch.start.from = try await changes.begin()
     return watch
@@ -50,18 +50,18 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
   /// The position of a watch.
   public struct AsyncIterator: AsyncIteratorProtocol {
     private let watch: KeyValueWatch<Value>
-    private var changes: ChangeReader
+    private var changes: ResumableWatchReader
     private var owesCurrentValues: Bool
     private var pages: ScanPages
     private var lastValue: ArraySlice<UInt8>?
     /// The change whose collection is being read. If the read fails, the next call tries again.
-    private var unread: StoreAnswer?
+    private var unread: NodeResponseMessage?
     /// The latest such read, which serves all changes up to its version.
-    private var collection: StoreAnswer?
+    private var collection: NodeResponseMessage?
 
     fileprivate init(_ watch: KeyValueWatch<Value>) {
       self.watch = watch
-      changes = ChangeReader(
+      changes = ResumableWatchReader(
         of: watch.store, key: watch.key, isPrefix: watch.isPrefix, from: watch.start.from)
       owesCurrentValues = watch.start.includesCurrentValues
       pages = watch.store.pages(prefix: watch.key, hasValues: true, timeout: nil)
@@ -95,7 +95,9 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
     }
 
     /// Returns the object with the value for a change; nil for a collection that is gone.
-    private mutating func content(of line: StoreAnswer) async throws(KeyValueError) -> StoreAnswer? {
+    private mutating func content(of line: NodeResponseMessage) async throws(KeyValueError)
+      -> NodeResponseMessage?
+    {
       guard line["kind"] != nil, let index = line["index"]?.integer() else { return line }
       if let collection, collection["key"]?.text == line["key"]?.text,
         let version = collection["version"]?.integer(), version >= index
@@ -109,7 +111,7 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
       return (found["value"] ?? found["value_base64"] ?? found["kind"]) == nil ? nil : found
     }
 
-    private mutating func nextCurrent() async throws(KeyValueError) -> StoreAnswer? {
+    private mutating func nextCurrent() async throws(KeyValueError) -> NodeResponseMessage? {
       guard watch.isPrefix else {
         let item = try await watch.store.lookUp(watch.key, until: watch.store.deadline(nil))
         owesCurrentValues = false

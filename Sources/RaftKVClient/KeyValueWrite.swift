@@ -28,10 +28,10 @@ public struct KeyValueCondition: Hashable, Sendable {
 public struct KeyValueWrite: Sendable {
   let key: String
   /// The operation in a batch without its value, or the reason why there is none.
-  private var operation: Result<StoreRequest, KeyValueError>
-  private var value: CodedValue?
+  private var operation: Result<EncodedClientRequest, KeyValueError>
+  private var value: CodableValueTree?
 
-  private init(_ operation: StoreRequest, key: String, condition: KeyValueCondition?) {
+  private init(_ operation: EncodedClientRequest, key: String, condition: KeyValueCondition?) {
     self.key = key
     let keyed = operation.with("key", key)
     self.operation = .success(condition.map { keyed.with($0.field, $0.operand) } ?? keyed)
@@ -53,7 +53,7 @@ public struct KeyValueWrite: Sendable {
     }
     do {
       let seconds = timeToLive.map { Bytes("\($0.millisecondsRoundedUp)e-3".utf8) }
-      let put = StoreRequest("put", on: .write).with("ttl", json: seconds)
+      let put = EncodedClientRequest("put", on: .write).with("ttl", json: seconds)
       var write = KeyValueWrite(put, key: key, condition: condition)
       write.value = try CodableJSON.tree(of: value)
       return write
@@ -64,18 +64,18 @@ public struct KeyValueWrite: Sendable {
 
   /// Removes a key, like ``KeyValueStore/delete(_:if:timeout:)``.
   public static func delete(_ key: String, if condition: KeyValueCondition? = nil) -> KeyValueWrite {
-    KeyValueWrite(StoreRequest("delete", on: .write), key: key, condition: condition)
+    KeyValueWrite(EncodedClientRequest("delete", on: .write), key: key, condition: condition)
   }
 
   /// Adds to an integer, like ``KeyValueStore/increment(_:by:if:timeout:)``.
   public static func increment(
     _ key: String, by amount: Int64 = 1, if condition: KeyValueCondition? = nil
   ) -> KeyValueWrite {
-    KeyValueWrite(StoreRequest("incr", on: .write).with("by", amount), key: key, condition: condition)
+    KeyValueWrite(EncodedClientRequest("incr", on: .write).with("by", amount), key: key, condition: condition)
   }
 
   private static func reason(for error: any Error) -> String {
-    "the value can't be encoded: \(StoreAnswer.cause(of: error))"
+    "the value can't be encoded: \(NodeResponseMessage.cause(of: error))"
   }
 
   /// Returns the write as an object in a batch.

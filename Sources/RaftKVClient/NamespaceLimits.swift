@@ -63,13 +63,13 @@ extension KeyValueStore {
       ClusterSetting.workLimit.name: limits.workLimit.map { "\($0.millisecondsRoundedUp)" }.json,
       ClusterSetting.replyLimit.name: limits.replyLimit.map { "\($0)" }.json,
     ])
-    let request = StoreRequest("config", on: .write, needsSession: true).with("namespace", namespace)
+    let request = EncodedClientRequest("config", on: .write, needsSession: true).with("namespace", namespace)
     _ = try await perform(request.with("value", values), until: deadline(timeout))
   }
 
   /// Returns the own settings of the store's namespace.
   public func limits(timeout: Duration? = nil) async throws(KeyValueError) -> NamespaceLimits {
-    let request = StoreRequest("config", on: .read).with("namespace", namespace)
+    let request = EncodedClientRequest("config", on: .read).with("namespace", namespace)
     let answer = try await perform(request, until: deadline(timeout))
     guard let data = answer.object("data").flatMap({ JSONValue($0.document) }) else { throw .unreadable }
     let own = answer["own"]?.elements?.compactMap(\.string) ?? []

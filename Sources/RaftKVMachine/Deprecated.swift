@@ -40,7 +40,7 @@ extension CommandInfo {
 extension CommandTable {
   /// The number of numbered databases.
   @available(*, deprecated, message: "use the Redis command `CONFIG GET databases`")
-  public static var databases: Int { Databases.count }
+  public static var databases: Int { NumberedDatabases.count }
 
   /// The size of the longest string that a command of version 0.2 can create, in bytes.
   @available(*, deprecated, message: "use `RESPOptions.valueBytesMax`")
@@ -50,7 +50,7 @@ extension CommandTable {
   @available(
     *, deprecated, message: "database 0 is the namespace \"default\", and the others have their number"
   )
-  public static func namespace(ofDatabase number: Int) -> Bytes? { Databases.namespace(of: number) }
+  public static func namespace(ofDatabase number: Int) -> Bytes? { NumberedDatabases.namespace(of: number) }
 
   /// Returns the error for an unknown command.
   @available(*, deprecated, message: "run the command, and take its reply")

@@ -17,7 +17,7 @@ struct MetricsReport {
   }
 
   /// Records the values of `/metrics` under their own names.
-  mutating func record(_ samples: [MetricsText.Sample]) {
+  mutating func record(_ samples: [PrometheusText.Sample]) {
     var former = gauges
     gauges = [:]
     // Version 0.4 reports the members without a role, and some backends trap if one name has two sets of labels.

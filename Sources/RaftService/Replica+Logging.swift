@@ -45,7 +45,7 @@ extension Replica {
     Task {
       let measuring = Task { await measure(into: metrics) }
       defer { measuring.cancel() }
-      var log = EventLog()
+      var log = ReplicaEventLogger()
       for await event in events {
         for line in log.lines(for: event, at: loop.milliseconds) {
           logger.log(level: line.level, "\(line.message)", metadata: ["raft.address": "\(address)"])

@@ -22,16 +22,16 @@ package protocol MachineFastPaths<Machine>: AnyObject {
   func readBriefly(
     _ machine: inout Machine, _ query: Machine.Query, at moment: ReadContext,
     into result: inout Result<Machine.Answer, ReplicaError>
-  ) -> ReadAttempt
+  ) -> BoundedReadResult
   /// Answers a query without that budget.
   func read(_ machine: Machine, _ query: Machine.Query, at moment: ReadContext) -> Machine.Answer
-  /// The command that only advances the machine's time; nil if no read ends as ``ReadAttempt/needsTick``.
+  /// The command that only advances the machine's time; nil if no read ends as ``BoundedReadResult/needsTick``.
   var tick: Machine.Command? { get }
   /// Returns true only if the command's encoding is certain to be decodable. The node then spares itself the trial.
   func isSurelyReadable(_ command: Machine.Command) -> Bool
   /// Returns a copy that another thread can query while the machine changes. If the machine's state is stored, the copy
   /// must read from the view.
-  func detach(_ machine: Machine, in view: MachineStateView?, for long: LongQuery)
+  func detach(_ machine: Machine, in view: MachineStateView?, for long: BackgroundQueryHandle)
     -> Machine
   /// Returns the stored records that a command will probably read.
   func wantedRecords(of command: Machine.Command) -> [PrefetchRequest]
@@ -42,7 +42,7 @@ package protocol MachineFastPaths<Machine>: AnyObject {
   /// Tells a machine that the cluster's time was corrected. The machine keeps the offset in its own state.
   func correctTime(of machine: inout Machine, to offset: TimeOffset)
   /// Returns the notable changes that the summary has gained since the last call.
-  func takeNotableChanges() -> [NotableChange]
+  func takeNotableChanges() -> [AuditEvent]
 }
 
 extension MachineFastPaths {
@@ -54,7 +54,7 @@ extension MachineFastPaths {
   package func correctTime(of machine: inout Machine, to offset: TimeOffset) {}
   package func wantedRecords(of command: Machine.Command) -> [PrefetchRequest] { [] }
   package func wantedRecords(ofQuery query: Machine.Query) -> [PrefetchRequest] { [] }
-  package func takeNotableChanges() -> [NotableChange] { [] }
+  package func takeNotableChanges() -> [AuditEvent] { [] }
   package func isSurelyReadable(_ command: Machine.Command) -> Bool { false }
 }
 

@@ -4,7 +4,7 @@ package struct ReadContext: Sendable {
   package var time: UInt64
   /// A number that differs for each read, from which it derives its random choices.
   package var seed: UInt64
-  /// Whether the attempt may end as ``ReadAttempt/needsTick``.
+  /// Whether the attempt may end as ``BoundedReadResult/needsTick``.
   package var mayAwaitTick: Bool
   /// Whether only a short answer counts as brief, so that longer ones wait for memory.
   package var isMemoryTight = false
@@ -17,7 +17,7 @@ package struct ReadContext: Sendable {
 }
 
 /// The result of running a query within the small budget.
-package enum ReadAttempt: Sendable {
+package enum BoundedReadResult: Sendable {
   case answered
   /// The query must run on a frozen view.
   case tooLong

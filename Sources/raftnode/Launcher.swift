@@ -11,13 +11,13 @@ import RaftTransport
 
 /// Assembles a node, runs it until it stops, and logs which store it uses.
 struct Launcher {
-  private let plan: LaunchPlan
+  private let plan: NodeLaunchConfiguration
   private let settings: NodeSettings
   private let logger: Logger
 
   private var staging: RestoreStaging { RestoreStaging(volume: settings.volume.path) }
 
-  init(_ plan: LaunchPlan) {
+  init(_ plan: NodeLaunchConfiguration) {
     (self.plan, settings) = (plan, plan.settings)
     logger = Logger(label: "raftnode") { [level = plan.settings.logLevel] _ in LineLogHandler(level: level) }
   }
@@ -48,7 +48,7 @@ struct Launcher {
       if let refusal { throw UsageError(refusal) }
       logResolverWarnings()
       let security = try settings.security.map { files throws(UsageError) in
-        try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
+        try CertificateFileWatcher(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
           [settings] in
           TransportSecurity(
             $0, plainClients: settings.plainClients, allowsPlainNodes: settings.allowsPlainPeers)
@@ -57,12 +57,12 @@ struct Launcher {
       let provision = try settings.provision.map(ProvisionFile.read)
       let port = try clientPort(expecting: provision)
       let isRestored = try staging.install()
-      let bootstrap = BootstrapGuard(settings, backups: provision?.backups, logger)
+      let bootstrap = EmptyBootstrapGuard(settings, backups: provision?.backups, logger)
       let replica = try await start(security?.first, port, isRestored: isRestored, bootstrap)
       let tasks = [
         Task { if let restore { await restore.follow(replica, bootstrap) } },
         Task { await bootstrap.follow(replica) },
-        Task { await RestoreRecord(settings, logger).follow(replica) },
+        Task { await IgnoredRestoreReporter(settings, logger).follow(replica) },
         Task { if isRestored { await BootstrapRestore.admit(plan.peers, to: replica, staging) } },
         Task { if let provision { await Provisioner(provision, replica, port, logger).follow() } },
         Task { if provision == nil { await Provisioner.withdrawCopy(from: replica) } },
@@ -81,7 +81,7 @@ struct Launcher {
       if security == nil { DispatchQueue.global().async { warnOfForeignNodes() } }
       let seeding = Task { await settings.firstSettings.follow(replica, logger) }
       let looks = replica.loop.run {
-        [FreedMemoryPolicy.follow(replica), ConditionLogger.follow(replica, logger)]
+        [MemoryReleasePolicy.follow(replica), LastingProblemLogger.follow(replica, logger)]
       }
       defer { withExtendedLifetime(looks) { seeding.cancel() } }
       return await ReplicaService(
@@ -101,7 +101,7 @@ struct Launcher {
       StandardError.write("raftnode: \(warning)")
     }
     guard let files = settings.security else { return }
-    _ = try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
+    _ = try CertificateFileWatcher(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
       TransportSecurity($0)
     }
   }
@@ -141,7 +141,7 @@ struct Launcher {
   }
 
   private func start(
-    _ security: TransportSecurity?, _ port: ClientPort, isRestored: Bool, _ bootstrap: BootstrapGuard
+    _ security: TransportSecurity?, _ port: ClientPort, isRestored: Bool, _ bootstrap: EmptyBootstrapGuard
   ) async throws
     -> KeyValueReplica
   {

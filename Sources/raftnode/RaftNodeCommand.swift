@@ -12,13 +12,14 @@ struct RaftNodeCommand: ParsableCommand {
 
   static let configuration = CommandConfiguration(
     commandName: "raftnode", version: "raftnode \(versionNumber)",
-    subcommands: [Options.self] + DescribedCommand.operatorCommands, defaultSubcommand: Options.self)
+    subcommands: [NodeCommandOptions.self] + RootCommandDescription.operatorCommands,
+    defaultSubcommand: NodeCommandOptions.self)
 }
 
 /// The command that runs a node. ``Launcher`` does the work.
 ///
 /// The options are the command itself, because the parser would validate an option group several times.
-extension Options: ParsableCommand {
+extension NodeCommandOptions: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "run",
     abstract: "A node of a replicated, namespaced key-value store.",
@@ -26,12 +27,12 @@ extension Options: ParsableCommand {
       raftnode [run] --ip HOST:PORT [--peers HOST:PORT,...] [options]
       raftnode COMMAND ...
       """,
-    discussion: DescribedCommand.overview)
+    discussion: RootCommandDescription.overview)
 
-  func validate() throws { _ = try LaunchPlan(self) }
+  func validate() throws { _ = try NodeLaunchConfiguration(self) }
 
   func run() throws {
-    let launcher = Launcher(try LaunchPlan(self))
+    let launcher = Launcher(try NodeLaunchConfiguration(self))
     // Tasks started by the main thread inherit its higher priority, which an ordinary user may not set.
     // libdispatch would complain about that on standard error.
     Task.detached(priority: .medium) { RaftSystem.exit(await launcher.run().rawValue) }
@@ -42,12 +43,12 @@ extension Options: ParsableCommand {
 /// The program as described to shells and the manual page, with a node's options on the root command.
 /// Completions ignore the parser's default subcommand, so they would otherwise offer a node's options only
 /// after `run`.
-struct DescribedCommand: DescribedProgram {
+struct RootCommandDescription: CommandLineDescription {
   static let configuration = CommandConfiguration(
-    commandName: RaftNodeCommand._commandName, abstract: Options.configuration.abstract,
+    commandName: RaftNodeCommand._commandName, abstract: NodeCommandOptions.configuration.abstract,
     version: RaftNodeCommand.configuration.version, subcommands: RaftNodeCommand.configuration.subcommands)
 
   static var importCommand: any ParsableCommand.Type { ImportCommand.self }
 
-  @OptionGroup var options: Options
+  @OptionGroup var options: NodeCommandOptions
 }

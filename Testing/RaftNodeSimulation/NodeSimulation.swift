@@ -4,8 +4,8 @@ import RaftCore
 
 /// A run of three whole nodes and their clients, on the caller's thread. See Docs/internals/simulation.md.
 package struct NodeSimulation {
-  private let plan: NodePlan
-  private let timeline = Timeline()
+  private let plan: NodeSimulationPlan
+  private let timeline = SimulationTimeline()
   private let hosts: SimulatedHosts
   private let stage: ClientRunContext
   private let admin: SimulatedClient
@@ -21,7 +21,8 @@ package struct NodeSimulation {
   /// Runs a plan.
   ///
   /// - Parameter log: Receives a line for each request, reply, fault and event of a node.
-  package static func run(_ plan: NodePlan, log: ((String) -> Void)? = nil) -> NodeReport {
+  package static func run(_ plan: NodeSimulationPlan, log: ((String) -> Void)? = nil) -> NodeSimulationReport
+  {
     let simulation = NodeSimulation(plan)
     simulation.timeline.log = log
     simulation.timeline.note("\(plan)")
@@ -31,7 +32,7 @@ package struct NodeSimulation {
     return report
   }
 
-  private init(_ plan: NodePlan) {
+  private init(_ plan: NodeSimulationPlan) {
     var random = RandomSource(seed: RandomSource.mix(plan.seed))
     self.plan = plan
     hosts = SimulatedHosts(plan, on: timeline, random: random.split())

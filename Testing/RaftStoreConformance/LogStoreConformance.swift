@@ -25,8 +25,8 @@ public struct LogStoreConformance: Sendable {
   public func faults(opening open: () throws -> any LogStore & SnapshotStore) -> [String] {
     var random = RandomSource(seed: seed)
     do {
-      var tested = try WritingReplica(try open())
-      var model = try WritingReplica(MemoryLogStore())
+      var tested = try StoreConformanceDriver(try open())
+      var model = try StoreConformanceDriver(MemoryLogStore())
       guard tested.isEmpty else { return ["an empty store says that it holds something"] }
       try tested.found()
       try model.found()
@@ -41,7 +41,7 @@ public struct LogStoreConformance: Sendable {
         guard number % 10 == 0 else { continue }
         let wanted = try model.contents()
         tested.close()
-        tested = try WritingReplica(try open())
+        tested = try StoreConformanceDriver(try open())
         // Both continue from their stored state, and forget any progress that wasn't stored.
         model = try model.restarted()
         let found = try tested.contents()

@@ -57,7 +57,7 @@ package final class PowerLossDirectory: SegmentDirectory, @unchecked Sendable {
 
     fileprivate func remains(_ random: inout RandomSource) -> Bytes {
       var (left, cached) = (durable, durable)
-      let (quarters, size) = (random.next() % 5, BodyDigest.sectorBytes)
+      let (quarters, size) = (random.next() % 5, FrameBodyChecksum.sectorBytes)
       for (offset, bytes) in unsynced where !bytes.isEmpty {
         Self.put(bytes, at: offset, into: &cached)
         for start in stride(from: offset / size * size, to: offset + bytes.count, by: size)

@@ -69,7 +69,7 @@ enum CommandExamples {
       evalsha|evalsha_ro 930269f31393d0be681588b6ab08dccee7d6bb67 0; eval|eval_ro return(1) 0; script flush
       append|getset|set long x; strlen|ttl|type|del|persist long; pexpire long 1500; del|unlink hash set list
       """)
-    + CommandMaker.signals.map { text in
+    + CommandGenerator.signals.map { text in
       ["eval", "return {err = ARGV[1]}", "0"].map { Bytes($0.utf8) } + [text]
     }
 

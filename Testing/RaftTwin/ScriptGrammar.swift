@@ -2,7 +2,7 @@
 ///
 /// A line has the names of rules, a space, and alternatives that are separated by `|`. Backticks enclose the name of another
 /// rule. The first alternative of a rule must not lead back to that rule. A rule with the name of a function, or with `*` for a
-/// whole library, gives the arguments. ``ScriptMaker`` itself has the rules `call`, `command`, `byte`, `high` and `newline`.
+/// whole library, gives the arguments. ``ScriptGenerator`` itself has the rules `call`, `command`, `byte`, `high` and `newline`.
 enum ScriptGrammar {
   static let text = [programs, values, arguments, formats].joined(separator: "\n")
 

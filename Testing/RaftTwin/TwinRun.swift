@@ -3,7 +3,7 @@ import RaftJSON
 import RaftKV
 import RaftServer
 
-/// A short log of generated entries, which ``Twins`` must apply alike. A seed decides all of it.
+/// A short log of generated entries, which ``TwinReplicas`` must apply alike. A seed decides all of it.
 ///
 /// Each run concentrates on one kind of value, and starts with large values of that kind. Counter-example to choosing
 /// evenly: hardly any run reaches the 513 members at which a sorted set gets blocks, and then changes that set.
@@ -18,8 +18,8 @@ package struct TwinRun {
 
   /// The names of the commands that have run without an error.
   package private(set) var succeeded: Set<String> = []
-  private var maker: EntryMaker
-  private var twins: Twins
+  private var maker: LogEntryGenerator
+  private var twins: TwinReplicas
   private let current: Description
   private let seed: UInt64
   private var step = 0
@@ -33,8 +33,10 @@ package struct TwinRun {
   package init(seed: UInt64, isAlone: Bool = false, watch: @escaping Watch = { $1() }) throws(FuzzFailure) {
     let current = Description()
     (self.seed, self.current) = (seed, current)
-    maker = EntryMaker(seed: seed)
-    twins = try Twins(isWarmOnDisk: maker.random.isOne(in: 2), isAlone: isAlone) { watch(current.text, $0) }
+    maker = LogEntryGenerator(seed: seed)
+    twins = try TwinReplicas(isWarmOnDisk: maker.random.isOne(in: 2), isAlone: isAlone) {
+      watch(current.text, $0)
+    }
   }
 
   /// Runs all steps.
@@ -57,7 +59,7 @@ package struct TwinRun {
       maker.level += 1
       if let limits = maker.limits() { try apply(limits) }
       // This leaves a large collection half converted.
-      if maker.level == EntryMaker.treeLevel { for _ in 0..<2 { try apply(.tick) } }
+      if maker.level == LogEntryGenerator.treeLevel { for _ in 0..<2 { try apply(.tick) } }
     }
     if maker.random.isOne(in: 25) { try twins.flush() }
     if maker.random.isOne(in: 40) { try twins.transferSnapshot() }
@@ -67,7 +69,7 @@ package struct TwinRun {
     }
     switch maker.random.below(20) {
     case 0...1: _ = try read(maker.query())
-    case 2...3: try request(RequestMaker.request(&maker.random))
+    case 2...3: try request(JSONRequestGenerator.request(&maker.random))
     default: try apply(maker.entry(for: twins.warm.machine))
     }
   }
@@ -105,7 +107,7 @@ package struct TwinRun {
 
   private mutating func read(_ query: KeyValueQuery) throws(FuzzFailure) -> KeyValueAnswer {
     if case .run(let calls) = query { describe("reading " + Self.text(of: .run(calls))) }
-    return try twins.read(query, by: maker.random.isOne(in: 4) ? UserMaker.login : nil)
+    return try twins.read(query, by: maker.random.isOne(in: 4) ? UserGenerator.login : nil)
   }
 
   /// Passes a request through the connection of a JSON client.

@@ -55,7 +55,7 @@ enum Corpus {
 }
 
 /// The memory usage of the process.
-enum Memory {
+enum ProcessMemoryUsage {
   /// The current usage, in bytes.
   static var resident: Int { field("VmRSS:") }
   /// The peak usage, in bytes.

@@ -48,11 +48,11 @@ struct ParserFuzz: ParsableCommand {
 
   func run() throws {
     switch parser {
-    case "json": try run(JSONTarget.self)
-    case "resp": try run(RESPTarget.self)
-    case "tls": try run(TLSTarget.self)
-    case "rdb": try run(RDBTarget.self)
-    default: try run(PeerTarget.self)
+    case "json": try run(JSONFuzzTarget.self)
+    case "resp": try run(RESPFuzzTarget.self)
+    case "tls": try run(TLSFuzzTarget.self)
+    case "rdb": try run(RDBFuzzTarget.self)
+    default: try run(PeerFuzzTarget.self)
     }
   }
 
@@ -82,17 +82,19 @@ struct ParserFuzz: ParsableCommand {
           throw ExitCode(1)
         }
       }
-      if number == blocks / 10 { early = Memory.resident }
+      if number == blocks / 10 { early = ProcessMemoryUsage.resident }
       if (number + 1) % max(blocks / 10, 1) == 0 {
         let seconds = (clock.now - start) / .seconds(1)
         print(
           "\(parser): \((number + 1) * 1_000) inputs, \(Int(Double((number + 1) * 1_000) / seconds)) in a second, "
-            + "\(bytes / (number + 1) / 1_000) bytes each, \(Memory.resident >> 20) MiB resident")
+            + "\(bytes / (number + 1) / 1_000) bytes each, \(ProcessMemoryUsage.resident >> 20) MiB resident")
       }
     }
     limitProcessorTime(seconds: 0)
-    let resident = Memory.resident
-    print("\(parser): seed \(seed), \(count) inputs, peak \(Memory.peak >> 20) MiB, no crash, no hang")
+    let resident = ProcessMemoryUsage.resident
+    print(
+      "\(parser): seed \(seed), \(count) inputs, peak \(ProcessMemoryUsage.peak >> 20) MiB, no crash, no hang"
+    )
     guard resident < early + (256 << 20) else {
       print("memory has grown from \(early >> 20) to \(resident >> 20) MiB")
       throw ExitCode(1)

@@ -13,10 +13,11 @@ struct RaftSim: AsyncParsableCommand {
       every build of the same version.
       """,
     subcommands: [
-      Run.self, Replay.self, Nodes.self, Conditions.self, Members.self, Backups.self, Pipelines.self,
-      Explore.self, Trace.self, Coordination.self, Overload.self,
+      RunSubcommand.self, ReplaySubcommand.self, NodesSubcommand.self, ConditionsSubcommand.self,
+      MembersSubcommand.self, BackupsSubcommand.self, PipelinesSubcommand.self,
+      ExploreSubcommand.self, TraceSubcommand.self, CoordinationSubcommand.self, OverloadSubcommand.self,
     ],
-    defaultSubcommand: Run.self)
+    defaultSubcommand: RunSubcommand.self)
 }
 
 /// The command-line options that describe a run.

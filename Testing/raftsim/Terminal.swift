@@ -4,7 +4,7 @@ import RaftSystem
 var processorCount: Int { max(1, Int(sysconf(Int32(_SC_NPROCESSORS_ONLN)))) }
 
 /// A progress line at the bottom of the terminal. It shows nothing if the output isn't a terminal.
-struct Meter {
+struct ProgressMeter {
   let label: String
   private let isOn = isatty(STDERR_FILENO) == 1
 

@@ -7,9 +7,9 @@ import Testing
 struct AnswerTests {
   /// Parses a response in pieces of `count` bytes.
   private func read(_ text: String, by count: Int, isHeadRequest: Bool = false) throws -> (
-    HTTPAnswerParser, String
+    HTTPResponseParser, String
   ) {
-    var parser = HTTPAnswerParser(isHeadRequest: isHeadRequest)
+    var parser = HTTPResponseParser(isHeadRequest: isHeadRequest)
     var body: Bytes = []
     let bytes = Bytes(text.utf8)
     for start in stride(from: 0, to: bytes.count, by: count) {
@@ -62,31 +62,31 @@ struct AnswerTests {
       <ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><IsTruncated>false</IsTruncated>
       <Contents><Key>a&amp;b&#x21;</Key><Owner/></Contents><Contents><Key>c</Key></Contents></ListBucketResult>
       """
-    let xml = XMLText(Bytes(text.utf8))
+    let xml = S3ResponseXML(Bytes(text.utf8))
     #expect(xml.root == "ListBucketResult" && xml.isWhole)
     #expect(xml.all("Contents", "Key") == ["a&b!", "c"])
     #expect(xml["IsTruncated"] == "false" && xml["Key"] == nil)
-    #expect(!XMLText(Bytes(text.utf8.dropLast(3))).isWhole)
-    for length in 0..<text.utf8.count { _ = XMLText(Bytes(text.utf8.prefix(length))) }
+    #expect(!S3ResponseXML(Bytes(text.utf8.dropLast(3))).isWhole)
+    for length in 0..<text.utf8.count { _ = S3ResponseXML(Bytes(text.utf8.prefix(length))) }
   }
 
   @Test("an error is recognized whatever its status, and suggests a fix")
   func errors() throws {
     let body = Bytes("<Error><Code>InternalError</Code><Message>We failed.</Message></Error>".utf8)
-    let hidden = try #require(BackupError.ofAnswer(HTTPAnswerHead(status: 200), body, to: "s"))
+    let hidden = try #require(BackupError.ofAnswer(HTTPResponseHead(status: 200), body, to: "s"))
     #expect(hidden.isPassing && hidden.description == "s answered 200 InternalError: We failed")
     let skewed = Bytes("<Error><Code>RequestTimeTooSkewed</Code></Error>".utf8)
-    let clock = try #require(BackupError.ofAnswer(HTTPAnswerHead(status: 403), skewed, to: "s"))
+    let clock = try #require(BackupError.ofAnswer(HTTPResponseHead(status: 403), skewed, to: "s"))
     #expect(!clock.isPassing && clock.description.hasSuffix("The clock of this machine is wrong"))
-    #expect(BackupError.ofAnswer(HTTPAnswerHead(status: 503), [], to: "s")?.isPassing == true)
-    #expect(BackupError.ofAnswer(HTTPAnswerHead(status: 204), [], to: "s") == nil)
+    #expect(BackupError.ofAnswer(HTTPResponseHead(status: 503), [], to: "s")?.isPassing == true)
+    #expect(BackupError.ofAnswer(HTTPResponseHead(status: 204), [], to: "s") == nil)
   }
 
   @Test("credentials from a service are read from its JSON")
   func credentials() throws {
     let text =
       #"{ "AccessKeyId" : "a", "SecretAccessKey":"s", "Token": "a\/b=", "Expiration":"2026-01-31T08:00:00Z"} done"#
-    let found = try CredentialSource.credentials(Bytes(text.utf8), of: "service")
+    let found = try S3CredentialProvider.credentials(Bytes(text.utf8), of: "service")
     #expect(found.sessionToken == "a/b=")
     #expect(found.expiry == 1_769_846_400)
   }

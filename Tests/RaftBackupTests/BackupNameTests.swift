@@ -44,17 +44,17 @@ struct BackupNameTests {
 
   @Test("a location is a prefix in a bucket, or a folder")
   func addresses() throws {
-    #expect(try BackupAddress("s3://b/p/q/") == .bucket("b", prefix: "p/q/"))
-    #expect(try BackupAddress("s3://b").description == "s3://b")
-    #expect(try BackupAddress("file:///mnt/backup/") == .folder("/mnt/backup"))
+    #expect(try BackupLocation("s3://b/p/q/") == .bucket("b", prefix: "p/q/"))
+    #expect(try BackupLocation("s3://b").description == "s3://b")
+    #expect(try BackupLocation("file:///mnt/backup/") == .folder("/mnt/backup"))
     for text in [
       "", "b/p", "s3://", "s3:///p", "file:///", "file://host/x", "s3://b/a b", "s3://b/../c", "s3://b/a:b",
       "http://b", "s3://b/" + String(repeating: "a", count: 1_024),
     ] {
-      #expect(throws: BackupError.self, "\(text)") { try BackupAddress(text) }
+      #expect(throws: BackupError.self, "\(text)") { try BackupLocation(text) }
     }
-    let single = try #require(BackupAddress("s3://b/p/c1/20260131T080000Z-17.snapshot").splitName)
+    let single = try #require(BackupLocation("s3://b/p/c1/20260131T080000Z-17.snapshot").splitName)
     #expect(single.place == .bucket("b", prefix: "p/c1/") && single.name == "20260131T080000Z-17.snapshot")
-    #expect(try BackupAddress("s3://b/p").splitName == nil)
+    #expect(try BackupLocation("s3://b/p").splitName == nil)
   }
 }

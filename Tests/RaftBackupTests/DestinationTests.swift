@@ -22,7 +22,9 @@ private final class Bucket: BackupStore {
     if losesReplies { throw BackupError("it exists", status: 403) }
   }
 
-  func begin(_ name: String) throws(BackupError) -> any ObjectDraft { throw BackupError("it is too large") }
+  func begin(_ name: String) throws(BackupError) -> any BackupObjectWriter {
+    throw BackupError("it is too large")
+  }
   func length(of name: String) -> UInt64? { objects[name].map { UInt64($0.count) } }
   func names(below folder: String) -> [String] { objects.keys.filter { $0.hasPrefix(folder) }.sorted() }
   func delete(_ name: String) { objects[name] = nil }
@@ -63,12 +65,12 @@ private final class Bucket: BackupStore {
 
   /// Makes backups under a schedule of three, one every 100 seconds. Returns those that remain.
   func rotate(_ times: [UInt64], restorableFrom: UInt64? = nil) throws -> [UInt64] {
-    var promise = BackupRotation.Promise(keeping: 3, every: 100)
+    var promise = BackupRetention.KeptObjects(keeping: 3, every: 100)
     promise.restorableFrom = restorableFrom
     for time in times {
-      try BackupRotation(in: self, after: backUp(time)).surplus(under: promise).names.forEach(delete)
+      try BackupRetention(in: self, after: backUp(time)).surplus(under: promise).names.forEach(delete)
     }
-    return LogListing(names(below: ""), in: "c1/").backups.map(\.index)
+    return ArchiveListing(names(below: ""), in: "c1/").backups.map(\.index)
   }
 }
 
@@ -82,7 +84,7 @@ struct DestinationTests {
     try bucket.backUp(50, named: 1_000_000)
     for first in [101, 201, 301, 401] as [UInt64] { try bucket.log(first...first + 99) }
     #expect(try bucket.rotate([100, 200, 300, 400, 500]) == [300, 400, 500])
-    #expect(LogListing(bucket.names(below: ""), in: "c1/").pieces.map(\.first) == [301, 401])
+    #expect(ArchiveListing(bucket.names(below: ""), in: "c1/").pieces.map(\.first) == [301, 401])
     #expect(bucket.objects[other.description] != nil)
     #expect(try bucket.rotate([150]) == [150, 300, 400, 500], "a slow upload deletes no later one")
   }
@@ -93,7 +95,7 @@ struct DestinationTests {
     for index in [100, 200, 300] as [UInt64] { bucket.cold.insert(try bucket.backUp(index).description) }
     try bucket.backUp(400)
     #expect(try bucket.rotate([500]) == [300, 400, 500])
-    #expect(LogListing(bucket.names(below: ""), in: "c1/").pieces.map(\.first) == [401])
+    #expect(ArchiveListing(bucket.names(below: ""), in: "c1/").pieces.map(\.first) == [401])
   }
 
   @Test("extra backups neither shorten the time that is kept, nor pile up", arguments: [false, true])
@@ -118,9 +120,9 @@ struct DestinationTests {
     try bucket.log(411...520)
     #expect(try bucket.rotate([100, 200, 300, 400]).count == 3 && bucket.objects["c1/end.log"] != nil)
     try bucket.log(521...530)
-    var promise = BackupRotation.Promise(keeping: 3, every: 100)
+    var promise = BackupRetention.KeptObjects(keeping: 3, every: 100)
     promise.isForOldReaders = false
-    try BackupRotation(in: bucket, after: bucket.backUp(500)).surplus(under: promise).names.forEach(
+    try BackupRetention(in: bucket, after: bucket.backUp(500)).surplus(under: promise).names.forEach(
       bucket.delete)
     #expect(try LogArchive(in: bucket).entries(after: 530, of: Bucket.cluster).isEmpty)
     for name in bucket.names(below: "") where name.contains("530.") { bucket.delete(name) }
@@ -142,9 +144,9 @@ struct DestinationTests {
     let (first, last) = (try bucket.backUp(10).description, try bucket.backUp(20).description)
     for range in [11...20, 21...25, 26...30] as [ClosedRange<UInt64>] { try bucket.log(range) }
     let (whole, pieces) = (
-      bucket.objects, LogListing(bucket.names(below: ""), in: "c1/").pieces.map(\.description)
+      bucket.objects, ArchiveListing(bucket.names(below: ""), in: "c1/").pieces.map(\.description)
     )
-    var claim = RestorabilityScan.Claim(backup: last)
+    var claim = RestorabilityScan.ReportedContents(backup: last)
     (claim.stored, claim.from) = (30, 10)
     let survey = RestorabilityScan(of: Bucket.cluster)
     let cases: [(String, UInt64)] = [
@@ -164,7 +166,7 @@ struct DestinationTests {
 
   @Test("a check reads few objects, and reaches all of them in turn")
   func bounded() throws {
-    var claim = RestorabilityScan.Claim(backup: try bucket.backUp(10).description)
+    var claim = RestorabilityScan.ReportedContents(backup: try bucket.backUp(10).description)
     for index in 11...110 as ClosedRange<UInt64> { try bucket.log(index...index) }
     (claim.stored, claim.checked) = (110, 110)
     let name = ArchiveSegment(folder: "c1/", first: 100, last: 100).description

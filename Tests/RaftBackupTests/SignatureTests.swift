@@ -9,7 +9,7 @@ import Testing
 struct SignatureTests {
   /// A request, and the signature that botocore 1.43 creates for it.
   struct Known: Sendable {
-    var request: @Sendable () -> RequestSigner.Request
+    var request: @Sendable () -> S3RequestSigner.Request
     var token: String?
     var signature: String
   }
@@ -39,11 +39,11 @@ struct SignatureTests {
 
   @Test("signatures match those of botocore", arguments: known)
   func signatures(_ known: Known) throws {
-    let credentials = Credentials(
+    let credentials = S3Credentials(
       accessKey: "AKIDEXAMPLE", secretKey: "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY",
       sessionToken: known.token)
     let time = try #require(CalendarTime(compact: "20260131T080000Z"))
-    let fields = RequestSigner(credentials: credentials, region: "eu-central-1").fields(
+    let fields = S3RequestSigner(credentials: credentials, region: "eu-central-1").fields(
       for: known.request(), at: time)
     let authorization = try #require(fields.first { $0.name == "authorization" }?.value)
     #expect(authorization.hasSuffix("Signature=\(known.signature)"))
@@ -52,7 +52,7 @@ struct SignatureTests {
 
   @Test("credentials hide their secret when printed")
   func secrets() {
-    let credentials = Credentials(accessKey: "AKIDEXAMPLE", secretKey: "sesame", sessionToken: "simsim")
+    let credentials = S3Credentials(accessKey: "AKIDEXAMPLE", secretKey: "sesame", sessionToken: "simsim")
     #expect(!"\(credentials)".contains("sesame") && !"\(credentials)".contains("simsim"))
     #expect(!String(reflecting: credentials).contains("sesame"))
   }

@@ -45,7 +45,7 @@ struct LatencyHistogramTests {
 struct AnswerScannerTests {
   private func answers(_ text: some Sequence<UInt8>, _ wireProtocol: BenchPlan.WireProtocol) -> [(Int, Bool)]
   {
-    let scanner = AnswerScanner(wireProtocol: wireProtocol)
+    let scanner = ReplyBoundaryScanner(wireProtocol: wireProtocol)
     return Array(text).withUnsafeBytes { bytes in
       var (found, position) = ([(Int, Bool)](), 0)
       while position < bytes.count,

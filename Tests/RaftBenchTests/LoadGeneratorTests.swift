@@ -52,9 +52,10 @@ struct LoadGeneratorTests {
   @Test(
     "reads and writes alternate or come in groups, as planned",
     arguments: [
-      (BenchPlan.Order.alternating, [false, true, false, true]), (.grouped, [false, false, true, true]),
+      (BenchPlan.ReadWriteOrder.alternating, [false, true, false, true]),
+      (.grouped, [false, false, true, true]),
     ])
-  func orders(_ order: BenchPlan.Order, _ areReads: [Bool]) throws {
+  func orders(_ order: BenchPlan.ReadWriteOrder, _ areReads: [Bool]) throws {
     let server = try FakeServer { number, isRead in
       // Request 0 tests the node.
       number == 0 || isRead == areReads[(number - 1) % 4]
@@ -224,7 +225,7 @@ struct LoadGeneratorTests {
 
 @Suite("Requests of the load generator")
 struct RequestTests {
-  private func request(_ encoder: RequestEncoder, _ key: UInt64, isRead: Bool) -> String {
+  private func request(_ encoder: BenchRequestEncoder, _ key: UInt64, isRead: Bool) -> String {
     let place = UnsafeMutableRawBufferPointer.allocate(byteCount: encoder.bytesMax, alignment: 1)
     defer { place.deallocate() }
     guard let base = place.baseAddress else { return "" }
@@ -236,12 +237,12 @@ struct RequestTests {
   func bytes() {
     var plan = BenchPlan()
     plan.valueBytes = 3
-    let json = RequestEncoder(plan)
+    let json = BenchRequestEncoder(plan)
     plan.wireProtocol = .resp
-    let resp = RequestEncoder(plan)
+    let resp = BenchRequestEncoder(plan)
     plan.writeCommand = "ZADD  é {n} {value}{n}"
     #expect(
-      request(RequestEncoder(plan), 7, isRead: false)
+      request(BenchRequestEncoder(plan), 7, isRead: false)
         == "*4\r\n$4\r\nZADD\r\n$2\r\né\r\n$12\r\n000000000007\r\n$15\r\nxxx000000000007\r\n")
     #expect(
       request(resp, 123_456_789, isRead: false)
@@ -254,7 +255,7 @@ struct RequestTests {
   }
 
   private func counts(_ distribution: BenchPlan.Distribution, _ keys: Int, draws: Int) -> [Int] {
-    var picker = KeyPicker(distribution, keys: keys, seed: 7)
+    var picker = BenchKeyPicker(distribution, keys: keys, seed: 7)
     var counts = [Int](repeating: 0, count: keys)
     for _ in 0..<draws { counts[Int(picker.key())] += 1 }
     return counts

@@ -192,7 +192,9 @@ private struct WriteQueueRun {
 
   private mutating func say() {
     numbers += 1
-    let (number, basis) = (UInt64(numbers), pick(0...1) == 0 ? WriteQueue.Basis.hardState : .everything)
+    let (number, basis) = (
+      UInt64(numbers), pick(0...1) == 0 ? WriteQueue.MessageDependency.hardState : .everything
+    )
     let held = PlainDisk.Held(
       number: number, term: term, hardState: model.now.hardState,
       logChanges: basis == .hardState ? nil : model.now.logChanges)
@@ -230,7 +232,7 @@ struct QueuePropertyTests {
   @Test("messages in flight to a peer are counted exactly", arguments: 1...4)
   func inflights(seed: UInt64) {
     var random = RandomSource(seed: seed)
-    var inflights = Inflights()
+    var inflights = InflightAppends()
     var model: [(last: UInt64, bytes: Int)] = []
     var last: UInt64 = 0
     var wrong: [String] = []
@@ -260,7 +262,7 @@ struct QueuePropertyTests {
   @Test("a ring buffer has the same elements as an array", arguments: 1...4)
   func ring(seed: UInt64) {
     var random = RandomSource(seed: seed)
-    var ring = Ring<Int>()
+    var ring = RingBuffer<Int>()
     var model: [Int] = []
     var wrong: [String] = []
     for step in 0..<4_000 {

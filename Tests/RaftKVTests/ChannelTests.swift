@@ -11,12 +11,12 @@ struct ChannelTests {
     "patterns that are slow to match cost little, however many there are", .long, .realTime,
     .timeLimit(.minutes(1)))
   func slowPatterns() {
-    let channels = Channels()
+    let channels = PubSubRegistry()
     let letters = Bytes(repeating: UInt8(ascii: "a"), count: 1_000)
     for number in 0..<300 {
       channels.add(1, toAllLike: Bytes("*".utf8) + letters + Bytes("b\(number)".utf8))
     }
-    let channel = Channel(Bytes(repeating: UInt8(ascii: "a"), count: 1 << 20))
+    let channel = PubSubChannel(Bytes(repeating: UInt8(ascii: "a"), count: 1 << 20))
     channels.add(1, to: channel)
     var meter = WorkMeter()
     for _ in 0..<3 {
@@ -28,7 +28,7 @@ struct ChannelTests {
 
   @Test("a client may have more channels than patterns")
   func limits() {
-    var (subscriptions, writer) = (Subscriptions(of: 1, in: Channels()), RESPWriter())
+    var (subscriptions, writer) = (Subscriptions(of: 1, in: PubSubRegistry()), RESPWriter())
     let request = Words((0...Subscriptions.patternCountMax + 1).map { Bytes("\($0)".utf8) })
     subscriptions.change(request, "subscribe", &writer)
     subscriptions.change(request, "psubscribe", &writer)
@@ -38,12 +38,12 @@ struct ChannelTests {
 
   @Test("a message reaches the clients of its channel and of matching patterns")
   func receivers() {
-    let channels = Channels()
-    channels.add(1, to: Channel(Bytes("news".utf8)))
+    let channels = PubSubRegistry()
+    channels.add(1, to: PubSubChannel(Bytes("news".utf8)))
     channels.add(2, toAllLike: Bytes("n*s".utf8))
     channels.add(3, toAllLike: Bytes("x*".utf8))
     var meter = WorkMeter()
-    #expect(channels.receivers(of: Channel(Bytes("news".utf8)), &meter).map(\.client) == [1, 2])
+    #expect(channels.receivers(of: PubSubChannel(Bytes("news".utf8)), &meter).map(\.client) == [1, 2])
     #expect(channels.names(.plain, like: GlobPattern(Bytes("n*".utf8))) == [Bytes("news".utf8)])
   }
 }

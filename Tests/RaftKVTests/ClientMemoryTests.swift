@@ -5,7 +5,7 @@ import Testing
 
 @Suite("The memory of clients")
 struct ClientMemoryTests {
-  private final class Holder: MemoryHolder {
+  private final class Holder: ClientMemoryHolder {
     var heldBytes = 0
     var isOver = false
     var isStalled = false

@@ -13,14 +13,15 @@ private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 @Suite("HTTP on a node's port")
 struct HTTPTests {
   /// The parser's results for `text`, which arrives in pieces of `size` bytes.
-  private func parse(_ text: String, inChunksOf size: Int) -> (requests: [HTTPRequest], refusal: HTTPRefusal?)
-  {
+  private func parse(_ text: String, inChunksOf size: Int) -> (
+    requests: [HTTPRequest], refusal: HTTPRequestError?
+  ) {
     var parser = HTTPParser()
     var requests: [HTTPRequest] = []
     let text = bytes(text)
     for start in stride(from: 0, to: text.count, by: size) {
       parser.append(Bytes(text[start..<min(start + size, text.count)]))
-      do throws(HTTPRefusal) {
+      do throws(HTTPRequestError) {
         while let request = try parser.next() { requests.append(request) }
       } catch {
         return (requests, error)

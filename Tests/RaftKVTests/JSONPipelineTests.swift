@@ -91,11 +91,11 @@ struct JSONPipelineTests {
   func largeMembers(command: String, size: Int) throws {
     var client = TestClient()
     let words = command.utf8.split(separator: 0x20).map { Bytes($0) } + [Bytes(repeating: 0x61, count: size)]
-    _ = client.apply(.run([KeyValueCall(namespace: Databases.first, arguments: words)]))
-    let page = PageQuery(namespace: Databases.first, from: [], to: nil, limit: 1, bytesMax: 1)
-    for query in [KeyValueQuery.get(namespace: Databases.first, key: words[1]), .page(page)] {
+    _ = client.apply(.run([KeyValueCall(namespace: NumberedDatabases.first, arguments: words)]))
+    let page = PageQuery(namespace: NumberedDatabases.first, from: [], to: nil, limit: 1, bytesMax: 1)
+    for query in [KeyValueQuery.get(namespace: NumberedDatabases.first, key: words[1]), .page(page)] {
       #expect(client.machine.expectsShortAnswer(to: query) == (size == 1_000))
-      let read = try #require(LoggedRead(query))
+      let read = try #require(ReadThroughLog(query))
       let answer = read.answer(in: client.apply(read.command))
       #expect(answer == (size == 600_000 ? nil : client.machine.read(query)))
     }
@@ -105,7 +105,7 @@ struct JSONPipelineTests {
   func grownValues() throws {
     var client = TestClient()
     _ = client.apply(.run([MachineLog.call("SETRANGE k 1048576 v")]))
-    var read = try #require(LoggedRead(.lookup(namespace: Databases.first, key: Bytes("k".utf8))))
+    var read = try #require(ReadThroughLog(.lookup(namespace: NumberedDatabases.first, key: Bytes("k".utf8))))
     for rank in [1, 64, 65, 255] as [UInt8] {
       read.rank = rank
       let isAnswered = client.apply(read.command) != .changed
@@ -126,7 +126,7 @@ struct JSONPipelineTests {
 
   @Test("a read in the log needs level 8, and the rights of its user")
   func levelAndPermissions() throws {
-    let read = try #require(LoggedRead(.get(namespace: [1], key: [2])))
+    let read = try #require(ReadThroughLog(.get(namespace: [1], key: [2])))
     #expect(KeyValueMachine.level(of: read.command) == 8)
     var machine = KeyValueMachine()
     let stranger = Login(user: [3], generation: 1)

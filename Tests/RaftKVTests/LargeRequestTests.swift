@@ -54,7 +54,7 @@ struct LargeRequestTests {
         writer.version = version
         writer.write(.array(replies))
         writer.write(push: [.ok])
-        let calls = Array(repeating: Transaction.Queued.call(channel: nil), count: replies.count)
+        let calls = Array(repeating: MultiTransaction.Queued.call(channel: nil), count: replies.count)
         writer.write(
           [.bundle(count: replies.count), .bundle(count: 30), calls[0]], [.array(replies), .ok, long])
         writer.write(calls + [.answered(Bytes(0..<70), version: 5 - version)] + calls, replies + replies)

@@ -32,7 +32,7 @@ struct LongReadTests {
     #expect(keys.count == 10_000)
 
     let pauses = Atomic(0)
-    let query = LongQuery { pauses.add(1, ordering: .relaxed) }
+    let query = BackgroundQueryHandle { pauses.add(1, ordering: .relaxed) }
     let copy = machine.detached(in: nil, for: query)
     let shortcuts = KeyValueFastPaths()
     shortcuts.summarizeRarely(machine)
@@ -56,14 +56,15 @@ struct LongReadTests {
     arguments: ["KEYS *", "SCAN 0 COUNT 999", "SMEMBERS set", "LRANGE list 0 -1", "SORT_RO set"])
   func abandoned(_ line: String) throws {
     func parsed(_ line: String) -> KeyValueCall {
-      KeyValueCall(namespace: Databases.first, arguments: line.split(separator: " ").map { Bytes($0.utf8) })
+      KeyValueCall(
+        namespace: NumberedDatabases.first, arguments: line.split(separator: " ").map { Bytes($0.utf8) })
     }
     var machine = KeyValueMachine()
     // A list of as many integers would be packed, and need no scan.
     let numbers = (0..<600).map { "\(1 << 60 + $0).5" }.joined(separator: " ")
     let calls = ["MSET", "SADD set", "RPUSH list"].map { parsed("\($0) \(numbers)") }
     _ = machine.apply(.run(calls), at: ApplyContext(revision: 1, time: 1))
-    let query = LongQuery { Issue.record("the scan goes on") }
+    let query = BackgroundQueryHandle { Issue.record("the scan goes on") }
     query.abandon()
     let answer = machine.detached(in: nil, for: query).read(.run([parsed(line)]))
     #expect(replies(answer)?.first?.isOverSetting == true)

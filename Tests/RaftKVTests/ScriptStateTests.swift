@@ -116,7 +116,7 @@ struct ScriptStateTests {
   }
 
   private func digest(_ text: String) -> String {
-    String(decoding: CompiledScripts.digest(of: Bytes(text.utf8)), as: UTF8.self)
+    String(decoding: CompiledScriptCache.digest(of: Bytes(text.utf8)), as: UTF8.self)
   }
 
   @Test("EVAL evicts the least recently used of its own scripts, also after a snapshot")
@@ -155,7 +155,9 @@ struct ScriptStateTests {
     for _ in 0..<200 {
       let numbers = (0..<2).map { _ in Int64.random(in: 0..<120, using: &random) }
       let texts = numbers.map { "return \($0)" }
-      let names = texts.map { String(decoding: CompiledScripts.digest(of: Bytes($0.utf8)), as: UTF8.self) }
+      let names = texts.map {
+        String(decoding: CompiledScriptCache.digest(of: Bytes($0.utf8)), as: UTF8.self)
+      }
       let replies = log.run(
         ["EVAL", texts[0], "0"], ["EVAL", texts[1], "0"], ["EVALSHA", names[0], "0"],
         ["EVALSHA", names[1].uppercased(), "0"])

@@ -5,7 +5,7 @@ import Testing
 
 @testable import RaftKVMachine
 
-/// The machine and its copies share one `RandomWalk` and one `ScanBookmarks`.
+/// The machine and its copies share one `RandomKeyCursor` and one `SavedScanCursors`.
 @Suite("The positions that long reads share with their machine")
 struct SharedReadContextTests {
   private func filledMachine() -> KeyValueMachine {
@@ -48,7 +48,7 @@ struct SharedReadContextTests {
   func bookmarks() {
     let landmarks = ScanKeyRange(namespace: [], prefix: [])
     let counts = (0..<200).map { _ in
-      let bookmarks = ScanBookmarks()
+      let bookmarks = SavedScanCursors()
       DispatchQueue.concurrentPerform(iterations: 4) { thread in
         for number in 0..<64 as Range<UInt8> {
           _ = bookmarks.cursor(to: [UInt8(thread), number], among: landmarks)

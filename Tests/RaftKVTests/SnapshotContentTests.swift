@@ -36,7 +36,7 @@ struct SnapshotContentTests {
     var machine = try Self.restored([
       (Self.key, value), (ExpiryIndex.key(at: 1, of: Self.later), []),
       (ExpiryIndex.key(at: 2, of: [0, 0, 0, 0, 1]), []),
-      (NamespaceCounts.key(of: Self.namespace), Self.number(UInt64(Int64.max))),
+      (NamespaceKeyCounts.key(of: Self.namespace), Self.number(UInt64(Int64.max))),
       (StoredTable.time.prefix, Self.number(4_000)),
     ])
     #expect(machine.keyspace.count(namespace: Self.namespace) == 1)

@@ -122,7 +122,7 @@ struct UserTests {
     let info = try #require(CommandTable.find(request[0]))
     var meter = WorkMeter()
     var found: String?
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       try UserPermissions(user).check(Words(request), info, in: bytes("default"), &meter)
     } catch {
       found = error.dryRunText(for: user.name)

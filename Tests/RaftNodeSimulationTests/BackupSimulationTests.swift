@@ -10,7 +10,7 @@ struct BackupSimulationTests {
     "a planted bug breaks a rule, in a scene that breaks none without it",
     arguments: [
       (
-        BackupBug.rotatesByCount, [BackupEvent.interval, .forcedBackups],
+        PlantedBackupBug.rotatesByCount, [BackupEvent.interval, .forcedBackups],
         "a node deletes what the schedule keeps"
       ),
       (.extraBackup, rotation, "a node deletes what the schedule keeps"),
@@ -19,7 +19,7 @@ struct BackupSimulationTests {
       (.forgetsRest, [.stopOfAll], "the storing ends without the last writes"),
       (.trustsMemory, [.emptied], "a moment that is reported as restorable is not"),
     ])
-  func plants(bug: BackupBug, events: [BackupEvent], rule: String) throws {
+  func plants(bug: PlantedBackupBug, events: [BackupEvent], rule: String) throws {
     var plan = BackupScenario(events)
     #expect(BackupSimulation.run(plan).violations == [])
     plan.bug = bug
@@ -33,7 +33,7 @@ struct BackupSimulationTests {
     plan.isWriteOnce = true
     let verdict = BackupSimulation.run(plan)
     #expect(verdict.violations == [])
-    #expect(BackupCount.allCases.filter { verdict.counts[$0] == nil } == [])
+    #expect(BackupCoverageCounter.allCases.filter { verdict.counts[$0] == nil } == [])
   }
 
   @Test("a node goes on if it drops entries that an ended schedule has yet to store")

@@ -8,13 +8,14 @@ import Testing
 struct ConditionTests {
   /// Runs a scene that must break no rule. Returns the codes of the advice that the operator has followed.
   private func play(
-    _ operationalFaults: OperationalFault..., under conditions: (inout ConditionPlan) -> Void = { _ in }
+    _ operationalFaults: OperationalFault...,
+    under conditions: (inout OperationalFaultPlan) -> Void = { _ in }
   ) -> Set<
     String
   > {
-    var plan = ConditionPlan(operationalFaults)
+    var plan = OperationalFaultPlan(operationalFaults)
     conditions(&plan)
-    let report = ConditionSimulation.run(plan)
+    let report = OperationalFaultSimulation.run(plan)
     #expect(report.violations == [], "\(plan)")
     return Set(report.followed)
   }
@@ -59,7 +60,7 @@ struct ConditionTests {
 
   @Test("advice to restart a memory node that was started alone loses no data")
   func restartWithoutPeers() {
-    let report = ConditionSimulation.run(ConditionPlan(seed: 11_466))
+    let report = OperationalFaultSimulation.run(OperationalFaultPlan(seed: 11_466))
     #expect(report.violations == [] && report.followed == ["second_cluster", "far_leader"])
   }
 
@@ -90,9 +91,9 @@ struct ConditionTests {
       ("conflicting_history", .rolledBackMajority), ("no_answer", .leaderCrash), ("clock", .wrongClock),
     ])
   func blindSpots(code: String, operationalFault: OperationalFault) throws {
-    var plan = ConditionPlan([operationalFault])
+    var plan = OperationalFaultPlan([operationalFault])
     plan.blindSpots = [code]
-    let violation = try #require(ConditionSimulation.run(plan).violations.first)
+    let violation = try #require(OperationalFaultSimulation.run(plan).violations.first)
     #expect(violation.hasPrefix("status doesn't report a harm"))
   }
 
@@ -100,7 +101,7 @@ struct ConditionTests {
   func repeating() {
     var traces: [[String]] = [[], []]
     for run in traces.indices {
-      _ = ConditionSimulation.run(ConditionPlan([.rolledBack])) { traces[run].append($0) }
+      _ = OperationalFaultSimulation.run(OperationalFaultPlan([.rolledBack])) { traces[run].append($0) }
     }
     #expect(!traces[0].isEmpty && zip(traces[0], traces[1]).first { $0 != $1 } == nil)
   }

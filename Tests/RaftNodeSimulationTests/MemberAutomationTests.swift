@@ -6,7 +6,7 @@ import Testing
 struct MemberAutomationTests {
   @Test("random incidents form no second cluster, and lose no write", arguments: 1...3 as ClosedRange<UInt64>)
   func seeds(_ seed: UInt64) {
-    let report = MemberSimulation.run(MemberPlan(seed: seed))
+    let report = MembershipSimulation.run(MembershipIncidentPlan(seed: seed))
     #expect(report.violations == [])
     #expect(report.acknowledgedWrites > 0 && report.lostVolumes > 0)
   }
@@ -18,16 +18,18 @@ struct MemberAutomationTests {
       (.twoStops, .safeStop, "a stop takes the majority"),
       (.stopBesideOutage, .safeStop, "a stop takes the majority"),
       (.lostInitialMembers, .bootstrapWait, "a second cluster"),
-    ] as [(MemberIncident, MemberPlan.Omission, String)])
-  func omissions(_ incident: MemberIncident, _ omission: MemberPlan.Omission, _ violation: String) {
-    var plan = MemberPlan(seed: 1)
+    ] as [(MembershipIncident, MembershipIncidentPlan.DisabledProtection, String)])
+  func omissions(
+    _ incident: MembershipIncident, _ omission: MembershipIncidentPlan.DisabledProtection, _ violation: String
+  ) {
+    var plan = MembershipIncidentPlan(seed: 1)
     plan.replicas = 3
     plan.incidents = [incident]
-    #expect(MemberSimulation.run(plan).violations == [])
+    #expect(MembershipSimulation.run(plan).violations == [])
     plan.omission = omission
     let isFound = (1...5 as ClosedRange<UInt64>).contains { seed in
       plan.seed = seed
-      return MemberSimulation.run(plan).violations.first?.hasPrefix(violation) == true
+      return MembershipSimulation.run(plan).violations.first?.hasPrefix(violation) == true
     }
     #expect(isFound)
   }

@@ -8,7 +8,7 @@ struct NodeSimulationTests {
   @Test("a seed repeats exactly, and another one differs")
   func repeating() {
     let traces = ([1, 1, 2, 2] as [UInt64]).map { seed in
-      var plan = NodePlan(seed: seed)
+      var plan = NodeSimulationPlan(seed: seed)
       plan.milliseconds = 800
       var lines: [String] = []
       let report = NodeSimulation.run(plan) { lines.append($0) }
@@ -26,10 +26,10 @@ struct NodeSimulationTests {
 
   @Test("runs break no rule, and every feature takes part")
   func features() {
-    var missing = NodeFeature.allCases
+    var missing = NodeSimulationFeature.allCases
     // A change of the nodes changes each run, so the number of seeds that this needs isn't fixed.
     for seed in 1...20 as ClosedRange<UInt64> where !missing.isEmpty {
-      var plan = NodePlan(seed: seed)
+      var plan = NodeSimulationPlan(seed: seed)
       // Few seeds choose these by themselves.
       if missing.contains(.password) { plan.hasPassword = true }
       if missing.contains(.longRead) || missing.contains(.longReply) { plan.longReads = 2 }

@@ -89,7 +89,7 @@ struct SecondHistoryTests {
     write(3, at: 2, in: cluster)
     #expect(cluster.ask(#"{"type":"get","key":"k"}"#, at: 0)?["error"]?["code"]?.string == "not_ready")
     #expect(cluster.status(of: 0)?.lastIndex == intact.lastIndex && cluster.elections == elections)
-    #expect(cluster.status(of: 1).map { ClusterVerdict($0).stoppable } == [])
+    #expect(cluster.status(of: 1).map { ClusterHealthVerdict($0).stoppable } == [])
     let copy = cluster.ask(#"{"type":"snapshot","consistency":"stale"}"#, at: 0)
     #expect(copy?["data"]?["term"]?.integer() == intact.term.rawValue)
     #expect(cluster.violations == [])

@@ -43,7 +43,7 @@ struct ImportedFileTests {
   }
 
   private func read(_ bytes: Bytes, chunkBytes: Int = 64) throws -> (commands: [[Bytes]], cutBytes: UInt64?) {
-    var file = try CommandFile(InputFile(name: "log") { Bytes(bytes.dropFirst(Int($0)).prefix(chunkBytes)) })
+    var file = try AOFFile(InputFile(name: "log") { Bytes(bytes.dropFirst(Int($0)).prefix(chunkBytes)) })
     var commands: [[Bytes]] = []
     try file?.read(progress: { _ in }, { commands.append($0.words) })
     return (commands, file?.cutBytes)
@@ -107,7 +107,7 @@ struct ImportedFileTests {
   func scratchFile(freeMebibytes: UInt64, taken: UInt64) throws {
     var free = freeMebibytes << 20
     let file = try ScratchFile { _ in (free, 16 << 20) }
-    let error = #expect(throws: VolumeRefusal.self) {
+    let error = #expect(throws: VolumeOperationError.self) {
       while free > 0 {
         try file.append(ArraySlice(repeating: 0, count: 1 << 20))
         free -= 1 << 20

@@ -14,15 +14,15 @@ import Testing
 /// Returns the plan for a command line.
 ///
 /// - Throws: ``Refusal`` if the command line has no plan.
-func plan(_ arguments: [String]) throws -> LaunchPlan {
-  switch Invocation(arguments, of: RaftNodeCommand.self) {
-  case .run(let options as Options): try LaunchPlan(options)
+func plan(_ arguments: [String]) throws -> NodeLaunchConfiguration {
+  switch ParsedCommandLine(arguments, of: RaftNodeCommand.self) {
+  case .run(let options as NodeCommandOptions): try NodeLaunchConfiguration(options)
   case .refuse(let line): throw Refusal(line: line)
   case let other: throw Refusal(line: "\(other)")
   }
 }
 
-func plan(_ arguments: String...) throws -> LaunchPlan { try plan(arguments) }
+func plan(_ arguments: String...) throws -> NodeLaunchConfiguration { try plan(arguments) }
 
 struct Refusal: Error {
   let line: String
@@ -30,7 +30,7 @@ struct Refusal: Error {
 
 /// Returns the error message for a command line, or nil if it's valid.
 func refusal(_ arguments: [String]) -> String? {
-  guard case .refuse(let line) = Invocation(arguments, of: RaftNodeCommand.self) else { return nil }
+  guard case .refuse(let line) = ParsedCommandLine(arguments, of: RaftNodeCommand.self) else { return nil }
   return line
 }
 
@@ -38,7 +38,7 @@ func refusal(_ arguments: String...) -> String? { refusal(arguments) }
 
 /// Returns the text that a command line prints, or nil if it does something else.
 func printed(_ arguments: [String]) -> String? {
-  guard case .print(let text) = Invocation(arguments, of: RaftNodeCommand.self) else { return nil }
+  guard case .print(let text) = ParsedCommandLine(arguments, of: RaftNodeCommand.self) else { return nil }
   return text
 }
 

@@ -15,27 +15,29 @@ import Testing
 @Suite("Options from the environment and from a file")
 struct OptionSourceTests {
   private func startup(_ arguments: [String] = [], _ variables: [String: String] = [:], file: Bytes? = nil)
-    throws -> Startup
+    throws -> StartupDecision
   {
     let url = FileManager.default.temporaryDirectory.appending(path: "raftnode-\(UUID().uuidString).conf")
     defer { try? FileManager.default.removeItem(at: url) }
     try file.map { try Data($0).write(to: url) }
-    return Startup(arguments + (file == nil ? [] : ["--config", url.path]), environment: variables)
+    return StartupDecision(arguments + (file == nil ? [] : ["--config", url.path]), environment: variables)
   }
 
   private func node(_ arguments: [String] = [], _ variables: [String: String] = [:], file: Bytes? = nil)
     throws
-    -> LaunchPlan
+    -> NodeLaunchConfiguration
   {
     let invocation = try startup(arguments, variables, file: file).invocation
-    guard case .run(let options as Options) = invocation else { throw Refusal(line: "\(invocation)") }
-    return try LaunchPlan(options)
+    guard case .run(let options as NodeCommandOptions) = invocation else {
+      throw Refusal(line: "\(invocation)")
+    }
+    return try NodeLaunchConfiguration(options)
   }
 
   @Test("every option of a node has a variable")
   func everyOption() throws {
-    let spellings = ManualPage(of: DescribedCommand.self).root.shownArguments.flatMap(\.spellings)
-    let names = try OptionSources(of: Options.self, [], environment: [:]).names.map { "--\($0)" }
+    let spellings = ManualPage(of: RootCommandDescription.self).root.shownArguments.flatMap(\.spellings)
+    let names = try OptionSources(of: NodeCommandOptions.self, [], environment: [:]).names.map { "--\($0)" }
     #expect(
       Set(spellings.filter { $0.hasPrefix("--") }).subtracting(names) == [
         "--help", "--version", "--check-config",
@@ -185,7 +187,8 @@ struct OptionSourceTests {
   @Test("buffers follow the memory that the node may use, unless an option sets them")
   func memory() throws {
     func settings(_ memory: Int, _ options: String...) throws -> NodeSettings {
-      try LaunchPlan(try Options.parse(["--ip=h:1", "-d"] + options), memory: memory).settings
+      try NodeLaunchConfiguration(try NodeCommandOptions.parse(["--ip=h:1", "-d"] + options), memory: memory)
+        .settings
     }
     let small = try settings(256 << 20)
     #expect(small.replica.logBytesMax == 32 << 20 && small.volume.cacheBytes == 16 << 20)
@@ -199,8 +202,9 @@ struct OptionSourceTests {
     "a large machine gets larger buffers, within a quarter of its memory and the room of its disk and log")
   func largeMachine() throws {
     func settings(_ gibibytes: Int, free: UInt64 = 1 << 40, _ options: String...) throws -> NodeSettings {
-      let options = try Options.parse(["--ip=h:1", "-d"] + options)
-      return try LaunchPlan(options, memory: gibibytes << 30) { _ in (free: free, total: 1 << 40) }.settings
+      let options = try NodeCommandOptions.parse(["--ip=h:1", "-d"] + options)
+      return try NodeLaunchConfiguration(options, memory: gibibytes << 30) { _ in (free: free, total: 1 << 40)
+      }.settings
     }
     for (memory, cache, buffer) in [(1, 32, 16), (2, 128, 16), (4, 384, 32), (8, 896, 64), (64, 8_064, 64)] {
       let chosen = try settings(memory)
@@ -222,7 +226,7 @@ struct OptionSourceTests {
 
   @Test("memory is returned after deletions and when the node is idle, but not while the data grows")
   func memoryReturn() {
-    var rule = FreedMemoryPolicy()
+    var rule = MemoryReleasePolicy()
     let growing = (1...50).map {
       rule.isDue(resident: ($0 * 10 + 20) << 20, data: ($0 * 10) << 20, progress: UInt64($0))
     }

@@ -36,14 +36,15 @@ final class ProvisionBench {
 
   fileprivate final class Shared: Sendable { let state = Mutex(State()) }
 
-  private struct Node: ProvisionedCluster {
+  private struct Node: ProvisioningReplicaAccess {
     let address: String
     let shared: Shared
     var level: UInt8?
 
-    func provisionedNode() -> ProvisionedNode {
+    func provisionedNode() -> ProvisioningNodeRole {
       shared.state.withLock {
-        ProvisionedNode(address: address, cluster: $0.cluster, members: $0.members, level: level ?? $0.level)
+        ProvisioningNodeRole(
+          address: address, cluster: $0.cluster, members: $0.members, level: level ?? $0.level)
       }
     }
 
@@ -66,7 +67,7 @@ final class ProvisionBench {
   /// What each node with a file has found last.
   private(set) var outcomes: [String: ProvisionReconciler.Outcome] = [:]
 
-  var historyBytesMax = ProvisionRecord.contentBytesMax
+  var historyBytesMax = SharedProvisionState.contentBytesMax
   var revision: UInt64 { shared.state.withLock { $0.revision } }
   var level: UInt8 {
     get { shared.state.withLock { $0.level } }

@@ -28,7 +28,7 @@ private enum Line: CaseIterable {
   /// The first byte of a password's hash.
   private var mark: UInt8 { self == .password ? 0 : 1 }
 
-  var subject: ProvisionSubject {
+  var subject: ProvisionDeclaration {
     switch self {
     case .setting: .setting(.dataLimit)
     case .namespace: .setting(.dataLimit, of: Bytes("shop".utf8))

@@ -25,7 +25,9 @@ func savedForms(of text: String) -> [Bytes] {
 
 @Suite("Input as people type or save it")
 struct TypedInputTests {
-  private func node(_ options: String...) throws -> LaunchPlan { try plan(["--ip", "h:1"] + options) }
+  private func node(_ options: String...) throws -> NodeLaunchConfiguration {
+    try plan(["--ip", "h:1"] + options)
+  }
 
   private func command<Command>(_ words: String...) throws -> Command {
     try #require(try RaftNodeCommand.parseAsRoot(words) as? Command)
@@ -48,9 +50,9 @@ struct TypedInputTests {
     #expect(try node("--election-timeout", "300ms").settings.replica.electionMilliseconds == 300)
     #expect(try node("--remove-dead-after", "1h").settings.replica.removeAbsentMilliseconds == 3_600_000)
     for text in ["1.5h", "90min", "1h30m", "1 hour 30 minutes", "5400s", "90m"] {
-      #expect(BackupCommand.Timetable.seconds(text) == 5_400, "\(text)")
+      #expect(BackupCommand.ScheduleArguments.seconds(text) == 5_400, "\(text)")
     }
-    #expect(BackupCommand.Timetable.seconds("90") == nil)
+    #expect(BackupCommand.ScheduleArguments.seconds("90") == nil)
     let status: StatusCommand = try command("status", "--patience", "2m", "--watch", "500ms")
     #expect(status.node.patience == 120 && status.watch == 1)
     let bench: BenchCommand = try command(
@@ -66,15 +68,16 @@ struct TypedInputTests {
     for _ in 0..<2_000 {
       let total = Int(random.next() % 1_000_000_000)
       let text = "\(total / 3_600_000)h\(total / 60_000 % 60)m \(total / 1_000 % 60)s\(total % 1_000)ms"
-      #expect(try Quantity.milliseconds(text) == total)
+      #expect(try QuantityParser.milliseconds(text) == total)
       let parts = [
         "9999999999", "0", "1", ".", ",", "_", " ", "y", "p", "s", "-", ":", "[", "]", "/", "\"", "é",
       ]
       let noise = (0..<random.next() % 7).map { _ in parts[Int(random.next() % UInt64(parts.count))] }
         .joined()
-      #expect((try? Quantity.bytes(noise)) ?? 0 >= 0 && (try? Quantity.milliseconds(noise)) ?? 0 >= 0)
-      for item in ArgumentText.list(noise) {
-        guard let endpoint = try? ArgumentText.endpoint(item) else { continue }
+      #expect(
+        (try? QuantityParser.bytes(noise)) ?? 0 >= 0 && (try? QuantityParser.milliseconds(noise)) ?? 0 >= 0)
+      for item in ArgumentParsing.list(noise) {
+        guard let endpoint = try? ArgumentParsing.endpoint(item) else { continue }
         #expect(try Endpoint(endpoint.description) == endpoint)
       }
     }
@@ -123,7 +126,7 @@ struct TypedInputTests {
     #expect(try node("--log-level", "warn").settings.logLevel.rawValue == "warning")
     let add: UserCommand.Add = try command("user", "add", "--role", "Admin", "root")
     #expect(add.account.role == .admin)
-    let home = try ArgumentText.path("~")
+    let home = try ArgumentParsing.path("~")
     #expect(try home.hasPrefix("/") && node("--volume=~/data").settings.volume.path == "\(home)/data")
     #expect(try node("--key=~/k").settings.security?.proof == .key("\(home)/k"))
     let check: CheckCommand = try command("check", "~/data")
@@ -132,7 +135,7 @@ struct TypedInputTests {
 
   @Test("the commands for members, keys and files read their values in the same way")
   func commands() throws {
-    let home = try ArgumentText.path("~")
+    let home = try ArgumentParsing.path("~")
     let status: StatusCommand = try command("status", "--can-stop", "redis://a:1")
     let repair: MemberCommand.Repair = try command("member", "repair", "tcp://a:1/", "--from", " b:2\n")
     #expect(status.canStop == "a:1" && repair.member == "a:1" && repair.from == "b:2")
@@ -178,7 +181,9 @@ struct TypedInputTests {
           count += 1
           let names = ["\(match.2)", "\(file.deletingPathExtension().lastPathComponent).\(match.2)"]
           let hasParser = ["transform:", "read:", "\\."].contains { match.1.contains($0) }
-          #expect(hasParser || !exempt.isDisjoint(with: names), "\(names[1]) needs ArgumentText or Quantity")
+          #expect(
+            hasParser || !exempt.isDisjoint(with: names),
+            "\(names[1]) needs ArgumentParsing or QuantityParser")
         }
       }
     }
@@ -191,7 +196,7 @@ struct TypedInputTests {
     #expect(
       ConfigCommand.words("0", of: .dataLimit) == "0" && ConfigCommand.words("5s", of: .workLimit) == "5s")
     for bytes in (0...61).flatMap({ [1 << $0, 3 << $0, 1 << $0 + 1] }) {
-      #expect(try Quantity.bytes(Quantity.text(bytes: bytes)) == bytes)
+      #expect(try QuantityParser.bytes(QuantityParser.text(bytes: bytes)) == bytes)
     }
   }
 
@@ -219,8 +224,8 @@ struct TypedInputTests {
 
   @Test("suggested commands can be pasted, and keep the cluster protected")
   func advice() {
-    let text = StartAdvice.text(address: "[::1]:1", volume: "my data", key: "k")
+    let text = StartupInstructions.text(address: "[::1]:1", volume: "my data", key: "k")
     #expect(text.contains("raftnode --ip '[::1]:1' --store database --volume 'my data' --key k\n"))
-    #expect(StartAdvice.text(address: "a:1", volume: "v", key: nil).contains("add --key FILE"))
+    #expect(StartupInstructions.text(address: "a:1", volume: "v", key: nil).contains("add --key FILE"))
   }
 }

@@ -10,11 +10,11 @@ struct AffectedKeyTests {
   func repetition() throws {
     let names: [Bytes] = [[1], [2]]
     let changes = names.map { KeyChange(namespace: [], key: $0, action: .add(1)) }
-    let usage = try #require(KeyUsage.ofJSON(.change(changes), .done)).keys
-    var influence = AffectedKeys { _ in true }
+    let usage = try #require(CommandKeyDependencies.ofJSON(.change(changes), .done)).keys
+    var influence = UndoAffectedKeys { _ in true }
     influence.noteFlush(of: nil, at: 1)
     for revision in 2...100 as ClosedRange<UInt64> {
-      let write = OtherChange(revision: revision, user: nil, command: "pfmerge")
+      let write = PreservedWrite(revision: revision, user: nil, command: "pfmerge")
       influence.noteWrite(write, to: [usage.outputs[0]], from: usage)
     }
     #expect(influence.causeCount == 4)

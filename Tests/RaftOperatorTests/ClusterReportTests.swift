@@ -36,11 +36,11 @@ struct ClusterReportTests {
   }
 
   private static func report(
-    _ views: [NodeStatus], failing: [Int: NodeError.Obstacle] = [:], later: [NodeStatus] = []
+    _ views: [NodeStatus], failing: [Int: NodeError.UnreachableReason] = [:], later: [NodeStatus] = []
   ) throws -> ClusterReport {
-    let found = views.map { ClusterReport.Finding(address: $0.address, result: .success($0)) }
+    let found = views.map { ClusterReport.AddressResult(address: $0.address, result: .success($0)) }
     let missing = failing.sorted { $0.key < $1.key }.map { number, obstacle in
-      ClusterReport.Finding(
+      ClusterReport.AddressResult(
         address: address(number), result: .failure(.unreachable(address(number), obstacle)))
     }
     return ClusterReport(asked: try #require(views.first), findings: found + missing, later: later)
@@ -149,8 +149,8 @@ struct ClusterReportTests {
 
   @Test(
     "a majority that only the command can't ask is no outage",
-    arguments: [NodeError.Obstacle.closed, .noConnection(seconds: 3)])
-  func hiddenMajority(_ obstacle: NodeError.Obstacle) throws {
+    arguments: [NodeError.UnreachableReason.closed, .noConnection(seconds: 3)])
+  func hiddenMajority(_ obstacle: NodeError.UnreachableReason) throws {
     let leader = try Self.view(1, role: "leader", more: #","silent_ms":20"#)
     let report = try Self.report([leader], failing: [2: obstacle, 3: obstacle])
     #expect(report.foundProblems.map(\.kind) == [.noAnswer, .noAnswer])
@@ -168,7 +168,7 @@ struct ClusterReportTests {
 
   @Test("a frozen node, a stopped one, and one behind a broken network are told apart")
   func silences() throws {
-    func advice(_ obstacle: NodeError.Obstacle, silence: Int) throws -> String {
+    func advice(_ obstacle: NodeError.UnreachableReason, silence: Int) throws -> String {
       let leader = try Self.leader(ofMember: [3: #","match":50,"silent_ms":\#(silence)"#])
       return try #require(
         try Self.report([leader, try Self.view(2)], failing: [3: obstacle]).foundProblems.first
@@ -200,9 +200,9 @@ struct ClusterReportTests {
     let thrown = try finding(true, "Bank cannot apply a command (revision 7) in data: noAccount")
     #expect(thrown.kind == .machineFailed && !thrown.text.contains("disk") && thrown.commands.isEmpty)
     #expect(try finding(true, "entry 7 of the log cannot be read: level 9").kind == .tooOld)
-    #expect(try finding(true, FailureCause.tooOld.label("format 9")).kind == .tooOld)
+    #expect(try finding(true, FatalFailureCause.tooOld.label("format 9")).kind == .tooOld)
     #expect(
-      try finding(true, FailureCause.machine.label("this version reads level 2")).kind == .machineFailed)
+      try finding(true, FatalFailureCause.machine.label("this version reads level 2")).kind == .machineFailed)
     let stopped = try finding(false, "it was told to")
     #expect(stopped.what.contains("it was shut down 5 s ago"))
   }
@@ -336,10 +336,13 @@ struct ClusterReportTests {
 
   @Test("a transfer names the new leader, once there is one")
   func transfer() {
-    #expect(TransferCommand.outcome(former: "a:1", leader: "a:1", wanted: "b:1") == nil)
-    #expect(TransferCommand.outcome(former: "a:1", leader: nil, wanted: nil) == nil)
-    #expect(TransferCommand.outcome(former: "a:1", leader: "b:1", wanted: nil) == "b:1 is the leader now")
-    #expect(TransferCommand.outcome(former: "a:1", leader: "a:1", wanted: "a:1") == "a:1 is the leader now")
+    #expect(TransferLeadershipCommand.outcome(former: "a:1", leader: "a:1", wanted: "b:1") == nil)
+    #expect(TransferLeadershipCommand.outcome(former: "a:1", leader: nil, wanted: nil) == nil)
+    #expect(
+      TransferLeadershipCommand.outcome(former: "a:1", leader: "b:1", wanted: nil) == "b:1 is the leader now")
+    #expect(
+      TransferLeadershipCommand.outcome(former: "a:1", leader: "a:1", wanted: "a:1")
+        == "a:1 is the leader now")
   }
 
   @Test("members with different clocks, versions or stores")

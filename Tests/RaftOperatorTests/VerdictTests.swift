@@ -36,7 +36,7 @@ struct VerdictTests {
     #expect(report(views).text.hasSuffix("- The cluster can lose any one node now.\nNo problems found."))
     (views[0].members[2].isCaughtUp, views[0].members[2].snapshot) = (false, .init())
     (views[2].appliedIndex, views[2].receivedSnapshotBytes) = (LogIndex(40), 1)
-    let (report, page) = (report(views), ClusterVerdict(views[0]))
+    let (report, page) = (report(views), ClusterHealthVerdict(views[0]))
     #expect(
       report.foundProblems.map(\.code) == ["catching_up"] && page.problems.map(\.code) == ["catching_up"])
     #expect(report.verdict.stoppable == ["n:3"] && page.stoppable == ["n:3"])
@@ -51,7 +51,7 @@ struct VerdictTests {
       let stoppable = status.members.filter { member in
         2 * status.members.count { $0.id != member.id && $0.isCaughtUp != false } > count
       }
-      #expect(ClusterVerdict(status).stoppable == stoppable.map(\.address))
+      #expect(ClusterHealthVerdict(status).stoppable == stoppable.map(\.address))
     }
   }
 
@@ -61,7 +61,7 @@ struct VerdictTests {
     func obstacle(_ change: (inout NodeStatus) -> Void) -> String? {
       var status = cluster()[0]
       change(&status)
-      return ClusterVerdict(status).obstacle(toStopping: "n:3")
+      return ClusterHealthVerdict(status).obstacle(toStopping: "n:3")
     }
     #expect(obstacle { $0.leaderAddress = nil } == "there is no leader")
     #expect(obstacle { $0.changeIndex = LogIndex(9) } == "a membership change is in progress")

@@ -159,7 +159,7 @@ struct RDBFileTests {
       (.hash, .field([1], [2], expiry: nil)),
     ]
     for (kind, item) in values {
-      var (packer, items) = (try #require(RDBPacker(kind)), [RDBItem]())
+      var (packer, items) = (try #require(RDBDumpBuilder(kind)), [RDBItem]())
       let fits = [packer.take(item), packer.take(item)]
       let dump = try #require(RDBDump(packer.dump))
       try dump.read { items.append($0) }
@@ -167,9 +167,9 @@ struct RDBFileTests {
       let later = (0..<5_000).map { _ in packer.take(item) }
       #expect(later.last == false)
     }
-    var packer = RDBPacker(.hash)
+    var packer = RDBDumpBuilder(.hash)
     let isFit = packer?.take(.field([1], [2], expiry: 3))
-    #expect(isFit == false && RDBPacker(.stream) == nil)
+    #expect(isFit == false && RDBDumpBuilder(.stream) == nil)
   }
 
   @Test("have the checksum that Redis documents")
@@ -178,7 +178,7 @@ struct RDBFileTests {
   @Test("get a large collection in pieces, with the expiry of each field after the field")
   func pieces() throws {
     var sent: [[Bytes]] = []
-    var commands = RDBCommands(key: bytes("k"), .hash, expiry: 99, now: 10) { sent.append($0) }
+    var commands = RDBToCommandConverter(key: bytes("k"), .hash, expiry: 99, now: 10) { sent.append($0) }
     for number in 0..<1_502 {
       try commands.take(.field(bytes("\(number)"), [], expiry: [0: 10, 1: 11][number]))
     }

@@ -31,8 +31,8 @@ struct ReuseTests {
 
   @Test(
     "has the results and charges of a new one, however the last one ended",
-    arguments: LuaLibrary.Edition.allCases)
-  func likeNew(_ edition: LuaLibrary.Edition) throws {
+    arguments: LuaLibrary.BehaviorVersion.allCases)
+  func likeNew(_ edition: LuaLibrary.BehaviorVersion) throws {
     let library = LuaLibrary(edition)
     let compiled = try Self.scripts.map { try LuaScript(Bytes($0.utf8), edition) }
     let used = LuaRun(library, units: 0, seed: 0)

@@ -9,7 +9,7 @@ import Testing
 
 @Suite("Entries and nodes of a history that the cluster has left")
 struct AbandonedHistoryTests {
-  private let stopped = HistoryMessage(record: HistoryRecord(stoppedAt: LogIndex(1)), voters: 3)
+  private let stopped = LogHistoryMessage(record: LogHistoryRecord(stoppedAt: LogIndex(1)), voters: 3)
 
   @Test("a correction of the time ends with its uncommitted entry, even if the log stays shorter")
   func uncommittedCorrection() throws {
@@ -66,7 +66,7 @@ struct AbandonedHistoryTests {
     let folder = try TemporaryDirectory()
     defer { folder.remove() }
     let shelves = [NodeIdentity(bootstrapAt: "a:1"), NodeIdentity(bootstrapAt: "a:1")].compactMap {
-      CheckDirectory(forHistoryIn: folder.path, of: $0.node, $0.cluster)
+      ConsistencyCheckFiles(forHistoryIn: folder.path, of: $0.node, $0.cluster)
     }
     try shelves[0].keep(stopped.record.encoded())
     #expect(shelves.map { $0.record() } == [stopped.record.encoded(), nil])

@@ -6,7 +6,7 @@ import Testing
 /// A controller with its samples, as a driver would hold it.
 private struct Node {
   var controller: AdmissionController
-  var load = AdmissionConditions()
+  var load = NodeLoadSample()
   var now = Ticks(1_000)
   private var lastTicket: UInt64 = 0
 
@@ -46,13 +46,13 @@ private struct Node {
     return tickets
   }
 
-  mutating func pass(_ ticks: Int) -> [(ticket: UInt64, reason: WaitReason)] {
+  mutating func pass(_ ticks: Int) -> [(ticket: UInt64, reason: AdmissionWaitReason)] {
     now = now + ticks
     controller.update(load, at: now)
     return controller.expire()
   }
 
-  func figures(_ reason: WaitReason) -> [Int] {
+  func figures(_ reason: AdmissionWaitReason) -> [Int] {
     controller.figures.filter { $0.reason == reason }.flatMap {
       [$0.waiting, Int($0.milliseconds), Int($0.rejected)]
     }
@@ -200,7 +200,7 @@ struct AdmissionControllerTests {
     var node = Node()
     var admitted = [node.controller.admitsParts(isMajorityLagging: true)]
     #expect(node.figures(.majorityLag).first == 1)
-    node.controller.note(ChainSizes(bytes: .max, bytesAhead: 1))
+    node.controller.note(PartialLargeCommandSizes(bytes: .max, bytesAhead: 1))
     admitted.append(node.controller.admitsParts(isMajorityLagging: false))
     #expect(node.pass(200).isEmpty)
     admitted.append(node.controller.admitsParts(isMajorityLagging: false))
@@ -263,7 +263,7 @@ struct AdmissionControllerTests {
       }
       #expect(node.controller.figures.reduce(0) { $0 + $1.waiting } == open.count)
     }
-    node.load = AdmissionConditions()
+    node.load = NodeLoadSample()
     repeat {
       for request in exchange(&held, with: []) { node.controller.release(request) }
       while let waiter = node.next() { end(waiter.ticket, isAdmitted: true) }

@@ -121,7 +121,9 @@ struct ChangedApplyTests {
     _ body: @escaping @Sendable (TestCluster<@Sendable () async throws -> Int>) async throws -> Void
   ) async throws {
     typealias Node = @Sendable () async throws -> Int
-    @Sendable func boot<Build: Release>(_: Build.Type, at site: TestSite) throws -> TestProcess<Node> {
+    @Sendable func boot<Build: Release>(_: Build.Type, at site: TestProcessLocation) throws -> TestProcess<
+      Node
+    > {
       let replica = try site.start(CodableMachine(Counter<Build>()), options: options)
       let node: Node = { try await replica.propose(true) }
       return TestProcess(node, around: replica) { await replica.stop() }

@@ -7,7 +7,7 @@ import Testing
 @testable import RaftReplica
 
 /// A shelf in memory.
-final class MemoryCheckStorage: CheckStorage {
+final class MemoryCheckStorage: ConsistencyCheckStorage {
   let record = Mutex<Bytes?>(nil)
   /// The values of the registers that were set aside.
   let aside = Mutex<[Int]>([])

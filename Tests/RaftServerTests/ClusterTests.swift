@@ -8,7 +8,7 @@ import Testing
 
 /// A node. The test acts as its disk, network and clock.
 private struct Host {
-  var cluster: Cluster
+  var cluster: ClusterMembership
   var node: RaftNode<Bytes>?
   private var outputs = Outputs()
   private var now: UInt64 = 0
@@ -16,14 +16,14 @@ private struct Host {
   private(set) var written: [SavedMembership?] = []
   private(set) var replies: [JoinReply] = []
 
-  init(_ number: UInt64, peers: [String] = [], file: Cluster.Record? = nil) {
-    cluster = Cluster(
+  init(_ number: UInt64, peers: [String] = [], file: ClusterMembership.MemberFileState? = nil) {
+    cluster = ClusterMembership(
       NodeIdentity(node: NodeID(number), cluster: nil, address: "h\(number):1"), boot: 1, store: .memory,
       isMember: false, peers: peers, file: file, options: ReplicaOptions(), seed: number)
     input { $0.start() }
   }
 
-  mutating func input(_ input: (inout Cluster) -> Void) {
+  mutating func input(_ input: (inout ClusterMembership) -> Void) {
     now += 10
     node?.advance(to: Ticks(now / 10), into: &outputs)
     while let write = node?.takeWrite() { node?.didPersist(write.assumeDurable(), into: &outputs) }

@@ -20,7 +20,7 @@ struct CodableMachineTests {
   /// Returns the snapshot as version 0.4 writes it, from the whole tree.
   private func snapshotOfTree(_ value: some Codable & Sendable) throws -> Bytes {
     var (whole, writer) = (ByteWriter(), SnapshotWriter())
-    try CodedValue(encoding: Holder(held: value)).write(into: &whole)
+    try CodableValueTree(encoding: Holder(held: value)).write(into: &whole)
     let starts = stride(from: 0, to: whole.count, by: 1 << 20)
     writer.write(starts.underestimatedCount)
     for start in starts { writer.write(Bytes(whole.bytes[start...].prefix(1 << 20))) }
@@ -33,7 +33,7 @@ struct CodableMachineTests {
     struct Spoiled: Encodable { func encode(to encoder: any Encoder) throws { throw CancellationError() } }
 
     func encode(to encoder: any Encoder) {
-      var fields = encoder.container(keyedBy: PlainKey.self)
+      var fields = encoder.container(keyedBy: IndexCodingKey.self)
       try? fields.encode([Spoiled()], forKey: .superclass)
     }
   }
@@ -62,9 +62,9 @@ struct CodableMachineTests {
     let value = Unsteady()
     value.sizes = [2 << 20, laterBytes]
     var writer = SnapshotWriter()
-    try CodedStream.write([value], into: &writer)
+    try CodableSnapshotEncoder.write([value], into: &writer)
     var reader = SnapshotReader(writer.writer.bytes)
-    #expect(try CodedStream.read(from: &reader).decode([Data].self).map(\.count) == [laterBytes])
+    #expect(try CodableSnapshotEncoder.read(from: &reader).decode([Data].self).map(\.count) == [laterBytes])
     try reader.expectEnd()
   }
 
@@ -128,7 +128,7 @@ struct CodableMachineTests {
   func outcomes() throws {
     enum Refusal: Error, Codable { case empty }
     func copy<Value>(_ value: Value) throws -> Value {
-      try CodedValue(encoding: StoredOutcome(value)).decode(StoredOutcome<Value>.self).value
+      try CodableValueTree(encoding: StoredOutcome(value)).decode(StoredOutcome<Value>.self).value
     }
     for result: Result<Int?, Refusal> in [.success(1), .success(nil), .failure(.empty)] {
       #expect(try copy(result) == result)
@@ -150,7 +150,7 @@ struct CodableMachineTests {
       ([:], "'held.a': expected a list, actual nothing"),
     ]
     for (actual, text) in cases {
-      let found = CodedDifference(expected: snapshot(["a": [Double.nan, 1]]), actual: snapshot(actual))
+      let found = CodableStateDiff(expected: snapshot(["a": [Double.nan, 1]]), actual: snapshot(actual))
       #expect(found?.description == text.map { "the states differ first at " + $0 })
     }
   }

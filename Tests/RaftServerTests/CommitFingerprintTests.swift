@@ -69,9 +69,9 @@ struct CommitFingerprintTests {
     var watch = HistoryConflictDetector()
     watch.record.fingerprints = Log([1, 2, 2]).outline()
     func hear(_ peer: UInt64, voters: Int, stoppedAt: LogIndex? = nil, denied: EntryID? = nil) {
-      let record = HistoryRecord(fingerprints: Log([1, 3]).outline(), stoppedAt: stoppedAt)
+      let record = LogHistoryRecord(fingerprints: Log([1, 3]).outline(), stoppedAt: stoppedAt)
       watch.compare(
-        HistoryMessage(record: record, voters: voters, denied: denied), from: NodeID(peer), boot: 1,
+        LogHistoryMessage(record: record, voters: voters, denied: denied), from: NodeID(peer), boot: 1,
         written: nil, voters: 3,
         now: .zero, until: Ticks(9))
     }
@@ -86,12 +86,12 @@ struct CommitFingerprintTests {
   @Test("a note has the latest terms, and is rejected if it is cut or has a false length")
   func coding() throws {
     #expect(Log(Array(1...70)).outline().spans.map(\.term.rawValue) == Array(7...70))
-    let record = HistoryRecord(fingerprints: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
-    let note = HistoryMessage(record: record, voters: 3, denied: .zero)
+    let record = LogHistoryRecord(fingerprints: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
+    let note = LogHistoryMessage(record: record, voters: 3, denied: .zero)
     let bytes = note.encoded()
-    #expect(try HistoryMessage(decoding: bytes) == note)
+    #expect(try LogHistoryMessage(decoding: bytes) == note)
     for wrong in bytes.indices.map({ Bytes(bytes[..<$0]) }) + [[200] + Bytes(bytes[1...])] {
-      #expect(throws: MalformedBytes.self) { try HistoryMessage(decoding: wrong) }
+      #expect(throws: MalformedBytes.self) { try LogHistoryMessage(decoding: wrong) }
     }
   }
 

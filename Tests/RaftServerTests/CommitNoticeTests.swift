@@ -11,12 +11,13 @@ struct CommitNoticeTests {
 
   /// Returns the pauses between a commit and the next entry during which a notice was held, in milliseconds.
   private func held(among pauses: [UInt64]) -> [UInt64] {
-    var notices = CommitNotices()
+    var notices = DeferredCommitNotices()
     var time: UInt64 = 0
     return pauses.filter { pause in
-      let isHeld = notices.hold(notice, at: Moment(ticks: Ticks(time / 10), wallMilliseconds: time))
+      let isHeld = notices.hold(
+        notice, at: MonotonicAndWallTime(ticks: Ticks(time / 10), wallMilliseconds: time))
       time += pause
-      notices.didReplicate(at: Moment(ticks: Ticks(time / 10), wallMilliseconds: time))
+      notices.didReplicate(at: MonotonicAndWallTime(ticks: Ticks(time / 10), wallMilliseconds: time))
       _ = notices.takeAll()
       return isHeld
     }
@@ -24,7 +25,7 @@ struct CommitNoticeTests {
 
   @Test("a client that writes without pause soon causes no notices")
   func steady() {
-    #expect(held(among: Array(repeating: 1, count: 1_000)).count == 1_000 - CommitNotices.price)
+    #expect(held(among: Array(repeating: 1, count: 1_000)).count == 1_000 - DeferredCommitNotices.price)
   }
 
   @Test("a follower learns of a commit in the next tick, and at once if its clients wait")
@@ -76,6 +77,6 @@ struct CommitNoticeTests {
     var random = RandomSource(seed: UInt64(seed))
     let pauses: [UInt64] = (0..<3_000).map { _ in Int.random(in: 0..<1 << seed, using: &random) == 0 ? 7 : 0 }
     let count = held(among: pauses).count { $0 > 1 }
-    #expect(count <= pauses.count / CommitNotices.price)
+    #expect(count <= pauses.count / DeferredCommitNotices.price)
   }
 }

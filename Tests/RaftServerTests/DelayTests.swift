@@ -14,14 +14,14 @@ struct DelayTests {
 
   @Test("receipts and placements are read back whole, or not at all")
   func codecs() throws {
-    try check(Receipt(term: Term(7), isBulk: true))
+    try check(FrameArrivalReceipt(term: Term(7), isBulk: true))
     try check(LeaderFitness(syncMilliseconds: 400, majorityMilliseconds: 100))
     try check(LeaderFitness(priority: 0))
   }
 
   @Test("one stall changes no timeout")
   func stall() {
-    var (syncs, roundTrips) = (RecentSyncs(), RecentRoundTrips())
+    var (syncs, roundTrips) = (RecentSyncLatencies(), RecentRoundTrips())
     for milliseconds: UInt64 in [2, 9_000] {
       syncs.record(milliseconds * 1_000_000, bytes: 100)
       roundTrips.record(milliseconds)

@@ -7,12 +7,12 @@ import Testing
 struct DeliveryTests {
   /// A publisher's node, and a peer with subscribers.
   private final class Pair {
-    let publisher = PeerDeliveries()
-    let subscriber = OwnDeliveries()
+    let publisher = PeerPubSubDeliveries()
+    let subscriber = LocalPubSubDeliveries()
     let peer = NodeID(2)
     var now: UInt64 = 0
     var delivered: UInt64 = 0
-    var tallies: [UInt64: DeliveryTally] = [:]
+    var tallies: [UInt64: PubSubDeliveryTally] = [:]
 
     init() {
       publisher.send = { [unowned self] query, _ in subscriber.take(query, from: NodeID(1)) }
@@ -21,7 +21,7 @@ struct DeliveryTests {
     }
 
     func ask(_ revision: UInt64, isSubscribed: Bool = true) -> Bool {
-      var audience = DeliveringNodes()
+      var audience = PubSubDeliveringNodes()
       if isSubscribed { audience.subscribed = [peer] } else { audience.changing = [peer] }
       defer { publisher.flush(at: now) }
       return publisher.ask(audience, about: revision, begunAt: now, now: now) { [unowned self] in
@@ -37,13 +37,14 @@ struct DeliveryTests {
 
   @Test("a lagging node keeps only the newest queries that fit its memory")
   func longQueries() {
-    let node = OwnDeliveries()
+    let node = LocalPubSubDeliveries()
     var answered: [UInt64] = []
     node.send = { report, _ in answered.append(report.query.sentAt) }
     for (time, count) in [30_000, 30_000, 30_000, 100_000].enumerated() {
       node.take(
-        DeliveryQuery(sentAt: UInt64(time), revisions: Array(repeating: 1, count: count)), from: NodeID(1))
-      #expect(node.queryBytes <= OwnDeliveries.queryBytesMax)
+        PubSubDeliveryQuery(sentAt: UInt64(time), revisions: Array(repeating: 1, count: count)),
+        from: NodeID(1))
+      #expect(node.queryBytes <= LocalPubSubDeliveries.queryBytesMax)
     }
     node.answerQueries()
     #expect(answered == [1, 2] && node.queryBytes == 0)
@@ -76,7 +77,7 @@ struct DeliveryTests {
   func slowPeer() {
     let pair = Pair()
     #expect(pair.ask(1))
-    pair.now = PeerDeliveries.timeout
+    pair.now = PeerPubSubDeliveries.timeout
     pair.publisher.beat(at: pair.now)
     #expect(pair.tallies[1]?.peers == [])
     pair.deliver(through: 1)
@@ -100,7 +101,7 @@ struct DeliveryTests {
   @Test("a peer that has forgotten a delivery doesn't count as having reported")
   func forgotten() {
     let pair = Pair()
-    for revision in 1...UInt64(OwnDeliveries.deliveriesMax + 1) {
+    for revision in 1...UInt64(LocalPubSubDeliveries.deliveriesMax + 1) {
       pair.subscriber.note(1, on: 7, at: revision)
     }
     #expect(pair.ask(1) && pair.ask(2))
@@ -110,13 +111,13 @@ struct DeliveryTests {
 
   @Test("a report survives its encoding, and no truncated one is accepted")
   func coding() throws {
-    let report = DeliveryReport(
-      query: DeliveryQuery(sentAt: 1, revisions: [2, 3]), forgottenThrough: 1,
-      deliveries: [Delivery(revision: 2, channel: 4, count: 5)])
+    let report = PubSubDeliveryReport(
+      query: PubSubDeliveryQuery(sentAt: 1, revisions: [2, 3]), forgottenThrough: 1,
+      deliveries: [PubSubDeliveryCount(revision: 2, channel: 4, count: 5)])
     let bytes = report.encoded()
-    #expect(try DeliveryReport(decoding: bytes) == report)
+    #expect(try PubSubDeliveryReport(decoding: bytes) == report)
     for end in bytes.indices {
-      #expect(throws: MalformedBytes.self) { try DeliveryReport(decoding: Bytes(bytes[..<end])) }
+      #expect(throws: MalformedBytes.self) { try PubSubDeliveryReport(decoding: Bytes(bytes[..<end])) }
     }
   }
 }

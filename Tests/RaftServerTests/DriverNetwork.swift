@@ -11,7 +11,7 @@ struct DriverNetwork {
   var now: UInt64 = 0
   var frames: [(from: Int, to: Int, frame: Frame)] = []
   var stores: [MemoryLogStore] = []
-  var completions: [[Completion<Register>]] = []
+  var completions: [[WriteCompletion<Register>]] = []
   var events: [[ReplicaEvent]] = []
   /// The number of milliseconds by which each node's clock is ahead.
   var clockErrors: [Int64] = []
@@ -90,11 +90,13 @@ struct DriverNetwork {
 
   /// The time of day, in milliseconds.
   var wallMilliseconds: UInt64 { 1 << 40 + now * 10 }
-  var moment: Moment { Moment(ticks: Ticks(now), wallMilliseconds: wallMilliseconds) }
+  var moment: MonotonicAndWallTime {
+    MonotonicAndWallTime(ticks: Ticks(now), wallMilliseconds: wallMilliseconds)
+  }
 
-  func moment(at position: Int) -> Moment {
+  func moment(at position: Int) -> MonotonicAndWallTime {
     let wall = Int64(wallMilliseconds) + clockErrors[position]
-    return Moment(ticks: Ticks(now), wallMilliseconds: UInt64(wall))
+    return MonotonicAndWallTime(ticks: Ticks(now), wallMilliseconds: UInt64(wall))
   }
 
   /// Runs one driver. Its writes are durable immediately.

@@ -63,8 +63,8 @@ struct FailedViewTests {
     func readBriefly(
       _ machine: inout Lookup, _ query: Bytes, at moment: ReadContext,
       into result: inout Result<Bool, ReplicaError>
-    ) -> ReadAttempt { .tooLong }
-    func detach(_ machine: Lookup, in view: MachineStateView?, for long: LongQuery)
+    ) -> BoundedReadResult { .tooLong }
+    func detach(_ machine: Lookup, in view: MachineStateView?, for long: BackgroundQueryHandle)
       -> Lookup
     {
       Lookup(view: view)

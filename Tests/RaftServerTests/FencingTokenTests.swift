@@ -52,7 +52,7 @@ struct FencingTokenTests {
     try await run("2")
     #expect(tokens[7] == tokens[6] + 1)
 
-    _ = try ForcedCluster.form(at: path("lagging"), NodeIdentity(bootstrapAt: address))
+    _ = try ForcedQuorumRecovery.form(at: path("lagging"), NodeIdentity(bootstrapAt: address))
     try await run("lagging") { first in
       let second = try await Replica.start(
         Ledger(), at: reservedAddress(), peers: [address], store: .folder(path("second")), options: .steady)

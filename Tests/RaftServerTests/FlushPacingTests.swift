@@ -38,7 +38,7 @@ struct FlushPacingTests {
     "a node that is up to eight times slower flushes after the same work",
     arguments: [(1, 3_500), (2, 3_500), (8, 3_500), (80, 350)] as [(UInt64, UInt64)])
   func slowNode(slowness: UInt64, work: UInt64) {
-    var (clock, used, counted) = (ApplyClock(), UInt64(0), UInt64(0))
+    var (clock, used, counted) = (ApplyCPUTimer(), UInt64(0), UInt64(0))
     while !pacing.isCostly(milliseconds: Int(counted)), used < 10_000 {
       used += 2
       counted += clock.count(2 * slowness) { used }
@@ -70,7 +70,7 @@ struct FlushPacingTests {
 
   @Test("the thread's other work doesn't count, nor does the time of another thread")
   func otherWork() {
-    var clock = ApplyClock()
+    var clock = ApplyCPUTimer()
     let counted = [9_000, 20].map { (used: UInt64) in clock.count(100) { used } }
     #expect(counted == [100, 100])
   }

@@ -88,11 +88,11 @@ struct JoinDecisionTests {
     #expect(replaced == [[NodeID(2)], [], []])
     around.replace(member(2, "a:1", .durable), at: "b:1", now: 0)
     #expect(around.replacedInPlace(at: "b:1", now: 0) == nil, "it was elsewhere")
-    around.stops(NodeID(2), LastWords(isFailure: true, reason: "full"), now: 5)
+    around.stops(NodeID(2), ShutdownNotice(isFailure: true, reason: "full"), now: 5)
     let words = around.lastWords(of: NodeID(2), now: 9)
     #expect(words?.isFailure == true && words?.reason == "full" && words?.ageMilliseconds == 4)
     for node in UInt64(3)..<200 {
-      around.stops(NodeID(node), LastWords(isFailure: false, reason: ""), now: 5)
+      around.stops(NodeID(node), ShutdownNotice(isFailure: false, reason: ""), now: 5)
     }
     #expect(
       around.lastWords(of: NodeID(2), now: 9) == nil, "strangers must not have a node remember without end")
@@ -197,17 +197,18 @@ struct JoinDecisionTests {
 
   @Test("a parting message is one short line, whatever arrives, and survives encoding")
   func lastWords() throws {
-    let words = LastWords(isFailure: true, reason: "no\nspace\u{1B}[2J" + String(repeating: "é", count: 600))
+    let words = ShutdownNotice(
+      isFailure: true, reason: "no\nspace\u{1B}[2J" + String(repeating: "é", count: 600))
     #expect(words.reason.hasPrefix("no space [2Jé"))
-    #expect(words.reason.utf8.count <= LastWords.bytesMax)
-    for words in [words, LastWords(isFailure: false, reason: "")] {
+    #expect(words.reason.utf8.count <= ShutdownNotice.bytesMax)
+    for words in [words, ShutdownNotice(isFailure: false, reason: "")] {
       let bytes = words.encoded()
-      #expect(try LastWords(decoding: bytes) == words)
+      #expect(try ShutdownNotice(decoding: bytes) == words)
       for count in bytes.indices {
-        #expect(throws: MalformedBytes.self) { try LastWords(decoding: Array(bytes[..<count])) }
+        #expect(throws: MalformedBytes.self) { try ShutdownNotice(decoding: Array(bytes[..<count])) }
       }
     }
-    #expect(throws: MalformedBytes.self) { try LastWords(decoding: [3, 0, 0, 0, 0]) }
+    #expect(throws: MalformedBytes.self) { try ShutdownNotice(decoding: [3, 0, 0, 0, 0]) }
   }
 
   @Test("the number of members is limited")

@@ -255,7 +255,7 @@ struct LargeCommandTests {
     #expect(restored.machine.value == 5 && restored.snapshot() == network.drivers[leader].applier.snapshot())
 
     let state = MachineState(MemoryDevice(), generation: 1)
-    var (writer, stored, loaded) = (SnapshotWriter(), ChainTable(), ChainTable())
+    var (writer, stored, loaded) = (SnapshotWriter(), LargeCommandAssembler(), LargeCommandAssembler())
     half.chains.encode(into: &writer)
     var reader = SnapshotReader(writer.writer.bytes)
     try stored.restore(from: &reader, in: state)

@@ -16,14 +16,14 @@ struct LogClockTests {
 
     /// Starts with a time in the log that is ahead of the time of day.
     init(ahead: Int64 = 0) {
-      let moment = Moment(ticks: Ticks(500), wallMilliseconds: LogClockTests.start)
+      let moment = MonotonicAndWallTime(ticks: Ticks(500), wallMilliseconds: LogClockTests.start)
       clock = LogClock(startingAt: moment, tickMilliseconds: 10)
       clock.set(to: UInt64(Int64(LogClockTests.start) + ahead), at: moment)
     }
 
     var truth: Int64 { Int64(LogClockTests.start + passed) }
-    var moment: Moment {
-      Moment(ticks: Ticks(500 + passed / 10), wallMilliseconds: UInt64(truth + error))
+    var moment: MonotonicAndWallTime {
+      MonotonicAndWallTime(ticks: Ticks(500 + passed / 10), wallMilliseconds: UInt64(truth + error))
     }
     /// The error of the timestamps.
     var stampError: Int64 { Int64(clock.time(at: moment)) - truth }
@@ -74,8 +74,9 @@ struct LogClockTests {
 
   @Test("until the time in the log is known, the clock shows the time of day")
   func notSet() {
-    var clock = LogClock(startingAt: Moment(ticks: .zero, wallMilliseconds: 5_000), tickMilliseconds: 10)
-    let moment = Moment(ticks: Ticks(1), wallMilliseconds: 9_000_000)
+    var clock = LogClock(
+      startingAt: MonotonicAndWallTime(ticks: .zero, wallMilliseconds: 5_000), tickMilliseconds: 10)
+    let moment = MonotonicAndWallTime(ticks: Ticks(1), wallMilliseconds: 9_000_000)
     clock.advance(to: moment)
     #expect(clock.time(at: moment) == 9_000_000)
   }
@@ -94,10 +95,10 @@ struct LogClockTests {
   func extremes() {
     for wall in [0, UInt64.max] {
       var clock = LogClock(
-        startingAt: Moment(ticks: .zero, wallMilliseconds: wall), tickMilliseconds: 1_000)
+        startingAt: MonotonicAndWallTime(ticks: .zero, wallMilliseconds: wall), tickMilliseconds: 1_000)
       for ticks in [1, 1 << 40, UInt64.max / 2, UInt64.max] {
         for other in [0, wall, UInt64.max] {
-          let moment = Moment(ticks: Ticks(ticks), wallMilliseconds: other)
+          let moment = MonotonicAndWallTime(ticks: Ticks(ticks), wallMilliseconds: other)
           clock.advance(to: moment)
           _ = clock.time(at: moment)
           clock.set(to: wall, at: moment)

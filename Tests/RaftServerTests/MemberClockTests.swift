@@ -75,14 +75,15 @@ struct MemberClockTests {
     var network = try DriverNetwork(3)
     let leader = try network.elect()
     let follower = network.drivers[(leader + 1) % 3]
-    var time = Timekeeper(startingAt: network.moment, tickMilliseconds: 10)
+    var time = ClusterTimeTracker(startingAt: network.moment, tickMilliseconds: 10)
     let sent = network.wallMilliseconds - milliseconds
     let reading = ClockReading(wallMilliseconds: sent, logTime: sent)
     _ = time.receive(reading, from: network.drivers[leader].id, on: follower.node)
     #expect(time.clock.isSet)
     for passed: UInt64 in 0..<30 {
       let ticks = network.moment.ticks + Int(passed + 9) / 10
-      time.advance(to: Moment(ticks: ticks, wallMilliseconds: network.wallMilliseconds + passed))
+      time.advance(
+        to: MonotonicAndWallTime(ticks: ticks, wallMilliseconds: network.wallMilliseconds + passed))
       #expect(time.proposalTime == network.wallMilliseconds + passed)
     }
   }

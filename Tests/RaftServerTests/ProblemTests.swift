@@ -27,7 +27,7 @@ struct ProblemTests {
     let severity = #"severity="\#(signal.severity.rawValue)""#
     #expect(alerts.contains("(raftnode_problem{\(severity)}) == 1"))
     for problems in [[], [Problem(signal, at: nil, "")]] {
-      var metrics = MetricsText()
+      var metrics = PrometheusText()
       metrics.write(problems: problems)
       #expect(
         metrics.text.contains(

@@ -61,10 +61,10 @@ struct ReadQueueTests {
 
   @Test("no read starts after the time slice, and too many long ones are refused")
   mutating func limits() {
-    let reads = (0...ReadQueue.viewsMax + ReadQueue.longMax).map { _ in
+    let reads = (0...ReadyReadQueue.viewsMax + ReadyReadQueue.longMax).map { _ in
       driver.submitRead(deadline: Ticks(.max))
     }
-    #expect(driver.takeReadAction(after: MachineActivity.sliceMilliseconds) == nil)
+    #expect(driver.takeReadAction(after: StateMachineActivity.sliceMilliseconds) == nil)
     #expect(
       driver.takeReadActions().suffix(2) == [.answer(reads[1_026]), .fail(reads[1_026], .notExecuted(.busy))])
   }
@@ -75,7 +75,8 @@ struct ReadQueueTests {
     let read = driver.core.submitRead(deadline: Deadline(ticks: driver.deadline(in: nil), pauses: true))
     let options = network.options[0]
     try network.run(
-      ticks: (MachineActivity.stallMilliseconds + Int(options.requestMilliseconds)) / options.tickMilliseconds
+      ticks: (StateMachineActivity.stallMilliseconds + Int(options.requestMilliseconds))
+        / options.tickMilliseconds
     )
     #expect(driver.takeReadActions() == [])
     try network.run(ticks: 2 * DriverCore.deadlineCheckTicks)
@@ -85,7 +86,7 @@ struct ReadQueueTests {
   @Test("with the default timeout, a read waits at most a minute longer for a view")
   mutating func queued() throws {
     let deadline = Deadline(ticks: driver.deadline(in: nil), pauses: true)
-    let reads = (0...ReadQueue.viewsMax).map { _ in driver.core.submitRead(deadline: deadline) }
+    let reads = (0...ReadyReadQueue.viewsMax).map { _ in driver.core.submitRead(deadline: deadline) }
     #expect(driver.takeReadActions().last == .answer(reads[2]))
     let options = network.options[0]
     try network.run(ticks: (60_000 + Int(options.requestMilliseconds)) / options.tickMilliseconds)

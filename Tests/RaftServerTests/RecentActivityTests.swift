@@ -6,13 +6,13 @@ import Testing
 
 @Suite("A node's memory of the recent past")
 struct RecentActivityTests {
-  private func change(_ revision: UInt64, _ kind: NotableChange.Kind = .flush) -> NotableChange {
-    NotableChange(kind, "did", revision: revision, time: 0)
+  private func change(_ revision: UInt64, _ kind: AuditEvent.Kind = .flush) -> AuditEvent {
+    AuditEvent(kind, "did", revision: revision, time: 0)
   }
 
   @Test("a change gets its address, whether that comes early, late, or too late")
   func addresses() {
-    var (ledger, entries) = (ChangeLedger(), [Journal.Entry]())
+    var (ledger, entries) = (AuditEventAttribution(), [RecentEventJournal.Entry]())
     ledger.expect(1, from: "a")
     for revision: UInt64 in 1...3 { entries += ledger.add(change(revision), at: 0) }
     entries += ledger.advance(to: 999).entries
@@ -25,13 +25,13 @@ struct RecentActivityTests {
 
   @Test("a flood of flushes is bounded, and hides neither a change of users nor an election")
   func flood() {
-    var ledger = ChangeLedger()
-    let journal = Journal()
+    var ledger = AuditEventAttribution()
+    let journal = RecentEventJournal()
     journal.add(.leaderChanged(address: "a", term: .zero), at: 0)
     journal.add(.violation(from: "client", reason: ""), at: 0)
     for revision: UInt64 in 1...1_000 {
       _ = ledger.add(change(revision, revision == 900 ? .users : .flush), at: 0)
-      journal.add(Journal.Entry(change(revision), from: nil))
+      journal.add(RecentEventJournal.Entry(change(revision), from: nil))
       journal.add(.diskAlmostFull(freeBytes: revision << 20), at: 0)
     }
     let (entries, omitted) = ledger.advance(to: .max)
@@ -41,10 +41,10 @@ struct RecentActivityTests {
 
   @Test("the timeline keeps an hour, adds up the nodes, and has gaps for a member that is gone")
   func timeline() {
-    var timeline = Timeline()
+    var timeline = ClusterMetricsHistory()
     let traffic = ClientTraffic(writes: 3, reads: .max, writeMicroseconds: 7, readMicroseconds: nil)
     for second: UInt64 in 0..<4_000 {
-      let members = second < 3_990 ? [Timeline.Member(address: "a", freeBytes: 5)] : []
+      let members = second < 3_990 ? [ClusterMetricsHistory.Member(address: "a", freeBytes: 5)] : []
       timeline.record([traffic, traffic], members, dataBytes: 1, at: second * 1_000)
     }
     let json = timeline.json(of: ["a"], at: 4_000_000)

@@ -7,10 +7,12 @@ import Testing
 struct SharedCountTests {
   @Test("a copy becomes right although frames are lost and repeated", arguments: 0..<40)
   func losses(seed: Int) throws {
-    let (own, copies, peer) = (OwnCounts(), PeerCounts(), NodeID(1))
+    let (own, copies, peer) = (LocalSubscriberCounts(), PeerSubscriberCounts(), NodeID(1))
     var (random, wanted, frames) = (RandomSource(seed: UInt64(seed)), [0, 0, 0], [Bytes]())
     // No update has room for all keys.
-    let keys = (0..<3).map { Bytes(repeating: UInt8($0), count: $0 == 0 ? 1 : CountTable.keyBytesMax) }
+    let keys = (0..<3).map {
+      Bytes(repeating: UInt8($0), count: $0 == 0 ? 1 : SubscriberCountTable.keyBytesMax)
+    }
     own.send = { update, _ in frames.append(update.encoded()) }
     own.connect(peer)
     for round in 0..<50 {
@@ -23,8 +25,10 @@ struct SharedCountTests {
       own.beat(at: 0) { _ in true }
       for frame in exchange(&frames, with: []) {
         for _ in 0..<(isRough ? random.next() % 3 : 1) {
-          let receipt = copies.take(try CountUpdate(decoding: frame), from: peer).encoded()
-          if !isRough || random.next() % 3 > 0 { own.take(try CountReceipt(decoding: receipt), from: peer) }
+          let receipt = copies.take(try SubscriberCountUpdate(decoding: frame), from: peer).encoded()
+          if !isRough || random.next() % 3 > 0 {
+            own.take(try SubscriberCountAck(decoding: receipt), from: peer)
+          }
         }
       }
     }
@@ -34,17 +38,17 @@ struct SharedCountTests {
 
   @Test("a full table takes no new key until one is removed")
   func limit() {
-    var table = CountTable()
+    var table = SubscriberCountTable()
     let changes: [(UInt32, UInt8)] = [(1, 1), (1, 2), (2, 1), (0, 1), (1, 2)]
-    let results = changes.map { table.set($0.0, for: [$0.1], weight: CountTable.bytesMax / 2) }
+    let results = changes.map { table.set($0.0, for: [$0.1], weight: SubscriberCountTable.bytesMax / 2) }
     #expect(results == [true, false, true, true, true])
   }
 
   @Test("a truncated update is malformed")
   func truncation() {
-    let bytes = CountUpdate(previous: 1, number: 2, counts: [([7, 8], 3)]).encoded()
+    let bytes = SubscriberCountUpdate(previous: 1, number: 2, counts: [([7, 8], 3)]).encoded()
     for end in bytes.indices {
-      #expect(throws: MalformedBytes.self) { try CountUpdate(decoding: Bytes(bytes[..<end])) }
+      #expect(throws: MalformedBytes.self) { try SubscriberCountUpdate(decoding: Bytes(bytes[..<end])) }
     }
   }
 }

@@ -88,12 +88,12 @@ private final class SumShortcuts: MachineFastPaths {
   func readBriefly(
     _ machine: inout GatedSum, _ query: SumQuery, at moment: ReadContext,
     into result: inout Result<Int, ReplicaError>
-  ) -> ReadAttempt {
+  ) -> BoundedReadResult {
     guard query != .long else { return .tooLong }
     result = .success(machine.read(query))
     return .answered
   }
-  func detach(_ machine: GatedSum, in view: MachineStateView?, for long: LongQuery)
+  func detach(_ machine: GatedSum, in view: MachineStateView?, for long: BackgroundQueryHandle)
     -> GatedSum
   {
     machine

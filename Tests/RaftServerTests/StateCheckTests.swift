@@ -30,15 +30,15 @@ struct StateCheckTests {
 
   @Test("the request is a batch of format 2 without operations, which changes nothing but the time")
   func request() throws {
-    let payload = CheckRequest(isKept: true).payload(from: NodeID(7), at: 9)
+    let payload = ConsistencyCheckEntry(isKept: true).payload(from: NodeID(7), at: 9)
     var batch = try BatchReader(payload)
     #expect(payload[0] == 2 && batch.time == 9 && batch.origin == NodeID(7))
     let kind = try batch.next()?.kind
     #expect(kind == nil)
-    #expect(CheckRequest(payload) == CheckRequest(isKept: true))
+    #expect(ConsistencyCheckEntry(payload) == ConsistencyCheckEntry(isKept: true))
     var other = payload
     other.nameBatch(BatchSource(node: NodeID(7), run: 1), number: 1)
-    #expect(CheckRequest(other) == nil)
+    #expect(ConsistencyCheckEntry(other) == nil)
   }
 
   @Test("the revision that version 0.2 left in a state doesn't make a node differ")
@@ -289,9 +289,9 @@ struct StateCheckTests {
   func merging(_ seed: UInt64) throws {
     var random = RandomSource(seed: seed)
     let members = (1...3).map { Member(id: NodeID(UInt64($0)), address: "a:\($0)", store: .memory) }
-    var rounds: [CheckRound] = []
+    var rounds: [ConsistencyCheckRound] = []
     for index in 1...4 as ClosedRange<UInt64> {
-      var round = CheckRound(
+      var round = ConsistencyCheckRound(
         at: EntryID(term: Term(1), index: LogIndex(index)), time: index,
         among: try Configuration(voters: members))
       for member in members where Int.random(in: 0..<5, using: &random) > 0 {
@@ -300,13 +300,13 @@ struct StateCheckTests {
       }
       rounds.append(round)
     }
-    var (inOrder, shuffled) = (CheckLedger(), CheckLedger())
+    var (inOrder, shuffled) = (ConsistencyCheckTable(), ConsistencyCheckTable())
     for round in rounds { inOrder.merge(round) }
     for round in rounds.shuffled(using: &random) { shuffled.merge(round) }
     for round in inOrder.rounds { shuffled.merge(round) }
     #expect(shuffled.latest == inOrder.latest && shuffled.complete == inOrder.complete)
     #expect(shuffled.differing == inOrder.differing)
-    #expect(try CheckLedger(decoding: inOrder.encoded()) == inOrder)
+    #expect(try ConsistencyCheckTable(decoding: inOrder.encoded()) == inOrder)
   }
 }
 

@@ -13,14 +13,14 @@ struct ExplorerShortcutTests {
     /// Every state of a node with nothing to write.
     var durableNodes: Set<[UInt8]> = []
     /// Every log on a disk.
-    var disks: Set<[EntryMark]> = []
+    var disks: Set<[CompactLogEntry]> = []
     /// The leaders and the committed entries at the same time.
     var facts: Set<[UInt64]> = []
     /// The same facts without node names.
     var namelessFacts: Set<[UInt64]> = []
 
     init(_ plan: ExplorationPlan) throws {
-      var search = try Search(plan)
+      var search = try StateSpaceSearch(plan)
       let report = try search.run { _ in }
       #expect(report.isExhausted)
       #expect(search.plan.shortcuts == plan.shortcuts, "none of them was found to be wrong")
@@ -28,7 +28,7 @@ struct ExplorerShortcutTests {
         for node in nodes {
           self.nodes.insert(node.key)
           if !node.core.hasUnsavedChanges { durableNodes.insert(node.key) }
-          disks.insert(node.disk.entries.map(EntryMark.init))
+          disks.insert(node.disk.entries.map(CompactLogEntry.init))
         }
         let committed = ledger.committed.flatMap { [$0.entry.id.term.rawValue, $0.entry.content] }
         let terms = ledger.leaders.map(\.term.rawValue)
@@ -60,8 +60,10 @@ struct ExplorerShortcutTests {
   /// Compares the findings with a shortcut to those without it, both alone and combined with the other
   /// shortcuts. Shortcuts choose one order of steps, and the order determines which node is the first to
   /// experience an event. Therefore nodes keep their names, unless the comparison is about names.
-  private func compare(_ shortcut: Shortcut, _ body: (Findings, Findings) -> Void) throws {
-    let independent = Shortcut.allCases.filter { $0 != .symmetry && !$0.prerequisites.contains(shortcut) }
+  private func compare(_ shortcut: StateSpaceReduction, _ body: (Findings, Findings) -> Void) throws {
+    let independent = StateSpaceReduction.allCases.filter {
+      $0 != .symmetry && !$0.prerequisites.contains(shortcut)
+    }
     for var plan in Self.plans {
       for others in [shortcut.prerequisites, Set(independent).subtracting([shortcut])] {
         plan.shortcuts = others
@@ -78,8 +80,9 @@ struct ExplorerShortcutTests {
   }
 
   @Test(
-    "replies that only reject change no log and no fact", arguments: [Shortcut.refusals, .bareTerms])
-  func sameFacts(shortcut: Shortcut) throws {
+    "replies that only reject change no log and no fact",
+    arguments: [StateSpaceReduction.refusals, .bareTerms])
+  func sameFacts(shortcut: StateSpaceReduction) throws {
     try compare(shortcut) { short, long in
       #expect(short.disks == long.disks)
       #expect(short.facts == long.facts)
@@ -88,8 +91,8 @@ struct ExplorerShortcutTests {
 
   @Test(
     "packets without effect, and slow writes of silent followers, lead to no new durable state or fact",
-    arguments: [Shortcut.inertPackets, .earlySync])
-  func sameDurableNodes(shortcut: Shortcut) throws {
+    arguments: [StateSpaceReduction.inertPackets, .earlySync])
+  func sameDurableNodes(shortcut: StateSpaceReduction) throws {
     try compare(shortcut) { short, long in
       // With the shortcut, a node may not record a rejection that is never sent, and replies may overtake
       // more messages.
@@ -108,10 +111,13 @@ struct ExplorerShortcutTests {
   }
 
   @Test(
-    "a faulty disk is detected with each shortcut alone, and without each", arguments: Shortcut.allCases
+    "a faulty disk is detected with each shortcut alone, and without each",
+    arguments: StateSpaceReduction.allCases
   )
-  func sameViolations(shortcut: Shortcut) throws {
-    for shortcuts in [shortcut.prerequisites.union([shortcut]), Shortcut.all.subtracting([shortcut])] {
+  func sameViolations(shortcut: StateSpaceReduction) throws {
+    for shortcuts in [
+      shortcut.prerequisites.union([shortcut]), StateSpaceReduction.all.subtracting([shortcut]),
+    ] {
       var plan = ExplorationPlan.doubleVote
       plan.fault = .lostVotes
       plan.shortcuts = shortcuts
@@ -146,7 +152,7 @@ struct ExplorerShortcutTests {
     plan.reads = 1
     plan.shortcuts = [.lossByDelay]
     var random = RandomSource(seed: seed)
-    var table = SiteTable(plan)
+    var table = NodeTransitionTable(plan)
     let members = (1...3).map { Member(id: NodeID($0), address: "", store: .durable) }
     let configuration = try Configuration(voters: members)
     var nodes = try members.map { try ExploredNode(id: $0.id, configuration: configuration) }

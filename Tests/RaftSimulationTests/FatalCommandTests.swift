@@ -61,15 +61,15 @@ struct FatalCommandTests {
     let folder = folders[failure.position]
 
     var lines: [String] = []
-    _ = ApplyRecorder(in: folder, applied: .zero, end: .zero) { lines.append($0) }
+    _ = CrashingCommandRecorder(in: folder, applied: .zero, end: .zero) { lines.append($0) }
     let revision = try #require(lines.first?.firstMatch(of: /--before (\d+)/).flatMap { UInt64($0.1) })
     #expect(failure.reason.contains("revision \(revision)"))
     #expect(
       "\(ReplicaEvent.storeFailed(reason: failure.reason))".hasPrefix(
         "the node stops: its state machine failed"))
-    let report = try VolumeCheck.report(on: folder, progress: StateProgress.lastEntry) { _ in }
-    #expect(throws: VolumeRefusal.self) { try LogCut(before: revision - 1, in: report) }
-    let cut = try LogCut(before: revision, in: report)
+    let report = try VolumeCheck.report(on: folder, progress: AppliedPositionRecord.lastEntry) { _ in }
+    #expect(throws: VolumeOperationError.self) { try RecoveryLogTruncation(before: revision - 1, in: report) }
+    let cut = try RecoveryLogTruncation(before: revision, in: report)
     #expect(cut.mark.position == position)
     _ = try cut.form(at: folder, NodeIdentity(bootstrapAt: addresses[failure.position]))
 
@@ -86,7 +86,9 @@ struct FatalCommandTests {
   func marks() throws {
     let root = try TemporaryDirectory()
     defer { root.remove() }
-    let made = ApplyRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { Issue.record("\($0)") }
+    let made = CrashingCommandRecorder(in: root.path, applied: .zero, end: LogIndex(2)) {
+      Issue.record("\($0)")
+    }
     let witness = try #require(made)
     witness.willRun(in: EntryID(term: Term(1), index: LogIndex(2)), as: Revision(7))
     witness.didDecode(Result<String, Never>.success("secret"))
@@ -98,11 +100,11 @@ struct FatalCommandTests {
     let entry = EntryID(term: Term(1), index: LogIndex(3))
     witness.willRun(in: entry, as: Revision(8))
     var lines: [String] = []
-    let second = ApplyRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
+    let second = CrashingCommandRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
     #expect(lines.isEmpty)
     second?.willRun(in: entry, as: Revision(8))
     for _ in 0..<2 {
-      let next = ApplyRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
+      let next = CrashingCommandRecorder(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
       next?.willRun(in: EntryID(term: Term(1), index: LogIndex(1)), as: Revision(6))
     }
     #expect(lines.map { $0.contains("--before 8 ") } == [true, true])

@@ -126,7 +126,7 @@ enum KeyValueWorkload {
       // Depending on the limit, the loop may end the transaction after its first half.
       let transfer = "DECRBY a0 5; RPUSH l# %; EVAL for_i=1,1%00_do_type(i)_end 0; INCRBY a1 5"
       let loose = calls(fill(transfer, &random))
-      var packer = CallBundle.Packer()
+      var packer = PackedCallBatch.Packer()
       for call in loose.dropFirst() { packer.append(call.arguments) }
       let bundled = [loose[0], KeyValueCall(namespace: namespace, arguments: packer.arguments)]
       return .write(.run(pick([loose, bundled]), marks: .transaction))

@@ -110,7 +110,7 @@ final class MachineFilesTests {
     try change(in: "a/machine-1") { try $0.setRecord(nil, for: [0xFF] + "cluster".utf8) }
     try FileManager.default.removeItem(atPath: path("a/CLUSTERS"))
     #expect(try await add(in: "a") == 2)
-    for _ in 0..<2 { _ = try ForcedCluster.form(at: path("a"), NodeIdentity(bootstrapAt: address)) }
+    for _ in 0..<2 { _ = try ForcedQuorumRecovery.form(at: path("a"), NodeIdentity(bootstrapAt: address)) }
     for sum in 3...4 { #expect(try await add(in: "a") == sum) }
   }
 

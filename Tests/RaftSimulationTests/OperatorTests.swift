@@ -38,7 +38,7 @@ struct OperatorTests {
     while world.now < 500 { world.step() }
     try #require(world.newest?.voters.count == 3)
     world.crash(0)
-    world.nodes[0].file = Cluster.Record(note: nil, isDamaged: true)
+    world.nodes[0].file = ClusterMembership.MemberFileState(note: nil, isDamaged: true)
     #expect(world.run().violations == [])
     #expect(world.clusters.count == 1)
   }

@@ -15,8 +15,8 @@ struct RequestExplorerTests {
   }
 
   /// Returns the name of the rule that `events` break, after two writes have begun at the first node.
-  private func brokenRule(_ events: (inout RequestRules) throws -> Void) -> Substring? {
-    var rules = RequestRules()
+  private func brokenRule(_ events: (inout RequestInvariants) throws -> Void) -> Substring? {
+    var rules = RequestInvariants()
     rules.begin(1, at: 0, excused: [.notExecuted(.deadline)])
     rules.begin(2, at: 0)
     guard case .failure(let error) = Result(catching: { try events(&rules) }) else { return nil }
@@ -25,7 +25,9 @@ struct RequestExplorerTests {
 
   @Test("each broken promise is reported by its name")
   func rules() {
-    func answers(_ completions: Completion<Journal>..., thenRead count: Int? = nil) -> Substring? {
+    func answers(_ completions: WriteCompletion<CommandListMachine>..., thenRead count: Int? = nil)
+      -> Substring?
+    {
       brokenRule { rules in
         try rules.check([2, 1])
         for completion in completions { try rules.check(completion, at: 0) }
@@ -34,7 +36,7 @@ struct RequestExplorerTests {
         try rules.check(read: 3, count: count, at: 0)
       }
     }
-    let second = Completion<Journal>.write(ticket: 2, .success(.outcome(1)))
+    let second = WriteCompletion<CommandListMachine>.write(ticket: 2, .success(.outcome(1)))
     let found = [
       answers(second, thenRead: 1), answers(second, thenRead: 0),
       answers(second, second), answers(.write(ticket: 2, .success(.outcome(2)))),

@@ -92,7 +92,7 @@ struct KeyFilterTests {
     #expect(state.filter.isComplete)
     #expect(
       (0..<RocksDatabase.missesMin).allSatisfy {
-        StateKey.Owner.machine.withKey(key($0)) { !state.filter.excludes($0.hash) }
+        BorrowedStateKey.Owner.machine.withKey(key($0)) { !state.filter.excludes($0.hash) }
       })
   }
 
@@ -112,7 +112,7 @@ struct KeyFilterTests {
     var bytes = try Data(contentsOf: file)
     bytes[bytes.count / 3] ^= 1
     try bytes.write(to: file)
-    var filter = KeyFilter()
+    var filter = KeyBloomFilter()
     let database = try #require(try open().database)
     for _ in 0..<5 { database.build(&filter, afterMisses: 10_000) }
     #expect(!filter.isComplete)
@@ -134,14 +134,14 @@ struct KeyFilterTests {
 
   @Test("a building that has run out of room is repeated only much later")
   func underestimated() {
-    var (filter, steps) = (KeyFilter(), 0)
+    var (filter, steps) = (KeyBloomFilter(), 0)
     for _ in 0..<3 {
       filter.build(keys: 0, bytesMax: 1_024) { _, visit in
         steps += 1
         for number in 0..<1_200 { key(number).withUnsafeBytes(visit) }
         return key(1_200)
       }
-      filter.add(StateChanges())
+      filter.add(UnflushedStateChanges())
     }
     #expect(steps == 1)
     for _ in 0..<500 { filter.build(keys: 0, bytesMax: 1_024) { _, _ in nil } }
@@ -150,7 +150,7 @@ struct KeyFilterTests {
 
   @Test("a step that fails is rarely repeated")
   func failing() {
-    var (filter, steps) = (KeyFilter(), 0)
+    var (filter, steps) = (KeyBloomFilter(), 0)
     for _ in 0..<40 {
       filter.build(keys: 0, bytesMax: 1_024) { _, _ throws(StoreError) in
         steps += 1
@@ -162,9 +162,9 @@ struct KeyFilterTests {
 
   @Test("a full filter starts anew, unless the keys are too many")
   func full() {
-    var (filter, changes) = (KeyFilter(), StateChanges())
+    var (filter, changes) = (KeyBloomFilter(), UnflushedStateChanges())
     for number in 0..<1_200 {
-      StateKey.Owner.machine.withKey(key(number)) { changes.set(LentBytes([1]), for: $0) }
+      BorrowedStateKey.Owner.machine.withKey(key(number)) { changes.set(BorrowedKeyOrValue([1]), for: $0) }
     }
     for _ in 0..<2 {
       filter.build(keys: 0, bytesMax: 1_024) { _, _ in nil }

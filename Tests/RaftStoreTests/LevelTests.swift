@@ -8,8 +8,8 @@ import Testing
 
 @Suite("The limits of levels")
 struct LevelLimitsTests {
-  private func limits(flushing mebibytes: Int, diskBytes: UInt64 = 1 << 40) -> LevelLimits {
-    LevelLimits(
+  private func limits(flushing mebibytes: Int, diskBytes: UInt64 = 1 << 40) -> CompactionThresholds {
+    CompactionThresholds(
       for: .init(hasLog: false, cacheBytes: 0, writeBufferBytes: mebibytes << 20), diskBytes: diskBytes)
   }
 
@@ -25,7 +25,7 @@ struct LevelLimitsTests {
 
   @Test("a compaction has room for a large file at each end of its range")
   func room() {
-    #expect(LevelSizes(largestFileBytes: 256 << 20).stepBytes == 640 << 20)
+    #expect(LSMLevelSizes(largestFileBytes: 256 << 20).stepBytes == 640 << 20)
   }
 
   @Test("only versions of RocksDB with a known bug get a warning")
@@ -66,7 +66,7 @@ struct LevelTests {
       try flushSpreadChanges(times: 1)
     }
 
-    var levels: LevelSizes { database.compactor.files.levels }
+    var levels: LSMLevelSizes { database.compactor.files.levels }
     var isIntact: Bool { rounds.indices.allSatisfy { state.get(key($0)) == rounds[$0].map(value) } }
 
     var tableBytes: Int {

@@ -41,7 +41,7 @@ struct MachineStateTests {
     var random = RandomSource(seed: seed)
     let state = MachineState(Device(), generation: 1)
     var model = MemoryBackend()
-    var sealed: MachineState.Sealed?
+    var sealed: MachineState.ImmutableWriteBuffer?
     var views: [(MachineStateView, MemoryBackend)] = []
     for step in 0..<3_000 {
       let changed = key(&random)

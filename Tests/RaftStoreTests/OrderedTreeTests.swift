@@ -6,7 +6,11 @@ import Testing
 extension OrderedTree {
   fileprivate subscript(key: Bytes) -> Bytes? {
     get { key.withUnsafeBytes { withValue(of: $0) { $0.bytes } } }
-    set { key.withUnsafeBytes { if let newValue { put(LentBytes(newValue), for: $0) } else { remove($0) } } }
+    set {
+      key.withUnsafeBytes {
+        if let newValue { put(BorrowedKeyOrValue(newValue), for: $0) } else { remove($0) }
+      }
+    }
   }
 
   fileprivate func pairs(from lower: Bytes = [], to upper: Bytes? = nil) -> SortedPairs {

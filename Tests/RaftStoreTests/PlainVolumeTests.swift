@@ -57,7 +57,7 @@ struct PlainVolumeTests {
     #expect(try names("consensus") == ["00000001.segment"] && names("snapshots") == ["1.chunks"])
     #expect(try format() == "3" && defects() == [])
     let forced = NodeIdentity(node: NodeID(5), cluster: ClusterID(10), address: "127.0.0.1:1")
-    #expect(try ForcedCluster.form(at: path, forced) == entryID(3, 6))
+    #expect(try ForcedQuorumRecovery.form(at: path, forced) == entryID(3, 6))
     #expect(try state()?.bytes?.count == 300_000)
   }
 

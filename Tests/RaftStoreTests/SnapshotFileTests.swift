@@ -49,14 +49,14 @@ struct SnapshotFileTests {
       var damaged = whole
       damaged[position] ^= 0x20
       try damaged.write(to: URL(filePath: path))
-      #expect(throws: VolumeRefusal.self, "byte \(position)") { try SnapshotFile.verify(path) }
+      #expect(throws: VolumeOperationError.self, "byte \(position)") { try SnapshotFile.verify(path) }
     }
     for length in 0..<whole.count {
       try whole.prefix(length).write(to: URL(filePath: path))
-      #expect(throws: VolumeRefusal.self, "\(length) bytes") { try SnapshotFile.verify(path) }
+      #expect(throws: VolumeOperationError.self, "\(length) bytes") { try SnapshotFile.verify(path) }
     }
     try (whole + Data([0])).write(to: URL(filePath: path))
-    #expect(throws: VolumeRefusal.self) { try SnapshotFile.verify(path) }
+    #expect(throws: VolumeOperationError.self) { try SnapshotFile.verify(path) }
     try whole.write(to: URL(filePath: path))
     #expect(try SnapshotFile.verify(path).bytes == 300)
   }
@@ -68,11 +68,11 @@ struct SnapshotFileTests {
       let writer = try SnapshotFileWriter(path, head(of: content))
       try writer.add(Bytes(content.dropLast()))
       #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["snapshot.partial"])
-      #expect(throws: VolumeRefusal.self) { try writer.finish() }
+      #expect(throws: VolumeOperationError.self) { try writer.finish() }
     }
     #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == [])
     try save(content, pieces: 5_000)
-    #expect(throws: VolumeRefusal.self) { try SnapshotFileWriter(path, head(of: content)) }
+    #expect(throws: VolumeOperationError.self) { try SnapshotFileWriter(path, head(of: content)) }
     #expect(try SnapshotFile.verify(path).bytes == 5_000)
   }
 
@@ -83,7 +83,7 @@ struct SnapshotFileTests {
     try "left behind".write(toFile: draft, atomically: true, encoding: .utf8)
     do {
       let writer = try SnapshotFileWriter(path, head(of: content))
-      #expect(throws: VolumeRefusal.failed("the file \(draft) is being written by another process")) {
+      #expect(throws: VolumeOperationError.failed("the file \(draft) is being written by another process")) {
         try SnapshotFileWriter(path, head(of: content))
       }
       try writer.add(content)
@@ -108,7 +108,7 @@ struct SnapshotFileTests {
     let identity = NodeIdentity(node: NodeID(4), cluster: ClusterID(8), address: "127.0.0.1:4")
     let volume = folder.path + "/volume"
     let applied = entryID(3, 77)
-    try RestoredVolume.make(at: volume, last: applied, identity) {
+    try RestoredVolumeBuilder.make(at: volume, last: applied, identity) {
       $0.put([1], for: [2])
       return 5
     }
@@ -118,14 +118,14 @@ struct SnapshotFileTests {
     #expect(report.base == applied)
     #expect(report.configuration?.configuration.voters == [NodeID(4)])
     #expect(report.configuration?.configuration.level == 5)
-    let again = #expect(throws: VolumeRefusal.self) {
-      try RestoredVolume.make(at: volume, last: applied, identity) { _ in 5 }
+    let again = #expect(throws: VolumeOperationError.self) {
+      try RestoredVolumeBuilder.make(at: volume, last: applied, identity) { _ in 5 }
     }
     #expect(again?.description.contains("is not empty") == true)
 
     let broken = folder.path + "/broken"
-    #expect(throws: VolumeRefusal.self) {
-      try RestoredVolume.make(at: broken, last: applied, identity) { state throws(StoreError) in
+    #expect(throws: VolumeOperationError.self) {
+      try RestoredVolumeBuilder.make(at: broken, last: applied, identity) { state throws(StoreError) in
         state.put([1], for: [2])
         state.spill()
         throw .failed("the power fails")

@@ -73,7 +73,7 @@ struct TableFileTests {
     _ = try Layout.write(to: path, seed: 1, longValueBytes: 1 << 20)
     let state = MachineState(try openToRead(cacheBytes: 16 << 20), generation: 1)
     for byte in UInt8(0)..<100 { state.delete(from: [byte, 1], to: [byte, 2]) }
-    let reads = FileReads()
+    let reads = FileReadCounter()
     let before = reads.bytes
     state.skim(from: [], to: nil, upTo: 1) { _, _ in true }
     let megabytes = (reads.bytes - before) >> 20
@@ -119,7 +119,7 @@ struct TableFileTests {
         found.append(key)
         return true
       }
-      return (found, expected.filter { StateKey.Owner.machine.withKey($0, state.recent.hides) })
+      return (found, expected.filter { BorrowedStateKey.Owner.machine.withKey($0, state.recent.hides) })
     }
     #expect(try skim(removing: [expected[0]]).found == Array(expected[1...]))
     // Two neighboring gaps together have enough tombstones for a range.
@@ -153,7 +153,7 @@ struct TableFileTests {
     _ = try writeCompacted(keys: 60_000, valueBytes: 8)
     let database = try openToRead(cacheBytes: 128 << 10)
     func bytesRead(for keys: [Bytes]) throws -> UInt64 {
-      let reads = FileReads()
+      let reads = FileReadCounter()
       let before = reads.bytes
       for key in keys { _ = try database.get(key) }
       return reads.bytes - before

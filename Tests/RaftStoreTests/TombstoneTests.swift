@@ -181,7 +181,9 @@ final class TombstoneTests {
 
   @Test("scans neither lose keys nor bring them back", arguments: 1...6)
   func randomRuns(seed: UInt64) throws {
-    var (random, model, sealed) = (RandomSource(seed: seed), MemoryBackend(), MachineState.Sealed?.none)
+    var (random, model, sealed) = (
+      RandomSource(seed: seed), MemoryBackend(), MachineState.ImmutableWriteBuffer?.none
+    )
     func draw(_ end: Int) -> Int { Int.random(in: 0..<end, using: &random) }
     // Each key is followed by the next possible one, so that a range can't be too long unnoticed.
     func dense(_ number: Int) -> Bytes { key(number / 2) + Bytes(repeating: 0, count: number % 2) }

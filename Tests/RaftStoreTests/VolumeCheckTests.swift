@@ -176,13 +176,15 @@ struct VolumeCheckTests {
   func refusals() throws {
     do {
       let open = try Volume.open(.withDatabases(path))
-      let reason = #expect(throws: VolumeRefusal.self) { try report() }
+      let reason = #expect(throws: VolumeOperationError.self) { try report() }
       guard case .inUse(let text) = reason else { return #expect(Bool(false), "\(reason as Any)") }
       #expect(text.contains("stop the node first"))
       withExtendedLifetime(open) {}
     }
     for other in [folder.path, folder.path + "/nothing", path + "/VOLUME"] {
-      let reason = #expect(throws: VolumeRefusal.self) { try VolumeCheck.report(on: other) { _ in nil } }
+      let reason = #expect(throws: VolumeOperationError.self) {
+        try VolumeCheck.report(on: other) { _ in nil }
+      }
       guard case .noVolume = reason else { return #expect(Bool(false), "\(reason as Any)") }
     }
     #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["volume"])

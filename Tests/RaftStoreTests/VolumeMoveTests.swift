@@ -62,7 +62,7 @@ struct VolumeMoveTests {
     let report = try VolumeCheck.report(on: path) { _ in nil }
     #expect(report.defects == [] && report.identity == identity && report.last == entryID(2, 6))
     let new = NodeIdentity(node: NodeID(5), cluster: ClusterID(10), address: "127.0.0.1:1")
-    #expect(try ForcedCluster.form(at: path, new) == entryID(3, 7))
+    #expect(try ForcedQuorumRecovery.form(at: path, new) == entryID(3, 7))
     #expect(try open(path).identity() == new)
   }
 

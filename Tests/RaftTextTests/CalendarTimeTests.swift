@@ -17,9 +17,9 @@ struct CalendarTimeTests {
       let time = CalendarTime(seconds: seconds)
       #expect(time.text() == text)
       let since2001 = Double(seconds - 978_307_200) + 0.25
-      #expect(DateText.text(since2001) == time.text(decimals: "250"))
+      #expect(RFC3339DateText.text(since2001) == time.text(decimals: "250"))
       let shifted = "\(CalendarTime(seconds: seconds + 5_400).text(decimals: "25").dropLast())+01:30"
-      #expect(DateText.seconds(shifted) == since2001)
+      #expect(RFC3339DateText.seconds(shifted) == since2001)
       let from1970 = seconds < 0 ? nil : time
       #expect(CalendarTime(compact: time.compact) == from1970)
       #expect(CalendarTime(spelled: shifted) == from1970)
@@ -30,7 +30,7 @@ struct CalendarTimeTests {
   func limits() {
     #expect(CalendarTime(seconds: Int.min).text() == "0000-01-01T00:00:00Z")
     #expect(CalendarTime.text(milliseconds: .max) == "9999-12-31T23:59:59.615Z")
-    for seconds in [Double.nan, .infinity, 1e12, -1e11] { #expect(DateText.text(seconds) == nil) }
+    for seconds in [Double.nan, .infinity, 1e12, -1e11] { #expect(RFC3339DateText.text(seconds) == nil) }
     for text in ["21000229T000000Z", "20260001T000000Z", "20260101T000060Z", "########T######Z", ""] {
       #expect(CalendarTime(compact: text) == nil)
     }

@@ -17,7 +17,7 @@ struct DroppedClientsTests {
 
   @Test("idle time counts from the first sample after input or a wait")
   func idleTime() {
-    var clock = IdleClock()
+    var clock = ConnectionIdleTimer()
     let samples: [(UInt64, Bool)] = [
       (1, false), (1, false), (2, false), (2, true), (2, false), (2, false), (2, false),
     ]

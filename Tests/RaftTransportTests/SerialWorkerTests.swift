@@ -92,7 +92,7 @@ struct SerialWorkerTests {
     for round in 0..<60 {
       let microseconds = Int.random(in: 0...12_000, using: &random)
       loop.async {
-        loop.demand = LoopDemand()
+        loop.demand = RecentLoopCallers()
         loop.offload(to: worker, isBrief: true) {
           for step in (100 * round)..<(100 * round + 100) {
             loop.async {
@@ -113,7 +113,7 @@ struct SerialWorkerTests {
   @Test("a leader is one caller, and a message that a read may wait for rules out waiting")
   func demand() throws {
     func isSingle(requests: Int, _ bodies: Message.Body...) throws -> Bool {
-      var (demand, writer, decoder) = (LoopDemand(), ByteWriter(), FrameDecoder(frameBytesMax: 1_000))
+      var (demand, writer, decoder) = (RecentLoopCallers(), ByteWriter(), FrameDecoder(frameBytesMax: 1_000))
       demand.requests = requests
       for body in bodies {
         MessageCodec.writeFrame(

@@ -4,8 +4,9 @@ import Testing
 struct CacheTests {
   /// The types whose content differs between replicas, and that a command uses while it is applied.
   static let caches = [
-    "BlockFinder", "CollectionGarbage", "CompiledScripts", "ExpiryIndex", "LongValueHeads", "NodeBackend",
-    "ReplyArrays",
+    "LegacyBlockFinder", "CollectionGarbageCollector", "CompiledScriptCache", "ExpiryIndex",
+    "LargeValuePrefixCache", "NodeBackend",
+    "ReplyBufferPool",
     "ReusableScriptRun",
   ]
 

@@ -29,7 +29,7 @@ struct CodeTests {
   func noWideVectors() {
     for file in SourceTree.shipped where file.code.has("SIMD") {
       let isNarrow = file.codeLines.allSatisfy { !$0.contains(/SIMD(?!2<)/) }
-      #expect(isNarrow, "\(file.path) should use FourValues")
+      #expect(isNarrow, "\(file.path) should use InlineArrayOfFour")
     }
   }
 

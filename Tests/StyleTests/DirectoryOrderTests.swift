@@ -134,11 +134,11 @@ struct DirectoryOrderTests {
     }
   }
 
-  @Test("only ReplySignal looks into the text of an error")
+  @Test("only InternalControlReply looks into the text of an error")
   func errorTexts() {
     let inspection =
       /(?:hasPrefix|starts|contains|elementsEqual)\((?:with: )?"(?:ERR|WRONGTYPE|NO(?:GROUP|AUTH|PERM|SCRIPT)|WAITING|TRYAGAIN)\b|== \[?\.error\(/
-    for file in Self.ordered where !file.path.hasSuffix("/ReplySignal.swift") {
+    for file in Self.ordered where !file.path.hasSuffix("/InternalControlReply.swift") {
       for (index, line) in file.lines.enumerated()
       where line.has("(\"") || line.has(": \"") || line.has(".error(") {
         #expect(!line.contains(inspection), "\(file.path):\(index + 1) depends on the text of an error")

@@ -53,7 +53,9 @@ struct ModuleTests {
     for file in SourceTree.sources where file.module == "RaftKVMachine" {
       for line in file.codeLines where line.has("RaftSystem") {
         // The whole module would bring the C library with it.
-        let isNarrow = ["ByteFiller", "ByteBuffer"].contains { line == "import struct RaftSystem.\($0)" }
+        let isNarrow = ["ByteArrayBuilder", "ByteBuffer"].contains {
+          line == "import struct RaftSystem.\($0)"
+        }
         #expect(isNarrow, "\(file.path) has '\(line)'")
       }
       let words = DirectoryOrderTests.words(in: file.code)

@@ -3,7 +3,7 @@
 
 extension Consensus {
   /// A leadership transfer in progress (thesis §3.10).
-  struct Transfer: Hashable, Sendable {
+  struct LeadershipTransfer: Hashable, Sendable {
     let target: NodeID
     let deadline: Ticks
     /// Whether the leader has ordered the target to campaign.
@@ -31,10 +31,10 @@ extension Consensus {
     guard target != id, configuration.voters.contains(target) else { throw .notAVoter }
     guard transfer == nil else { throw .alreadyTransferring }
     beginTransfer(
-      Transfer(target: target, deadline: transferDeadline), into: &outputs)
+      LeadershipTransfer(target: target, deadline: transferDeadline), into: &outputs)
   }
 
-  mutating func beginTransfer(_ handover: Transfer, into outputs: inout Outputs) {
+  mutating func beginTransfer(_ handover: LeadershipTransfer, into outputs: inout Outputs) {
     transfer = handover
     outputs.trace(.transferStarted(to: handover.target))
     orderTransferIfCaughtUp(into: &outputs)
@@ -73,7 +73,7 @@ extension Consensus {
   }
 
   /// Aborts a transfer.
-  mutating func endTransfer(_ handover: Transfer, into outputs: inout Outputs) {
+  mutating func endTransfer(_ handover: LeadershipTransfer, into outputs: inout Outputs) {
     transfer = nil
     outputs.trace(.transferAborted(to: handover.target))
     if handover.isByPriority { priority.tried(handover.target, now: now, options: options) }
@@ -99,7 +99,7 @@ extension Consensus {
     if transfer != nil {
       transfer?.endsLeadership = true
     } else if let target = bestTransferTarget {
-      var handover = Transfer(target: target, deadline: transferDeadline)
+      var handover = LeadershipTransfer(target: target, deadline: transferDeadline)
       handover.endsLeadership = true
       beginTransfer(handover, into: &outputs)
     } else {
@@ -128,7 +128,7 @@ extension Consensus {
   /// leader 1. Leader 1 transfers leadership to it, and it deposes 1 with the only vote it gets. Another node
   /// is elected, and transfers leadership back to 1, the next preferred voter. If 1 started over, the cluster
   /// would have no leader for a quarter of the time.
-  struct PriorityWatch: Hashable, Sendable {
+  struct LeaderPriorityTimer: Hashable, Sendable {
     private(set) var nextCheck = Ticks.zero
     /// The backoff factor. It doubles with each attempt that isn't known to have succeeded.
     private var patience = 1
@@ -199,7 +199,7 @@ extension Consensus {
       best = candidate
     }
     guard let best else { return }
-    var handover = Transfer(target: best.id, deadline: transferDeadline)
+    var handover = LeadershipTransfer(target: best.id, deadline: transferDeadline)
     handover.isByPriority = true
     beginTransfer(handover, into: &outputs)
   }
@@ -243,7 +243,7 @@ extension Consensus {
 
 extension Consensus {
   /// The time since which there have been entries to apply but none was applied.
-  struct ApplyWatch: Hashable, Sendable {
+  struct ApplyStallTimer: Hashable, Sendable {
     private(set) var since: Ticks?
     private var index = LogIndex.zero
     /// The voters that were offered leadership since then.
@@ -285,7 +285,7 @@ extension Consensus {
     if applying.offered.isEmpty { outputs.trace(.applyingOverdue(term: hardState.term)) }
     applying.offer(to: target)
     beginTransfer(
-      Transfer(target: target, deadline: transferDeadline), into: &outputs)
+      LeadershipTransfer(target: target, deadline: transferDeadline), into: &outputs)
   }
 }
 

@@ -33,7 +33,7 @@ extension Consensus {
   }
 
   /// Traps with the broken rule if no valid step leads from `before` to the current state.
-  func checkTransition(from before: ScanKeyRange) {
+  func checkTransition(from before: InvariantBaseline) {
     precondition(hardState.term >= before.hardState.term, "the term only grows")
     if hardState.term == before.hardState.term {
       precondition(
@@ -52,7 +52,7 @@ extension Consensus {
   }
 
   /// The facts about a state that later states are checked against.
-  struct ScanKeyRange {
+  struct InvariantBaseline {
     let hardState: HardState
     let isLeader: Bool
     let last: EntryID
@@ -62,8 +62,8 @@ extension Consensus {
     let baseIndex: LogIndex
   }
 
-  var landmarks: ScanKeyRange {
-    ScanKeyRange(
+  var landmarks: InvariantBaseline {
+    InvariantBaseline(
       hardState: hardState, isLeader: isLeader, last: log.last, commitIndex: commitIndex,
       commitTerm: log.term(at: commitIndex), handedOutIndex: handedOutIndex, baseIndex: log.base.index)
   }

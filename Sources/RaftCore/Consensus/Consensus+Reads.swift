@@ -29,14 +29,15 @@ extension Consensus {
       } ?? true
     guard isLeader, isPresent, reads.count < options.pendingReadsMax else {
       outputs.trace(.readRefused(id: read))
-      return answer(ReadQueue.Pending(id: read, asker: asker, readIndex: .zero), with: nil, into: &outputs)
+      return answer(
+        ReadIndexQueue.Pending(id: read, asker: asker, readIndex: .zero), with: nil, into: &outputs)
     }
     if holdsLease() {
       outputs.trace(.readLeased(id: read, readIndex: commitIndex))
       return answer(
-        ReadQueue.Pending(id: read, asker: asker, readIndex: .zero), with: commitIndex, into: &outputs)
+        ReadIndexQueue.Pending(id: read, asker: asker, readIndex: .zero), with: commitIndex, into: &outputs)
     }
-    reads.add(ReadQueue.Pending(id: read, asker: asker, readIndex: commitIndex))
+    reads.add(ReadIndexQueue.Pending(id: read, asker: asker, readIndex: commitIndex))
     if reads.wantsRound, hasCommittedInTerm { broadcastHeartbeat(into: &outputs) }
   }
 
@@ -71,8 +72,9 @@ extension Consensus {
     reads.removeAll()
   }
 
-  private mutating func answer(_ read: ReadQueue.Pending, with index: LogIndex?, into outputs: inout Outputs)
-  {
+  private mutating func answer(
+    _ read: ReadIndexQueue.Pending, with index: LogIndex?, into outputs: inout Outputs
+  ) {
     if let asker = read.asker {
       // The follower waits until it has applied this index, and may not know yet that it is committed.
       if index != nil { announceCommit(to: asker, into: &outputs) }

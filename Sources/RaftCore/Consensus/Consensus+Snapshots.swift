@@ -304,7 +304,7 @@ extension Consensus {
   }
 }
 
-extension ProgressTable {
+extension FollowerProgressTable {
   @usableFromInline
   func wantsSnapshot(at now: Ticks, silenceMax: Int) -> Bool {
     peers.contains { peer in peer.state == .needsSnapshot && peer.lastHeard + silenceMax > now }

@@ -7,7 +7,7 @@
 struct Consensus: Sendable {
   @usableFromInline let id: NodeID
   @usableFromInline let options: RaftOptions
-  let token: ReplicaToken
+  let token: WriteTokenOwnerID
   var randomSource: RandomSource
 
   // Durable state, thesis fig. 3.1 ("persistent state on all servers").
@@ -56,11 +56,11 @@ struct Consensus: Sendable {
   // Volatile state of candidates and leaders.
   var votes = VoteTally()
   /// The leader's view of its peers. Empty on other nodes.
-  @usableFromInline var progress = ProgressTable()
-  var reads = ReadQueue()
-  var transfer: Transfer?
-  var lease = Lease()
-  var priority = PriorityWatch()
+  @usableFromInline var progress = FollowerProgressTable()
+  var reads = ReadIndexQueue()
+  var transfer: LeadershipTransfer?
+  var lease = LeaderLease()
+  var priority = LeaderPriorityTimer()
   var snapshotsUnderWay: [OutgoingSnapshot] = []
   /// The number of snapshots that peers have fully received. It is for operators only, and no decision
   /// depends on it.
@@ -68,7 +68,7 @@ struct Consensus: Sendable {
   /// The entry that proves, once all others acknowledge it, that only this leader's disk hangs.
   var overdueProbe: LogIndex?
   /// The watch for a state machine that stalls.
-  var applying = ApplyWatch()
+  var applying = ApplyStallTimer()
   var heartbeatDeadline = Ticks.zero
   /// Whether heartbeats are due at multiples of their interval.
   var alignsHeartbeats = false
@@ -81,7 +81,7 @@ struct Consensus: Sendable {
   var scratch: [UInt64] = []
 
   /// The recovery of lost entries; set while the log may lack entries that this node has acknowledged.
-  @usableFromInline var regaining: Regaining?
+  @usableFromInline var regaining: LostEntryRecovery?
 
   /// The maximum number of quick retries after a lost connection. After that, whole timeouts apply again.
   static let hastyCampaignLimit = 5
@@ -105,7 +105,7 @@ struct Consensus: Sendable {
     handedOutIndex = appliedIndex
     heldByAll = log.base.index
     randomSource = RandomSource(seed: seed)
-    token = ReplicaToken(id: id, life: randomSource.next())
+    token = WriteTokenOwnerID(id: id, life: randomSource.next())
     writes = WriteQueue(durable: log.lastIndex)
     electionTimeout = Int.random(
       in: options.electionTimeoutTicksMin...options.electionTimeoutTicksMax, using: &randomSource)

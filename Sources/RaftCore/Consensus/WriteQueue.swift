@@ -6,14 +6,14 @@
 @usableFromInline
 struct WriteQueue: Sendable {
   /// The state that a message depends on, which determines the write it waits for.
-  enum Basis {
+  enum MessageDependency {
     /// Only the term and vote.
     case hardState
     /// The term, vote and log.
     case everything
   }
 
-  private struct Inflight: Sendable {
+  private struct InflightWrite: Sendable {
     /// The index through which this write makes the log durable. Lowered if the log is truncated in the
     /// meantime.
     var through: LogIndex
@@ -22,7 +22,7 @@ struct WriteQueue: Sendable {
     let installs: LogIndex?
   }
 
-  private struct Held: Sendable {
+  private struct HeldMessage: Sendable {
     var awaiting: UInt64
     var message: Message
   }
@@ -40,11 +40,11 @@ struct WriteQueue: Sendable {
   private var hardStateSequence: UInt64 = 0
   /// The end of the log covered by writes already taken. Later entries go into the next one.
   private var writtenIndex: LogIndex
-  private var inflight = Ring<Inflight>()
+  private var inflight = RingBuffer<InflightWrite>()
   /// The snapshot that the next write installs, or that the last such write installed.
   private(set) var installing: Snapshot?
   private(set) var mustInstall = false
-  private var held = Ring<Held>()
+  private var held = RingBuffer<HeldMessage>()
 
   init(durable: LogIndex) {
     durableIndex = durable
@@ -112,7 +112,7 @@ struct WriteQueue: Sendable {
     let snapshot = mustInstall ? installing : nil
     mustInstall = false
     inflight.append(
-      Inflight(through: lastIndex, waitingSince: dirtySince ?? now, installs: snapshot?.last.index))
+      InflightWrite(through: lastIndex, waitingSince: dirtySince ?? now, installs: snapshot?.last.index))
     dirtySince = nil
     let after = writtenIndex
     writtenIndex = lastIndex
@@ -132,7 +132,7 @@ struct WriteQueue: Sendable {
   }
 
   /// Returns the number of the write that a message must wait for, or nil if it can be sent immediately.
-  func awaited(_ basis: Basis) -> UInt64? {
+  func awaited(_ basis: MessageDependency) -> UInt64? {
     let sequence: UInt64
     switch basis {
     case .hardState: sequence = hardStateSequence
@@ -160,7 +160,7 @@ struct WriteQueue: Sendable {
       return
     }
     guard held.count < Self.heldMax else { return }
-    held.append(Held(awaiting: sequence, message: message))
+    held.append(HeldMessage(awaiting: sequence, message: message))
   }
 
   /// Returns the next held message that can be sent now. A message that waits only for the hard state may be
@@ -203,7 +203,8 @@ extension Consensus {
   /// sent early, a crash could lose all three. The node could then campaign again in the *same* term with a
   /// shorter log, and collect votes that were given to the longer one (scenario 18).
   mutating func sendOnceDurable(
-    _ body: Message.Body, to peer: NodeID, after basis: WriteQueue.Basis, into outputs: inout Outputs
+    _ body: Message.Body, to peer: NodeID, after basis: WriteQueue.MessageDependency,
+    into outputs: inout Outputs
   ) {
     let message = Message(from: id, to: peer, term: hardState.term, body: body)
     if let sequence = writes.awaited(basis) {

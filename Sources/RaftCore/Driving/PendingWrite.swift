@@ -24,7 +24,7 @@ public struct PendingWrite: ~Copyable, Sendable {
   public let after: LogIndex
   /// The index of the last entry to append. Equal to ``after`` if only the hard state changed.
   public let through: LogIndex
-  let replica: ReplicaToken
+  let replica: WriteTokenOwnerID
   let sequence: UInt64
 
   /// Turns the write into the proof that it is durable. Only log stores may call this, and only after the
@@ -44,13 +44,13 @@ public struct PendingWrite: ~Copyable, Sendable {
 
 /// Proof that a ``PendingWrite`` and all writes taken before it are durable.
 public struct DurableWrite: ~Copyable, Sendable {
-  let replica: ReplicaToken
+  let replica: WriteTokenOwnerID
   let sequence: UInt64
 
   /// Discards the proof because the node is stopping.
   public consuming func abandon() { discard self }
 
-  consuming func redeem(for replica: ReplicaToken) -> UInt64 {
+  consuming func redeem(for replica: WriteTokenOwnerID) -> UInt64 {
     precondition(
       self.replica == replica, "a write's proof is redeemed in the replica that the write came from")
     let redeemed = sequence
@@ -62,7 +62,7 @@ public struct DurableWrite: ~Copyable, Sendable {
 }
 
 /// An identifier that distinguishes tokens of one node's lifetime from all others.
-struct ReplicaToken: Hashable, BitwiseCopyable, Sendable {
+struct WriteTokenOwnerID: Hashable, BitwiseCopyable, Sendable {
   let id: NodeID
   let life: UInt64
 }

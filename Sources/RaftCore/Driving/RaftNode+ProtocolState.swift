@@ -56,7 +56,7 @@ extension VoteTally {
   }
 }
 
-extension Progress {
+extension FollowerProgress {
   func addState(_ add: (UInt64) -> Void) {
     for index in [match, next, toldCommit, removedAt ?? .zero] { add(index.rawValue) }
     add(isUnconfirmed ? 1 : 0)
@@ -71,7 +71,7 @@ extension Progress {
   }
 }
 
-extension ReadQueue {
+extension ReadIndexQueue {
   func addState(_ add: (UInt64) -> Void) {
     for read in confirming + waiting {
       add(read.id.number)

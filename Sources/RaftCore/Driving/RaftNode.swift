@@ -52,7 +52,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
       id: id, hardState: state.hardState, log: log, configurations: configurations,
       commitIndex: state.committedIndex, appliedIndex: state.appliedIndex, snapshot: state.snapshot,
       options: options, seed: seed, now: now)
-    engine.regaining = state.mayLackEntries ? Consensus.Regaining() : nil
+    engine.regaining = state.mayLackEntries ? Consensus.LostEntryRecovery() : nil
   }
 
   // MARK: - Inputs
@@ -418,7 +418,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
     }
   }
 
-  private var landmarks: Consensus.ScanKeyRange? {
+  private var landmarks: Consensus.InvariantBaseline? {
     #if DEBUG
     engine.landmarks
     #else
@@ -426,7 +426,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
     #endif
   }
 
-  private func check(since before: Consensus.ScanKeyRange?) {
+  private func check(since before: Consensus.InvariantBaseline?) {
     guard let before else { return }
     checkInvariants()
     engine.checkTransition(from: before)

@@ -83,14 +83,14 @@ extension Consensus {
       peers: progress.peers.filter { $0.removedAt == nil }.map(status(of:)))
   }
 
-  private func status(of peer: Progress) -> PeerStatus {
+  private func status(of peer: FollowerProgress) -> PeerStatus {
     PeerStatus(
       id: peer.id, matchIndex: peer.match, nextIndex: peer.next, replication: replication(to: peer),
       isCaughtUp: isCaughtUp(peer.id), inflightMessages: peer.inflight.messages,
       inflightBytes: peer.inflight.bytes, lastHeard: peer.lastHeard)
   }
 
-  private func replication(to peer: Progress) -> PeerStatus.Replication {
+  private func replication(to peer: FollowerProgress) -> PeerStatus.Replication {
     switch peer.state {
     case .probe: return .probe
     case .pipeline: return .pipeline

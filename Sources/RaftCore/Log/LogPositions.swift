@@ -9,12 +9,12 @@ struct LogPositions: Sendable {
   /// The index of the last entry, or `base.index` if none is retained.
   @usableFromInline private(set) var lastIndex: LogIndex
   /// The start of each term. First indexes and terms both ascend.
-  private var runs: [Run] = []
+  private var runs: [TermRun] = []
   /// The cumulative sizes in bytes. `totals[head + i]` covers all entries in `(origin, base.index + i]`.
   private var totals: [UInt64] = [0]
   private var head = 0
 
-  private struct Run: Sendable {
+  private struct TermRun: Sendable {
     var first: LogIndex
     var term: Term
   }
@@ -107,7 +107,7 @@ struct LogPositions: Sendable {
   mutating func append(term: Term, bytes: UInt32) {
     assert(term >= last.term, "terms in a log only grow")
     lastIndex = lastIndex.next
-    if runs.last?.term != term { runs.append(Run(first: lastIndex, term: term)) }
+    if runs.last?.term != term { runs.append(TermRun(first: lastIndex, term: term)) }
     totals.append(totals[totals.count - 1] + UInt64(bytes))
   }
 

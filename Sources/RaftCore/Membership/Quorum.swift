@@ -36,7 +36,7 @@ enum Quorum {
 struct VoteTally: Sendable {
   private(set) var granted: [NodeID] = []
   private(set) var refused: [NodeID] = []
-  /// The voters whose logs may have lost their end. See ``Consensus/Regaining``.
+  /// The voters whose logs may have lost their end. See ``Consensus/LostEntryRecovery``.
   private(set) var uncertain: [NodeID] = []
 
   /// The state of a campaign.

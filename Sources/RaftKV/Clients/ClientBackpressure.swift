@@ -4,7 +4,7 @@ import RaftSystem
 import RaftTransport
 
 /// Keeps a node's clients within its `MemoryBudget`. When memory is short, large requests are read one at a time, in the order
-/// that the admission controller gives them. This type samples the memory, and closes connections, in the `SheddingOrder`, only if
+/// that the admission controller gives them. This type samples the memory, and closes connections, in the `ConnectionSheddingOrder`, only if
 /// waiting doesn't help.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
@@ -21,7 +21,7 @@ final class ClientBackpressure: @unchecked Sendable {
   private static var turnMilliseconds: (silent: UInt64, running: UInt64) { (200, 5_000) }
 
   /// The request that may grow while others wait.
-  private struct Turn {
+  private struct GrowingRequest {
     let client: ClientHandler
     let grant: AdmissionGate.Grant
     /// Its size when it last made progress, and the time of that.
@@ -42,7 +42,7 @@ final class ClientBackpressure: @unchecked Sendable {
   private var large: [ObjectIdentifier: ClientHandler] = [:]
   /// Whether the last sample has found memory for all large requests.
   private(set) var hadPlenty = true
-  private var turn: Turn?
+  private var turn: GrowingRequest?
   private var reported = (clients: 0, replies: 0)
   /// The memory of all clients when the free memory was last measured.
   private var checkedBytes = 0
@@ -183,7 +183,7 @@ final class ClientBackpressure: @unchecked Sendable {
       if needsTurn { client.letGo() }
       return
     }
-    turn = Turn(
+    turn = GrowingRequest(
       client: client, grant: grant, bytes: size, time: loop.milliseconds, latest: (size, loop.milliseconds))
   }
 
@@ -214,7 +214,7 @@ final class ClientBackpressure: @unchecked Sendable {
 
   /// Returns whether a client has sent nothing for its share of a quarter of the timeout. With a fixed time, sixty clients that
   /// pause in their requests would keep all those behind them waiting until their deadlines.
-  private func hasPaused(_ turn: Turn) -> Bool {
+  private func hasPaused(_ turn: GrowingRequest) -> Bool {
     let client = turn.client
     guard !client.isReadingPaused, client.isIdle else { return false }
     let waiters = large.values.count { $0.inputTicket != nil }
@@ -239,7 +239,7 @@ final class ClientBackpressure: @unchecked Sendable {
     closeNext(in: isLastChance && budget.isCritical ? .exhausted : .commandWaits)
   }
 
-  private func closeNext(in shortage: SheddingOrder<ClientHandler>.Shortage) {
+  private func closeNext(in shortage: ConnectionSheddingOrder<ClientHandler>.Shortage) {
     if shortage == .exhausted, large.values.allSatisfy(\.isOver) {
       return memory.shrink(by: Self.mediumBytes)
     }
@@ -249,16 +249,18 @@ final class ClientBackpressure: @unchecked Sendable {
 
   /// Addresses don't count here, because only one client goes at a time. Otherwise, a reply of 30 MiB could exhaust the memory
   /// while the node closes the small connections of another address.
-  private func order(in shortage: SheddingOrder<ClientHandler>.Shortage) -> SheddingOrder<ClientHandler> {
+  private func order(in shortage: ConnectionSheddingOrder<ClientHandler>.Shortage) -> ConnectionSheddingOrder<
+    ClientHandler
+  > {
     let clients = large.values.filter { !$0.isOver }.sorted { $0.admissionNumber < $1.admissionNumber }
-    let candidates = clients.compactMap { client -> SheddingOrder<ClientHandler>.Candidate? in
+    let candidates = clients.compactMap { client -> ConnectionSheddingOrder<ClientHandler>.Candidate? in
       let bytes = shortage == .workWaits ? client.heldBytes : client.closableBytes
       guard bytes >= Self.largeBytes else { return nil }
       return .init(
         client, address: 0, bytes: bytes, isStalled: client.isStalled,
         canReceiveReason: client.canReceiveReason)
     }
-    return SheddingOrder(candidates, in: shortage)
+    return ConnectionSheddingOrder(candidates, in: shortage)
   }
 }
 

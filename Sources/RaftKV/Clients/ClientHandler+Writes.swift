@@ -8,7 +8,7 @@ extension ClientHandler {
   /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and they needn't wait, they may be in
   /// one group with those of other clients.
   final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
-    guard mayShare, let bytes = LoopTurnRequests.sharedBytes(of: calls), !dismissesRequest(),
+    guard mayShare, let bytes = RequestCoalescer.sharedBytes(of: calls), !dismissesRequest(),
       limiter.admitsAll(in: calls.firstNamespace), calls.count < Self.bulkCount || !isContended,
       let start = admission.admitSmallWrite(of: admissionNumber)
     else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
@@ -36,7 +36,7 @@ extension ClientHandler {
   }
 
   /// The place where the result of a write goes. The frequent cases need no closure, and so no allocation.
-  enum Recipient {
+  enum WriteResultRecipient {
     /// ``ClientHandler/answered(_:sharedFrom:at:)``.
     case group
     /// ``ClientHandler/written(_:for:)``, with this number.
@@ -44,7 +44,7 @@ extension ClientHandler {
     case handler((Result<KeyValueOutcome, ReplicaError>) -> Void)
   }
 
-  private func pass(_ result: Result<KeyValueOutcome, ReplicaError>, to recipient: Recipient) {
+  private func pass(_ result: Result<KeyValueOutcome, ReplicaError>, to recipient: WriteResultRecipient) {
     switch recipient {
     case .group: answered(result)
     case .request(let number): written(result, for: number)
@@ -65,7 +65,7 @@ extension ClientHandler {
   /// - Parameter start: The ``writeStart`` of a write that is proposed again, so that it keeps its deadline.
   final func propose(
     _ command: KeyValueCommand, once stamp: SessionStamp = .none, since start: Ticks? = nil,
-    for recipient: Recipient
+    for recipient: WriteResultRecipient
   ) {
     guard !dismissesRequest() else { return pass(.failure(.notExecuted(.noLeader)), to: recipient) }
     let size = command.payloadBytes
@@ -82,7 +82,7 @@ extension ClientHandler {
   @inline(never)
   private func proposeInTurn(
     _ command: KeyValueCommand, of size: Int, weight: Int?, once stamp: SessionStamp, since start: Ticks?,
-    for recipient: Recipient
+    for recipient: WriteResultRecipient
   ) {
     // Every replica holds the request and its values before the command can be rejected.
     if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueFastPaths)?.commandBytesMax ?? .max {
@@ -116,7 +116,7 @@ extension ClientHandler {
   private func submit(
     _ command: KeyValueCommand, once stamp: SessionStamp, on terms: RequestWaitState?,
     holding grant: AdmissionGate.Grant?,
-    for recipient: Recipient
+    for recipient: WriteResultRecipient
   ) {
     // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
     // copy may have run.

@@ -6,25 +6,25 @@ import RaftTransport
 /// limits the time for a request to arrive, proposes writes, and ends the connection.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
+class ClientHandler: ClientStreamHandler, ClientMemoryHolder, @unchecked Sendable {
   let replica: KeyValueReplica
   let connection: StreamConnection
-  let context: ClientContext
+  let context: SharedClientState
   // Each request uses these parts. Reaching one through the context would count a reference each time.
   let statistics: ClientStatistics
-  let limiter: DataLimiter
+  let limiter: MaxmemoryEnforcer
   let outage: LeaderOutage
-  let access: AccessControl
+  let access: ClientAuthenticator
   let admission: AdmissionGate
   /// The client's number at that gate.
   let admissionNumber: UInt64
   /// The maximum time for a request to arrive, in milliseconds.
   let timeout: UInt64
   private let language: ClientProtocol
-  let turn: LoopTurnRequests
-  private let readAhead: ReadAhead
+  let turn: RequestCoalescer
+  private let readAhead: PrefetchState
   /// The reads that wait for the disk; nil if there are none.
-  private var heldReads: DeferredReads?
+  private var heldReads: DiskBoundReadQueue?
   private let memory: ClientMemory
   private let account: ClientMemory.Account
   private var timer: LoopTimer?
@@ -56,7 +56,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   init(
     _ language: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica,
-    in context: ClientContext, timeout: UInt64
+    in context: SharedClientState, timeout: UInt64
   ) {
     (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
     (self.timeout, turn) = (timeout, context.turn(of: replica))
@@ -117,7 +117,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   func forget() {}
 
   /// Returns the last message to a client that the node turns away.
-  func text(of refusal: ClientRefusal) -> Bytes { [] }
+  func text(of refusal: ClientDisconnectReason) -> Bytes { [] }
 
   // MARK: - Shared by all protocols
 
@@ -143,7 +143,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   func letGo() { letGo(because: .memory) }
 
-  final func letGo(because refusal: ClientRefusal) {
+  final func letGo(because refusal: ClientDisconnectReason) {
     statistics.evictedClients &+= 1
     replica.raise(
       rejectionOf: "memory for clients",
@@ -165,7 +165,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Closes the connection at once, with the reason if the client can receive it.
   /// The client may take the text for the answer to a request that has not arrived yet, and for that request
   /// the text is true.
-  func end(telling text: Bytes, _ reason: DropReason) {
+  func end(telling text: Bytes, _ reason: ClientDropReason) {
     guard !isOver else { return }
     if canReceiveReason {
       connection.noteDrop(reason)
@@ -278,7 +278,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   /// Calls `start` once a query's records are in memory, and the client's earlier reads have started.
   @inline(never)
   final func fetch(for query: KeyValueQuery, then start: @escaping () -> Void) {
-    let held = heldReads ?? DeferredReads()
+    let held = heldReads ?? DiskBoundReadQueue()
     heldReads = held
     let release = held.add { [self] in
       if heldReads?.isEmpty == true { heldReads = nil }
@@ -307,7 +307,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   @inline(__always)
   private func submit(reads calls: [KeyValueCall], as login: Login, mayShare: Bool) {
-    guard mayShare, let bytes = LoopTurnRequests.sharedBytes(of: calls) else {
+    guard mayShare, let bytes = RequestCoalescer.sharedBytes(of: calls) else {
       latestRead = replica.read(login.marking(.run(calls)), for: 1) { [self] in
         groupEnded($0.outcome, sharedFrom: nil)
       }
@@ -316,7 +316,7 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     turn.read(calls, bytes: bytes, as: login, for: self)
   }
 
-  /// Handles the result of a group of ``LoopTurnRequests``.
+  /// Handles the result of a group of ``RequestCoalescer``.
   final func groupEnded(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, at end: UInt64? = nil
   ) {

@@ -1,7 +1,7 @@
 import RaftServer
 
 /// An object that holds memory for a client.
-protocol MemoryHolder: AnyObject {
+protocol ClientMemoryHolder: AnyObject {
   /// The memory that it holds, in bytes.
   var heldBytes: Int { get }
   /// Whether the client has paused for long, in the middle of a request or with unread replies.
@@ -10,7 +10,7 @@ protocol MemoryHolder: AnyObject {
   func letGo()
 }
 
-/// The memory used by all clients of a node. Beyond the limit, the node closes connections in the `SheddingOrder`.
+/// The memory used by all clients of a node. Beyond the limit, the node closes connections in the `ConnectionSheddingOrder`.
 ///
 /// Counter-example to rejecting new requests at the limit: twenty clients that request a lot of data and
 /// never read it would lock out all others for as long as they like.
@@ -20,19 +20,19 @@ final class ClientMemory: @unchecked Sendable {
   /// The memory account of a connection.
   final class Account {
     fileprivate(set) var bytes = 0
-    fileprivate let origin: Origin
+    fileprivate let origin: AddressUsage
     fileprivate var position: Int
     /// Nil once the account is closed. A weak reference would make every other one to the holder slower.
-    var holder: (any MemoryHolder)?
+    var holder: (any ClientMemoryHolder)?
 
-    fileprivate init(_ holder: (any MemoryHolder)?, of origin: Origin) {
+    fileprivate init(_ holder: (any ClientMemoryHolder)?, of origin: AddressUsage) {
       self.holder = holder
       self.origin = origin
       position = origin.accounts.count
     }
   }
 
-  fileprivate final class Origin {
+  fileprivate final class AddressUsage {
     let id: UInt64
     var accounts: [Account] = []
 
@@ -41,7 +41,7 @@ final class ClientMemory: @unchecked Sendable {
 
   let bytesMax: Int
   private(set) var bytes = 0
-  private var origins: [UInt64: Origin] = [:]
+  private var origins: [UInt64: AddressUsage] = [:]
 
   /// The memory that one connection may hold beside the limit, for a request or a reply of the largest size.
   private let extraBytesMax: Int
@@ -59,11 +59,11 @@ final class ClientMemory: @unchecked Sendable {
   private var excessBytes: Int { bytes - min(largest?.bytes ?? 0, extraBytesMax) - bytesMax }
 
   /// The holders of all open accounts.
-  var holders: [any MemoryHolder] { origins.values.flatMap { $0.accounts.compactMap(\.holder) } }
+  var holders: [any ClientMemoryHolder] { origins.values.flatMap { $0.accounts.compactMap(\.holder) } }
 
   /// Opens an account for a connection. A holder that is still being created sets ``Account/holder`` afterwards.
-  func open(for holder: (any MemoryHolder)? = nil, from id: UInt64) -> Account {
-    let origin = origins[id] ?? Origin(id)
+  func open(for holder: (any ClientMemoryHolder)? = nil, from id: UInt64) -> Account {
+    let origin = origins[id] ?? AddressUsage(id)
     origins[id] = origin
     let account = Account(holder, of: origin)
     origin.accounts.append(account)
@@ -120,14 +120,16 @@ final class ClientMemory: @unchecked Sendable {
     while bytes > target, let account = order.next() { evict(account) }
   }
 
-  private func order(in shortage: SheddingOrder<Account>.Shortage) -> SheddingOrder<Account> {
+  private func order(in shortage: ConnectionSheddingOrder<Account>.Shortage) -> ConnectionSheddingOrder<
+    Account
+  > {
     let accounts = origins.values.sorted { $0.id < $1.id }.flatMap(\.accounts).filter { $0.bytes > 0 }
     let candidates = accounts.map {
-      SheddingOrder.Candidate(
+      ConnectionSheddingOrder.Candidate(
         $0, address: $0.origin.id, bytes: $0.bytes, isStalled: $0.holder?.isStalled == true,
         canReceiveReason: false)
     }
-    return SheddingOrder(candidates, in: shortage)
+    return ConnectionSheddingOrder(candidates, in: shortage)
   }
 
   private func evict(_ account: Account) {

@@ -82,7 +82,7 @@ final class CommandCounts: @unchecked Sendable {
       }
       defer { (count, failed) = (0, 0) }
       guard let info = calls[index].info else {
-        if calls[index].transactionCount == nil, let bundle = CallBundle(calls[index]) {
+        if calls[index].transactionCount == nil, let bundle = PackedCallBatch(calls[index]) {
           note(bundle, replies?[place], nanoseconds: nanoseconds)
         }
         continue
@@ -93,8 +93,8 @@ final class CommandCounts: @unchecked Sendable {
     }
   }
 
-  private func note(_ bundle: CallBundle, _ reply: Reply?, nanoseconds: UInt64) {
-    var rest = reply.map { CallBundle.replies(in: $0, count: bundle.count)[...] }
+  private func note(_ bundle: PackedCallBatch, _ reply: Reply?, nanoseconds: UInt64) {
+    var rest = reply.map { PackedCallBatch.replies(in: $0, count: bundle.count)[...] }
     for info in bundle.commands {
       let hasFailed = rest?.popFirst()?.isFailure ?? true
       if let info { note(info, calls: 1, failed: hasFailed ? 1 : 0, nanoseconds: nanoseconds) }

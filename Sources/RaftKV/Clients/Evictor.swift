@@ -40,8 +40,8 @@ final class Evictor: @unchecked Sendable {
   var followsUse: Bool { settings.policy.followsUse || namespaces.directory.followsUse }
   var followsFrequency: Bool { settings.policy.followsFrequency || namespaces.directory.followsFrequency }
 
-  var policy: DataPolicy {
-    DataPolicy(bytesMax: settings.dataBytesMax(own: nil), evicts: makesRoom)
+  var policy: DataSizePolicy {
+    DataSizePolicy(bytesMax: settings.dataBytesMax(own: nil), evicts: makesRoom)
   }
 
   func attach(to replica: KeyValueReplica) {
@@ -89,7 +89,7 @@ final class Evictor: @unchecked Sendable {
     mayEvict && !isStuck && excess != nil || fullNamespaces(on: replica).contains(where: \.evicts)
   }
 
-  private func fullNamespaces(on replica: KeyValueReplica) -> [NamespaceSummary.Excess] {
+  private func fullNamespaces(on replica: KeyValueReplica) -> [NamespaceSummary.OverLimitNamespace] {
     guardsNamespaces && !namespaces.excesses.isEmpty && replica.isLeader ? namespaces.excesses : []
   }
 
@@ -98,7 +98,7 @@ final class Evictor: @unchecked Sendable {
   private func awaitsReports(at now: UInt64) -> Bool {
     let first = pressure.flatMap { now - $0.last < 1_000 ? $0.first : nil } ?? now
     pressure = (first, now)
-    return followsUse && now - first < 3 * ReadReporter.period
+    return followsUse && now - first < 3 * KeyAccessBroadcaster.period
   }
 
   /// Starts to reclaim or evict, if that is needed and allowed. The cluster's limit and those of namespaces take turns.
@@ -121,7 +121,7 @@ final class Evictor: @unchecked Sendable {
     evict(asking: .victims(bytesMax: limit), on: replica) { [self] replies in
       // Counter-example to trusting `limit`: it is lifted while the read waits, so the choice is newer than that change.
       guard target == limit else { return false }
-      if replies != [ReservedCall.undecided] { isStuck = replies == [.null] }
+      if replies != [InternalOperationCall.undecided] { isStuck = replies == [.null] }
       return true
     }
   }
@@ -143,7 +143,8 @@ final class Evictor: @unchecked Sendable {
 
   /// Takes a step of a search for victims, and proposes their eviction if `isCurrent` accepts the replies.
   private func evict(
-    asking query: ReservedCall, on replica: KeyValueReplica, if isCurrent: @escaping ([Reply]) -> Bool
+    asking query: InternalOperationCall, on replica: KeyValueReplica,
+    if isCurrent: @escaping ([Reply]) -> Bool
   ) {
     isRunning = true
     replica.read(.run([query.call]), .linearizable, within: nil) { [self] answer in
@@ -151,7 +152,7 @@ final class Evictor: @unchecked Sendable {
       refresh()
       guard isCurrent(replies) else { return goOn(on: replica) }
       // Clients are served between the steps of a search.
-      if replies == [ReservedCall.undecided] { return replica.loop.async { self.goOn(on: replica) } }
+      if replies == [InternalOperationCall.undecided] { return replica.loop.async { self.goOn(on: replica) } }
       guard case .bulk(let word)? = replies.first else { return end() }
       propose(.run([KeyValueCall(namespace: [], arguments: [word])]), on: replica)
     }

@@ -20,7 +20,7 @@ final class NamespaceReport: @unchecked Sendable {
     var requests: UInt64 = 0
     var hits: UInt64 = 0
     var misses: UInt64 = 0
-    var activity: NamespaceActivity.Counts
+    var activity: NamespaceEventCounters.Counts
 
     /// Returns it with its name in some form.
     func json(named name: JSONValue) -> JSONValue {
@@ -52,7 +52,7 @@ final class NamespaceReport: @unchecked Sendable {
     let (loop, start) = (replica.loop, replica.loop.milliseconds)
     if waiting == nil, let latest, start < latest.start + max(latest.rest, age) { return handler() }
     guard waiting?.count ?? 0 < 1_000 else { return handler() }
-    let pending = PendingHandler(handler)
+    let pending = OneShotHandler(handler)
     let timer = loop.schedule(after: timeout) { pending.run() }
     let isFirst = waiting == nil
     waiting =
@@ -108,7 +108,7 @@ final class NamespaceReport: @unchecked Sendable {
 /// A handler that runs at most once.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-private final class PendingHandler: @unchecked Sendable {
+private final class OneShotHandler: @unchecked Sendable {
   private var handler: (() -> Void)?
 
   init(_ handler: @escaping () -> Void) { self.handler = handler }

@@ -8,7 +8,7 @@ import RaftTransport
 final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
   /// The size of unsent answers at which the node stops answering.
   private let outputBytesMax: Int
-  let page: PageSources
+  let page: StatusPageResources
   private var parser = HTTPParser()
   /// Whether a request is in progress. The next one has to wait.
   private var isAnswering = false
@@ -17,8 +17,8 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
   private var deadline: UInt64?
 
   init(
-    _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
-    page: PageSources, outputBytesMax: Int, timeout: UInt64
+    _ connection: StreamConnection, of replica: KeyValueReplica, in context: SharedClientState,
+    page: StatusPageResources, outputBytesMax: Int, timeout: UInt64
   ) {
     (self.page, self.outputBytesMax) = (page, outputBytesMax)
     super.init(.http, connection, of: replica, in: context, timeout: timeout)
@@ -45,7 +45,7 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
         .timeout, "the request did not arrive whole within \(timeout) milliseconds"))
   }
 
-  override func text(of refusal: ClientRefusal) -> Bytes {
+  override func text(of refusal: ClientDisconnectReason) -> Bytes {
     HTTPResponse(closing: refusal).encoded(isLast: true)
   }
 
@@ -54,7 +54,7 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
   override func pump() {
     guard !isOver else { return }
     if !isAnswering, connection.pendingBytes < outputBytesMax {
-      do throws(HTTPRefusal) {
+      do throws(HTTPRequestError) {
         if let request = try parser.next() {
           isAnswering = true
           answer(request)

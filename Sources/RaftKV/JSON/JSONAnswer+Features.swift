@@ -2,13 +2,13 @@ import RaftCore
 import RaftKVSupport
 import RaftText
 
-// The answers to the requests that ``FieldReader`` reads in JSONRequest+Features.swift.
+// The answers to the requests that ``JSONRequestFieldReader`` reads in JSONRequest+Features.swift.
 
 extension JSONWriter {
   // MARK: - Writing
 
   /// Writes the answer to a write that was applied or whose condition failed.
-  mutating func write(_ outcome: KeyValueOutcome, for template: ReplyTemplate) {
+  mutating func write(_ outcome: KeyValueOutcome, for template: JSONReplyContext) {
     switch outcome {
     case .made(let version, let results):
       if template.kind == .batch { return writeBatch(version, results) }
@@ -37,7 +37,7 @@ extension JSONWriter {
     }
   }
 
-  private mutating func write(_ refusal: KeyChangeRefusal, for template: ReplyTemplate) {
+  private mutating func write(_ refusal: KeyChangeRefusal, for template: JSONReplyContext) {
     let code: String
     let message: String
     switch refusal.reason {
@@ -81,7 +81,7 @@ extension JSONWriter {
   ///   - age: The maximum age in milliseconds for a stale read; nil for a current one. The inner value is nil
   ///     if the age is unknown.
   ///   - template: The request.
-  mutating func write(_ answer: KeyValueAnswer, _ age: UInt64??, for template: ReplyTemplate) {
+  mutating func write(_ answer: KeyValueAnswer, _ age: UInt64??, for template: JSONReplyContext) {
     switch answer {
     case .value(let value): write(value: value, nil, age, for: template)
     case .found(let finding):
@@ -98,21 +98,21 @@ extension JSONWriter {
     }
   }
 
-  private mutating func writeForbidden(_ template: ReplyTemplate, needsLogin: Bool) {
+  private mutating func writeForbidden(_ template: JSONReplyContext, needsLogin: Bool) {
     let code: RequestRefusal.Code = needsLogin ? .loginRequired : .forbidden
     writeError(
       type: template.typeText, code: code.rawValue,
       message: needsLogin ? RequestRefusal.loginRequired : RequestRefusal.forbidden, mayBeExecuted: false)
   }
 
-  private mutating func writeNotText(_ template: ReplyTemplate) {
+  private mutating func writeNotText(_ template: JSONReplyContext) {
     writeError(
       type: template.typeText, code: "not_text", message: "the value is nothing that JSON can hold",
       mayBeExecuted: false)
   }
 
   private mutating func write(
-    value: Bytes?, _ finding: KeyFinding?, _ age: UInt64??, for template: ReplyTemplate
+    value: Bytes?, _ finding: KeyFinding?, _ age: UInt64??, for template: JSONReplyContext
   ) {
     let hasVersion = finding != nil && template.wantsVersion
     let hasTTL = finding != nil && template.wantsTTL
@@ -145,7 +145,7 @@ extension JSONWriter {
     write(raw: digits)
   }
 
-  private mutating func write(_ page: KeyPage, _ age: UInt64??, for template: ReplyTemplate) {
+  private mutating func write(_ page: KeyPage, _ age: UInt64??, for template: JSONReplyContext) {
     object(type: "scan") {
       $0.name("data")
       $0.array(page.items) { writer, item in

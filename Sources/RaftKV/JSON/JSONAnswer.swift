@@ -6,7 +6,7 @@ package enum ClientAnswer: Sendable {
   /// The result of a ``ClientOperation/write(_:)``.
   case written(Result<KeyValueOutcome, ReplicaError>)
   /// A write has waited for its turn until its deadline.
-  case expired(WaitReason)
+  case expired(AdmissionWaitReason)
   /// The result of a ``ClientOperation/read(_:)``.
   case read(Result<KeyValueAnswer, ReplicaError>)
   /// The node's status, for a ``ClientOperation/status``.
@@ -64,7 +64,7 @@ extension KeyValueAnswer {
 }
 
 /// The parts of a running request that its answer needs.
-struct ReplyTemplate: Hashable, Sendable {
+struct JSONReplyContext: Hashable, Sendable {
   let kind: JSONRequest.Kind
   /// The request itself, if the answer repeats its fields.
   let document: JSONDocument?
@@ -85,7 +85,7 @@ struct ReplyTemplate: Hashable, Sendable {
   init(kind: JSONRequest.Kind, document: JSONDocument, bytes: Int) {
     self.bytes = bytes
     self.kind = kind
-    warning = FieldWarning.text(for: document, kind)
+    warning = MisspelledFieldDetector.text(for: document, kind)
     self.document =
       switch kind {
       case .get, .ping, .config: document
@@ -99,7 +99,7 @@ struct ReplyTemplate: Hashable, Sendable {
 
 extension JSONWriter {
   /// Writes the answer to a request.
-  mutating func write(_ answer: ClientAnswer, for template: ReplyTemplate) {
+  mutating func write(_ answer: ClientAnswer, for template: JSONReplyContext) {
     switch answer {
     case .written(.success(let outcome)): write(outcome, for: template)
     case .read(.success(let answer)): write(answer, nil, for: template)
@@ -112,7 +112,7 @@ extension JSONWriter {
     if let warning = template.warning { extendObject { $0.field("warning", warning) } }
   }
 
-  private mutating func write(withoutData answer: ClientAnswer, for template: ReplyTemplate) {
+  private mutating func write(withoutData answer: ClientAnswer, for template: JSONReplyContext) {
     switch (template.kind, answer) {
     case (_, .expired(let wait)):
       writeError(
@@ -161,7 +161,7 @@ extension JSONWriter {
 
   mutating func writeDone(_ kind: JSONRequest.Kind) { writeDone(type: kind.rawValue) }
 
-  private mutating func write(_ error: ReplicaError, for template: ReplyTemplate) {
+  private mutating func write(_ error: ReplicaError, for template: JSONReplyContext) {
     write(error, type: template.kind.rawValue)
   }
 

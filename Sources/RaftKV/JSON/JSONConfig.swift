@@ -3,7 +3,7 @@ import RaftServer
 
 // A JSON client's request about the settings of the cluster, or of a namespace.
 
-extension FieldReader {
+extension JSONRequestFieldReader {
   /// Returns the operation that reads all settings, or changes the one that the request names.
   func configOperation() throws(RequestRefusal) -> ClientOperation {
     let namespace = document["namespace"] == nil ? nil : try namespace()
@@ -80,7 +80,7 @@ extension FieldReader {
 
 extension JSONWriter {
   /// Writes the answer with all settings, as they apply to the namespace of the request if it has one.
-  mutating func write(settingsIn figures: KeyspaceFigures, for template: ReplyTemplate) {
+  mutating func write(settingsIn figures: KeyspaceFigures, for template: JSONReplyContext) {
     let namespace = template.document?["namespace"]?.bytes
     let own = namespace.flatMap(figures.record)?.settings ?? NamespaceSettings()
     let settings = figures.settings.overridden(by: own)
@@ -94,7 +94,7 @@ extension JSONWriter {
   }
 
   /// Writes the answer to a write whose outcome has replies: a change of settings, or a write to a full namespace.
-  mutating func write(_ replies: [Reply], for template: ReplyTemplate) {
+  mutating func write(_ replies: [Reply], for template: JSONReplyContext) {
     guard case .error(let text)? = replies.first else { return writeDone(template.kind) }
     let error = CommandError(text)
     let code =

@@ -58,7 +58,7 @@ package struct JSONConnection: Sendable {
   /// Whether that request has missed an earlier deadline.
   private(set) var isRequestOverdue = false
   /// The reason why the node ignores further input, unless the client has ended it.
-  private(set) var dropReason: DropReason?
+  private(set) var dropReason: ClientDropReason?
   /// Whether the client has sent so many requests at once that the network may split them anywhere. The connection then waits
   /// for a missing newline. Otherwise, it would close when a packet happens to end with a request's last brace.
   private var isStreaming = false
@@ -265,7 +265,7 @@ package struct JSONConnection: Sendable {
   mutating func wake(_ watch: UInt64?, from index: UInt64) { watches.wake(watch, from: index) }
 
   /// Returns the watches that have started or ended since the last call.
-  mutating func takeWatchTurns() -> [WatchTable.Turn] { watches.takeTurns() }
+  mutating func takeWatchTurns() -> [WatchTable.StartOrEnd] { watches.takeTurns() }
 
   /// See ``WatchTable/takeProgress(through:)``.
   mutating func takeProgress(through index: UInt64) -> Bytes { watches.takeProgress(through: index) }

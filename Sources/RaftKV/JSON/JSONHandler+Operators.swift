@@ -84,7 +84,7 @@ extension JSONHandler {
   }
 }
 
-extension RecordOwner {
+extension RecordOwnerDescription {
   /// The owner in the form of a reply.
   package var json: JSONValue {
     JSONValue(inOrder: [

@@ -99,7 +99,7 @@ extension JSONHandler {
 
   /// Lists or changes users.
   func carryOut(_ request: UserRequest, _ number: UInt64) {
-    func end(_ result: Result<[User]?, AccessError>) {
+    func end(_ result: Result<[User]?, UserTableError>) {
       claimOutcome()
       guard !isOver else { return }
       switch result {

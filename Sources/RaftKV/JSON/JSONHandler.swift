@@ -8,7 +8,7 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
 final class JSONHandler: ClientHandler, @unchecked Sendable {
-  let clients: JSONClients
+  let clients: SharedJSONClientState
   /// The client's number on this node.
   let number: UInt64
   var client: JSONConnection
@@ -26,16 +26,16 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   private var backlog = InputBacklog()
   private var isBacklogScheduled = false
   /// The namespace of the latest request for data, and its counts.
-  private var countedNamespace = Databases.first
+  private var countedNamespace = NumberedDatabases.first
   private var traffic: NamespaceTraffic.Counts
 
   init(
-    _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
-    among clients: JSONClients
+    _ connection: StreamConnection, of replica: KeyValueReplica, in context: SharedClientState,
+    among clients: SharedJSONClientState
   ) {
     self.clients = clients
     number = clients.nextNumber()
-    traffic = context.statistics.namespaces.counts(of: Databases.first)
+    traffic = context.statistics.namespaces.counts(of: NumberedDatabases.first)
     client = JSONConnection(options: clients.options)
     client.unreadBytesMin = 2 << 20
     // A command can be larger than its request.
@@ -90,7 +90,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     pump()
   }
 
-  override func text(of refusal: ClientRefusal) -> Bytes { RequestRefusal(closing: refusal).line }
+  override func text(of refusal: ClientDisconnectReason) -> Bytes { RequestRefusal(closing: refusal).line }
 
   override func forget() {
     client.endWatches()
@@ -99,7 +99,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     backlog = InputBacklog()
   }
 
-  func end(_ refusal: RequestRefusal, _ reason: DropReason) { end(telling: refusal.line, reason) }
+  func end(_ refusal: RequestRefusal, _ reason: ClientDropReason) { end(telling: refusal.line, reason) }
 
   /// The number of the client's watches, and the origin that they count towards.
   var watchShare: (origin: UInt64, count: Int) { (connection.origin, client.watches.count) }

@@ -7,7 +7,7 @@ import RaftSystem
 /// concurrently, because a replica keeps their order, and so do consecutive reads. A short read among writes goes through
 /// the log with them. Any other read waits for the earlier writes, and the later writes wait for it.
 struct JSONPipeline: Sendable {
-  typealias Lane = RunningRequests.Lane
+  typealias Lane = RunningJSONRequests.ExecutionPath
 
   private enum State {
     /// The request is so large that the shell reads its fields on another thread; nil once the shell has taken it.
@@ -25,7 +25,7 @@ struct JSONPipeline: Sendable {
   private struct Slot {
     var state: State
     /// The parts of the request that its answer needs; nil unless the request is valid.
-    var template: ReplyTemplate?
+    var template: JSONReplyContext?
     var lane = Lane.aside
     /// The memory of the request, and that of its answer.
     var bytes = 0
@@ -52,7 +52,7 @@ struct JSONPipeline: Sendable {
   private var firstNumber: UInt64 = 0
   /// The number of requests, counted from the first one, that have been started or don't need to be.
   private var startedCount = 0
-  private var running = RunningRequests()
+  private var running = RunningJSONRequests()
   private var writesWaiting = 0
   /// The lowest number of a read that may run again after it has failed in the log.
   private var firstToRetry: UInt64 = 0
@@ -252,7 +252,7 @@ struct JSONPipeline: Sendable {
     return slots[position].arrivedAt
   }
 
-  private static func line(_ answer: ClientAnswer, for template: ReplyTemplate, bytes: Int) -> Bytes {
+  private static func line(_ answer: ClientAnswer, for template: JSONReplyContext, bytes: Int) -> Bytes {
     if case .written(.success(let outcome)) = answer, case .none = template.warning {
       switch (template.kind, outcome) {
       case (.put, .done): return putLine

@@ -5,7 +5,7 @@ import RaftText
 
 // MARK: - Writing
 
-extension FieldReader {
+extension JSONRequestFieldReader {
   /// The maximum time to live in milliseconds, which is a hundred years.
   private static let ttlMax = 3_155_760_000_000.0
 
@@ -116,7 +116,7 @@ extension FieldReader {
     } catch {
       throw RequestRefusal(error)
     }
-    var fields = FieldReader(document: parser.takeDocument(), options: options)
+    var fields = JSONRequestFieldReader(document: parser.takeDocument(), options: options)
     fields.defaultNamespace = namespace
     let type = fields.document["type"]?.string
     guard let kind = type.flatMap(JSONRequest.Kind.init), [.put, .delete, .incr].contains(kind) else {
@@ -128,7 +128,7 @@ extension FieldReader {
 
 // MARK: - Reading
 
-extension FieldReader {
+extension JSONRequestFieldReader {
   func get() throws(RequestRefusal) -> ClientOperation {
     let (namespace, key) = (try namespace(), try key())
     let wantsMore = document["version"]?.bool == true || document["ttl"]?.bool == true

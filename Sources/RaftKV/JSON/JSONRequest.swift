@@ -90,14 +90,14 @@ struct JSONRequest: Hashable, Sendable {
   }
 
   let operation: ClientOperation
-  let template: ReplyTemplate
+  let template: JSONReplyContext
 
   static let defaultNamespace = Databases.first
 
   private static let kinds = Kind.allCases.map { (name: Bytes("\"\($0.rawValue)\"".utf8), kind: $0) }
 
   init(_ document: JSONDocument, options: JSONProtocolOptions) throws(RequestRefusal) {
-    let fields = FieldReader(document: document, options: options)
+    let fields = JSONRequestFieldReader(document: document, options: options)
     guard document.kind == .object else {
       throw fields.refusal(.notAnObject, "a request is a JSON object")
     }
@@ -118,7 +118,7 @@ struct JSONRequest: Hashable, Sendable {
     operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
     let bytes =
       document.text.count + document.members.count * JSONDocument.memberBytes + operation.overheadBytes
-    template = ReplyTemplate(kind: kind, document: document, bytes: bytes)
+    template = JSONReplyContext(kind: kind, document: document, bytes: bytes)
   }
 
   /// Returns the request, or the reason why the document isn't one.
@@ -130,7 +130,7 @@ struct JSONRequest: Hashable, Sendable {
 }
 
 /// Reads the fields of a request, and attributes errors to its type.
-struct FieldReader: RequestFields {
+struct JSONRequestFieldReader: JSONRequestFields {
   let document: JSONDocument
   let options: JSONProtocolOptions
   /// The namespace for requests that don't name one.

@@ -11,7 +11,7 @@ package enum UserRequest: Hashable, Sendable {
   case remove(Bytes)
 }
 
-extension FieldReader {
+extension JSONRequestFieldReader {
   private static let wordBytesMax = 4 << 10
 
   private func string(_ field: JSONSlice?, _ name: String) throws(RequestRefusal) -> Bytes {

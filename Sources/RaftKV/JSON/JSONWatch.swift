@@ -13,7 +13,7 @@ package struct WatchRequest: Hashable, Sendable {
   package var hasProgress = false
 }
 
-extension FieldReader {
+extension JSONRequestFieldReader {
   /// The maximum size of a watch id, in bytes of its JSON text.
   private static let idBytesMax = 256
 
@@ -64,7 +64,7 @@ struct WatchTable: Sendable {
   let watchesMax: Int
 
   /// The start or end of a watch.
-  struct Turn: Hashable, Sendable {
+  struct StartOrEnd: Hashable, Sendable {
     /// The number of the watch on its connection.
     let number: UInt64
     let filter: KeyFilter
@@ -86,8 +86,8 @@ struct WatchTable: Sendable {
 
     var bytes: Int { filter.key.count + filter.namespace.count + (id?.count ?? 0) + 256 }
 
-    func turn(hasBegun: Bool) -> Turn {
-      Turn(number: number, filter: filter, hasProgress: hasProgress, hasBegun: hasBegun)
+    func turn(hasBegun: Bool) -> StartOrEnd {
+      StartOrEnd(number: number, filter: filter, hasProgress: hasProgress, hasBegun: hasBegun)
     }
   }
 
@@ -102,7 +102,7 @@ struct WatchTable: Sendable {
   private var lastNumber: UInt64 = 0
   /// The numbers of the watches to query, in that order. Some of them may have ended.
   private var due: [UInt64] = []
-  private var turns: [Turn] = []
+  private var turns: [StartOrEnd] = []
   /// The memory use in bytes.
   private(set) var bytes = 0
 
@@ -119,7 +119,7 @@ struct WatchTable: Sendable {
   }
 
   /// Returns the watches that have started or ended since the last call.
-  mutating func takeTurns() -> [Turn] {
+  mutating func takeTurns() -> [StartOrEnd] {
     guard !turns.isEmpty else { return [] }
     defer { turns = [] }
     return turns

@@ -9,10 +9,10 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 public final class ClientPort: @unchecked Sendable {
-  let context: ClientContext
-  let jsonClients: JSONClients
-  let redisClients: RedisClients
-  private let page: PageSources
+  let context: SharedClientState
+  let jsonClients: SharedJSONClientState
+  let redisClients: SharedRedisClientState
+  private let page: StatusPageResources
 
   /// Creates the port of a node. Pass ``accept(_:_:_:)`` to `Replica.start` as `clients`.
   ///
@@ -36,12 +36,12 @@ public final class ClientPort: @unchecked Sendable {
     process: @escaping @Sendable () -> NodeUsage.Process? = { nil }
   ) throws(JSONProtocolOptionsError) {
     let json = try json.validated()
-    context = ClientContext(bytesMax: json.clientBytesMax, budgetBytes: budgetBytes, process: process)
-    jsonClients = JSONClients(options: json, feed: context.feed)
-    redisClients = RedisClients(
+    context = SharedClientState(bytesMax: json.clientBytesMax, budgetBytes: budgetBytes, process: process)
+    jsonClients = SharedJSONClientState(options: json, feed: context.feed)
+    redisClients = SharedRedisClientState(
       options: resp ?? RESPOptions(like: json), feed: context.feed,
       trackedBytesMax: min(json.clientBytesMax / 4, budgetBytes / 32))
-    page = PageSources(context) { [settings = redisClients.settings] in settings.slow }
+    page = StatusPageResources(context) { [settings = redisClients.settings] in settings.slow }
     redisClients.settings.cluster = { [limiter = context.limiter] in limiter.currentSettings() }
   }
 
@@ -74,7 +74,7 @@ public final class ClientPort: @unchecked Sendable {
   ) -> (any StreamHandler)? {
     switch DetectedProtocol(of: firstBytes) {
     case .known(let client): handler(for: client, connection, of: replica)
-    case .undecided: UndecidedClient(connection, of: replica, at: self)
+    case .undecided: ProtocolDetectingHandler(connection, of: replica, at: self)
     case .unknown: nil
     }
   }
@@ -129,7 +129,7 @@ enum DetectedProtocol: Hashable {
 /// whole line if it may be HTTP.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-private final class UndecidedClient: StreamHandler, MemoryHolder, @unchecked Sendable {
+private final class ProtocolDetectingHandler: StreamHandler, ClientMemoryHolder, @unchecked Sendable {
   private let replica: KeyValueReplica
   private let connection: StreamConnection
   private let port: ClientPort
@@ -201,7 +201,7 @@ private final class UndecidedClient: StreamHandler, MemoryHolder, @unchecked Sen
   }
 
   /// A client that has sent only white space gets no message, because its protocol is unknown.
-  private func turnAway(_ refusal: ClientRefusal) {
+  private func turnAway(_ refusal: ClientDisconnectReason) {
     if !bytes.isEmpty { connection.write(RESPWriter.encoded(closing: refusal)) }
     end()
     connection.closeAfterFlush()

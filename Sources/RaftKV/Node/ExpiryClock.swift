@@ -20,26 +20,26 @@ public final class ExpiryClock: @unchecked Sendable {
   private let lagMax: UInt64 = 500
   /// Counter-example to `unowned`: a node ends, and releases both while a timer of the clock is running.
   private weak let replica: KeyValueReplica?
-  private var task: PacedTask?
+  private var task: ThrottledTask?
   /// Whether a read of the clock or a tick is under way.
   private var isBusy = false
   /// The time before which the clock isn't read again.
   private var nextRead: UInt64 = 0
   private let evictor = Evictor(guardsNamespaces: true)
-  private let limiter = MemoryLimiter()
+  private let limiter = MemberMemoryCheck()
   private let warnings = NamespaceWarnings()
-  private let reporter: ReadReporter
+  private let reporter: KeyAccessBroadcaster
 
   /// Starts to advance the clock of a replica, for as long as the replica exists.
   ///
   /// - Parameter replica: The replica. All work happens on its loop.
   public init(of replica: KeyValueReplica) {
     self.replica = replica
-    reporter = ReadReporter(on: replica.loop)
+    reporter = KeyAccessBroadcaster(on: replica.loop)
     evictor.attach(to: replica)
     replica.loop.async { [weak self] in
       guard let self, let replica = self.replica else { return }
-      task = PacedTask(following: replica, period: period) { [weak self] in self?.look() }
+      task = ThrottledTask(following: replica, period: period) { [weak self] in self?.look() }
       reporter.task = task
     }
   }

@@ -6,7 +6,7 @@ import RaftText
 enum ACLCommand {
 
   /// Returns the operation that an ACL command needs, or nil if the command can be answered at once.
-  static func operation(for request: Words) -> AccessOperation? {
+  static func operation(for request: Words) -> UserTableOperation? {
     switch (request[1].lowered, request.count) {
     case ("list", 2), ("users", 2), ("getuser", 3), ("dryrun", 4...): .users
     case ("setuser", 3...) where User.isName(request[2]):
@@ -30,7 +30,7 @@ enum ACLCommand {
       guard CommandCategory.all.contains(category) else {
         return .error("ERR Unknown category '\(String(decoding: request[2], as: UTF8.self))'")
       }
-      return CommandCatalog.names(in: category)
+      return CommandIntrospection.names(in: category)
     case ("genpass", 2...3):
       guard let bits = request.count == 2 ? 256 : NumberText.integer(request[2]) else {
         return .error(CommandError.notInteger.text)
@@ -41,7 +41,7 @@ enum ACLCommand {
         )
       }
       let digits = Int(bits + 3) / 4
-      return .bulk(Bytes(Digests.random((digits + 1) / 2).hexadecimal.prefix(digits)))
+      return .bulk(Bytes(PasswordDigests.random((digits + 1) / 2).hexadecimal.prefix(digits)))
     case ("log", 2...3): return log(request, statistics, facts)
     case ("setuser", 3...): return .error("ERR Usernames can't contain spaces or null characters")
     case ("deluser", 3...): return .error("ERR The 'default' user cannot be removed")
@@ -81,7 +81,8 @@ enum ACLCommand {
       return .error("ERR User '\(String(decoding: request[2], as: UTF8.self))' not found")
     }
     let command = Words(request.dropFirst(3))
-    guard let info = CommandTable.command(of: command), let part = CommandCatalog.part(for: command) else {
+    guard let info = CommandTable.command(of: command), let part = CommandIntrospection.part(for: command)
+    else {
       return .error("ERR Command '\(String(decoding: command[0], as: UTF8.self))' not found")
     }
     guard part.accepts(argumentCount: command.count) else {
@@ -89,7 +90,7 @@ enum ACLCommand {
     }
     guard !info.needsNoLogin else { return .ok }
     var meter = WorkMeter()
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       try entry.userPermissions.check(command, info, in: namespace, &meter)
       return .ok
     } catch {

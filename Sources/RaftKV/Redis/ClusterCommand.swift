@@ -3,7 +3,7 @@ import RaftKVSupport
 
 /// CLUSTER. The nodes are one shard with all slots. Its master is the leader, and no node ever redirects.
 struct ClusterCommand {
-  let topology: Topology
+  let topology: RedisClusterTopology
   /// Whether the client uses TLS.
   var isEncrypted = false
 
@@ -49,14 +49,14 @@ struct ClusterCommand {
   ///
   /// Counter-example to listing only the master: redis-py forgets the other addresses, and has no node to ask
   /// once the master has died.
-  private func slots(of master: Topology.Node) -> Reply {
+  private func slots(of master: RedisClusterTopology.Node) -> Reply {
     let nodes = ([master] + topology.followers).map { node in
       Reply.array([.bulk(node.host), .integer(Int64(node.port)), .bulk(node.id), .map([])])
     }
     return .array([.array(Self.range + nodes)])
   }
 
-  private func shards(of master: Topology.Node) -> Reply {
+  private func shards(of master: RedisClusterTopology.Node) -> Reply {
     let nodes = ([master] + topology.followers).map { node in
       var fields: [(String, Reply)] = [
         ("id", .bulk(node.id)), ("port", .integer(Int64(node.port))), ("ip", .bulk(node.host)),
@@ -74,7 +74,7 @@ struct ClusterCommand {
     .map(fields.map { .init(.bulk($0.0), $0.1) })
   }
 
-  private func line(of node: Topology.Node, under master: Topology.Node) -> String {
+  private func line(of node: RedisClusterTopology.Node, under master: RedisClusterTopology.Node) -> String {
     let start =
       "\(node.id) \(node.host):\(node.port)@\(node.port) \(node.id == topology.ownID ? "myself," : "")"
     guard node != master else {

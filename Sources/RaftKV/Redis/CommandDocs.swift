@@ -6,7 +6,8 @@ enum CommandDocs {
     let found = (names.isEmpty ? CommandTable.all.map(\.name) : names.map(\.lowered)).compactMap {
       entries[$0]
     }
-    return CommandCatalog.areTooLong(found.map(\.value)) ? .error(AnswerLimit.tooLong.text) : .map(found)
+    return CommandIntrospection.areTooLong(found.map(\.value))
+      ? .error(ReplySizeLimit.tooLong.text) : .map(found)
   }
 
   private static let entries: [String: Reply.Pair] = {

@@ -21,7 +21,7 @@ struct CommandKeys {
   // MARK: - The keys of a request
 
   /// Returns the positions of the keys, each with the request's effect on it; none if the request miscounts them.
-  func find(in request: Words) -> [(position: Int, effect: KeyEffect)] {
+  func find(in request: Words) -> [(position: Int, effect: KeyAccessKind)] {
     if keys.count > 0 {
       let count = NumberText.integer(request[keys.count]) ?? 0
       guard count > 0, count < request.count - keys.count else { return [] }
@@ -62,7 +62,7 @@ struct CommandKeys {
       }
     } else if isSorting {
       let unknown = Self.rule("unknown", [:])
-      let effects: [KeyEffect] = info.isWrite ? [.reads, .replaces] : [.reads]
+      let effects: [KeyAccessKind] = info.isWrite ? [.reads, .replaces] : [.reads]
       all += effects.map { Self.specification($0.rawValue, unknown, unknown) }
     }
     return all
@@ -76,7 +76,7 @@ struct CommandKeys {
     guard first > 0 else { return [] }
     if namesShardChannels { return [span("not_key", from: first, to: last)] }
     if info.hasVariableEffect {
-      return [span(KeyEffect.exchanges.rawValue + " variable_flags", from: first, to: last)]
+      return [span(KeyAccessKind.exchanges.rawValue + " variable_flags", from: first, to: last)]
     }
     if first == last || effects.first == effects.others {
       return [span(effects.first.rawValue, from: first, to: last)]

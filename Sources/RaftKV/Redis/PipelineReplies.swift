@@ -1,17 +1,17 @@
 import RaftCore
 import RaftServer
 
-/// Turns the results of groups into the replies of the first slots in a ``Pipeline``. It decides which calls run again, and
+/// Turns the results of groups into the replies of the first slots in a ``RESPPipeline``. It decides which calls run again, and
 /// which command waits.
 final class PipelineReplies {
   private let state: RESPClientState
-  private let pipeline: Pipeline
-  private let channels: Channels
+  private let pipeline: RESPPipeline
+  private let channels: PubSubRegistry
   private let counts: CommandCounts
   /// The slots of the latest group.
-  var group = RequestGroup()
+  var group = PipelinedRequestBatch()
   /// The first command of the pipeline, if it's waiting for an element.
-  var waiting: WaitingCall?
+  var waiting: BlockedCall?
   /// The time from which a new wait counts, in milliseconds.
   var waitStart: UInt64 = 0
   /// Whether the client has ended its input.
@@ -44,7 +44,7 @@ final class PipelineReplies {
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
     _ tally: inout RequestGroupCounts
   ) {
-    var requests: [(call: KeyValueCall, work: Pipeline.Work, offset: Int)] = []
+    var requests: [(call: KeyValueCall, work: RESPPipeline.CallProperties, offset: Int)] = []
     var offset = 0
     for work in pipeline.slots[pipeline.firstSlot..<group.end].lazy.map(\.work) where work.callCount > 0 {
       offset += work.callCount
@@ -252,12 +252,12 @@ final class PipelineReplies {
   /// Returns the client's reply to a command that can wait, or nil if the command starts or continues to wait.
   private func lastReply(to call: KeyValueCall, after reply: Reply) -> Reply? {
     let current = waiting.take()
-    guard WaitingCall.isNeeded(for: call, after: reply, current: current) else {
+    guard BlockedCall.isNeeded(for: call, after: reply, current: current) else {
       return current?.lossOfGroup(reply) ?? reply
     }
     // The client may have left, and must not take an element. If it still reads, it needs an answer.
     guard !isInputOver, current?.isOver != true else { return .nullArray }
-    waiting = current ?? WaitingCall(call, reply, at: waitStart)
+    waiting = current ?? BlockedCall(call, reply, at: waitStart)
     waiting?.isWoken = false
     return isWaiting ? nil : .nullArray
   }
@@ -271,7 +271,7 @@ final class PipelineReplies {
 
   /// Whether a failed command continues to wait, or has just timed out.
   private func keepsWaiting(after error: ReplicaError) -> Bool {
-    guard let waiting, !isInputOver, WaitingCall.survives(error) else { return false }
+    guard let waiting, !isInputOver, BlockedCall.survives(error) else { return false }
     if waiting.isOver { endWaiting() } else { self.waiting?.isWoken = true }
     return true
   }

@@ -3,20 +3,20 @@ import RaftServer
 
 /// A write that the state machine has postponed, because earlier ones have created much data.
 ///
-/// While the machine postpones such writes, one at a time runs as ``RunFlags/retry``. Afterwards, all others run at once.
+/// While the machine postpones such writes, one at a time runs as ``CallListFlags/retry``. Afterwards, all others run at once.
 ///
-/// A write that would have to queue first runs as a ``RunFlags/trial``. Otherwise, an `EXPIRE` would wait a minute for a hundred
+/// A write that would have to queue first runs as a ``CallListFlags/trial``. Otherwise, an `EXPIRE` would wait a minute for a hundred
 /// clients that create 50 MB each.
 final class PostponedWrite {
   private let calls: [KeyValueCall]
   private let watched: [WatchedKey]
-  private let marks: RunFlags
+  private let marks: CallListFlags
   private let client: RESPHandler
   private let login: Login
   private let terms: RequestWaitState
   private var hadTrial = false
 
-  init(_ calls: [KeyValueCall], watched: [WatchedKey], marks: RunFlags, of client: RESPHandler) {
+  init(_ calls: [KeyValueCall], watched: [WatchedKey], marks: CallListFlags, of client: RESPHandler) {
     (self.calls, self.watched, self.marks, self.client) = (calls, watched, marks, client)
     login = client.client.state.session.login
     terms = RequestWaitState(client.source(in: client.namespace), since: client.writeStart)
@@ -45,7 +45,7 @@ final class PostponedWrite {
     }
   }
 
-  private func propose(as further: RunFlags, holding grant: AdmissionGate.Grant?) {
+  private func propose(as further: CallListFlags, holding grant: AdmissionGate.Grant?) {
     var command = KeyValueCommand.run(calls, watched: watched, marks: marks.union(further))
     if further == .retry, command.mayGrowData, let ceiling = client.limiter.growthCeiling {
       command = .retry(calls, watched: watched, marks: marks, ceiling: ceiling)

@@ -97,10 +97,10 @@ final class RDBTransfer: @unchecked Sendable {
   private func download(_ copy: HeldSnapshot, from replica: KeyValueReplica) throws -> SnapshotRecords {
     defer { loop.async { replica.releaseSnapshot(copy.id) } }
     return try SnapshotRecords { offset in
-      let answer = BackupAnswer<Bytes?>()
+      let answer = BackupThreadReply<Bytes?>()
       loop.async { replica.readSnapshot(copy.id, from: offset) { answer.give($0) } }
       guard case .success(let piece?) = answer.wait() else {
-        throw VolumeRefusal.failed("the node has released its snapshot of the data; try again")
+        throw VolumeOperationError.failed("the node has released its snapshot of the data; try again")
       }
       return piece
     }

@@ -21,7 +21,7 @@ extension RESPClientState {
     {
       return refuse("ERR \(info.name.uppercased()) is not allowed in transactions")
     }
-    transaction.append(request, info, CommandRole(part), in: session.namespace, at: level)
+    transaction.append(request, info, CommandDispatchKind(part), in: session.namespace, at: level)
     respond(.status("QUEUED"))
   }
 
@@ -49,14 +49,16 @@ extension RESPClientState {
 
   /// Answers the queued commands that need no data, and leaves the calls of the others.
   private func answerLocally(
-    _ calls: inout [KeyValueCall], _ work: inout Pipeline.Work, _ facts: () -> ServerInfo
+    _ calls: inout [KeyValueCall], _ work: inout RESPPipeline.CallProperties, _ facts: () -> ServerInfo
   )
-    -> Transaction.Details
+    -> MultiTransaction.Details
   {
     // Settings changed in the transaction apply to its later commands. They persist only if the transaction
     // runs.
     var before = session
-    var (items, bundleCounts, meter) = ([Transaction.Queued](), transaction.bundleCounts[...], WorkMeter())
+    var (items, bundleCounts, meter) = (
+      [MultiTransaction.Queued](), transaction.bundleCounts[...], WorkMeter()
+    )
     for var call in exchange(&calls, with: []) {
       guard let info = call.info, info.isConnection else {
         call.namespace = session.namespace
@@ -82,7 +84,7 @@ extension RESPClientState {
     (before.tracking.isMarked, after.tracking.isMarked) = (false, false)
     // It may switch NOLOOP on, which needs a revision of the client's own.
     if after != before { work.mayShare = false }
-    return Transaction.Details(items, ending: after == before ? nil : after)
+    return MultiTransaction.Details(items, ending: after == before ? nil : after)
   }
 
   /// The commands that describe the node, and so take far longer than others without data.
@@ -100,7 +102,7 @@ extension RESPClientState {
     } catch {
       return .error(error.text)
     }
-    return meter.admitted(reply(to: request, info, CommandRole(info.part(for: request)), facts))
+    return meter.admitted(reply(to: request, info, CommandDispatchKind(info.part(for: request)), facts))
   }
 
   /// Whether the limit allows the keys of a WATCH, even if no earlier watch ends before it.
@@ -120,7 +122,7 @@ extension RESPClientState {
   // MARK: - The reply to EXEC
 
   /// Answers a transaction that has run.
-  func conclude(_ details: Transaction.Details?, with replies: ArraySlice<Reply>) {
+  func conclude(_ details: MultiTransaction.Details?, with replies: ArraySlice<Reply>) {
     guard let details else { return writer.write(transaction: replies) }
     writer.write(details.items, counted(Array(replies), to: details.items))
     guard let after = details.session else { return }
@@ -130,7 +132,7 @@ extension RESPClientState {
   }
 
   /// Puts the number of subscribers into the replies to PUBLISH.
-  private func counted(_ replies: [Reply], to queued: [Transaction.Queued]) -> [Reply] {
+  private func counted(_ replies: [Reply], to queued: [MultiTransaction.Queued]) -> [Reply] {
     guard channels.hasSubscribers else { return replies }
     var (replies, position) = (replies, 0)
     for item in queued where position < replies.count {

@@ -5,13 +5,13 @@ import RaftTransport
 /// The settings of a client's connection, and the answers that wait to be sent. It checks each request, and
 /// passes those that don't access data to the type that answers them.
 final class RESPClientState {
-  typealias Begun = (operation: RESPOperation, underway: PendingOperation)
+  typealias Begun = (operation: RESPReplicaOperation, underway: PendingOperation)
 
   let id: UInt64
   let server: ServerCommands
   let statistics: ClientStatistics
-  let channels: Channels
-  let pipeline: Pipeline
+  let channels: PubSubRegistry
+  let pipeline: RESPPipeline
   var writer = RESPWriter()
   var session = RESPSession() {
     didSet {
@@ -24,11 +24,11 @@ final class RESPClientState {
   private(set) var traffic: NamespaceTraffic.Counts
   private var countedNamespace = Databases.first
   private var sessionBytes = RESPSession().bytes
-  let transaction: Transaction
+  let transaction: MultiTransaction
   var subscriptions: Subscriptions
-  /// The edition of the node's counts for which ``HeldConfirmations`` holds the output; 0 if it doesn't.
+  /// The edition of the node's counts for which ``PendingSubscribeReplies`` holds the output; 0 if it doesn't.
   var awaitedEdition: UInt64 = 0
-  let gate: AccessGate
+  let gate: ConnectionAuthorizer
   /// The latest command, for CLIENT LIST.
   var lastCommand: CommandInfo?
   /// The feature level that is committed. The shell keeps this and the next three conditions current.
@@ -40,13 +40,13 @@ final class RESPClientState {
   /// Whether the disks are the reason for that.
   var areDisksFull = false
   /// The reason for which the latest write that has failed had waited until its deadline.
-  var expiredWait: WaitReason?
+  var expiredWait: AdmissionWaitReason?
   /// Whether the node is in an ``LeaderOutage``.
   var isCutOff = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
   /// The reason for that, unless the client has asked for it.
-  private(set) var dropReason: DropReason?
+  private(set) var dropReason: ClientDropReason?
   /// Whether an ``RDBTransfer`` takes over once all earlier requests are answered.
   private(set) var wantsFile = false
   /// Whether the client has announced a port, as a Redis does before it replicates. Tools that only want the file don't.
@@ -56,11 +56,11 @@ final class RESPClientState {
   /// Whether the current request has got an error.
   private var hasFailed = false
 
-  init(id: UInt64, server: ServerCommands, channels: Channels) {
+  init(id: UInt64, server: ServerCommands, channels: PubSubRegistry) {
     (self.id, self.server, statistics, self.channels) = (id, server, server.statistics, channels)
-    (pipeline, transaction) = (Pipeline(server.options), Transaction(server.options))
+    (pipeline, transaction) = (RESPPipeline(server.options), MultiTransaction(server.options))
     subscriptions = Subscriptions(of: id, in: channels)
-    gate = AccessGate(statistics: server.statistics)
+    gate = ConnectionAuthorizer(statistics: server.statistics)
     traffic = server.statistics.namespaces.counts(of: Databases.first)
     writer.counts = server.statistics.byCommand
     writer.chunkBytes = chunkBytes
@@ -80,7 +80,7 @@ final class RESPClientState {
   }
 
   /// Ignores further requests. The connection closes once all output is sent.
-  func close(because reason: DropReason? = nil) {
+  func close(because reason: ClientDropReason? = nil) {
     if !isClosing { dropReason = reason }
     isClosing = true
   }
@@ -119,7 +119,8 @@ final class RESPClientState {
       return gate.doubtsDenial(of: info)
         ? LoginRefusal.unconfirmed.text : denial.text(for: session.login.user)
     }
-    if isDataFull, CommandRole(info) == .exec ? transaction.mayGrowData : info.addsData(with: request) {
+    if isDataFull, CommandDispatchKind(info) == .exec ? transaction.mayGrowData : info.addsData(with: request)
+    {
       return areDisksFull ? Reply.disksFullText : Reply.dataFullText
     }
     // Most requests are shorter than any limit on one of their words.
@@ -140,18 +141,19 @@ final class RESPClientState {
   func accept(_ request: consuming Words, _ info: CommandInfo) {
     if lastCommand !== info { lastCommand = info }
     if channels.monitors.isWatching { channels.monitors.note(request, info, in: session.namespace) }
-    let work = Pipeline.Work(
+    let work = RESPPipeline.CallProperties(
       callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking ? info.mayWait(request) : false,
       mayShare: info.mayShareGroup,
       isCached: session.tracking.isOn && useCachingMark(),
-      publishes: !info.mayShareGroup && CommandRole(info) == .publishing,
+      publishes: !info.mayShareGroup && CommandDispatchKind(info) == .publishing,
       readsNodeState: info.readsNodeState ? info.part(for: request).readsNodeState : false)
     pipeline.append(request, info, in: session.namespace, work)
     if info.mayAmplify, level >= FeatureLevel.ofBackpressure { pipeline.makeLastCallResumable() }
   }
 
   /// Whether a request has the same reply and effect now as after the requests in the pipeline.
-  func mayRunEarly(_ request: Words, _ info: CommandInfo, _ role: CommandRole, isFaulty: Bool) -> Bool {
+  func mayRunEarly(_ request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, isFaulty: Bool) -> Bool
+  {
     // Earlier commands may make room for the data.
     if isFaulty { return !isDataFull && !needsConfirmation(request, info) }
     if transaction.isOpen, !role.isImmediate { return true }
@@ -176,7 +178,7 @@ final class RESPClientState {
   ///
   /// - Parameter part: Its subcommand, or else its command.
   func perform(
-    _ request: Words, _ info: CommandInfo, _ part: CommandInfo, _ role: CommandRole, fault: String?,
+    _ request: Words, _ info: CommandInfo, _ part: CommandInfo, _ role: CommandDispatchKind, fault: String?,
     _ facts: () -> ServerInfo
   ) -> Begun? {
     lastCommand = part
@@ -210,7 +212,9 @@ final class RESPClientState {
   }
 
   /// Runs a valid request that isn't queued.
-  private func run(_ request: Words, _ info: CommandInfo, _ role: CommandRole, _ facts: () -> ServerInfo)
+  private func run(
+    _ request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, _ facts: () -> ServerInfo
+  )
     -> Begun?
   {
     if role == .dependent || role == .hello, let begun = operation(for: request, info.name, facts) {
@@ -247,7 +251,7 @@ final class RESPClientState {
       if role == .replyMode, let mode = session.replyMode.take() {
         pipeline.isEmpty ? writer.set(mode) : pipeline.append(mode)
       }
-      respond(reply.bytes > AnswerLimit.replyBytes ? .error(AnswerLimit.tooLong.text) : reply)
+      respond(reply.bytes > ReplySizeLimit.replyBytes ? .error(ReplySizeLimit.tooLong.text) : reply)
       if session.isKilled { close() }
     }
     return nil
@@ -306,9 +310,9 @@ final class RESPClientState {
     case "psync" where isRedisReplica:
       // With this code, Redis logs the text, keeps its data, and waits a second. After any other, it sends SYNC, and
       // reconnects without a pause.
-      refuse("NOMASTERLINK \(DropReason.redisReplica.explanation)")
+      refuse("NOMASTERLINK \(ClientDropReason.redisReplica.explanation)")
       close(because: .redisReplica)
-    default: refuse(AbsentCommand.refusal(of: request))
+    default: refuse(UnsupportedCommandAdvice.refusal(of: request))
     }
   }
 
@@ -319,7 +323,7 @@ final class RESPClientState {
   }
 
   /// Handles the result of an operation with users, and returns the request if it needs another look.
-  func take(_ answer: AccessAnswer, to request: Words) -> Words? {
+  func take(_ answer: UserTableResult, to request: Words) -> Words? {
     var changed = session
     defer { session = changed }
     return gate.take(answer, to: request, &changed, &writer)
@@ -351,7 +355,8 @@ final class RESPClientState {
 
   // MARK: - Immediate answers
 
-  func reply(to request: Words, _ info: CommandInfo, _ role: CommandRole, _ facts: () -> ServerInfo) -> Reply
+  func reply(to request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, _ facts: () -> ServerInfo)
+    -> Reply
   {
     switch role {
     case .ping: ping(request)

@@ -6,16 +6,16 @@ import RaftTransport
 /// The Redis protocol on one connection, without I/O. Bytes go in and operations come out. Answers go in and bytes come out.
 ///
 /// Requests take effect in order, and their answers have the same order. Those that have arrived together enter the
-/// ``Pipeline``, which runs them in few groups. Each operation starts after the previous one is answered.
+/// ``RESPPipeline``, which runs them in few groups. Each operation starts after the previous one is answered.
 ///
 /// The shell calls ``received(_:at:)``. After that, and after each answer, it calls ``next(_:)`` until that
 /// returns nil. It then sends ``takeOutput()``, and follows ``wantsReading`` and ``isFinished``.
 package final class RESPConnection {
   let state: RESPClientState
-  let pipeline: Pipeline
+  let pipeline: RESPPipeline
   private let replies: PipelineReplies
   private let statistics: ClientStatistics
-  private let reader: RequestReader
+  private let reader: RESPRequestBuffer
   private let outputBytesMax: Int
   private var underway: PendingOperation?
   /// The memory use of a request that is in progress outside the pipeline, in bytes.
@@ -31,17 +31,19 @@ package final class RESPConnection {
 
   package init(
     id: UInt64, options: RESPOptions = RESPOptions(), statistics: ClientStatistics = ClientStatistics(),
-    channels: Channels = Channels(), settings: RedisSettings = RedisSettings()
+    channels: PubSubRegistry = PubSubRegistry(), settings: RedisSettings = RedisSettings()
   ) {
     let server = ServerCommands(options: options, statistics: statistics, settings: settings)
     state = RESPClientState(id: id, server: server, channels: channels)
     (pipeline, replies) = (state.pipeline, PipelineReplies(state))
-    (self.statistics, reader, outputBytesMax) = (statistics, RequestReader(options), options.outputBytesMax)
+    (self.statistics, reader, outputBytesMax) = (
+      statistics, RESPRequestBuffer(options), options.outputBytesMax
+    )
   }
 
   package var options: RESPOptions { state.server.options }
   var id: UInt64 { state.id }
-  var channels: Channels { state.channels }
+  var channels: PubSubRegistry { state.channels }
   /// The time when bytes last arrived, in milliseconds.
   var arrival: UInt64 { reader.arrival }
   var isRequestOverdue: Bool { reader.isOverdue }
@@ -52,9 +54,9 @@ package final class RESPConnection {
   var isUnderway: Bool { if case .none = underway { false } else { true } }
 
   /// The slots of the latest request group.
-  var group: RequestGroup { replies.group }
+  var group: PipelinedRequestBatch { replies.group }
   /// The command that is waiting for an element; nil if there is none.
-  var waiting: WaitingCall? { replies.waiting }
+  var waiting: BlockedCall? { replies.waiting }
   var isWaiting: Bool { replies.isWaiting }
 
   /// The time for the next call to ``advance(to:isReading:mayPause:)`` in milliseconds; nil if nothing is due.
@@ -99,7 +101,7 @@ package final class RESPConnection {
   }
 
   /// Rejects the client with a message after all other answers, and closes the connection.
-  private func turnAway(_ text: String, because reason: DropReason) {
+  private func turnAway(_ text: String, because reason: ClientDropReason) {
     guard !state.isClosing else { return }
     state.close(because: reason)
     farewell = text
@@ -187,12 +189,12 @@ package final class RESPConnection {
 
   /// Returns the next operation, or nil if there is none at the moment.
   @inline(__always)
-  package func next(_ facts: () -> ServerInfo) -> RESPOperation? {
+  package func next(_ facts: () -> ServerInfo) -> RESPReplicaOperation? {
     hasMore = state.writer.hasRest
     return hasRequests && !hasMore && !isUnderway && hasRoomForOutput ? findOperation(facts) : nil
   }
 
-  private func findOperation(_ facts: () -> ServerInfo) -> RESPOperation? {
+  private func findOperation(_ facts: () -> ServerInfo) -> RESPReplicaOperation? {
     if isWaiting { return waiting?.isWoken == true ? begin(pipeline.repeatedGroup) : nil }
     if !pipeline.isEmpty { replies.answerReadySlots() }
     let isLate = exchange(&isInputLate, with: false)
@@ -212,7 +214,7 @@ package final class RESPConnection {
   }
 
   /// Answers the requests that have arrived, or adds them to the pipeline. Returns the operation of one that does neither.
-  private func acceptRequests(_ facts: () -> ServerInfo) -> RESPOperation? {
+  private func acceptRequests(_ facts: () -> ServerInfo) -> RESPReplicaOperation? {
     answeredCount = 0
     defer { if state.transaction.isOpen { state.transaction.detach() } }
     while !hasMore, !state.isClosing, hasRoomForOutput, let request = takeRequest() {
@@ -225,15 +227,15 @@ package final class RESPConnection {
     return nil
   }
 
-  private enum Acceptance {
+  private enum RequestAcceptance {
     case accepted
     /// The request has to wait until the pipeline is empty.
     case putBack
-    case begun(RESPOperation)
+    case begun(RESPReplicaOperation)
   }
 
   @inline(never)
-  private func accept(_ request: consuming Words, _ facts: () -> ServerInfo) -> Acceptance {
+  private func accept(_ request: consuming Words, _ facts: () -> ServerInfo) -> RequestAcceptance {
     guard pipeline.hasRoom(forCalls: 1, bytes: request.bytes.count) else { return putBack(request) }
     guard let info = CommandTable.command(of: request) else {
       state.refuseUnknown(request)
@@ -249,7 +251,7 @@ package final class RESPConnection {
   }
 
   @inline(never)
-  private func putBack(_ request: Words) -> Acceptance {
+  private func putBack(_ request: Words) -> RequestAcceptance {
     reader.putBack(request)
     return .putBack
   }
@@ -257,10 +259,10 @@ package final class RESPConnection {
   /// Handles a request that doesn't become a call at once.
   @inline(never)
   private func perform(_ request: Words, _ info: CommandInfo, fault: String?, _ facts: () -> ServerInfo)
-    -> Acceptance
+    -> RequestAcceptance
   {
     let part = info.part(for: request)
-    let (role, isFaulty, callCount) = (CommandRole(part), fault != nil, pipeline.calls.count)
+    let (role, isFaulty, callCount) = (CommandDispatchKind(part), fault != nil, pipeline.calls.count)
     guard pipeline.isEmpty || state.mayRunEarly(request, info, role, isFaulty: isFaulty) else {
       return putBack(request)
     }
@@ -270,19 +272,19 @@ package final class RESPConnection {
     if pipeline.calls.count == callCount { statistics.requests.note(.resp, .other) }
     guard let begun else { return noteAnswer(isLight: role.isLight && !isFaulty, endsTurn: role == .pubsub) }
     (underway, operationBytes) = (begun.underway, request.memoryBytes)
-    replies.group.work = Pipeline.Work(mayShare: false)
+    replies.group.work = RESPPipeline.CallProperties(mayShare: false)
     if case .access(.confirm) = begun.operation { hasNewInput = false }
     return .begun(begun.operation)
   }
 
   /// Counts a request for ``turnMax``. PUBSUB ends the turn, because it may go through hundreds of thousands of channels.
-  private func noteAnswer(isLight: Bool, endsTurn: Bool = false) -> Acceptance {
+  private func noteAnswer(isLight: Bool, endsTurn: Bool = false) -> RequestAcceptance {
     if pipeline.isEmpty || !isLight { answeredCount += 1 }
     hasMore = endsTurn || answeredCount >= (pipeline.isEmpty ? 1 : 2) * Self.turnMax || state.writer.hasRest
     return .accepted
   }
 
-  private func begin(_ group: RequestGroup) -> RESPOperation {
+  private func begin(_ group: PipelinedRequestBatch) -> RESPReplicaOperation {
     (underway, replies.group) = (.slots, group)
     let calls = pipeline.calls(of: group)
     if group.work.isAlone {
@@ -291,7 +293,7 @@ package final class RESPConnection {
         ? .transaction(calls, watched: watched) : .readTransaction(calls, watched: watched)
     }
     guard group.work.isWrite else { return .read(calls) }
-    return .write(group.stopsAtWait ? [ReservedCall.marks(.stopsAtWait).call] + calls : calls)
+    return .write(group.stopsAtWait ? [InternalOperationCall.marks(.stopsAtWait).call] + calls : calls)
   }
 
   @inline(__always)
@@ -341,7 +343,7 @@ package final class RESPConnection {
     statistics.count(tally)
   }
 
-  /// Handles the result of a ``RESPOperation/watch(_:)``.
+  /// Handles the result of a ``RESPReplicaOperation/watch(_:)``.
   package func answer(versions: Result<[WatchedKey], ReplicaError>) {
     guard case .watch? = endOperation() else { return }
     switch versions {
@@ -355,28 +357,29 @@ package final class RESPConnection {
     replies.answerReadySlots()
   }
 
-  /// Handles the result of a ``RESPOperation/namespaces``.
+  /// Handles the result of a ``RESPReplicaOperation/namespaces``.
   package func answer(namespaces: Result<[Bytes]?, ReplicaError>) {
     guard case .namespaces? = endOperation() else { return }
     switch namespaces {
     case .success(nil): state.writer.write(.error(Denial.command("namespaces").text))
-    case .success(let names?) where names.count > AnswerLimit.namespaces:
+    case .success(let names?) where names.count > ReplySizeLimit.namespaces:
       state.writer.write(
         .error(
-          "ERR there are more than \(AnswerLimit.namespaces) namespaces; JSON clients can read them in pages")
+          "ERR there are more than \(ReplySizeLimit.namespaces) namespaces; JSON clients can read them in pages"
+        )
       )
     case .success(let names?): state.writer.write(.array(names.map { .bulk($0) }))
     case .failure(let error): state.writer.write(.failure(error))
     }
   }
 
-  /// Handles the result of a ``RESPOperation/backup(_:)``.
+  /// Handles the result of a ``RESPReplicaOperation/backup(_:)``.
   package func answer(backup reply: Reply) {
     if case .backup? = endOperation() { state.writer.write(reply) }
   }
 
-  /// Handles the result of a ``RESPOperation/access(_:)``.
-  package func answer(access answer: AccessAnswer) {
+  /// Handles the result of a ``RESPReplicaOperation/access(_:)``.
+  package func answer(access answer: UserTableResult) {
     guard case .access(let request)? = endOperation() else { return }
     if let rest = state.take(answer, to: request) { reader.putBack(rest) }
   }

@@ -7,9 +7,9 @@ extension RESPHandler {
   @inline(never)
   func awaitsDeliveries(before result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
     guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
-    var audience = DeliveringNodes()
+    var audience = PubSubDeliveringNodes()
     if clients.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
-      var published: [Channel] = []
+      var published: [PubSubChannel] = []
       for call in client.calls ?? [] {
         if let channel = call.publishedChannel, channel != published.last { published.append(channel) }
       }
@@ -39,7 +39,7 @@ extension RESPHandler {
   }
 
   private func answer(
-    _ result: Result<KeyValueOutcome, ReplicaError>, at revision: UInt64, by peers: DeliveryTally
+    _ result: Result<KeyValueOutcome, ReplicaError>, at revision: UInt64, by peers: PubSubDeliveryTally
   ) {
     var tally = peers
     tally.add(replica.ownDeliveries, at: revision)

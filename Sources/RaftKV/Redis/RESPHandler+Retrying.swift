@@ -9,7 +9,7 @@ extension RESPHandler {
   func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
     groupLevel = FeatureLevel.ofReservedCalls
     let isResumable = client.state.level >= FeatureLevel.ofBackpressure && !calls.isEmpty
-    let marks: RunFlags = isResumable ? [.transaction, .resumable] : .transaction
+    let marks: CallListFlags = isResumable ? [.transaction, .resumable] : .transaction
     propose(login.marking(.run(calls, watched: watched, marks: marks))) { [self] result in
       if isResumable, Self.isPostponed(result) { return retry(calls, watched: watched, marks) }
       // A pipeline would run only the calls outside of bundles.
@@ -30,7 +30,7 @@ extension RESPHandler {
   /// Proposes the calls of a postponed group again.
   func retryGroup() {
     guard !isOver, let calls = client.calls else { return }
-    let marks: RunFlags = client.group.stopsAtWait ? [.resumable, .stopsAtWait] : .resumable
+    let marks: CallListFlags = client.group.stopsAtWait ? [.resumable, .stopsAtWait] : .resumable
     // These calls were only postponed together with those of other clients.
     guard calls.mayAmplify else {
       return propose(
@@ -39,7 +39,7 @@ extension RESPHandler {
     retry(calls, watched: [], marks)
   }
 
-  private func retry(_ calls: [KeyValueCall], watched: [WatchedKey], _ marks: RunFlags) {
+  private func retry(_ calls: [KeyValueCall], watched: [WatchedKey], _ marks: CallListFlags) {
     PostponedWrite(calls, watched: watched, marks: marks, of: self).requestTurn()
   }
 }

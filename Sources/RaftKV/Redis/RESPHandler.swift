@@ -8,11 +8,11 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
 final class RESPHandler: ClientHandler, @unchecked Sendable {
-  let clients: RedisClients
+  let clients: SharedRedisClientState
   let client: RESPConnection
   // Each request uses these parts. Reaching one through another object would count a reference each time.
   private let state: RESPClientState
-  private let channels: Channels
+  private let channels: PubSubRegistry
   private let trackers: TrackingClients
   private let settings: RedisSettings
   private let outputBytesMax: Int
@@ -23,8 +23,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   var groupLevel = FeatureLevel.highest
   private var isPumping = false
   private var transfer: RDBTransfer?
-  private var waiter: WaitingClients.Waiter?
-  /// Whether its command counts in ``WaitingClients/askingCount``.
+  private var waiter: BlockedClients.Waiter?
+  /// Whether its command counts in ``BlockedClients/askingCount``.
   private var isAsking = false
   /// Whether the last write succeeded. If the client was waiting for an element, it then has it.
   private var isServed = false
@@ -41,8 +41,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   private(set) var tracking = TrackingOptions()
 
   init(
-    _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
-    among clients: RedisClients, as login: Login? = nil
+    _ connection: StreamConnection, of replica: KeyValueReplica, in context: SharedClientState,
+    among clients: SharedRedisClientState, as login: Login? = nil
   ) {
     (self.clients, settings, trackers) = (clients, clients.settings, clients.tracking)
     client = RESPConnection(
@@ -97,7 +97,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     pump()
   }
 
-  override func text(of refusal: ClientRefusal) -> Bytes { RESPWriter.encoded(closing: refusal) }
+  override func text(of refusal: ClientDisconnectReason) -> Bytes { RESPWriter.encoded(closing: refusal) }
 
   override func finish(_ last: Bytes = []) { super.finish(clients.confirmations.take(of: state) + last) }
 
@@ -179,7 +179,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         users.userPermissions(of: login).denial(of: request, info, in: state.session.namespace) == nil
       else { return end(telling: [], .permissions) }
     }
-    guard connection.pendingBytes < Monitors.unreadBytesMax else {
+    guard connection.pendingBytes < MonitorClients.unreadBytesMax else {
       return end(telling: [], .unreadReplies)
     }
     liftOutputLimit()
@@ -348,7 +348,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   /// Runs an operation. The handler stays alive until the answer arrives, which always happens.
-  private func carryOut(_ operation: RESPOperation) {
+  private func carryOut(_ operation: RESPReplicaOperation) {
     if tracking.isOn, let calls = client.cachedCalls {
       trackers.beginGroup(of: client.id, caching: calls)
     }

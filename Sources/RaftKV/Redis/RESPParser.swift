@@ -133,7 +133,7 @@ struct RESPParser: Sendable {
         refusal = nil
         guard buffer[start] == UInt8(ascii: "*") else {
           guard let line = try takeLine("too big inline request") else { return nil }
-          guard let words = InlineWords.split(line) else {
+          guard let words = InlineCommandParser.split(line) else {
             throw RESPProtocolError("unbalanced quotes in request")
           }
           if words.isEmpty { continue }
@@ -159,7 +159,7 @@ struct RESPParser: Sendable {
     // If earlier requests still use this memory, writing to it makes a copy.
     var (requests, end) = (exchange(&whole, with: []), 0)
     let read = buffer.withUnsafeBytes { buffer in
-      var scanner = WordScanner(
+      var scanner = RESPArgumentScanner(
         UnsafeRawBufferPointer(rebasing: buffer[start...]), wordBytesMax: wordBytesMax)
       var size = arrived
       if size > Self.sharedBytesMax {
@@ -177,15 +177,17 @@ struct RESPParser: Sendable {
 
   /// Copies as many requests as fit, in the layout of ``whole``, and returns their size.
   @inline(__always)
-  private static func copyRequests(from scanner: inout WordScanner, to memory: UnsafeMutableRawBufferPointer)
+  private static func copyRequests(
+    from scanner: inout RESPArgumentScanner, to memory: UnsafeMutableRawBufferPointer
+  )
     -> Int
   {
     var start = 0
     while start + 8 < memory.count {
       var count: Int?
-      let end = ByteFiller.fill(memory, from: start + 8) { count = scanner.copyRequest(to: &$0) }
+      let end = ByteArrayBuilder.fill(memory, from: start + 8) { count = scanner.copyRequest(to: &$0) }
       guard let count else { break }
-      _ = ByteFiller.fill(memory, from: start) {
+      _ = ByteArrayBuilder.fill(memory, from: start) {
         $0.append(littleEndian: UInt64(end - start - 8) << 32 | UInt64(count))
       }
       start = end

@@ -69,7 +69,8 @@ extension RESPSession {
     database = Databases.number(of: namespace, among: Databases.countMax) ?? 0
   }
 
-  mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool, topology: Topology) -> Reply {
+  mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool, topology: RedisClusterTopology) -> Reply
+  {
     var version = self.version
     if request.count > 1 {
       guard let asked = NumberText.integer(request[1]) else {

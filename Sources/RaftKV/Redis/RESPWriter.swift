@@ -8,11 +8,11 @@ import RaftSystem
 /// another thread.
 package struct RESPWriter: Sendable {
   /// Output that isn't encoded yet.
-  private enum Rest: Sendable {
+  private enum UnencodedOutput: Sendable {
     case raw(ArraySlice<UInt8>)
     case replies(ArraySlice<Reply>)
     case pairs(ArraySlice<Reply.Pair>, areNested: Bool)
-    case transaction(ArraySlice<Transaction.Queued>, ArraySlice<Reply>)
+    case transaction(ArraySlice<MultiTransaction.Queued>, ArraySlice<Reply>)
 
     /// Whether it is a part of a long list, however little of that is left to encode. All of it is left to free.
     var isOfLongList: Bool {
@@ -28,7 +28,7 @@ package struct RESPWriter: Sendable {
   /// The output that isn't encoded yet, for another thread to encode its next chunk.
   struct EncodingJob: Sendable {
     fileprivate var writer = RESPWriter()
-    fileprivate let budget: YieldBudget
+    fileprivate let budget: CPUYieldBudget
 
     mutating func encode() {
       for bytes in stride(from: 4 << 10, through: RESPWriter.laterChunkBytes, by: 4 << 10) {
@@ -49,11 +49,11 @@ package struct RESPWriter: Sendable {
   /// The next piece of the output, which isn't empty if more follows.
   private(set) var bytes = ByteBuffer()
   /// The output after that chunk, in order, with its version of the protocol.
-  private var rest: [(item: Rest, version: Int)] = []
+  private var rest: [(item: UnencodedOutput, version: Int)] = []
   /// Whether an ``EncodingJob`` has the output before those items.
   private(set) var isLent = false
   /// The same for all jobs until the output is complete.
-  private var budget: YieldBudget?
+  private var budget: CPUYieldBudget?
   /// The approximate size of the answers that those items belong to, and the answers that it doesn't include yet.
   private var restBytes = 0
   private var unmeasured: [Reply] = []
@@ -107,7 +107,7 @@ package struct RESPWriter: Sendable {
   /// Hands out the further output if it has a long list. It continues after ``takeBack(_:)``.
   mutating func lend() -> EncodingJob? {
     guard !isLent, rest.contains(where: \.item.isOfLongList) else { return nil }
-    var job = EncodingJob(budget: budget.take() ?? YieldBudget())
+    var job = EncodingJob(budget: budget.take() ?? CPUYieldBudget())
     (job.writer.rest, job.writer.unmeasured) = (exchange(&rest, with: []), exchange(&unmeasured, with: []))
     isLent = true
     return job
@@ -146,7 +146,7 @@ package struct RESPWriter: Sendable {
 
   /// Writes the answer to a transaction. It combines the answers of the connection with those of the data, in
   /// the order of the commands.
-  mutating func write(_ queued: [Transaction.Queued], _ replies: [Reply]) {
+  mutating func write(_ queued: [MultiTransaction.Queued], _ replies: [Reply]) {
     guard isExpected else { return }
     append(raw: Bytes("*\(queued.reduce(0) { $0 + $1.count })\r\n".utf8)[...])
     begin(.transaction(queued[...], replies[...]))
@@ -205,14 +205,14 @@ package struct RESPWriter: Sendable {
     }
   }
 
-  private mutating func postpone(_ item: Rest) { rest.append((item, version)) }
+  private mutating func postpone(_ item: UnencodedOutput) { rest.append((item, version)) }
 
   /// Starts on the elements of a list, unless it is long and can wait.
-  private mutating func begin(_ list: Rest) {
+  private mutating func begin(_ list: UnencodedOutput) {
     if list.isOfLongList, chunkBytes < .max { postpone(list) } else { append(list) }
   }
 
-  private mutating func append(_ item: Rest) {
+  private mutating func append(_ item: UnencodedOutput) {
     switch item {
     case .raw(let content): append(raw: content)
     case .replies(let replies): append(replies)
@@ -244,7 +244,7 @@ package struct RESPWriter: Sendable {
     }
   }
 
-  private mutating func append(_ queued: ArraySlice<Transaction.Queued>, _ replies: ArraySlice<Reply>) {
+  private mutating func append(_ queued: ArraySlice<MultiTransaction.Queued>, _ replies: ArraySlice<Reply>) {
     var replies = replies
     for place in queued.indices {
       guard !isFull else { return postpone(.transaction(queued[place...], replies)) }
@@ -254,7 +254,8 @@ package struct RESPWriter: Sendable {
         append(raw: reply[...])
       case .call: append(replies.popFirst()?.withoutWaiting ?? .null)
       case .bundle(let count):
-        append(CallBundle.replies(in: replies.popFirst() ?? .null, count: count).map(\.withoutWaiting)[...])
+        append(
+          PackedCallBatch.replies(in: replies.popFirst() ?? .null, count: count).map(\.withoutWaiting)[...])
       }
     }
   }
@@ -363,7 +364,7 @@ package struct RESPWriter: Sendable {
   }
 }
 
-extension ByteFiller {
+extension ByteArrayBuilder {
   @inline(__always)
   fileprivate mutating func append(bulk content: UnsafeRawBufferPointer) {
     append(line: "$", Int64(content.count))

@@ -31,7 +31,7 @@ extension Reply {
     }
   }
 
-  static func failure(_ error: AccessError) -> Reply {
+  static func failure(_ error: UserTableError) -> Reply {
     switch error {
     case .refused(let text): .error(text)
     case .failed(let error): failure(error)
@@ -42,7 +42,7 @@ extension Reply {
   static func otherSubcommand(_ request: Words) -> Reply {
     guard let info = CommandTable.command(of: request) else { return .error("ERR syntax error") }
     let part = info.part(for: request)
-    guard part !== info else { return .error(AbsentCommand.refusal(of: request[1], in: info)) }
+    guard part !== info else { return .error(UnsupportedCommandAdvice.refusal(of: request[1], in: info)) }
     return part.isHelp && request.count == 2
       ? SubcommandHelp.reply(for: info) : wrongArity(ofSubcommand: request)
   }
@@ -54,7 +54,7 @@ extension Reply {
 
 extension RESPWriter {
   /// Returns the error for a connection that the node closes.
-  static func encoded(closing refusal: ClientRefusal) -> Bytes {
+  static func encoded(closing refusal: ClientDisconnectReason) -> Bytes {
     // Redis clients recognize this message by its text.
     let reason = refusal == .tooManyClients ? "max number of clients reached" : refusal.reason
     return encoded(.error("ERR \(reason)"), version: 2)

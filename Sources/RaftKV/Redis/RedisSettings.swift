@@ -29,7 +29,7 @@ package final class RedisSettings: @unchecked Sendable {
   /// The running time from which commands are added to the slow log, in microseconds. A negative value turns the
   /// log off.
   private(set) var slowMicroseconds: Int64 = 10_000 { didSet { timer?.slowMicroseconds = slowMicroseconds } }
-  var timer: CallTimer? { didSet { timer?.slowMicroseconds = slowMicroseconds } }
+  var timer: SlowLogTimer? { didSet { timer?.slowMicroseconds = slowMicroseconds } }
   private(set) var slowCountMax = 128
   /// The time after which the node drops an idle client, in seconds; 0 for never.
   private var idleSeconds = 0 { didSet { applyIdleSeconds?(idleSeconds) } }
@@ -109,7 +109,7 @@ package final class RedisSettings: @unchecked Sendable {
     default:
       guard remembered.contains(where: { $0.0 == name }) else {
         return
-          "it cannot be changed here: \(RedisDirective.advice(for: name) ?? "options are given to raftnode")"
+          "it cannot be changed here: \(RedisConfDirectiveAdvice.advice(for: name) ?? "options are given to raftnode")"
       }
       return value.count <= 64 ? nil : "argument is too long"
     }

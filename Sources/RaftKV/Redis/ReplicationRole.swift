@@ -2,7 +2,7 @@ import RaftCore
 
 /// A node as a master or a replica, for ROLE, INFO and HELLO.
 struct ReplicationRole {
-  let topology: Topology
+  let topology: RedisClusterTopology
   /// The time since the leader was last heard; nil if it is unknown.
   var silenceSeconds: UInt64?
 
@@ -16,7 +16,7 @@ struct ReplicationRole {
   }
 
   private var isLinked: Bool { topology.isMember && topology.master != nil }
-  private var connected: [Topology.Node] { topology.replicas.filter(\.isReachable) }
+  private var connected: [RedisClusterTopology.Node] { topology.replicas.filter(\.isReachable) }
   private var master: (host: String, port: UInt16) { topology.master.map { ($0.host, $0.port) } ?? ("?", 0) }
 
   /// The reply to ROLE.

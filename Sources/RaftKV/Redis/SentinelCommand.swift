@@ -2,7 +2,7 @@ import RaftCore
 
 /// SENTINEL. Every node is a sentinel that watches one master, which is the leader.
 struct SentinelCommand {
-  let topology: Topology
+  let topology: RedisClusterTopology
 
   func reply(to request: Words) -> Reply {
     let master = request.count == 3 && request[2] == Bytes(topology.masterName.utf8) ? topology.master : nil
@@ -22,7 +22,7 @@ struct SentinelCommand {
     }
   }
 
-  private var others: [Topology.Node] { topology.nodes.filter { $0.id != topology.ownID } }
+  private var others: [RedisClusterTopology.Node] { topology.nodes.filter { $0.id != topology.ownID } }
 
   /// Clients recognize this error by its start.
   private func noMaster(_ request: Words) -> Reply {
@@ -32,7 +32,7 @@ struct SentinelCommand {
     return .error("ERR No such master with that name: \(cause)")
   }
 
-  private func entry(ofMaster node: Topology.Node) -> Reply {
+  private func entry(ofMaster node: RedisClusterTopology.Node) -> Reply {
     entry(
       of: node, named: topology.masterName, flags: "master",
       more: [
@@ -42,7 +42,9 @@ struct SentinelCommand {
       ])
   }
 
-  private func entry(ofReplica node: Topology.Node, under master: Topology.Node) -> Reply {
+  private func entry(ofReplica node: RedisClusterTopology.Node, under master: RedisClusterTopology.Node)
+    -> Reply
+  {
     let link = [
       ("role-reported", "slave"), ("master-link-status", node.isReachable ? "ok" : "err"),
       ("master-host", master.host), ("master-port", "\(master.port)"), ("slave-priority", "100"),
@@ -56,12 +58,14 @@ struct SentinelCommand {
       more: link + down)
   }
 
-  private func entry(ofSentinel node: Topology.Node) -> Reply {
+  private func entry(ofSentinel node: RedisClusterTopology.Node) -> Reply {
     entry(of: node, named: node.id, flags: node.isReachable ? "sentinel" : "s_down,sentinel,disconnected")
   }
 
   /// Predis reads the first five fields by their position.
-  private func entry(of node: Topology.Node, named name: String, flags: String, more: [(String, String)] = [])
+  private func entry(
+    of node: RedisClusterTopology.Node, named name: String, flags: String, more: [(String, String)] = []
+  )
     -> Reply
   {
     let first = [

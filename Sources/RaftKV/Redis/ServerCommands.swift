@@ -9,7 +9,7 @@ struct ServerCommands: Sendable {
   /// Returns the reply to a command; an error if it isn't one of these.
   func reply(to request: Words, _ name: String, _ facts: () -> ServerInfo) -> Reply {
     switch name {
-    case "command": return CommandCatalog.reply(to: request)
+    case "command": return CommandIntrospection.reply(to: request)
     case "config": return config(request, facts)
     case "slowlog": return slowLog(request)
     case "latency": return Self.latency(request)

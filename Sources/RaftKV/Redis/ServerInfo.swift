@@ -58,9 +58,9 @@ package struct ServerInfo: Sendable {
   /// Returns the users that the node knows.
   var users: @Sendable () -> UserTable = { UserTable() }
   /// Returns the members as Sentinel and Cluster clients see them.
-  var topology: @Sendable () -> Topology = { Topology() }
+  var topology: @Sendable () -> RedisClusterTopology = { RedisClusterTopology() }
   /// The subscriptions of the node's clients.
-  var channels: Channels?
+  var channels: PubSubRegistry?
   /// Returns the facts that only `INFO` needs.
   package var usage: @Sendable () -> NodeUsage = { NodeUsage() }
   var details: @Sendable () -> Details = { Details() }
@@ -76,7 +76,7 @@ package struct ServerInfo: Sendable {
     var memory: @Sendable () -> (usage: MemoryUsage, commandBytesMax: Int)? = { nil }
     /// The number of dropped clients for each reason.
     var droppedClients: [(String, UInt64)] = []
-    var waits: [WaitTotals] = []
+    var waits: [AdmissionWaitTotals] = []
     /// The number of keys that clients wait for.
     var awaitedKeys = 0
     var leaderSilenceSeconds: UInt64?

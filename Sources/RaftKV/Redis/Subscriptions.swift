@@ -14,7 +14,7 @@ struct Subscriptions: Sendable {
 
   private let id: UInt64
   /// The subscriptions of all clients of the node.
-  let registry: Channels
+  let registry: PubSubRegistry
   /// The names, each with a number for its order. Searching a list for each name would take quadratic time.
   private var numbers: [Kind: [Bytes: Int]] = [:]
   private var lastNumber = 0
@@ -31,7 +31,7 @@ struct Subscriptions: Sendable {
   /// The maximum memory use in bytes.
   static let bytesMax = 64 << 20
 
-  init(of id: UInt64, in registry: Channels) { (self.id, self.registry) = (id, registry) }
+  init(of id: UInt64, in registry: PubSubRegistry) { (self.id, self.registry) = (id, registry) }
 
   /// Whether the client gets messages, or the commands of other clients.
   var isListening: Bool { count > 0 || isMonitor }
@@ -54,9 +54,9 @@ struct Subscriptions: Sendable {
     numbers[kind, default: [:]][name] = lastNumber
     (count, bytes) = (count + 1, bytes + Self.memory(of: name, kind))
     switch kind {
-    case .channel: registry.add(id, to: Channel(name))
+    case .channel: registry.add(id, to: PubSubChannel(name))
     case .pattern: registry.add(id, toAllLike: name)
-    case .shardChannel: registry.add(id, to: Channel(name, .shard))
+    case .shardChannel: registry.add(id, to: PubSubChannel(name, .shard))
     }
   }
 
@@ -66,9 +66,9 @@ struct Subscriptions: Sendable {
     (count, bytes) = (count - 1, bytes - Self.memory(of: name, kind))
     if count == 0 { registry.clientCount -= 1 }
     switch kind {
-    case .channel: registry.remove(id, from: Channel(name))
+    case .channel: registry.remove(id, from: PubSubChannel(name))
     case .pattern: registry.remove(id, fromAllLike: name)
-    case .shardChannel: registry.remove(id, from: Channel(name, .shard))
+    case .shardChannel: registry.remove(id, from: PubSubChannel(name, .shard))
     }
   }
 
@@ -129,7 +129,7 @@ struct Subscriptions: Sendable {
   /// Answers MONITOR.
   mutating func monitor() -> Reply {
     guard isMonitor || registry.monitors.add(id) else {
-      return .error("ERR this node already has \(Monitors.countMax) monitors")
+      return .error("ERR this node already has \(MonitorClients.countMax) monitors")
     }
     isMonitor = true
     return .ok

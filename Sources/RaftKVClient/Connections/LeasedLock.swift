@@ -4,15 +4,15 @@ import RaftTransport
 /// A lock as a key that expires. A client acquires it by creating the key, and keeps it by writing it again.
 struct LeasedLock: Sendable {
   /// A lock that was acquired.
-  struct Hold: Sendable {
+  struct AcquiredLock: Sendable {
     let token: FencingToken
-    fileprivate var claim: Claim
+    fileprivate var claim: KeyValues
     /// The time when the last successful write was first sent. The lease began no earlier.
     var since: Deadline
   }
 
   /// The values of a lock's keys.
-  fileprivate struct Claim: Sendable {
+  fileprivate struct KeyValues: Sendable {
     let holder: UInt64
     /// The text of the ``LockHolder``; nil if its key is out of reach.
     var description: String?
@@ -23,7 +23,7 @@ struct LeasedLock: Sendable {
   private let lease: Duration
   /// The name to publish while the lock is held; nil if it isn't the lock of an election.
   private let candidate: String?
-  /// The receiver of ``Hold/since``, before the body runs and after each renewal.
+  /// The receiver of ``AcquiredLock/since``, before the body runs and after each renewal.
   var leaseBegan: (@Sendable (Duration) -> Void)?
 
   static let leases = Duration.milliseconds(100)...Duration.seconds(365 * 86_400)
@@ -42,13 +42,13 @@ struct LeasedLock: Sendable {
   }
 
   /// The time until which no other client can have the lock. The time in the log can run a tenth fast.
-  private func end(of hold: Hold) -> Deadline { hold.since.extended(by: lease * 0.9) }
+  private func end(of hold: AcquiredLock) -> Deadline { hold.since.extended(by: lease * 0.9) }
 
-  private func renewal(of hold: Hold) -> Deadline { hold.since.extended(by: lease / 3) }
+  private func renewal(of hold: AcquiredLock) -> Deadline { hold.since.extended(by: lease / 3) }
 
   /// Writes the lock's keys, and returns their version.
   private func write(
-    _ claim: Claim, isRenewal: Bool, along others: [KeyValueWrite] = [], until deadline: Deadline
+    _ claim: KeyValues, isRenewal: Bool, along others: [KeyValueWrite] = [], until deadline: Deadline
   ) async throws(KeyValueError) -> UInt64 {
     let condition: KeyValueCondition = isRenewal ? .value(claim.holder) : .absent
     var writes = [KeyValueWrite.put(claim.holder, for: LockKeys.lock(name), expiringIn: lease, if: condition)]
@@ -68,30 +68,32 @@ struct LeasedLock: Sendable {
   // MARK: - Acquiring
 
   /// Waits for the lock, and returns it with most of its lease left.
-  func acquire(until limit: Deadline) async throws(KeyValueError) -> Hold {
+  func acquire(until limit: Deadline) async throws(KeyValueError) -> AcquiredLock {
     var queue = makeQueue()
     defer { writeLater(queue.leaving) }
     return try await acquire(in: &queue, until: limit)
   }
 
   /// Candidates wait for good, and would have to renew their places all that time.
-  private func makeQueue() -> LockQueue { LockQueue(for: name, in: store, isOrdered: candidate == nil) }
+  private func makeQueue() -> LockWaiter { LockWaiter(for: name, in: store, isOrdered: candidate == nil) }
 
-  private func acquire(in queue: inout LockQueue, until limit: Deadline) async throws(KeyValueError) -> Hold {
+  private func acquire(in queue: inout LockWaiter, until limit: Deadline) async throws(KeyValueError)
+    -> AcquiredLock
+  {
     var (lapses, isDescribed) = (0, true)
     while true {
       try await queue.awaitTurn(until: limit)
       let holder = store.client.loop.draw(in: 1...(1 << 53) - 1)
-      let claim = Claim(
+      let claim = KeyValues(
         holder: holder, description: isDescribed ? LockHolder(holder, on: store.client.loop).text : nil)
-      var hold: Hold
+      var hold: AcquiredLock
       do {
         let since = store.deadline(.zero)
         let version = try await write(
           claim, isRenewal: false, along: queue.leaving, until: store.deadline(nil))
         queue.didLeave()
         let token = FencingToken(number: version, lock: name, namespace: store.namespace, holder: holder)
-        hold = Hold(token: token, claim: claim, since: since)
+        hold = AcquiredLock(token: token, claim: claim, since: since)
       } catch {
         if error.mayHaveBeenApplied { writeLater(release(claim)) }
         if error.isOutOfReach, exchange(&isDescribed, with: false) { continue }
@@ -125,7 +127,7 @@ struct LeasedLock: Sendable {
   }
 
   /// Waits for the lock like ``acquire(until:)``, but also through outages.
-  func acquire(outlasting limit: Deadline) async throws(KeyValueError) -> Hold {
+  func acquire(outlasting limit: Deadline) async throws(KeyValueError) -> AcquiredLock {
     var queue = makeQueue()
     defer { writeLater(queue.leaving) }
     while true {
@@ -141,7 +143,7 @@ struct LeasedLock: Sendable {
 
   /// Runs `body` and renews the lock until it has ended. If the lock is lost, it cancels `body`.
   func run<Outcome: Sendable>(
-    holding hold: Hold, _ body: @escaping @Sendable (FencingToken) async throws -> Outcome
+    holding hold: AcquiredLock, _ body: @escaping @Sendable (FencingToken) async throws -> Outcome
   ) async throws -> Outcome {
     leaseBegan?(hold.since.instant)
     let executor = store.client.loop.world?.executor
@@ -171,7 +173,7 @@ struct LeasedLock: Sendable {
   }
 
   /// Renews and watches the lock. Returns nil only after a cancellation.
-  private func awaitLoss(of hold: Hold) async -> KeyValueError? {
+  private func awaitLoss(of hold: AcquiredLock) async -> KeyValueError? {
     await withTaskGroup(of: KeyValueError?.self) { group in
       group.addTask { await keep(hold) }
       group.addTask { await awaitRemoval(of: hold.token) }
@@ -187,7 +189,7 @@ struct LeasedLock: Sendable {
     await store.sleep(for: .milliseconds(50))
     let key = LockKeys.lock(name)
     while true {
-      var changes = ChangeReader(of: store, key: key, isPrefix: false, from: nil)
+      var changes = ResumableWatchReader(of: store, key: key, isPrefix: false, from: nil)
       do {
         try await changes.begin()
         guard try await store.lookUp(key, until: .never)["value"]?.integer() == token.holder else {
@@ -206,7 +208,7 @@ struct LeasedLock: Sendable {
   }
 
   /// Renews the lock until the task is cancelled. Returns an error as soon as another client may have it.
-  private func keep(_ hold: Hold) async -> KeyValueError? {
+  private func keep(_ hold: AcquiredLock) async -> KeyValueError? {
     var hold = hold
     var reason = "this process didn't run in time to renew it"
     var next = renewal(of: hold)
@@ -227,7 +229,7 @@ struct LeasedLock: Sendable {
     }
   }
 
-  private func renew(_ hold: inout Hold, until deadline: Deadline) async throws(KeyValueError) {
+  private func renew(_ hold: inout AcquiredLock, until deadline: Deadline) async throws(KeyValueError) {
     let since = store.deadline(.zero)
     do { _ = try await write(hold.claim, isRenewal: true, until: deadline) } catch {
       // The description is no part of the lock, so its eviction must not end that.
@@ -239,16 +241,16 @@ struct LeasedLock: Sendable {
 
   // MARK: - Releasing
 
-  private func release(_ claim: Claim) -> [KeyValueWrite] {
+  private func release(_ claim: KeyValues) -> [KeyValueWrite] {
     var writes = [KeyValueWrite.delete(LockKeys.lock(name), if: .value(claim.holder))]
     if claim.description != nil { writes.append(.delete(LockKeys.holder(name))) }
     if candidate != nil { writes.append(.delete(LockKeys.leader(name))) }
     return writes
   }
 
-  private func lastingCall(_ writes: [KeyValueWrite]) -> StoreCall? {
+  private func lastingCall(_ writes: [KeyValueWrite]) -> RetriedClientCall? {
     guard !writes.isEmpty, let request = try? store.batch(writes) else { return nil }
-    let call = StoreCall(request, until: store.deadline(min(lease, store.timeout)))
+    let call = RetriedClientCall(request, until: store.deadline(min(lease, store.timeout)))
     call.isLasting = true
     return call
   }

@@ -58,7 +58,7 @@ package struct LockState: Sendable {
   {
     var pages = store.pages(prefix: LockKeys.prefix(name), hasValues: true, timeout: timeout)
     pages.includesLocks = true
-    var items: [StoreAnswer] = []
+    var items: [NodeResponseMessage] = []
     do { while let item = try await pages.next() { items.append(item) } } catch { throw error.about(name) }
     guard let version = pages.firstVersion else { throw .unreadable }
     self.version = version

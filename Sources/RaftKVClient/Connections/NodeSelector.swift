@@ -47,7 +47,7 @@ package struct NodeSelector: Sendable {
   }
 
   /// Takes the members from the status of a node, unless that node is out of touch.
-  mutating func learn(from status: StoreAnswer, of node: String) {
+  mutating func learn(from status: NodeResponseMessage, of node: String) {
     func port(_ address: String?) -> Substring? { address?.split(separator: ":").last }
     // Another port means a proxy or a tunnel, which the client must not bypass.
     guard status["leader"] != nil, port(status["addr"]?.string) == port(node),

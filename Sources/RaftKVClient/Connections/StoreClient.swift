@@ -5,7 +5,7 @@ import Synchronization
 
 /// Runs the requests of a ``KeyValueStore``. It repeats each one, on one node after another, until it has an
 /// answer, its deadline passes, or its task is cancelled. Writes run in a session, so repeating them is safe.
-/// Redis commands have none; see ``StoreCommand/Kind``.
+/// Redis commands have none; see ``ClientRedisCommand/Kind``.
 ///
 /// `@unchecked Sendable`: everything that changes is confined to `loop`.
 final class StoreClient: @unchecked Sendable {
@@ -15,22 +15,22 @@ final class StoreClient: @unchecked Sendable {
     case closed
   }
 
-  let backend: any StoreBackend
+  let backend: any ClientBackend
   let loop: EventLoop
   private let lastWatch = Atomic<UInt64>(0)
-  private let pool: LinkPool
+  private let pool: ClientConnectionPool
   private var state = State.open
-  private var calls: [Int: StoreCall] = [:]
+  private var calls: [Int: RetriedClientCall] = [:]
   private var lastCall = 0
   /// The latest reason to repeat a request, for the message of a timeout.
   private var obstacle: String?
-  private var outage = OutageReport()
+  private var outage = OutageReporter()
   private var membersTimer: LoopTimer?
   private var session: WriteSession?
   private var isOpeningSession = false
   private let window: Int
   /// The writes that wait for a session, or for room in it.
-  private var unnumbered: Deque<StoreCall> = []
+  private var unnumbered: Deque<RetriedClientCall> = []
   private var isNumbering = false
   private var closers: [CheckedContinuation<Void, Never>] = []
   private var closingTimer: LoopTimer?
@@ -42,25 +42,27 @@ final class StoreClient: @unchecked Sendable {
   /// The interval between two requests for the members.
   private static let membersMilliseconds: UInt64 = 2_000
 
-  init(_ backend: any StoreBackend, on loop: EventLoop, patience: Duration, window: Int = windowMax) {
+  init(_ backend: any ClientBackend, on loop: EventLoop, patience: Duration, window: Int = windowMax) {
     (self.backend, self.loop, self.window) = (backend, loop, window)
-    pool = LinkPool(backend, on: loop, patience: patience)
+    pool = ClientConnectionPool(backend, on: loop, patience: patience)
   }
 
   // MARK: - For any caller
 
-  func perform(_ request: StoreRequest, until deadline: Deadline) async throws(KeyValueError) -> StoreAnswer {
-    try await perform(StoreCall(request, until: deadline))
+  func perform(_ request: EncodedClientRequest, until deadline: Deadline) async throws(KeyValueError)
+    -> NodeResponseMessage
+  {
+    try await perform(RetriedClientCall(request, until: deadline))
   }
 
-  func perform(_ call: StoreCall) async throws(KeyValueError) -> StoreAnswer {
+  func perform(_ call: RetriedClientCall) async throws(KeyValueError) -> NodeResponseMessage {
     guard !Task.isCancelled else {
       if call.isLasting { post(call) }
       throw .cancelled
     }
     let result = await withTaskCancellationHandler {
       await withCheckedContinuation {
-        (done: CheckedContinuation<Result<StoreAnswer, KeyValueError>, Never>) in
+        (done: CheckedContinuation<Result<NodeResponseMessage, KeyValueError>, Never>) in
         loop.async { [self] in
           call.handler = { done.resume(returning: $0) }
           if call.isCancelled { cancel(call) }
@@ -76,7 +78,7 @@ final class StoreClient: @unchecked Sendable {
   func newWatchID() -> UInt64 { lastWatch.add(1, ordering: .relaxed).newValue }
 
   /// Starts a call without waiting for its result.
-  func post(_ call: StoreCall) { loop.async { [self] in start(call) } }
+  func post(_ call: RetriedClientCall) { loop.async { [self] in start(call) } }
 
   func reportOutages(to receiver: @escaping @Sendable (String?) -> Void) {
     loop.async { [self] in outage.receiver = receiver }
@@ -85,7 +87,7 @@ final class StoreClient: @unchecked Sendable {
   /// Keeps asking for the members until the store closes. A node that is gone can't name its successors anymore.
   func followMembers() {
     loop.async { [self] in
-      let call = StoreCall(.status, until: Deadline(after: .seconds(10), on: loop))
+      let call = RetriedClientCall(.status, until: Deadline(after: .seconds(10), on: loop))
       let node = pool.nodes.current
       call.onlyNode = node
       call.handler = { [self] result in
@@ -113,7 +115,7 @@ final class StoreClient: @unchecked Sendable {
 
   // MARK: - The life of a call
 
-  private func start(_ call: StoreCall) {
+  private func start(_ call: RetriedClientCall) {
     guard !call.isFinished else { return }
     guard state == .open || state == .closing && call.isLasting else {
       return finish(call, .failure(.closed))
@@ -129,7 +131,7 @@ final class StoreClient: @unchecked Sendable {
     numberWrites()
   }
 
-  private func attempt(_ call: StoreCall) {
+  private func attempt(_ call: RetriedClientCall) {
     guard !call.isFinished else { return }
     pool.withLink(for: call.request.lane, to: call.onlyNode) { [self] node, result in
       guard !call.isFinished else { return }
@@ -143,7 +145,10 @@ final class StoreClient: @unchecked Sendable {
     }
   }
 
-  private func take(_ result: Result<StoreAnswer, KeyValueError>, of call: StoreCall, from link: StoreLink) {
+  private func take(
+    _ result: Result<NodeResponseMessage, KeyValueError>, of call: RetriedClientCall,
+    from link: ClientNodeConnection
+  ) {
     call.isSent = false
     switch result {
     case .success:
@@ -168,7 +173,7 @@ final class StoreClient: @unchecked Sendable {
     outage.noteSuccess()
   }
 
-  private func handle(_ error: KeyValueError, of call: StoreCall) {
+  private func handle(_ error: KeyValueError, of call: RetriedClientCall) {
     guard !call.isFinished else { return }
     if error.code == .sessionExpired { return renumber(call, after: error) }
     let hasStopped = error.code == .stopping && backend.replica != nil
@@ -183,7 +188,7 @@ final class StoreClient: @unchecked Sendable {
     }
   }
 
-  private func retry(_ call: StoreCall, after error: KeyValueError, round: Int) {
+  private func retry(_ call: RetriedClientCall, after error: KeyValueError, round: Int) {
     let reason = "\(call.node): \(error.message)"
     obstacle = reason
     outage.noteFailure(reason, at: loop.milliseconds)
@@ -201,21 +206,21 @@ final class StoreClient: @unchecked Sendable {
     }
   }
 
-  private func timeOut(_ call: StoreCall) {
+  private func timeOut(_ call: RetriedClientCall) {
     let message = "no node completed the request in time" + (obstacle.map { "; last error: \($0)" } ?? "")
     // Its link bears a long silence, so the next call would wait for the same frozen node.
     if call.isSent, !call.request.isRepeatable { pool.leave(call.node) }
     finish(call, .failure(KeyValueError(.timedOut, message)))
   }
 
-  private func cancel(_ call: StoreCall) {
+  private func cancel(_ call: RetriedClientCall) {
     call.isCancelled = true
     // The task may be cancelled before its call has reached the loop.
     guard call.handler != nil else { return }
     if call.isLasting { call.report(.failure(.cancelled)) } else { finish(call, .failure(.cancelled)) }
   }
 
-  private func finish(_ call: StoreCall, _ result: Result<StoreAnswer, KeyValueError>) {
+  private func finish(_ call: RetriedClientCall, _ result: Result<NodeResponseMessage, KeyValueError>) {
     guard !call.isFinished else { return }
     call.isFinished = true
     call.timer?.cancel()
@@ -249,7 +254,8 @@ final class StoreClient: @unchecked Sendable {
   private func openSession() {
     guard !isOpeningSession, state != .closed else { return }
     isOpeningSession = true
-    let call = StoreCall(StoreRequest("session", on: .write), until: Deadline(after: .seconds(30), on: loop))
+    let call = RetriedClientCall(
+      EncodedClientRequest("session", on: .write), until: Deadline(after: .seconds(30), on: loop))
     call.isLasting = true
     call.handler = { [self] result in
       isOpeningSession = false
@@ -267,7 +273,7 @@ final class StoreClient: @unchecked Sendable {
 
   /// Moves a write to a new session, because the cluster has dropped its own. If an earlier copy may have run,
   /// the new session wouldn't know, so the write fails instead.
-  private func renumber(_ call: StoreCall, after error: KeyValueError) {
+  private func renumber(_ call: RetriedClientCall, after error: KeyValueError) {
     if let (old, number) = call.stamp.take() {
       old.finish(number)
       if session === old { session = nil }
@@ -279,7 +285,7 @@ final class StoreClient: @unchecked Sendable {
 
   // MARK: - Closing
 
-  private var callsInOrder: [StoreCall] { calls.values.sorted { $0.number < $1.number } }
+  private var callsInOrder: [RetriedClientCall] { calls.values.sorted { $0.number < $1.number } }
 
   private func beginClosing() {
     guard state == .open else { return }
@@ -297,7 +303,8 @@ final class StoreClient: @unchecked Sendable {
   private func continueClosing() {
     guard state == .closing, calls.isEmpty else { return }
     guard let session = session.take() else { return finishClosing() }
-    let call = StoreCall(StoreRequest("session", on: .write).with("close", session.id), until: .never)
+    let call = RetriedClientCall(
+      EncodedClientRequest("session", on: .write).with("close", session.id), until: .never)
     call.isLasting = true
     start(call)
   }

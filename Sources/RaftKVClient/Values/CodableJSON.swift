@@ -4,25 +4,25 @@ import RaftReplica
 /// `Codable` values as JSON text, without Foundation. Equal values have equal text.
 ///
 /// Types appear as their own `Codable` conformance writes them: `Date` as seconds since 2001, and `Data` as an
-/// array of numbers. With `isConventional`, each ``FoundationType`` appears as other languages write it.
+/// array of numbers. With `isConventional`, each ``FoundationJSONType`` appears as other languages write it.
 enum CodableJSON {
   /// Returns a tree from which both forms can be written, because a ``KeyValueWrite`` doesn't know its store yet.
   ///
-  /// A ``FoundationType`` becomes its own form and its name, in two fields without a name. No other value looks like
+  /// A ``FoundationJSONType`` becomes its own form and its name, in two fields without a name. No other value looks like
   /// that, because the encoder never repeats a field.
-  static func tree(of value: some Encodable) throws -> CodedValue {
-    var marking = CodedSubstitution()
+  static func tree(of value: some Encodable) throws -> CodableValueTree {
+    var marking = CodingTypeSubstitution()
     marking.encode = { type, own in
-      guard let type = FoundationType.of(type) else { return nil }
+      guard let type = FoundationJSONType.of(type) else { return nil }
       return .fields([.init("", own()), .init("", .string(type.rawValue))])
     }
-    return try CodedSubstitution.current.withValue(marking) { try CodedValue(encoding: value) }
+    return try CodingTypeSubstitution.current.withValue(marking) { try CodableValueTree(encoding: value) }
   }
 
   /// Returns such a tree as compact JSON.
   ///
   /// - Throws: `EncodingError` for infinity and NaN, which JSON lacks.
-  static func text(of tree: CodedValue, isConventional: Bool) throws -> Bytes {
+  static func text(of tree: CodableValueTree, isConventional: Bool) throws -> Bytes {
     try json(tree, isConventional).text
   }
 
@@ -37,20 +37,20 @@ enum CodableJSON {
     else {
       throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "the value is not JSON"))
     }
-    var reading = CodedSubstitution()
+    var reading = CodingTypeSubstitution()
     if isConventional {
-      let reader = ConventionalReader(json)
+      let reader = FoundationJSONAdapter(json)
       reading.decode = { try reader.own($0, $1, at: $2) }
     }
-    return try CodedSubstitution.current.withValue(reading) { try coded(json).decode(type) }
+    return try CodingTypeSubstitution.current.withValue(reading) { try coded(json).decode(type) }
   }
 
-  private static func conventional(_ marked: [CodedValue.Field]) -> JSONValue? {
+  private static func conventional(_ marked: [CodableValueTree.Field]) -> JSONValue? {
     guard case .string(let name) = marked[1].value else { return nil }
-    return FoundationType(rawValue: name)?.conventional(marked[0].value)
+    return FoundationJSONType(rawValue: name)?.conventional(marked[0].value)
   }
 
-  private static func json(_ value: CodedValue, _ isConventional: Bool) throws -> JSONValue {
+  private static func json(_ value: CodableValueTree, _ isConventional: Bool) throws -> JSONValue {
     switch value {
     case .null: .null
     case .bool(let flag): .bool(flag)
@@ -68,12 +68,12 @@ enum CodableJSON {
     }
   }
 
-  private static func coded(_ json: JSONValue) -> CodedValue {
+  private static func coded(_ json: JSONValue) -> CodableValueTree {
     switch json {
     case .null: .null
     case .bool(let flag): .bool(flag)
     case .number(let digits):
-      UInt64(digits).map(CodedValue.natural) ?? Int64(digits).map(CodedValue.negative)
+      UInt64(digits).map(CodableValueTree.natural) ?? Int64(digits).map(CodableValueTree.negative)
         ?? .double(Double(digits) ?? .nan)
     case .string(let text): .string(text)
     case .array(let elements): .list(elements.map(coded))

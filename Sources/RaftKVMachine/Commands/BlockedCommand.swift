@@ -16,7 +16,7 @@ package struct AwaitedKeys: Hashable, Sendable {
     self.keys = keys.count > 1 ? keys.filter { seen.insert($0).inserted } : keys
     self.namespace = namespace
     self.kind = kind
-    self.group = group.map(CompiledScripts.digest)
+    self.group = group.map(CompiledScriptCache.digest)
   }
 }
 

@@ -12,7 +12,7 @@ struct CommandCall {
   var context = CommandContext.standalone
   /// The rules of the log entry that contains the command.
   var rules = Rules.latest
-  /// Whether the reply goes from a query to a connection, so that it may be a ``FlatReply``, or use ``ReplyArrays``.
+  /// Whether the reply goes from a query to a connection, so that it may be a ``FlatReply``, or use ``ReplyBufferPool``.
   var takesFlatReply = false
   /// Whether the reply goes from the log to a connection, and to nobody else.
   var takesFlatLists = false

@@ -1,20 +1,20 @@
 /// A command's inputs besides the data: the permissions of its user, and the caches of this node.
 final class CommandContext: Sendable {
   /// The cache of compiled scripts.
-  let scripts: CompiledScripts
+  let scripts: CompiledScriptCache
   /// The permissions for the commands in scripts and in bundles; nil for all permissions.
   let userPermissions: UserPermissions?
   /// The position of RANDOMKEY among the keys; nil for commands in the log.
-  let walk: RandomWalk?
+  let walk: RandomKeyCursor?
   /// The saved positions of scans; nil for commands in the log.
-  let bookmarks: ScanBookmarks?
+  let bookmarks: SavedScanCursors?
   /// This replica's knowledge of the use of keys; nil for commands in the log.
-  let use: KeyUse?
+  let use: KeyAccessTracker?
 
   init(
-    scripts: CompiledScripts = CompiledScripts(), userPermissions: UserPermissions? = nil,
-    walk: RandomWalk? = nil,
-    bookmarks: ScanBookmarks? = nil, use: KeyUse? = nil
+    scripts: CompiledScriptCache = CompiledScriptCache(), userPermissions: UserPermissions? = nil,
+    walk: RandomKeyCursor? = nil,
+    bookmarks: SavedScanCursors? = nil, use: KeyAccessTracker? = nil
   ) {
     (self.scripts, self.userPermissions, self.walk, self.bookmarks, self.use) = (
       scripts, userPermissions, walk, bookmarks, use
@@ -25,9 +25,10 @@ final class CommandContext: Sendable {
   static let standalone = CommandContext()
 
   /// Returns a context for reads that only this node runs, whose replies may depend on earlier reads.
-  func forReads(with use: KeyUse) -> CommandContext {
+  func forReads(with use: KeyAccessTracker) -> CommandContext {
     CommandContext(
-      scripts: scripts, userPermissions: userPermissions, walk: RandomWalk(), bookmarks: ScanBookmarks(),
+      scripts: scripts, userPermissions: userPermissions, walk: RandomKeyCursor(),
+      bookmarks: SavedScanCursors(),
       use: use)
   }
 

@@ -39,14 +39,14 @@ public final class CommandInfo: Sendable {
   let isInspecting: Bool
   /// Whether its reply, or that of a subcommand, comes from what only one node knows, which the log doesn't show it.
   package let readsNodeState: Bool
-  let replyLength: ReplyLength
+  let replyLength: ReplyLengthEstimate
   /// Whether it may write far more than its request holds, for example by copying a long value.
   package let mayAmplify: Bool
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
   let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)
   /// The further things in a request that a user needs the permissions for.
-  let reach: UserPermissions.Reach
+  let reach: UserPermissions.ImplicitAccess
   /// Whether the connection layer runs the command.
   public let isConnection: Bool
   /// The subcommands, selected by the first argument. The last one is HELP.
@@ -98,12 +98,12 @@ public final class CommandInfo: Sendable {
       keys.first > 0 && !isConnection && !isBlocking && subcommands.isEmpty && (isShort || !isWrite)
     isInspecting = Self.inspecting.contains(name)
     readsNodeState = ["object", "object|freq", "object|idletime"].contains(name)
-    replyLength = ReplyLength(of: name)
+    replyLength = ReplyLengthEstimate(of: name)
     mayAmplify = isWrite && !Self.proportional.contains(name)
-    let effects = KeyEffect.of(name, isWrite: isWrite)
+    let effects = KeyAccessKind.of(name, isWrite: isWrite)
     access = (effects.first.access, effects.others.access)
     formerAccess = User.KeyAccess.formerlyNeeded(by: name, isWrite: isWrite)
-    reach = UserPermissions.Reach(of: name)
+    reach = UserPermissions.ImplicitAccess(of: name)
     self.keys = keys
     self.isConnection = isConnection
     self.subcommands =

@@ -3,9 +3,9 @@ import RaftStateMachine
 extension FeatureLevel {
   /// The level from which the log may change ``ClusterSetting/redisMode``.
   static var ofRedisMode: UInt8 { 7 }
-  /// The level from which permissions follow ``KeyEffect``, and rules may name any ``RuleTarget``.
+  /// The level from which permissions follow ``KeyAccessKind``, and rules may name any ``ACLRuleTarget``.
   @inlinable package static var ofKeyEffects: UInt8 { 8 }
-  /// The level from which a pipeline can have the mark ``RunFlags/resumable``.
+  /// The level from which a pipeline can have the mark ``CallListFlags/resumable``.
   @inlinable package static var ofBackpressure: UInt8 { 9 }
   /// The level from which namespaces can have their own settings.
   package static var ofNamespaceSettings: UInt8 { 10 }

@@ -15,7 +15,7 @@ public enum CommandTable {
     SortCommands.all, PublishCommands.all, BitOperationCommands.all, LCSCommands.all, DumpCommands.all,
     StreamCommands.all, StreamGroupCommands.all, StreamReadCommands.all, StreamPendingCommands.all,
     StreamInfoCommands.all, MemoryCommands.all, FunctionCommands.all, ConnectionCommands.all,
-    GeoCommands.all, FieldExpiryCommands.all, FieldAccessCommands.all, StreamDeletionCommands.all,
+    GeoCommands.all, FieldExpiryCommands.all, HashFieldGetSetExCommands.all, StreamDeletionCommands.all,
   ]
 
   /// All commands in alphabetical order.

@@ -12,7 +12,7 @@ package struct AverageTTLScan: Sendable {
   /// The time from which lifetimes count.
   private let start: UInt64
   private var next: Bytes?
-  private var sums = [(milliseconds: Double, keys: Double)](repeating: (0, 0), count: Databases.count)
+  private var sums = [(milliseconds: Double, keys: Double)](repeating: (0, 0), count: NumberedDatabases.count)
   /// The number of records so far.
   package private(set) var visited = 0
 
@@ -36,7 +36,7 @@ package struct AverageTTLScan: Sendable {
       }
       (budget, visited) = (budget - stored.count - 256, visited + 1)
       if let name = KeyLayout.splitNamespace(stored),
-        let database = Databases.number(of: name.namespace, among: Databases.countMax)
+        let database = NumberedDatabases.number(of: name.namespace, among: NumberedDatabases.countMax)
       {
         if database >= sums.count {
           sums += repeatElement((milliseconds: 0.0, keys: 0.0), count: database + 1 - sums.count)

@@ -1,8 +1,8 @@
 import DequeModule
 import RaftCore
 
+import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
-import struct RaftSystem.ByteFiller
 
 /// The changes of a ``ChangeHistory``, oldest first, with their stored keys and their contents.
 ///

@@ -10,7 +10,7 @@ package struct Eviction: ByteCodable, Hashable {
   /// The amount to free, in bytes. The remaining victims then stay.
   var bytes: Int
   /// The keys, in the order in which to remove them, each with the version that was chosen.
-  var victims: VictimList
+  var victims: EvictionKeyList
 
   /// The size that a record is taken to have beyond its key and value. That is about right for a key with an expiry.
   /// For others it's too much, and the next eviction then removes the rest.
@@ -20,7 +20,7 @@ package struct Eviction: ByteCodable, Hashable {
   package static var eventName: String { "evicted" }
 
   init(revision: UInt64, bytes: Int, victims: [WatchedKey]) {
-    (self.revision, self.bytes, self.victims) = (revision, bytes, VictimList(victims))
+    (self.revision, self.bytes, self.victims) = (revision, bytes, EvictionKeyList(victims))
   }
 
   package func encode(into writer: inout ByteWriter) {
@@ -31,11 +31,11 @@ package struct Eviction: ByteCodable, Hashable {
 
   package init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(revision: try reader.readUInt64(), bytes: Int(clamping: try reader.readUInt64()), victims: [])
-    victims = try VictimList(from: &reader)
+    victims = try EvictionKeyList(from: &reader)
   }
 }
 
 /// The removal of keys from namespaces that exceed their own limits. The leader chooses them.
 package struct NamespaceEviction: Hashable, Sendable {
-  var victims: VictimList
+  var victims: EvictionKeyList
 }

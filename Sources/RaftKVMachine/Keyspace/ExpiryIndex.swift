@@ -1,24 +1,24 @@
 import RaftCore
 import RaftStore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The keys that expire, with the earliest expiry first. It's derived from the values.
 ///
 /// A key in ``StoredTable/expiries`` is the expiry (8 bytes, big-endian), followed by the stored key of the value
 /// without its group and table. The values are empty. If a field of a hash expires before its key, the index has
-/// that time instead. After a flush, it also has ``StaleExpiries`` for a while.
+/// that time instead. After a flush, it also has ``ExpiryIndexCleanupCursor`` for a while.
 struct ExpiryIndex: Sendable {
   /// A lower bound for the next expiry. It only avoids scans, and doesn't affect when keys are removed.
   private var nothingExpiresBefore: UInt64 = 0
-  /// False only if there are no ``StaleExpiries``.
+  /// False only if there are no ``ExpiryIndexCleanupCursor``.
   var mayBeStale = false
 
   /// The lowest key that a record of a value can have.
   static let start = StoredTable.expiries.prefix + [0]
 
   /// Returns the time under which the index lists a stored value, given its start; nil if it isn't listed.
-  static func time(of record: Bytes) -> UInt64? { record.lend { RecordSummary($0).due } }
+  static func time(of record: Bytes) -> UInt64? { record.lend { KeyRecordMetadata($0).due } }
 
   /// Returns the size of the record that lists a stored key.
   @inline(__always)

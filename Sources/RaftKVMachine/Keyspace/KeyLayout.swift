@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The layout of user data in the backend's single ordered key space.
 ///
@@ -28,7 +28,7 @@ public enum KeyLayout {
 
   /// Writes the same key.
   @inline(__always)
-  static func write(_ key: some ByteString, in namespace: Bytes, to stored: inout ByteFiller) {
+  static func write(_ key: some ByteString, in namespace: Bytes, to stored: inout ByteArrayBuilder) {
     writeStart(in: .values, namespace, to: &stored)
     stored.append(string: key)
   }
@@ -89,7 +89,7 @@ public enum KeyLayout {
 
   /// Writes the start of a stored key in a table with one range per namespace.
   @inline(__always)
-  static func writeStart(in table: StoredTable, _ namespace: Bytes, to key: inout ByteFiller) {
+  static func writeStart(in table: StoredTable, _ namespace: Bytes, to key: inout ByteArrayBuilder) {
     if needsEscapes(namespace) {
       writeStart(in: table, escaped: escaped(namespace), to: &key)
     } else {
@@ -98,7 +98,7 @@ public enum KeyLayout {
   }
 
   @inline(__always)
-  static func writeStart(in table: StoredTable, escaped namespace: Bytes, to key: inout ByteFiller) {
+  static func writeStart(in table: StoredTable, escaped namespace: Bytes, to key: inout ByteArrayBuilder) {
     table.writePrefix(to: &key)
     key.append(string: namespace)
     key.append(bigEndian: 1 as UInt16)

@@ -6,7 +6,7 @@ import RaftCore
 /// oldest use instead, and that key is then as old as its last write.
 package struct KeyRecency: Sendable {
   private struct Slot {
-    var use = CountedUse(word: 0)
+    var use = KeyAccessCount(word: 0)
     /// 0 if this slot and the rest of its bucket are free.
     var revision: UInt64 = 0
   }
@@ -33,12 +33,12 @@ package struct KeyRecency: Sendable {
 
   /// Notes that a key was used at a revision, and adds to its number of uses.
   mutating func note(_ digest: UInt64, at revision: UInt64, adding count: UInt64 = 0) {
-    let (bucket, new) = (bucket(of: digest), CountedUse(digest, count: count))
+    let (bucket, new) = (bucket(of: digest), KeyAccessCount(digest, count: count))
     var oldest = bucket.lowerBound
     for place in bucket {
       let slot = slots[place]
       if slot.use.digest == new.digest || slot.revision == 0 {
-        let use = CountedUse(digest, count: decayed(slot.use.count, since: slot.revision) + count)
+        let use = KeyAccessCount(digest, count: decayed(slot.use.count, since: slot.revision) + count)
         slots[place] = Slot(use: use, revision: max(revision, slot.revision))
         return
       }
@@ -58,7 +58,7 @@ package struct KeyRecency: Sendable {
 
   /// Returns the revision of a key's last use, and the number of its uses then; 0 if none is known.
   func use(of digest: UInt64) -> (revision: UInt64, count: UInt64) {
-    let wanted = CountedUse(digest, count: 0).digest
+    let wanted = KeyAccessCount(digest, count: 0).digest
     for place in bucket(of: digest) where slots[place].use.digest == wanted || slots[place].revision == 0 {
       return (slots[place].revision, slots[place].use.count)
     }
@@ -72,14 +72,14 @@ package struct KeyRecency: Sendable {
   func decayed(_ count: UInt64, since revision: UInt64) -> UInt64 {
     guard count > 0, revision < times.recentFrom else { return count }
     let (minutes, steps) = (
-      times.seconds(since: revision, at: times.now) / 60, CountedUse.steps(after: count)
+      times.seconds(since: revision, at: times.now) / 60, KeyAccessCount.steps(after: count)
     )
-    return minutes == 0 ? count : CountedUse.count(for: steps - min(minutes, steps))
+    return minutes == 0 ? count : KeyAccessCount.count(for: steps - min(minutes, steps))
   }
 }
 
 /// A key and a number of its uses, in one word: the low 44 bits of its digest, and above them the number.
-struct CountedUse {
+struct KeyAccessCount {
   private static var digestBits: UInt64 { 44 }
   /// The counter of a new key in Redis, and its highest.
   static var firstCounter: UInt64 { 5 }

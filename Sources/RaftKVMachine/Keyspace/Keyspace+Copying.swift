@@ -19,7 +19,7 @@ extension Keyspace {
     for section in rules.worksByPages ? source.sectionsWithRecords : source.sections {
       try copyRecords(in: section, of: source, to: copy)
     }
-    ConversionCursor.include(copy, &self)
+    LayoutMigrationCursor.include(copy, &self)
     try save(copy)
     return true
   }

@@ -4,8 +4,8 @@ import RaftStateMachine
 /// The state of a read outside the log. While a log entry is applied, it is empty, so no replicated result depends on it.
 ///
 /// A key or field is *overdue* if it expires after the last entry, but not after the time of the read. Such data stays
-/// visible, and the read only notes that it has seen some; see `ReadAttempt.needsTick`.
-struct CurrentRead: Sendable {
+/// visible, and the read only notes that it has seen some; see `BoundedReadResult.needsTick`.
+struct ReadOnlyQueryState: Sendable {
   fileprivate var time: UInt64 = 0
   fileprivate var seed: UInt64 = 0
   private var notesOverdue = false
@@ -35,7 +35,7 @@ struct CurrentRead: Sendable {
     if notesOverdue, let expiry, expiry <= time { hasSeenOverdue = true }
   }
 
-  private static func firstExpiry(inHash record: BorrowedBytes) -> UInt64? { RecordSummary(record).due }
+  private static func firstExpiry(inHash record: BorrowedBytes) -> UInt64? { KeyRecordMetadata(record).due }
 }
 
 extension Keyspace {

@@ -13,7 +13,7 @@ extension Keyspace {
     command = Eviction.eventName
     var (freed, membersLeft) = (0, Self.membersWithEviction)
     var victims = eviction.victims.makeIterator()
-    var run = EvictedRun()
+    var run = EvictedKeyBatch()
     defer { run.end(in: &self) }
     while freed < eviction.bytes, membersLeft >= 4 {
       // Counter-example to going on while members remain: evicting a huge hash frees nothing at once, and the whole
@@ -34,9 +34,9 @@ extension Keyspace {
 
   /// Removes victims from the namespaces that exceed their own limits. The size and the policy of a namespace are replicated, so
   /// the choice may be of any age, and no eviction overtakes another.
-  mutating func evict(fromNamespaces list: VictimList) {
+  mutating func evict(fromNamespaces list: EvictionKeyList) {
     command = Eviction.eventName
-    var (victims, run, membersLeft) = (list.makeIterator(), EvictedRun(), Self.membersWithEviction)
+    var (victims, run, membersLeft) = (list.makeIterator(), EvictedKeyBatch(), Self.membersWithEviction)
     var (slot, policy) = (Int?.none, EvictionPolicy.noEviction)
     defer { run.end(in: &self) }
     while membersLeft > 0 {
@@ -73,7 +73,7 @@ extension Keyspace {
   /// Removes a key, and returns its size. Counter-example to ignoring the version: the key is written again while its
   /// eviction is on its way, and the new value goes.
   private mutating func remove(
-    _ victim: VictimList.Victim, at stored: BorrowedBytes, needsExpiry: Bool = false
+    _ victim: EvictionKeyList.Victim, at stored: BorrowedBytes, needsExpiry: Bool = false
   )
     -> (bytes: Int, collection: UInt64?)?
   {
@@ -90,8 +90,8 @@ extension Keyspace {
   }
 }
 
-/// Consecutive victims of one namespace, which its ``NamespaceActivity`` counts together.
-private struct EvictedRun {
+/// Consecutive victims of one namespace, which its ``NamespaceEventCounters`` counts together.
+private struct EvictedKeyBatch {
   private var namespace: Bytes?
   /// The number of all evicted keys at its start.
   private var start: UInt64 = 0
@@ -107,7 +107,8 @@ private struct EvictedRun {
 
   func end(in store: inout Keyspace) {
     guard let namespace else { return }
-    let hasRecord = store.namespaces.slot(of: namespace) != nil || Databases.number(of: namespace) != nil
+    let hasRecord =
+      store.namespaces.slot(of: namespace) != nil || NumberedDatabases.number(of: namespace) != nil
     store.activity.note(evictions: store.counts.evicted &- start, in: namespace, hasRecord: hasRecord)
   }
 }

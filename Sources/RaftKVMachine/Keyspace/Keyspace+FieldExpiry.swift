@@ -122,7 +122,7 @@ extension Keyspace {
       let field = place.dropFirst(8)
       try removeMember(hash.stored(.expiringFields, place))
       try removeMember(hash.stored(.fieldExpiries, field))
-      let valueBytes = try MemberMap.remove(field, from: &hash, &self)
+      let valueBytes = try CollectionMemberMap.remove(field, from: &hash, &self)
       // A long value counts as many fields.
       left -= 1 + (valueBytes ?? 0) / 4_096
     }

@@ -7,7 +7,7 @@ extension Keyspace {
   /// Reads the settings, and what else is kept in memory about namespaces.
   mutating func loadNamespaces() {
     namespaces = NamespaceTable(in: backend, inheriting: StoredSettings.read(from: backend))
-    expiries.mayBeStale = backend.size(of: StaleExpiries.key) != nil
+    expiries.mayBeStale = backend.size(of: ExpiryIndexCleanupCursor.key) != nil
   }
 
   /// Starts the budget of a log entry or a query, with the settings of its first namespace.

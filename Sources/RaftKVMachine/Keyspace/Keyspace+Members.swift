@@ -16,7 +16,7 @@ extension Keyspace {
     var isRead = false
     let bytesMax =
       (kind == .stream ? rules.storesTrees : rules.packsCollections)
-      ? PackedMembers.bytesMax : StoredCollection.payloadBytes
+      ? PackedSmallCollection.bytesMax : StoredCollection.payloadBytes
     // Only a command's first collection gets the spare array. Otherwise, each would allocate as much as the largest.
     var spare = meter.hasGathered ? nil : spareRoot.take() ?? []
     defer { if let kept = spare.take() { spareRoot = kept } }
@@ -36,7 +36,7 @@ extension Keyspace {
   ) throws(CommandError) -> StoredCollection {
     let isPacked = mayPack && kind != .stream && rules.packsCollections
     var collection = StoredCollection(kind, id: 0, namespace: namespace, key: key)
-    if isPacked { collection.packed = PackedMembers(kind) } else { try beginUnpacked(&collection) }
+    if isPacked { collection.packed = PackedSmallCollection(kind) } else { try beginUnpacked(&collection) }
     collection.isNew = true
     return collection
   }
@@ -64,7 +64,7 @@ extension Keyspace {
   mutating func takeCollectionID() -> UInt64 {
     let id = backend.number(at: StoredTable.latestCollection.prefix) + 1
     backend.put(number: id, for: StoredTable.latestCollection.prefix)
-    if id == 1, rules.storesTrees { ConversionCursor.move(to: nil, in: &self) }
+    if id == 1, rules.storesTrees { LayoutMigrationCursor.move(to: nil, in: &self) }
     return id
   }
 
@@ -248,7 +248,7 @@ extension Keyspace {
   ) throws(CommandError) {
     if section == .members, collection.buckets.count > 0 {
       assert(upper == nil, "no command reads a range of hashes")
-      return try MemberRecords.visit(collection, from: lower, valueBytes: valueBytes, &self, visit)
+      return try CollectionMemberRecords.visit(collection, from: lower, valueBytes: valueBytes, &self, visit)
     }
     let isBounded = upper != nil
     let hasRecords = try lower.borrow(with: upper ?? []) { start, end throws(CommandError) in

@@ -9,10 +9,10 @@ extension Keyspace {
   /// Returns the number of keys in `namespace`, including expired ones that are not removed yet.
   ///
   /// - Complexity: O(log n).
-  package func count(namespace: Bytes) -> Int { NamespaceCounts.count(of: namespace, in: backend) }
+  package func count(namespace: Bytes) -> Int { NamespaceKeyCounts.count(of: namespace, in: backend) }
 
   /// The namespaces that have keys, in the order of their bytes.
-  package var namespaceNames: [Bytes] { NamespaceCounts.names(limit: .max, in: backend) }
+  package var namespaceNames: [Bytes] { NamespaceKeyCounts.names(limit: .max, in: backend) }
 }
 
 // MARK: - Expiring
@@ -103,7 +103,7 @@ extension Keyspace {
   ///   measured ``NamespaceRecord``.
   mutating func empty(_ namespace: Bytes) {
     let count = count(namespace: namespace)
-    if count > Self.removedSingly, NamespaceCounts.names(limit: 2, in: backend).count == 1 {
+    if count > Self.removedSingly, NamespaceKeyCounts.names(limit: 2, in: backend).count == 1 {
       return emptyAll(noting: namespace)
     }
     let range = KeyLayout.range(of: namespace)
@@ -114,7 +114,7 @@ extension Keyspace {
         counts.bytes(of: namespace, keys: count) ?? recorded
         ?? counts.measure(namespace, keys: count, in: backend)
       if rules.isolatesNamespaces {
-        StaleExpiries.add(namespace, to: &self)
+        ExpiryIndexCleanupCursor.add(namespace, to: &self)
       } else {
         counts.indexBytes &-= ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
       }
@@ -140,8 +140,8 @@ extension Keyspace {
     }
     garbage.addAll(of: namespace, in: &backend)
     namespaces.clearValues(of: namespace)
-    NamespaceCounts.set(0, of: namespace, in: &backend)
-    if count > 0 { counts.indexBytes &-= NamespaceCounts.recordBytes(of: namespace) }
+    NamespaceKeyCounts.set(0, of: namespace, in: &backend)
+    if count > 0 { counts.indexBytes &-= NamespaceKeyCounts.recordBytes(of: namespace) }
     note(.cleared, namespace, Bytes())
   }
 
@@ -158,7 +158,7 @@ extension Keyspace {
   /// Notes for WATCH that a range is about to be removed, whose keys are those of one namespace, or of any if it's nil.
   private mutating func noteRemovals(from lower: Bytes, to upper: Bytes, in namespace: Bytes?) {
     guard rules.notesRemovals else { return }
-    RemovedKeys.note(
+    KeyTombstones.note(
       from: lower, to: upper, of: rules.isolatesNamespaces ? namespace : nil, at: revision, in: &backend)
   }
 }
@@ -206,12 +206,13 @@ extension Keyspace {
   package var countedBytes: Int { counts.totalBytes }
 
   package var figures: KeyspaceFigures {
-    var databases = (0..<Databases.count).compactMap { number -> KeyspaceFigures.Database? in
-      let keys = Databases.namespace(of: number).map { count(namespace: $0) } ?? 0
+    var databases = (0..<NumberedDatabases.count).compactMap { number -> KeyspaceFigures.Database? in
+      let keys = NumberedDatabases.namespace(of: number).map { count(namespace: $0) } ?? 0
       return keys == 0 ? nil : .init(number: number, keys: keys, expiring: counts.expiring[number])
     }
     for record in namespaces.records where record.usage.valueBytes > 0 {
-      guard let number = Databases.number(of: record.name, among: databaseCount), number >= Databases.count
+      guard let number = NumberedDatabases.number(of: record.name, among: databaseCount),
+        number >= NumberedDatabases.count
       else { continue }
       databases.append(
         .init(number: number, keys: count(namespace: record.name), expiring: record.usage.expiring))

@@ -79,7 +79,7 @@ extension Keyspace {
   /// Gives up the further records of a value that is removed or replaced. A single page goes at once, so that overwriting a long
   /// string needs no room for both.
   @inline(never)
-  mutating func discardRecords(of old: RecordSummary, in namespace: Bytes) {
+  mutating func discardRecords(of old: KeyRecordMetadata, in namespace: Bytes) {
     guard let id = old.collection else { return }
     if old.header?.kind == .string {
       // A watch may still ask for the value.

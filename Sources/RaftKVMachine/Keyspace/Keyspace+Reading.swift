@@ -131,7 +131,7 @@ extension Keyspace {
     _ bytes: Int, of total: Int, _ namespace: Bytes, _ key: some ByteString, isLive: Bool
   ) throws(CommandError) {
     touched.note(key, in: namespace)
-    if total >= LongValueReads.longBytes {
+    if total >= LargeValueReadBudget.longBytes {
       try meter.note(loaded: total, at: KeyLayout.storedKey(namespace: namespace, key: key.array))
     }
     // An expired value is loaded too. The charge for the lookup covers a short one.

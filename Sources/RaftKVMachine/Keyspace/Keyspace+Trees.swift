@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStateMachine
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 // The buckets, and the pages and overflow records of trees. Like members, they change immediately.
 
@@ -70,7 +70,7 @@ extension Keyspace {
   /// Replaces a part of a page with the `size` bytes that `fill` writes. The copy of the root is empty afterwards.
   mutating func splice(
     _ page: inout PageCopy, of collection: inout StoredCollection, _ range: Range<Int>, size: Int,
-    _ fill: (inout ByteFiller) -> Void
+    _ fill: (inout ByteArrayBuilder) -> Void
   ) throws(CommandError) {
     try meter.charge(size + page.bytes.count / 4)
     guard page.number != 0 else {

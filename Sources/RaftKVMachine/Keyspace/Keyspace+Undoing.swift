@@ -8,7 +8,7 @@ extension Keyspace {
   /// rejected. For a script, this includes the changes of all its commands.
   mutating func beginUndo() {
     guard !backend.undoLog.isOpen else { return }
-    backend.undoLog.open(in: voterLatencies)
+    backend.undoLog.open(in: inMemoryState)
     history.hold()
     messages.hold()
   }
@@ -38,33 +38,33 @@ extension Keyspace {
   }
 
   /// The current position among the changes that can be undone.
-  var mark: UndoLog.Mark {
-    mutating get { backend.undoLog.mark(in: voterLatencies) }
+  var mark: UndoLog.Savepoint {
+    mutating get { backend.undoLog.mark(in: inMemoryState) }
   }
 
-  private var voterLatencies: UndoLog.VoterLatencies {
+  private var inMemoryState: UndoLog.InMemoryState {
     mutating get {
-      UndoLog.VoterLatencies(
+      UndoLog.InMemoryState(
         counts: counts, changes: history.end, messages: messages.end, notableActions: notableActions.count,
         usage: namespaces.mark())
     }
   }
 
   /// Undoes all changes since a position, because a command of the script was rejected. The script continues.
-  mutating func goBack(to mark: UndoLog.Mark) {
+  mutating func goBack(to mark: UndoLog.Savepoint) {
     forgetChanges()
     if backend.undoLog.hasChanges(since: mark) { undo(to: mark) }
   }
 
   /// Events are undone too. Counter-example to leaving them: a message is delivered, although the rest of its
   /// transaction was undone.
-  mutating func undo(to mark: UndoLog.Mark) {
+  mutating func undo(to mark: UndoLog.Savepoint) {
     backend.undo(to: mark)
-    counts = mark.voterLatencies.counts
-    history.takeBack(to: mark.voterLatencies.changes)
-    messages.takeBack(to: mark.voterLatencies.messages)
-    notableActions.takeBack(to: mark.voterLatencies.notableActions)
-    namespaces.takeBack(to: mark.voterLatencies.usage)
+    counts = mark.inMemoryState.counts
+    history.takeBack(to: mark.inMemoryState.changes)
+    messages.takeBack(to: mark.inMemoryState.messages)
+    notableActions.takeBack(to: mark.inMemoryState.notableActions)
+    namespaces.takeBack(to: mark.inMemoryState.usage)
   }
 
   /// The data that the current command has written, less the members that it has removed.
@@ -83,7 +83,7 @@ extension Keyspace {
     if !rules.undoesCheaply { try meter.charge(WorkMeter.lookupUnits) }
     var count: Int?
     seek(namespace, key, upTo: keepsMembers || !rules.worksByPages ? 0 : StoredValue.headRange.count) {
-      count = $1 + Int(RecordSummary($0).singlePageBytes)
+      count = $1 + Int(KeyRecordMetadata($0).singlePageBytes)
     }
     guard let count else { return }
     try meter.charge(count)
@@ -95,7 +95,7 @@ extension Keyspace {
   mutating func removeAll(in namespace: Bytes?) throws(CommandError) {
     let names =
       namespace.map { [$0] }
-      ?? NamespaceCounts.names(limit: meter.unitsLeft / WorkMeter.visitUnits + 1, in: backend)
+      ?? NamespaceKeyCounts.names(limit: meter.unitsLeft / WorkMeter.visitUnits + 1, in: backend)
     try meter.charge(names.count * WorkMeter.visitUnits)
     for namespace in names {
       var keys: [Bytes] = []

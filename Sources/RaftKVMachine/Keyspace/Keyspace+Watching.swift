@@ -14,6 +14,6 @@ extension Keyspace {
     // The key may have expired, and not be removed yet.
     let expired = backend.part(StoredValue.headRange, of: stored).flatMap { StoredValue.Header($0.bytes) }
     return expired?.version ?? 0 <= since
-      && !RemovedKeys.mayContain(stored, of: key.namespace, after: since, in: backend)
+      && !KeyTombstones.mayContain(stored, of: key.namespace, after: since, in: backend)
   }
 }

@@ -24,7 +24,7 @@ package struct Keyspace: Sendable {
   package var revision: UInt64
   /// The rules of the current log entry.
   var rules = Rules.latest
-  var reading = CurrentRead()
+  var reading = ReadOnlyQueryState()
   /// The keys that expire.
   var expiries = ExpiryIndex()
   /// The latest changes.
@@ -35,35 +35,35 @@ package struct Keyspace: Sendable {
   var messages = ChangeHistory.forMessages
   /// The work done so far for the current log entry or batch of reads.
   package internal(set) var meter = WorkMeter()
-  /// The size of the stored payloads, which ``ByteBudget`` reads and resets.
+  /// The size of the stored payloads, which ``LegacyByteBudget`` reads and resets.
   var storedBytes = 0
   /// The statistics about the data.
-  var counts = KeyspaceCounts()
+  var counts = KeyspaceStatistics()
   /// The settings and sizes of namespaces, and the slot of the one whose limits ``meter`` has taken last.
   var namespaces = NamespaceTable()
   var meteredSlot: Int?
-  var activity = NamespaceActivity()
-  var notableActions = NotableActions()
-  var replyArrays = ReplyArrays()
+  var activity = NamespaceEventCounters()
+  var notableActions = CommandAuditNotes()
+  var replyArrays = ReplyBufferPool()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
   /// that says more, such as `set|expire`.
   var command = ""
   /// The removed collections whose members still exist.
-  var garbage = CollectionGarbage()
+  var garbage = CollectionGarbageCollector()
   /// The pending changes of the running command.
   private var pending = PendingChanges()
   /// The finder of blocks, with its cache.
-  var blocks = BlockFinder()
+  var blocks = LegacyBlockFinder()
   var changedPages = ChangedPages()
   /// The arrays of the last root and leaf that were read. Only their memory is used again.
   var spareRoot: Bytes?
   var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
   /// The changes of the current log entry so far.
-  var tally = Tally()
+  var tally = LogEntryCounters()
   /// Whether the current commands were sent to a node whose data was full.
   var isFull = false
   /// The keys that the current log entry or query has used.
-  var touched = TouchedKeys()
+  var touched = AccessedKeys()
   /// The revision after which no key under the cluster's policy was given an expiry. It only avoids searches for keys to evict.
   var latestVolatileRevision: UInt64 = 0
   /// Whether the commands are those of a transaction.
@@ -71,10 +71,10 @@ package struct Keyspace: Sendable {
   /// Whether none of the running transaction's namespaces was full when it began. It then runs to its end, as in Redis.
   var hadRoomForTransaction = false
   /// The position before the running command of a transaction.
-  var commandStart = UndoLog.Mark()
+  var commandStart = UndoLog.Savepoint()
 
   /// The counts of a log entry that its results may depend on, unlike the units of its work.
-  struct Tally: Sendable {
+  struct LogEntryCounters: Sendable {
     /// The numbers of keys and of members that it has set or removed.
     var keys = 0
     var members = 0
@@ -140,7 +140,7 @@ extension Keyspace {
   /// is removed instead.
   mutating func set(_ value: StoredValue, namespace: Bytes, key: some ByteString) throws(CommandError) {
     if value.kind.isCollection, let moved = StoredCollection(value, namespace: namespace, key: key) {
-      ConversionCursor.include(moved, &self)
+      LayoutMigrationCursor.include(moved, &self)
     }
     try set(value.kind, value.payload, expiry: value.expiry, namespace: namespace, key: key)
   }
@@ -304,15 +304,15 @@ extension Keyspace {
     _ record: some ByteString, at stored: BorrowedBytes, keyBytes: Int, in namespace: Bytes,
     shownAs whole: Bytes? = nil
   ) {
-    let new = record.lend { RecordSummary($0) }
+    let new = record.lend { KeyRecordMetadata($0) }
     if new.header?.isExpired(at: time) == true {
       // RESTORE may have just added members, which no stored key refers to.
       if let id = new.collection { garbage.add(id, of: namespace, in: &backend) }
       return erase(namespace, stored.part(from: stored.count - keyBytes))
     }
     let nameBytes = namespace.count + keyBytes
-    var (old, oldBytes): (RecordSummary?, Int) = (nil, -stored.count)
-    backend.exchange(record, for: stored) { (old, oldBytes) = (RecordSummary($0), $1) }
+    var (old, oldBytes): (KeyRecordMetadata?, Int) = (nil, -stored.count)
+    backend.exchange(record, for: stored) { (old, oldBytes) = (KeyRecordMetadata($0), $1) }
     counts.change(
       namespace, keys: old == nil ? 1 : 0, bytes: record.count - oldBytes,
       expiring: (new.header?.expiry == nil ? 0 : 1) - (old?.header?.expiry == nil ? 0 : 1))
@@ -331,7 +331,7 @@ extension Keyspace {
       if new.due == nil { counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored) }
     }
     if old == nil {
-      let count = NamespaceCounts.add(1, to: namespace, in: &backend, &counts)
+      let count = NamespaceKeyCounts.add(1, to: namespace, in: &backend, &counts)
       if rules.isolatesNamespaces { namespaces.note(keys: count, in: namespace) }
     } else if touched.policy.followsFrequency {
       touched.note(stored.part(from: stored.count - keyBytes), in: namespace)
@@ -355,8 +355,8 @@ extension Keyspace {
   @inline(never)
   mutating func erase(_ namespace: Bytes, _ key: some ByteString, keepsMembers: Bool = false) {
     KeyLayout.lend(key, in: namespace) { stored in
-      var found: (RecordSummary, Int)?
-      backend.seek(stored, upTo: StoredValue.headRange.count) { found = (RecordSummary($0), $1) }
+      var found: (KeyRecordMetadata, Int)?
+      backend.seek(stored, upTo: StoredValue.headRange.count) { found = (KeyRecordMetadata($0), $1) }
       if let found {
         erase(found, at: stored, keyBytes: key.count, in: namespace, keepsMembers: keepsMembers)
       }
@@ -365,7 +365,7 @@ extension Keyspace {
 
   /// Removes a record that was just looked up.
   mutating func erase(
-    _ found: (RecordSummary, Int), at stored: BorrowedBytes, keyBytes: Int, in namespace: Bytes,
+    _ found: (KeyRecordMetadata, Int), at stored: BorrowedBytes, keyBytes: Int, in namespace: Bytes,
     keepsMembers: Bool
   ) {
     let (old, total) = found
@@ -374,11 +374,11 @@ extension Keyspace {
       ExpiryIndex.remove(stored, at: due, in: &backend)
       counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored)
     }
-    if rules.notesRemovals { RemovedKeys.note(stored, version: old.header?.version ?? 0, in: &backend) }
+    if rules.notesRemovals { KeyTombstones.note(stored, version: old.header?.version ?? 0, in: &backend) }
     if !keepsMembers, old.collection != nil { discardRecords(of: old, in: namespace) }
     counts.remove(stored, total, expires: old.header?.expiry != nil, in: namespace)
     namespaces.count(NamespaceUsage() - .of(stored, old, recordBytes: total), at: stored)
-    NamespaceCounts.add(-1, to: namespace, in: &backend, &counts)
+    NamespaceKeyCounts.add(-1, to: namespace, in: &backend, &counts)
     let wasThere = old.header?.isExpired(at: time) == false
     note(wasThere ? .deleted : .expired, of: stored, nameBytes: namespace.count + keyBytes)
   }

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The size of a namespace's records, or a change of it. The arithmetic wraps, because a snapshot may claim any numbers.
 package struct NamespaceUsage: Hashable, Sendable {
@@ -17,7 +17,7 @@ package struct NamespaceUsage: Hashable, Sendable {
   package var bytes: Int { valueBytes &+ indexBytes &+ memberBytes }
 
   /// Returns the share of one key, given the size of its record and a summary of that; nothing if there is no record.
-  static func of(_ stored: some ByteString, _ summary: RecordSummary?, recordBytes: Int) -> Self {
+  static func of(_ stored: some ByteString, _ summary: KeyRecordMetadata?, recordBytes: Int) -> Self {
     guard let summary else { return Self() }
     return Self(
       valueBytes: stored.count &+ recordBytes,
@@ -115,15 +115,15 @@ package struct NamespaceRecord: Hashable, Sendable {
   mutating func measure(in backend: NodeBackend, budget: inout Int) {
     for table in [StoredTable.values, .members] {
       let range = KeyLayout.range(of: name, in: table)
-      guard let start = cursor, MemberOrder.precedes(start, range.upper) else { continue }
+      guard let start = cursor, LexicographicMemberOrder.precedes(start, range.upper) else { continue }
       var next = range.upper
       budget -= 8
       backend.scan(
-        from: MemberOrder.precedes(start, range.lower) ? range.lower : start, to: range.upper,
+        from: LexicographicMemberOrder.precedes(start, range.lower) ? range.lower : start, to: range.upper,
         upTo: table == .values ? StoredValue.headRange.count : 0
       ) { stored, value in
         if table == .values {
-          usage = usage + .of(stored, value.bytes.lend { RecordSummary($0) }, recordBytes: value.total)
+          usage = usage + .of(stored, value.bytes.lend { KeyRecordMetadata($0) }, recordBytes: value.total)
         } else {
           usage.memberBytes &+= stored.count + value.total
         }

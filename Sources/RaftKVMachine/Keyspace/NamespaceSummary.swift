@@ -3,7 +3,7 @@ import RaftCore
 /// What a node must know about namespaces for each request. The machine replaces it when any of that changes.
 package final class NamespaceSummary: Sendable {
   /// A namespace beyond its own limit.
-  package struct Excess: Hashable, Sendable {
+  package struct OverLimitNamespace: Hashable, Sendable {
     package let name: Bytes
     /// Whether evictions can make room. If not, the machine rejects its writes.
     package let evicts: Bool
@@ -12,7 +12,7 @@ package final class NamespaceSummary: Sendable {
   }
 
   /// The settings of all namespaces that have any.
-  package struct Directory: Sendable {
+  package struct SettingsByNamespace: Sendable {
     fileprivate var byName: [Bytes: NamespaceSettings] = [:]
     /// The namespaces with their own policy, in the order of their bytes.
     private(set) var withOwnPolicy: [Bytes] = []
@@ -39,11 +39,13 @@ package final class NamespaceSummary: Sendable {
     package subscript(namespace: Bytes) -> NamespaceSettings { byName[namespace] ?? NamespaceSettings() }
   }
 
-  package static let empty = NamespaceSummary(Directory(), excesses: [])
+  package static let empty = NamespaceSummary(SettingsByNamespace(), excesses: [])
 
-  package let directory: Directory
+  package let directory: SettingsByNamespace
   /// In the order of their names.
-  package let excesses: [Excess]
+  package let excesses: [OverLimitNamespace]
 
-  init(_ directory: Directory, excesses: [Excess]) { (self.directory, self.excesses) = (directory, excesses) }
+  init(_ directory: SettingsByNamespace, excesses: [OverLimitNamespace]) {
+    (self.directory, self.excesses) = (directory, excesses)
+  }
 }

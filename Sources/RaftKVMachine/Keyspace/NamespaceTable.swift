@@ -4,7 +4,7 @@ import RaftStore
 /// The ``NamespaceRecord``s, in memory. A command changes them here, and ``store(in:)`` writes them when it ends.
 ///
 /// A record costs each write a little, so only these namespaces get one: those with settings, and those whose size
-/// ``KeyspaceCounts`` doesn't know although a flush or `INFO` needs it at once. The latter are the large named namespaces, and
+/// ``KeyspaceStatistics`` doesn't know although a flush or `INFO` needs it at once. The latter are the large named namespaces, and
 /// the databases beyond the first sixteen.
 struct NamespaceTable: Sendable {
   /// The number of records from which a large namespace gets none. A new value for a constant needs a new feature level.
@@ -12,7 +12,7 @@ struct NamespaceTable: Sendable {
   /// The number of keys beyond which a namespace is large. It gets its record before a flush stops counting key by key.
   private static var largeKeys: Int { Keyspace.removedSingly - 64 }
   /// The most records that commands can create.
-  static var countMax: Int { largeCountMax + NamespaceSettings.countMax + Databases.countMax }
+  static var countMax: Int { largeCountMax + NamespaceSettings.countMax + NumberedDatabases.countMax }
   /// The records of data that one command or tick measures.
   private static var measuringBudget: Int { 2_000 }
 
@@ -130,7 +130,9 @@ struct NamespaceTable: Sendable {
   /// Gives a namespace a record when the command ends, if it needs one.
   @inline(never)
   mutating func considerRecord(for namespace: Bytes, keys count: Int) {
-    guard count > 0, Databases.number(of: namespace) == nil, slot(of: namespace) == nil else { return }
+    guard count > 0, NumberedDatabases.number(of: namespace) == nil, slot(of: namespace) == nil else {
+      return
+    }
     let isLarge = count > Self.largeKeys && records.count + wanted.count < Self.largeCountMax
     guard isLarge || Self.isDatabase(namespace), namespace.count <= NamespaceSettings.nameBytesMax,
       !wanted.contains(namespace)
@@ -140,7 +142,7 @@ struct NamespaceTable: Sendable {
   }
 
   private static func isDatabase(_ namespace: Bytes) -> Bool {
-    Databases.number(of: namespace, among: Databases.countMax) ?? 0 >= Databases.count
+    NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax) ?? 0 >= NumberedDatabases.count
   }
 
   // MARK: - Undoing
@@ -198,7 +200,7 @@ struct NamespaceTable: Sendable {
     // Without this, setting and resetting ever new names would fill the table.
     let reset = records.filter { !$0.settings.isEmpty && changed[$0.name]?.settings.isEmpty == true }
     for record in reset where !Self.isDatabase(record.name) {
-      let isLarge = NamespaceCounts.count(of: record.name, in: backend) > Self.largeKeys
+      let isLarge = NamespaceKeyCounts.count(of: record.name, in: backend) > Self.largeKeys
       guard !isLarge || changed.records.count > Self.largeCountMax else { continue }
       changed.records.remove(at: changed.position(of: record.name))
       backend.delete(record.key)
@@ -234,7 +236,8 @@ struct NamespaceTable: Sendable {
 
   private static func isNeeded(_ record: NamespaceRecord) -> Bool {
     guard record.settings.isEmpty, !isDatabase(record.name) else { return true }
-    return Databases.number(of: record.name) == nil && (!record.isMeasured || record.usage.valueBytes > 0)
+    return NumberedDatabases.number(of: record.name) == nil
+      && (!record.isMeasured || record.usage.valueBytes > 0)
   }
 
   /// Returns the slot of a namespace, which gets a record if it has none.
@@ -246,19 +249,19 @@ struct NamespaceTable: Sendable {
   }
 
   private mutating func reindex() {
-    summarize(NamespaceSummary.Directory(records))
+    summarize(NamespaceSummary.SettingsByNamespace(records))
     (isEmpty, hasSettings, latest) = (records.isEmpty, summary.directory.count > 0, nil)
     isMeasuring = records.contains { !$0.isMeasured }
   }
 
-  private mutating func summarize(_ directory: NamespaceSummary.Directory) {
+  private mutating func summarize(_ directory: NamespaceSummary.SettingsByNamespace) {
     summary = NamespaceSummary(directory, excesses: records.indices.compactMap(excess))
   }
 
-  private func excess(at slot: Int) -> NamespaceSummary.Excess? {
+  private func excess(at slot: Int) -> NamespaceSummary.OverLimitNamespace? {
     let bytes = records[slot].excessBytes
     guard bytes > 0 else { return nil }
-    return NamespaceSummary.Excess(
+    return NamespaceSummary.OverLimitNamespace(
       name: records[slot].name, evicts: !rejectsData(at: slot),
       isFar: bytes > (records[slot].settings.bytesMax ?? 0) / 20)
   }

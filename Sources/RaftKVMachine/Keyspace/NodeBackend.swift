@@ -1,8 +1,8 @@
 import RaftCore
 import RaftStore
 
-import class RaftStateMachine.LongQuery
-import struct RaftSystem.ByteFiller
+import class RaftStateMachine.BackgroundQueryHandle
+import struct RaftSystem.ByteArrayBuilder
 
 /// A node's pairs, with the means to undo changes to them. They are in memory until the node provides its own store.
 ///
@@ -13,22 +13,22 @@ public struct NodeBackend: Sendable {
   /// The size up to which the stores copy a pair anyway. They share the arrays of a longer one.
   static var copiedBytesMax: Int { 1_024 }
 
-  private(set) var store = NodeStore()
+  private(set) var store = KeyspaceBackend()
   /// The former values of the pairs that change while it's open.
   var undoLog = UndoLog()
   /// The ranges that were removed since the ``undoLog`` was opened.
-  private var cleared = ClearedRanges()
+  private var cleared = UndoableRangeDeletions()
   /// The read for which this copy was made; nil in the machine that applies the log.
-  var longQuery: LongQuery?
+  var longQuery: BackgroundQueryHandle?
 
   /// Creates an empty backend in memory.
   public init() {}
 
   /// Creates a backend on the node's store, including its existing data.
-  init(in state: MachineState) { store = NodeStore(in: state) }
+  init(in state: MachineState) { store = KeyspaceBackend(in: state) }
 
   /// Creates a backend that shows a read-only view of the data at one instant.
-  init(_ view: MachineStateView) { store = NodeStore(view) }
+  init(_ view: MachineStateView) { store = KeyspaceBackend(view) }
 
   /// A backend that discards everything written to it.
   package static var blank: NodeBackend {
@@ -84,9 +84,9 @@ public struct NodeBackend: Sendable {
   }
 
   /// Returns the summary of a key's record and the size of the record, even if the key has expired.
-  func summary(of stored: some ByteString) -> (RecordSummary, Int)? {
-    var found: (RecordSummary, Int)?
-    lend(stored, upTo: StoredValue.headRange.count) { found = (RecordSummary($0), $1) }
+  func summary(of stored: some ByteString) -> (KeyRecordMetadata, Int)? {
+    var found: (KeyRecordMetadata, Int)?
+    lend(stored, upTo: StoredValue.headRange.count) { found = (KeyRecordMetadata($0), $1) }
     return found
   }
 
@@ -244,7 +244,7 @@ public struct NodeBackend: Sendable {
   /// Replaces a part of the value of `key`, and of the caller's copy of it, with the `size` bytes that `fill` writes.
   mutating func splice(
     _ value: inout Bytes, at key: BorrowedBytes, _ range: Range<Int>, size: Int,
-    _ fill: (inout ByteFiller) -> Void
+    _ fill: (inout ByteArrayBuilder) -> Void
   ) {
     if undoLog.isOpen { value.lend { undoLog.note(key, changing: range, of: $0) } }
     value.splice(range, size: size, fill)
@@ -334,7 +334,7 @@ public struct NodeBackend: Sendable {
   }
 
   /// Undoes the changes after a position in the ``undoLog``.
-  mutating func undo(to mark: UndoLog.Mark) {
+  mutating func undo(to mark: UndoLog.Savepoint) {
     while let action = undoLog.takeAction(after: mark) {
       switch action {
       case .restore(let key, let former): write(former, for: key)

@@ -1,8 +1,8 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
-/// A member, value, score or time in ``PackedMembers``. It may borrow its bytes, so it must not be kept.
+/// A member, value, score or time in ``PackedSmallCollection``. It may borrow its bytes, so it must not be kept.
 ///
 /// | first byte | item |
 /// |---|---|
@@ -92,7 +92,7 @@ enum PackedItem {
 
   /// Writes the stored form. A text must be shorter than 8 KiB.
   @inline(__always)
-  func write(to filler: inout ByteFiller) {
+  func write(to filler: inout ByteArrayBuilder) {
     switch self {
     case .text(let bytes):
       if bytes.count >= Self.longMark { filler.append(UInt8(Self.longMark + bytes.count >> 8)) }

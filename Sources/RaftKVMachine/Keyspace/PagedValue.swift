@@ -2,7 +2,7 @@ import RaftCore
 import RaftStateMachine
 import RaftStore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The head of a long string or Bloom filter whose bytes are in pages, so that changing its key, its expiry or a part doesn't
 /// rewrite the rest.

@@ -1,7 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
-import struct RaftSystem.ByteFiller
 
 /// The changes to keys that take effect when the running command ends.
 struct PendingChanges: Sendable {
@@ -51,7 +51,7 @@ struct PendingChanges: Sendable {
   mutating func set(
     _ key: some ByteString, in namespace: Bytes, to header: StoredValue.Header, payloadBytes: Int,
     by command: String,
-    _ fill: (inout ByteFiller) -> Void
+    _ fill: (inout ByteArrayBuilder) -> Void
   ) {
     let (start, recordBytes) = (bytes.count, header.length + payloadBytes)
     guard key.count + recordBytes <= NodeBackend.copiedBytesMax else {

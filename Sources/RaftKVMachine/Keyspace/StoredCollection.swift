@@ -1,10 +1,10 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The record of a key that holds a hash, set, sorted set, list, or stream.
 ///
-/// A small collection has its members in this record, as ``PackedMembers``.
+/// A small collection has its members in this record, as ``PackedSmallCollection``.
 ///
 /// Any other has the root of a tree there, which holds its ``mainSection``. The largest hashes and sets have a ``BucketTable``
 /// instead, and large sorted sets have both. Other sections have a record for each item, and so do older collections.
@@ -33,7 +33,7 @@ struct StoredCollection: Hashable, Sendable {
   /// Whether members outside the tree may have records of their own.
   var mayHaveLooseMembers: Bool { !hasBuckets || buckets.looseCount > 0 }
   /// The members, if the collection ``isPacked``.
-  var packed = PackedMembers()
+  var packed = PackedSmallCollection()
   var isPacked: Bool { packed.isInUse }
   /// The position of a list's first element.
   var first: Int64 = 0
@@ -53,7 +53,7 @@ struct StoredCollection: Hashable, Sendable {
   var isLarge = false
   /// Whether all members so far have been integers.
   var isOfIntegers = true
-  /// Whether blocks count the members. See ``BlockIndex``.
+  /// Whether blocks count the members. See ``LegacyRankIndex``.
   var hasBlocks = false
   var expiry: UInt64?
   /// Whether the running command has created the collection.
@@ -93,7 +93,7 @@ struct StoredCollection: Hashable, Sendable {
   /// Whether its whole ``mainSection`` is in a tree that may be appended to and pruned by pages.
   func changesByPages(by rules: Rules) -> Bool { hasTree && recordCount == 0 && rules.worksByPages }
 
-  /// Whether the ``ConversionCursor`` must stop at it.
+  /// Whether the ``LayoutMigrationCursor`` must stop at it.
   func needsConversion(by rules: Rules) -> Bool { needsTree || rules.worksByPages && needsBuckets }
 
   /// Whether it has records that belong in a tree. Those of a large hash or set don't.
@@ -154,7 +154,7 @@ struct StoredCollection: Hashable, Sendable {
   /// Does the same, and copies a root into a spare array if there is one.
   mutating func read(_ bytes: BorrowedBytes, expiry: UInt64?, spare: inout Bytes?) -> Bool {
     self.expiry = expiry
-    if let members = PackedMembers(kind, bytes) {
+    if let members = PackedSmallCollection(kind, bytes) {
       packed = members
       return true
     }
@@ -190,7 +190,7 @@ struct StoredCollection: Hashable, Sendable {
       + (hasTree ? TreeRoot.fieldBytes + tree.page.count : 0)
   }
 
-  func writePayload(to payload: inout ByteFiller) {
+  func writePayload(to payload: inout ByteArrayBuilder) {
     var flags: UInt8 = (isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0)
     if hasTree { flags |= lacksScoreRecords ? 24 : 8 }
     if hasBuckets { flags |= 32 }
@@ -208,7 +208,7 @@ struct StoredCollection: Hashable, Sendable {
   /// untrusted source.
   static func isReadable(_ bytes: Bytes, from start: Int, _ kind: StoredValue.Kind) -> Bool {
     bytes.lend {
-      PackedMembers(kind, $0.part(from: start))?.isReadable ?? isReadable($0.part(from: start), kind)
+      PackedSmallCollection(kind, $0.part(from: start))?.isReadable ?? isReadable($0.part(from: start), kind)
     }
   }
 
@@ -284,7 +284,7 @@ struct StoredCollection: Hashable, Sendable {
     Bytes(upTo: KeyLayout.startBytes(in: namespace) + 8) { writePrefix(of: id, in: namespace, to: &$0) }
   }
 
-  private static func writePrefix(of id: UInt64, in namespace: Bytes, to key: inout ByteFiller) {
+  private static func writePrefix(of id: UInt64, in namespace: Bytes, to key: inout ByteArrayBuilder) {
     KeyLayout.writeStart(in: .members, namespace, to: &key)
     key.append(bigEndian: id)
   }
@@ -297,7 +297,7 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Returns a stored key in a section. `fill` writes the part after the section, which has at most `size` bytes.
   @inline(__always)
-  func stored(_ section: Section, upTo size: Int, _ fill: (inout ByteFiller) -> Void) -> InlineBytes {
+  func stored(_ section: Section, upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void) -> InlineBytes {
     InlineBytes(upTo: KeyLayout.startBytesMax(in: namespace) + 9 + size) { [id, namespace] key in
       Self.writePrefix(of: id, in: namespace, to: &key)
       key.append(section.rawValue)
@@ -349,7 +349,7 @@ struct StoredCollection: Hashable, Sendable {
     try BorrowedBytes.borrow(upTo: hashBytes + member.count, { write(member: member, to: &$0) }, to: body)
   }
 
-  private static func write(member: some ByteString, to key: inout ByteFiller) {
+  private static func write(member: some ByteString, to key: inout ByteArrayBuilder) {
     key.append(bigEndian: member.lend { place(of: $0) }, length: hashBytes)
     key.append(string: member)
   }

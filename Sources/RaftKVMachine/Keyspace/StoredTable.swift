@@ -1,18 +1,18 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The tables in which the machine stores its state. Each stored key starts with the Raft group (4 bytes, big-endian,
 /// always 0) and the number of its table.
 ///
 /// The page on the disk format lists these cases, which a test checks. A new table also needs a rule in
-/// `RestoredPairs`, or snapshots that contain it are rejected.
+/// `SnapshotPairLoader`, or snapshots that contain it are rejected.
 package enum StoredTable: UInt8, CaseIterable, Sendable {
   /// The keys of clients, as ``KeyLayout`` describes. Each value is a ``StoredValue``.
   case values = 1
   /// The expiry times. See ``ExpiryIndex``.
   case expiries = 2
-  /// The number of keys in each namespace. See ``NamespaceCounts``.
+  /// The number of keys in each namespace. See ``NamespaceKeyCounts``.
   case keyCounts = 3
   /// One record with the time of the log in milliseconds since 1970 (8 bytes, little-endian). After a correction, a
   /// second one has its offset.
@@ -26,9 +26,9 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   /// The members of collections. A key has the namespace as in ``values``, the number of the collection (8 bytes,
   /// big-endian), a ``StoredCollection/Section``, and the part that is specific to that section.
   case members = 8
-  /// The collections whose members must be removed. See ``CollectionGarbage``.
+  /// The collections whose members must be removed. See ``CollectionGarbageCollector``.
   case garbage = 9
-  /// One record with the number of the newest collection (8 bytes, little-endian), and those of the ``ConversionCursor``.
+  /// One record with the number of the newest collection (8 bytes, little-endian), and those of the ``LayoutMigrationCursor``.
   case latestCollection = 10
   /// The texts of libraries by name.
   case libraries = 11
@@ -36,7 +36,7 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case functions = 12
   /// The settings of the cluster. See ``StoredSettings``.
   case settings = 13
-  /// The traces of removed keys, for WATCH. See ``RemovedKeys``.
+  /// The traces of removed keys, for WATCH. See ``KeyTombstones``.
   case removals = 14
   /// The settings and the size of some namespaces. See ``NamespaceRecord``.
   case namespaces = 15
@@ -52,14 +52,14 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
 
   /// Writes the ``prefix``.
   @inline(__always)
-  func writePrefix(to key: inout ByteFiller) {
+  func writePrefix(to key: inout ByteArrayBuilder) {
     key.append(bigEndian: 0 as UInt32)
     key.append(rawValue)
   }
 
   /// Lends a key of the table to `body`. `fill` writes the part after the prefix, which has at most `size` bytes.
   @inline(__always)
-  func lendKey(upTo size: Int, _ fill: (inout ByteFiller) -> Void, to body: (BorrowedBytes) -> Void) {
+  func lendKey(upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void, to body: (BorrowedBytes) -> Void) {
     BorrowedBytes.lend(upTo: Self.prefixBytes + size) {
       writePrefix(to: &$0)
       fill(&$0)

@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The value of a stored key. It has a kind, the revision of its last change, and an optional expiry.
 ///
@@ -70,7 +70,7 @@ public struct StoredValue: Hashable, Sendable {
 
     /// Writes the bytes before the payload.
     @inline(__always)
-    func write(to record: inout ByteFiller) {
+    func write(to record: inout ByteArrayBuilder) {
       record.append(StoredValue.format)
       record.append(kind.rawValue)
       record.append((expiry == nil ? 0 : StoredValue.expiryFlag) | (isPaged ? StoredValue.pagedFlag : 0))

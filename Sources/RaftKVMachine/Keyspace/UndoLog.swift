@@ -1,31 +1,31 @@
 import RaftCore
 import RaftStore
 
+import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
-import struct RaftSystem.ByteFiller
 
 /// The means to undo changes that are already in the backend: those of a transaction, a script, or a command that
-/// changes members. While the log is open, the backend notes the former value of each pair that changes. A ``Mark``
+/// changes members. While the log is open, the backend notes the former value of each pair that changes. A ``Savepoint``
 /// allows undoing only the latest changes.
 ///
 /// Short pairs are packed. In a long log, the beginning that a key shares with the previous one of its table is stored
 /// once. Otherwise, the log of a million new keys would be larger than their request.
 struct UndoLog: Sendable {
   /// The parts of a keyspace outside its backend that are undone too.
-  struct VoterLatencies: Sendable {
-    var counts = KeyspaceCounts()
+  struct InMemoryState: Sendable {
+    var counts = KeyspaceStatistics()
     /// The ``ChangeHistory/end`` of the changes, and that of the messages.
     var (changes, messages) = (0, 0)
-    /// The number of ``NotableActions``.
+    /// The number of ``CommandAuditNotes``.
     var notableActions = 0
     /// The ``NamespaceTable/mark()``.
     var usage = 0
   }
 
   /// A position in the log.
-  struct Mark: Sendable {
+  struct Savepoint: Sendable {
     fileprivate var actionCount = 0
-    fileprivate(set) var voterLatencies = VoterLatencies()
+    fileprivate(set) var inMemoryState = InMemoryState()
   }
 
   /// The way to undo one change.
@@ -36,12 +36,12 @@ struct UndoLog: Sendable {
     indirect case patch(Bytes, CommonPrefixAndSuffix, former: Bytes)
     /// Brings back the value that a stored key has on the disk.
     case revert(Bytes)
-    /// Forgets the latest of the ``ClearedRanges``.
+    /// Forgets the latest of the ``UndoableRangeDeletions``.
     case uncover
   }
 
   /// The place of an action.
-  private enum Place {
+  private enum ActionLocation {
     /// The key and the former value are in ``packed`` with these sizes.
     case whole(key: UInt16, former: UInt16?)
     /// The key is that of a lane. The lane's previous key has its first `shared` bytes. The rest of the previous key,
@@ -54,7 +54,7 @@ struct UndoLog: Sendable {
   }
 
   /// The length of the key of a table's latest packed action, and the ``round`` in which it was noted.
-  private struct Lane {
+  private struct LastActionOfTable {
     var keyBytes = 0
     var round = 0
   }
@@ -64,14 +64,15 @@ struct UndoLog: Sendable {
   /// The number of actions from which it pays to shorten their keys.
   static var wholeActionsMax: Int { 32 }
   /// All logs start with the same arrays, so that creating one allocates nothing.
-  private static let emptyLanes = [Lane](repeating: Lane(), count: StoredTable.allCases.count + 1)
+  private static let emptyLanes = [LastActionOfTable](
+    repeating: LastActionOfTable(), count: StoredTable.allCases.count + 1)
   private static let emptyKeys = Bytes(repeating: 0, count: emptyLanes.count * packedBytesMax)
 
   /// Whether changes are being recorded.
   private(set) var isOpen = false
   /// The position at which the log was last opened.
-  private(set) var start = Mark()
-  private var places: [Place] = []
+  private(set) var start = Savepoint()
+  private var places: [ActionLocation] = []
   private var packed = ByteBuffer()
   private var unpacked: [Action] = []
   private var lanes = emptyLanes
@@ -81,8 +82,8 @@ struct UndoLog: Sendable {
   private var round = 1
 
   /// Starts to record changes. The log must be closed.
-  mutating func open(in voterLatencies: VoterLatencies) {
-    start = mark(in: voterLatencies)
+  mutating func open(in inMemoryState: InMemoryState) {
+    start = mark(in: inMemoryState)
     isOpen = true
   }
 
@@ -127,7 +128,9 @@ struct UndoLog: Sendable {
   private mutating func noteDifference(_ key: BorrowedBytes, former: BorrowedBytes, new: BorrowedBytes)
     -> Bool
   {
-    guard former.count <= 2 * PackedMembers.bytesMax, RecordSummary(former).holdsMembers else { return false }
+    guard former.count <= 2 * PackedSmallCollection.bytesMax, KeyRecordMetadata(former).holdsMembers else {
+      return false
+    }
     var head = CommonPrefixAndSuffix(former.part(upTo: Self.headBytes), new.part(upTo: Self.headBytes))
     var rest = CommonPrefixAndSuffix(former.part(from: Self.headBytes), new.part(from: Self.headBytes))
     head.end += former.count - Self.headBytes
@@ -168,7 +171,7 @@ struct UndoLog: Sendable {
 
   private mutating func shorten(_ key: BorrowedBytes, former: BorrowedBytes?) {
     let lane = StoredTable(of: key)?.rawValue ?? 0
-    let previous = exchange(&lanes[Int(lane)], with: Lane(keyBytes: key.count, round: round))
+    let previous = exchange(&lanes[Int(lane)], with: LastActionOfTable(keyBytes: key.count, round: round))
     let place = Int(lane) * Self.packedBytesMax
     laneKeys.lend { keys in
       let previousKey = keys.part(from: place, upTo: previous.keyBytes)
@@ -196,16 +199,16 @@ struct UndoLog: Sendable {
   }
 
   /// Returns the current position.
-  mutating func mark(in voterLatencies: VoterLatencies) -> Mark {
+  mutating func mark(in inMemoryState: InMemoryState) -> Savepoint {
     round += 1
-    return Mark(actionCount: places.count, voterLatencies: voterLatencies)
+    return Savepoint(actionCount: places.count, inMemoryState: inMemoryState)
   }
 
   /// Whether any pair has changed since a position.
-  func hasChanges(since mark: Mark) -> Bool { places.count > mark.actionCount }
+  func hasChanges(since mark: Savepoint) -> Bool { places.count > mark.actionCount }
 
   /// Forgets the latest change after a position, and returns the action that undoes it; nil if there is none.
-  mutating func takeAction(after mark: Mark) -> Action? {
+  mutating func takeAction(after mark: Savepoint) -> Action? {
     guard hasChanges(since: mark) else { return nil }
     round += 1
     let (key, former): (Bytes, Bytes?)

@@ -10,7 +10,7 @@ extension KeyValueMachine {
     private(set) var position: Int
     var replies: [Reply] = []
     /// The results of ``checkAll(against:_:)`` by position; nil if all calls may run.
-    private var denials: [Int: Denial]?
+    private var denials: [Int: PermissionDenial]?
     private var stopwatch: CallStopwatch
 
     @inline(__always)
@@ -19,7 +19,7 @@ extension KeyValueMachine {
     ) {
       (self.calls, self.stopwatch) = (calls, stopwatch)
       latest = CommandCall(
-        arguments: Words([], count: 0), namespace: Databases.first, info: CommandTable.all[0],
+        arguments: Words([], count: 0), namespace: NumberedDatabases.first, info: CommandTable.all[0],
         context: context)
       position = first
       replies.reserveCapacity(calls.count - first)
@@ -80,7 +80,7 @@ extension KeyValueMachine {
 
     /// The reason against the next call if it's one of those.
     @inline(__always)
-    var denial: Denial? { denials?[position] }
+    var denial: PermissionDenial? { denials?[position] }
 
     // MARK: - Transactions among other calls
 

@@ -20,12 +20,12 @@ struct EquivalentCommand {
 }
 
 extension UserPermissions {
-  func check(_ command: EquivalentCommand) throws(Denial) {
+  func check(_ command: EquivalentCommand) throws(PermissionDenial) {
     guard let info = command.info, allows(info) else { throw .command(command.name) }
   }
 
   /// Checks a write other than a list of commands.
-  package func check(_ command: KeyValueCommand, _ meter: inout WorkMeter) throws(Denial) {
+  package func check(_ command: KeyValueCommand, _ meter: inout WorkMeter) throws(PermissionDenial) {
     try checkLogin()
     switch command {
     case .put(let namespace, let key, _): try check(.set, namespace, key, .write, &meter)
@@ -46,7 +46,7 @@ extension UserPermissions {
   }
 
   /// Checks a query other than a list of commands.
-  package func check(_ query: KeyValueQuery, _ meter: inout WorkMeter) throws(Denial) {
+  package func check(_ query: KeyValueQuery, _ meter: inout WorkMeter) throws(PermissionDenial) {
     try checkLogin()
     switch query {
     case .get(let namespace, let key), .lookup(let namespace, let key):
@@ -73,7 +73,7 @@ extension UserPermissions {
   private func check(
     _ command: EquivalentCommand, _ namespace: Bytes, _ key: Bytes, _ access: User.KeyAccess,
     _ meter: inout WorkMeter
-  ) throws(Denial) {
+  ) throws(PermissionDenial) {
     try check(command)
     try checkDatabase(namespace)
     try checkKey(key, access, &meter)

@@ -6,7 +6,7 @@ extension KeyValueCall {
   /// Whether it runs a command that can make the data grow, and that meets a condition.
   fileprivate func mayGrowData(where isCounted: (CommandInfo) -> Bool) -> Bool {
     guard let info else {
-      return CallBundle(self)?.commands.contains { $0.map { $0.mayGrowData && isCounted($0) } ?? false }
+      return PackedCallBatch(self)?.commands.contains { $0.map { $0.mayGrowData && isCounted($0) } ?? false }
         ?? false
     }
     return info.mayGrowData(with: arguments) && isCounted(info)
@@ -15,7 +15,7 @@ extension KeyValueCall {
   /// Throws if the call, which may be a bundle, adds data to a namespace that rejects that.
   func checkRoom(in keyspace: inout Keyspace) throws(CommandError) {
     if let info { return try info.checkRoom(for: arguments, in: namespace, of: &keyspace) }
-    guard let bundle = CallBundle(self) else { return }
+    guard let bundle = PackedCallBatch(self) else { return }
     for member in bundle.calls {
       try member.info?.checkRoom(for: member.arguments, in: member.namespace, of: &keyspace)
     }
@@ -31,7 +31,7 @@ extension KeyValueCommand {
     guard case .run(let calls, let watched) = self,
       !calls.contains(where: { $0.mayGrowData { !$0.isScript } })
     else { return nil }
-    guard case .commands(let first, let marks) = RunForm(calls) else { return self }
+    guard case .commands(let first, let marks) = CallListKind(calls) else { return self }
     return .run(Array(calls[first...]), watched: watched, marks: marks.union(.whileFull))
   }
 

@@ -61,7 +61,7 @@ public struct KeyChange: ByteCodable, Hashable {
   public var action: Action
   /// The condition for the change.
   public var condition: KeyCondition
-  /// Whether it puts one of the ``RenewableKeys``. This needs a time to live, and feature level 9.
+  /// Whether it puts one of the ``LeasedKeys``. This needs a time to live, and feature level 9.
   package var isRenewable = false
 
   /// Creates a change.
@@ -104,7 +104,7 @@ public struct KeyChange: ByteCodable, Hashable {
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
     let action = try reader.readUInt8()
-    namespace = try reader.readBytes(usually: Databases.first)
+    namespace = try reader.readBytes(usually: NumberedDatabases.first)
     key = try reader.readBytes()
     condition = try KeyCondition(from: &reader)
     switch action {

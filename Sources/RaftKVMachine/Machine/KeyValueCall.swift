@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// A call to ``CommandInterpreter``, and the namespace of its keys.
 public struct KeyValueCall: ByteCodable, Hashable {
@@ -9,11 +9,11 @@ public struct KeyValueCall: ByteCodable, Hashable {
   public var arguments: Words {
     didSet { info = CommandTable.command(of: arguments) }
   }
-  /// Its command; nil if the name is unknown, as that of a ``ReservedCall`` or a ``CallBundle`` is.
+  /// Its command; nil if the name is unknown, as that of a ``InternalOperationCall`` or a ``PackedCallBatch`` is.
   @usableFromInline package private(set) var info: CommandInfo?
   /// Whether a query may answer it with a ``FlatReply``. This isn't part of its value.
   let takesFlatReply: Bool
-  /// Whether a command of only this call counts as ``RunFlags/resumable``. A mark would add a twentieth to the cost of a
+  /// Whether a command of only this call counts as ``CallListFlags/resumable``. A mark would add a twentieth to the cost of a
   /// script. It needs feature level 9.
   package var isResumableAlone = false
 }
@@ -59,13 +59,13 @@ extension KeyValueCall {
   /// Whether the command is known, and changes nothing.
   @inlinable package var isRead: Bool { info?.isWrite == false }
 
-  /// Whether it has the form of a ``ReservedCall``.
+  /// Whether it has the form of a ``InternalOperationCall``.
   @inlinable package var isReserved: Bool {
     if case .some = info { false } else { namespace.isEmpty && kind != nil }
   }
 
-  /// Whether it starts like a ``CallBundle``.
-  package var isBundle: Bool { kind == CallBundle.kind }
+  /// Whether it starts like a ``PackedCallBatch``.
+  package var isBundle: Bool { kind == PackedCallBatch.kind }
 
   /// The byte after the 0 with which the only word starts, or 0 if there is none; nil for an ordinary call.
   @usableFromInline var kind: UInt8? {
@@ -81,14 +81,14 @@ extension KeyValueCall {
   }
 
   @inline(__always)
-  func write(to encoding: inout ByteFiller) {
+  func write(to encoding: inout ByteArrayBuilder) {
     writeHead(to: &encoding)
     encoding.append(arguments.bytes)
   }
 
   /// Writes the bytes before the words.
   @inline(__always)
-  func writeHead(to encoding: inout ByteFiller) {
+  func writeHead(to encoding: inout ByteArrayBuilder) {
     encoding.append(littleEndian: UInt32(namespace.count))
     encoding.append(namespace)
     encoding.append(littleEndian: UInt32(arguments.count))
@@ -104,7 +104,7 @@ extension KeyValueCall {
     calls.reserveCapacity(min(count, 1 << 20))
     reader.scan { buffer in
       buffer.lend { bytes in
-        var (start, namespace) = (0, Databases.first)
+        var (start, namespace) = (0, NumberedDatabases.first)
         while calls.count < count, let layout = Layout(in: bytes, at: start) {
           if !namespace.lend({ $0.equals(layout.namespace) }) { namespace = layout.namespace.array }
           var words = bytes.part(from: layout.wordsStart)
@@ -156,8 +156,8 @@ extension [KeyValueCall] {
   /// Whether it is one call that ``KeyValueCall/isResumableAlone``.
   var isResumableCall: Bool { count == 1 && self[0].isResumableAlone }
 
-  /// The calls that get a reply, which are all but the ``RunFlags``.
+  /// The calls that get a reply, which are all but the ``CallListFlags``.
   package var answered: ArraySlice<KeyValueCall> {
-    if case .commands(let first, _) = RunForm(self) { self[first...] } else { self[...] }
+    if case .commands(let first, _) = CallListKind(self) { self[first...] } else { self[...] }
   }
 }

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStateMachine
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 extension KeyValueMachine: MachineWithPieces {
   package static func pieces(of command: KeyValueCommand, over bytesMax: Int) -> CommandChunks? {

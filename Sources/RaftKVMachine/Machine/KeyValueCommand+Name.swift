@@ -24,7 +24,7 @@ extension KeyValueCommand: NamedCommand {
     }
     for call in calls {
       add(call.info)
-      if let bundle = CallBundle(call) { for info in bundle.commands { add(info) } }
+      if let bundle = PackedCallBatch(call) { for info in bundle.commands { add(info) } }
     }
     guard !names.isEmpty else { return "a setting or an eviction" }
     return names.prefix(8).joined(separator: ", ").uppercased() + (names.count > 8 ? " and more" : "")

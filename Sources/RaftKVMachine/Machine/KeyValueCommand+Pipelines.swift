@@ -2,7 +2,7 @@ import RaftCore
 import RaftStateMachine
 
 extension KeyValueCommand {
-  private static let stoppingMark = ReservedCall.marks(.resumable).call
+  private static let stoppingMark = InternalOperationCall.marks(.resumable).call
 
   /// Returns the command for the pipelined calls of connections, which propose the unanswered calls again.
   ///
@@ -25,7 +25,7 @@ extension KeyValueCommand {
       return
     }
     if let marks = calls[0].marks {
-      calls[0] = ReservedCall.marks(marks.union(.resumable)).call
+      calls[0] = InternalOperationCall.marks(marks.union(.resumable)).call
     } else {
       calls.insert(stoppingMark, at: 0)
     }

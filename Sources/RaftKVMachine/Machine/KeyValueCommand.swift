@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStateMachine
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// A command that changes the key-value store.
 ///
@@ -128,10 +128,11 @@ public enum KeyValueCommand: ByteCodable, Hashable {
     switch operation {
     case 1:
       self = .put(
-        namespace: try reader.readBytes(usually: Databases.first), key: try reader.readField(),
+        namespace: try reader.readBytes(usually: NumberedDatabases.first), key: try reader.readField(),
         value: try reader.readField())
     case 2:
-      self = .delete(namespace: try reader.readBytes(usually: Databases.first), key: try reader.readField())
+      self = .delete(
+        namespace: try reader.readBytes(usually: NumberedDatabases.first), key: try reader.readField())
     case 3, 9:
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }

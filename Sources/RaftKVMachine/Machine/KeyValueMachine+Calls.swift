@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStateMachine
 
-// The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``ReservedCall``.
+// The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``InternalOperationCall``.
 
 extension KeyValueMachine {
   /// Runs those calls that the permissions allow; all if the permissions are nil.
@@ -10,7 +10,7 @@ extension KeyValueMachine {
   )
     -> KeyValueOutcome
   {
-    switch keyspace.rules.hasReservedCalls ? RunForm(calls) : .commands(from: 0, []) {
+    switch keyspace.rules.hasReservedCalls ? CallListKind(calls) : .commands(from: 0, []) {
     // Nodes evict by themselves, without a user.
     case .reserved(.evict(let eviction)): return keyspace.evict(eviction) ? .done : .changed
     case .reserved(.evictFromNamespaces(let eviction)) where keyspace.rules.isolatesNamespaces:
@@ -24,7 +24,7 @@ extension KeyValueMachine {
       return .done
     case .reserved(.start(let changes))
     where keyspace.rules.hasFirstSettings && userPermissions == nil
-      && ReservedCall(calls[0], by: keyspace.rules) != nil:
+      && InternalOperationCall(calls[0], by: keyspace.rules) != nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
     case .reserved(.configure(let changes)) where keyspace.rules.isolatesNamespaces:
       return .replies([change(namespaces: changes, with: userPermissions)])
@@ -46,7 +46,7 @@ extension KeyValueMachine {
   }
 
   private mutating func performTrial(
-    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunFlags,
+    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: CallListFlags,
     with userPermissions: UserPermissions?
   ) -> KeyValueOutcome {
     // A command loads a value before it is charged for it, so failed trials would otherwise take nearly as long as the writes.
@@ -72,7 +72,7 @@ extension KeyValueMachine {
   }
 
   private mutating func perform(
-    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunFlags,
+    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: CallListFlags,
     with userPermissions: UserPermissions?
   ) -> KeyValueOutcome {
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
@@ -91,7 +91,7 @@ extension KeyValueMachine {
       keyspace.reclaimExpired(limit: reclaimedWithCommand)
       keyspace.reclaimMembers(limit: membersWithCommand)
       keyspace.isFull = false
-      if isResumable, keyspace.meter.heldBytes >= MemoryGuard.countedBytesMin {
+      if isResumable, keyspace.meter.heldBytes >= ReplicatedMemoryLimit.countedBytesMin {
         memory.note(keyspace.createdBytes, of: calls, in: &keyspace.backend)
       }
     }
@@ -122,7 +122,7 @@ extension KeyValueMachine {
     return true
   }
 
-  private mutating func pipeline(_ cursor: inout CallCursor, _ marks: RunFlags) {
+  private mutating func pipeline(_ cursor: inout CallCursor, _ marks: CallListFlags) {
     let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesGroups
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
     // Only connections set the mark.
@@ -141,7 +141,7 @@ extension KeyValueMachine {
         if stopsAtWait, cursor.hasToWait { return }
       }
       guard isResumable else { continue }
-      if keyspace.meter.answeredBytes >= AnswerLimit.pipelineBytes { return }
+      if keyspace.meter.answeredBytes >= ReplySizeLimit.pipelineBytes { return }
       if keyspace.meter.units >= WorkMeter.pipelineUnits || isEntryFull { return }
     }
   }
@@ -149,7 +149,7 @@ extension KeyValueMachine {
   /// Runs the calls of an entry of version 0.2.
   @inline(never)
   private mutating func pipelineByBytes(_ cursor: inout CallCursor) {
-    var budget = ByteBudget()
+    var budget = LegacyByteBudget()
     for call in cursor.calls {
       let reply =
         cursor.denial.map { Reply.error($0.text) }
@@ -176,10 +176,10 @@ extension KeyValueMachine {
   ///
   /// Counter-example to stopping at the limit: a transaction takes 100 from one account, adds many members to a set,
   /// and never gives the 100 to the other account.
-  private mutating func transact(_ cursor: inout CallCursor, upTo end: Int) -> Denial? {
+  private mutating func transact(_ cursor: inout CallCursor, upTo end: Int) -> PermissionDenial? {
     let formerSettings = settings
     let firstCall = keyspace.history.trail?.calls.count ?? 0
-    var denial: Denial?
+    var denial: PermissionDenial?
     let hasRoom =
       !keyspace.namespaces.hasSettings
       || !cursor.calls[cursor.position..<end].contains { keyspace.isFull($0.namespace) }
@@ -198,14 +198,14 @@ extension KeyValueMachine {
 
   /// Answers the next call. Returns the reason if it, or a call in its bundle, is denied.
   @inline(__always)
-  private mutating func executeNext(of cursor: inout CallCursor, isInTransaction: Bool) -> Denial? {
+  private mutating func executeNext(of cursor: inout CallCursor, isInTransaction: Bool) -> PermissionDenial? {
     if let denial = cursor.denial {
       cursor.add(.error(denial.text))
       return denial
     }
     if cursor.executeNext(on: &keyspace, isQuery: false) { return nil }
     let (call, context) = (cursor.calls[cursor.position], cursor.context)
-    guard isInTransaction, let bundle = CallBundle(call) else {
+    guard isInTransaction, let bundle = PackedCallBatch(call) else {
       cursor.add(execute(other: call, in: context))
       return nil
     }
@@ -217,7 +217,7 @@ extension KeyValueMachine {
   /// Runs a call whose name isn't that of a command, or one of a bundle.
   @inline(never)
   private mutating func execute(other call: KeyValueCall, in context: CommandContext) -> Reply {
-    if case .set(let changes) = ReservedCall(call, by: keyspace.rules) {
+    if case .set(let changes) = InternalOperationCall(call, by: keyspace.rules) {
       if let refusal = refusal(of: changes, with: context.userPermissions) { return refusal }
       return change(settings: changes, selecting: call.selectedNamespace(after: changes))
     }
@@ -227,9 +227,9 @@ extension KeyValueMachine {
   /// Passes those calls of a bundle to `run` that the permissions allow. Returns the bundle's reply, and the first denial.
   @inline(never)
   mutating func execute(
-    _ bundle: CallBundle, in context: CommandContext, by run: (inout Self, KeyValueCall) -> Reply
-  ) -> (reply: Reply, denial: Denial?) {
-    var (replies, first) = ([Reply](), Denial?.none)
+    _ bundle: PackedCallBatch, in context: CommandContext, by run: (inout Self, KeyValueCall) -> Reply
+  ) -> (reply: Reply, denial: PermissionDenial?) {
+    var (replies, first) = ([Reply](), PermissionDenial?.none)
     replies.reserveCapacity(bundle.count)
     for call in bundle.calls {
       guard !keyspace.meter.hasRefused else { break }
@@ -237,6 +237,6 @@ extension KeyValueMachine {
       first = first ?? denial
       replies.append(denial.map { .error($0.text) } ?? run(&self, call))
     }
-    return (CallBundle.reply(from: replies), first)
+    return (PackedCallBatch.reply(from: replies), first)
   }
 }

@@ -4,24 +4,24 @@ import RaftStore
 extension KeyValueMachine {
   /// Returns whether a JSON client's query reads so little that many such queries may run together.
   package func expectsShortAnswer(to query: KeyValueQuery) -> Bool {
-    var allowance = ReadAllowance(bytes: 128 << 10)
+    var allowance = QueryReadLimit(bytes: 128 << 10)
     return allowance.covers(query, in: keyspace)
   }
 
   /// Runs a read in the log, within a limit, although the node has found it short. Otherwise,
   /// another client makes the value huge, and every replica reads it a hundred times while all writes wait.
-  mutating func perform(_ read: LoggedRead, with userPermissions: UserPermissions?) -> KeyValueOutcome {
-    var allowance = ReadAllowance(
-      bytes: keyspace.rules.hasBackpressure ? read.bytesMax : LoggedRead.plainBytesMax)
+  mutating func perform(_ read: ReadThroughLog, with userPermissions: UserPermissions?) -> KeyValueOutcome {
+    var allowance = QueryReadLimit(
+      bytes: keyspace.rules.hasBackpressure ? read.bytesMax : ReadThroughLog.plainBytesMax)
     guard allowance.covers(read.query, in: keyspace) else { return .changed }
     isReadingInLog = true
     defer { isReadingInLog = false }
-    return LoggedRead.outcome(of: answer(read.query, checking: userPermissions))
+    return ReadThroughLog.outcome(of: answer(read.query, checking: userPermissions))
   }
 }
 
 /// A limit on the records that a query would read. It adds up their sizes, and stops at the first one that doesn't fit.
-private struct ReadAllowance {
+private struct QueryReadLimit {
   /// The size that each record counts for beyond its bytes, which limits their number.
   private static let recordBytes = 64
 

@@ -14,9 +14,9 @@ package final class KeyValueFastPaths: MachineFastPaths {
   private var revision: UInt64 = 0
   private var figures: KeyValueAnswer?
   private var backups: KeyValueAnswer?
-  private var notable: [NotableChange] = []
+  private var notable: [AuditEvent] = []
   /// The use of keys, as the current machine knows it.
-  package private(set) var use: KeyUse?
+  package private(set) var use: KeyAccessTracker?
   /// Whether ticks may free the members of removed collections.
   package private(set) var hasGarbage = false
   package private(set) var historyBytes = 0
@@ -25,14 +25,14 @@ package final class KeyValueFastPaths: MachineFastPaths {
   package private(set) var hasExcess = false
   /// While that is so, the namespaces in which ticks may free the members of removed collections.
   package private(set) var namespacesWithGarbage: [Bytes] = []
-  private var memory = MemoryGuard(in: NodeBackend())
-  private var timer: CallTimer?
-  private var timerSlot: CallTimerSlot?
+  private var memory = ReplicatedMemoryLimit(in: NodeBackend())
+  private var timer: SlowLogTimer?
+  private var timerSlot: SlowLogTimerReference?
 
   /// The most memory that one command may take, and whether writes that may create much data are postponed.
   package var commandBytesMax: Int { memory.commandBytesMax }
   package var isPostponing: Bool { memory.isPostponing }
-  /// The count that the ceiling of a ``RunFlags/retry`` refers to.
+  /// The count that the ceiling of a ``CallListFlags/retry`` refers to.
   package var grownBytes: UInt64 { memory.grownBytes }
 
   /// The users and the settings that the node has applied; nil if it doesn't know them yet.
@@ -64,14 +64,14 @@ package final class KeyValueFastPaths: MachineFastPaths {
   }
 
   /// Returns the timer of this machine and of those that replace it. The first call starts it.
-  package func timeCalls(by clock: @escaping @Sendable () -> UInt64) -> CallTimer {
-    let timer = self.timer ?? CallTimer(clock: clock)
+  package func timeCalls(by clock: @escaping @Sendable () -> UInt64) -> SlowLogTimer {
+    let timer = self.timer ?? SlowLogTimer(clock: clock)
     self.timer = timer
     timerSlot?.timer.withLock { $0 = timer }
     return timer
   }
 
-  package func takeNotableChanges() -> [NotableChange] { exchange(&notable, with: []) }
+  package func takeNotableChanges() -> [AuditEvent] { exchange(&notable, with: []) }
 
   package func summarizeRarely(_ machine: borrowing KeyValueMachine) {
     (figures, backups) = (.figures(machine.keyspace.figures), .backups(machine.backups))
@@ -109,10 +109,10 @@ package final class KeyValueFastPaths: MachineFastPaths {
   package func readBriefly(
     _ machine: inout KeyValueMachine, _ query: KeyValueQuery, at moment: ReadContext,
     into result: inout Result<KeyValueAnswer, ReplicaError>
-  ) -> ReadAttempt {
-    machine.keyspace.reading = CurrentRead(moment, after: machine.keyspace.time)
+  ) -> BoundedReadResult {
+    machine.keyspace.reading = ReadOnlyQueryState(moment, after: machine.keyspace.time)
     machine.keyspace.reading.isBrief = true
-    defer { machine.keyspace.reading = CurrentRead() }
+    defer { machine.keyspace.reading = ReadOnlyQueryState() }
     guard let answer = machine.readBriefly(query), !machine.keyspace.reading.hasMetLongValue else {
       // A long query waits for a tick if any key is overdue. Otherwise, it might have to run twice.
       if moment.mayAwaitTick { machine.keyspace.noteNextExpiry() }
@@ -127,14 +127,14 @@ package final class KeyValueFastPaths: MachineFastPaths {
     -> KeyValueAnswer
   {
     var copy = machine
-    copy.keyspace.reading = CurrentRead(moment, after: machine.keyspace.time)
+    copy.keyspace.reading = ReadOnlyQueryState(moment, after: machine.keyspace.time)
     return copy.ask(query, isBrief: false)
   }
 
   package var tick: KeyValueCommand? { .tick }
 
   package func detach(
-    _ machine: KeyValueMachine, in view: MachineStateView?, for long: LongQuery
+    _ machine: KeyValueMachine, in view: MachineStateView?, for long: BackgroundQueryHandle
   ) -> KeyValueMachine {
     machine.detached(in: view, for: long)
   }
@@ -167,7 +167,7 @@ extension KeyValueMachine: MachineWithShortcuts {
 
   /// Returns a copy for queries on another thread. Unlike ``frozen(in:)``, it keeps the revision and the positions of
   /// scans.
-  package func detached(in view: MachineStateView?, for long: LongQuery? = nil)
+  package func detached(in view: MachineStateView?, for long: BackgroundQueryHandle? = nil)
     -> KeyValueMachine
   {
     var copy = self

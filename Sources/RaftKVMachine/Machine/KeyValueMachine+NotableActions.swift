@@ -8,7 +8,7 @@ extension KeyValueMachine {
 
   /// Turns the notable actions of a command that has ended into a notable change.
   mutating func concludeNotableActions(of command: KeyValueCommand) {
-    let notableActions = exchange(&keyspace.notableActions, with: NotableActions())
+    let notableActions = exchange(&keyspace.notableActions, with: CommandAuditNotes())
     guard let kind = notableActions.kept.first?.kind else { return }
     let login = if case .by(let login, _) = command { login } else { Login.anonymous }
     var text = notableActions.kept.map(\.text).joined(separator: ", ")
@@ -17,7 +17,7 @@ extension KeyValueMachine {
     }
     if notable.count == Self.notableMax { notable.removeFirst() }
     notable.append(
-      NotableChange(
+      AuditEvent(
         kind, "\(text): user \(login.user.quotedName)", revision: keyspace.revision, time: keyspace.date,
         keys: notableActions.kept.map(\.keys).max() ?? 0))
   }

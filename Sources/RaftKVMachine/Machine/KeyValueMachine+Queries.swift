@@ -41,11 +41,11 @@ extension KeyValueMachine {
     let revision = keyspace.revision
     switch query {
     case .get(let namespace, let key):
-      guard let value = JSONView.value(of: key, in: namespace, &keyspace) else { return .value(nil) }
+      guard let value = ValueJSONRenderer.value(of: key, in: namespace, &keyspace) else { return .value(nil) }
       return value.json.map { .value($0) } ?? .notText
     case .namespaces:
       // One more than a client receives.
-      return .namespaces(NamespaceCounts.names(limit: AnswerLimit.namespaces + 1, in: keyspace.backend))
+      return .namespaces(NamespaceKeyCounts.names(limit: ReplySizeLimit.namespaces + 1, in: keyspace.backend))
     case .versions(let keys):
       keyspace.touched.beginCommand(isInspecting: true)
       return .versions(
@@ -59,10 +59,10 @@ extension KeyValueMachine {
       // Ticks also remove the remains of deleted collections and flushed keys, convert old collections, and measure namespaces.
       let hasWork =
         keyspace.hasGarbage || keyspace.expiries.mayBeStale || keyspace.namespaces.isMeasuring
-        || ConversionCursor.position(in: keyspace) != nil
+        || LayoutMigrationCursor.position(in: keyspace) != nil
       return .clock(now: keyspace.time, nextExpiry: hasWork ? keyspace.time : keyspace.nextExpiry)
     case .lookup(let namespace, let key):
-      let value = JSONView.value(of: key, in: namespace, &keyspace)
+      let value = ValueJSONRenderer.value(of: key, in: namespace, &keyspace)
       return .found(KeyFinding(value: value, time: keyspace.currentTime(before: value?.expiry ?? .max)))
     case .page(let query):
       var noted = keyspace.reading
@@ -103,7 +103,7 @@ extension KeyValueMachine {
     -> KeyValueAnswer
   {
     var watched: [WatchedKey]?
-    switch RunForm(calls) {
+    switch CallListKind(calls) {
     // Nodes evict by themselves, without a user.
     case .reserved(.victims(let bytesMax)): return .replies([eviction(below: bytesMax)])
     case .reserved(.namespaceVictims): return .replies([namespaceEviction()])
@@ -136,7 +136,7 @@ extension KeyValueMachine {
     // A brief read starts with most of its budget counted as used.
     let lastUnit = keyspace.meter.units + WorkMeter.pipelineUnits
     keyspace.replyArrays.rewind()
-    while !cursor.isOver, keyspace.meter.answeredBytes < AnswerLimit.readBytes {
+    while !cursor.isOver, keyspace.meter.answeredBytes < ReplySizeLimit.readBytes {
       let start = cursor.position
       var isDenied = false
       if let members = cursor.beginTransaction() {
@@ -181,11 +181,11 @@ extension KeyValueMachine {
 
   /// Returns the reason why one of a transaction's calls must not run; nil if all may.
   @inline(never)
-  private mutating func firstDenial(in calls: ArraySlice<KeyValueCall>) -> Denial? {
+  private mutating func firstDenial(in calls: ArraySlice<KeyValueCall>) -> PermissionDenial? {
     guard let userPermissions = readContext.userPermissions else { return nil }
     for call in calls {
       if let denial = userPermissions.denial(of: call, &keyspace.meter) { return denial }
-      guard let bundle = CallBundle(call) else { continue }
+      guard let bundle = PackedCallBatch(call) else { continue }
       for member in bundle.calls {
         if let denial = userPermissions.denial(of: member, &keyspace.meter) { return denial }
       }
@@ -224,7 +224,7 @@ extension KeyValueMachine {
   /// Answers a call whose name isn't that of a read, or one of a bundle.
   @inline(never)
   private mutating func read(other call: KeyValueCall, takesBundle: Bool) -> Reply {
-    if takesBundle, let bundle = CallBundle(call) {
+    if takesBundle, let bundle = PackedCallBatch(call) {
       // The permissions for its calls are already checked, and paid for.
       return execute(bundle, in: .standalone) { $0.read(other: $1, takesBundle: false) }.reply
     }

@@ -18,7 +18,7 @@ extension KeyValueMachine {
     if let namespace, let own = keyspace.namespaces[namespace]?.settings,
       let name = changes.first(where: { own[$0.setting] != nil })?.setting.name
     {
-      let number = Databases.number(of: namespace, among: Databases.countMax)
+      let number = NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax)
       return .error(
         "ERR CONFIG SET failed (possibly related to argument '\(name)') - it would change the whole cluster, but the selected "
           + "namespace has its own value; use: raftnode config set \(name) VALUE --namespace \(number?.description ?? "NAME")"
@@ -52,7 +52,7 @@ extension KeyValueMachine {
   /// Changes settings of namespaces. A user who is confined to some of them must not lift their limits.
   mutating func change(namespaces changes: [NamespaceChange], with userPermissions: UserPermissions?) -> Reply
   {
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       try userPermissions?.checkLogin()
       guard userPermissions?.allows("config|set") ?? true else { throw .command("config|set") }
       try userPermissions?.checkDatabase(nil)
@@ -89,8 +89,8 @@ extension KeyValueMachine {
 
   /// Gives a record to the databases that JSON clients have filled while they were only names.
   private mutating func includeDatabases(below count: Int) {
-    for number in Databases.count..<max(count, Databases.count) {
-      guard let name = Databases.namespace(of: number, among: count) else { continue }
+    for number in NumberedDatabases.count..<max(count, NumberedDatabases.count) {
+      guard let name = NumberedDatabases.namespace(of: number, among: count) else { continue }
       keyspace.namespaces.considerRecord(for: name, keys: keyspace.count(namespace: name))
     }
   }

@@ -17,7 +17,7 @@ extension KeyValueMachine {
   ///
   /// - Throws: `MalformedBytes` if a pair is unreadable, or could not have been written by commands.
   public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
-    var pairs = RestoredPairs()
+    var pairs = SnapshotPairLoader()
     while try reader.read(Bool.self) {
       let key = try reader.read(Bytes.self)
       let value = try reader.readShared()
@@ -29,7 +29,7 @@ extension KeyValueMachine {
     keyspace.loadTime()
     keyspace.loadNamespaces()
     users = UserTable(in: keyspace.backend)
-    (memory, renewable) = (MemoryGuard(in: keyspace.backend), RenewableKeys())
+    (memory, renewable) = (ReplicatedMemoryLimit(in: keyspace.backend), LeasedKeys())
     keepCounts()
   }
 }
@@ -40,14 +40,14 @@ extension KeyValueMachine {
 /// Counter-example: a checksum doesn't prove who made a file. A snapshot that claims 2^63 - 1 keys would
 /// crash the node at the next key. One that lists an expiry for a missing key would make every later command
 /// look for that key in vain.
-private struct RestoredPairs {
+private struct SnapshotPairLoader {
   private var last: Bytes?
   private var namespace: Bytes?
   private var count = 0
   private var userBytes = 0
   private var recordCount = 0
   private var hasStaleExpiries = false
-  /// The size of the ``StaleExpiries``. All replicas must have the same ones, because they count toward the work of a tick.
+  /// The size of the ``ExpiryIndexCleanupCursor``. All replicas must have the same ones, because they count toward the work of a tick.
   private(set) var staleBytes = 0
 
   mutating func take(_ key: Bytes, _ value: Bytes, into backend: inout NodeBackend) throws(MalformedBytes) {
@@ -58,8 +58,8 @@ private struct RestoredPairs {
     let isKnown: Bool
     switch StoredTable(of: key) {
     case .values: isKnown = try index(key, value, in: &backend)
-    case .expiries where key == StaleExpiries.key:
-      hasStaleExpiries = StaleExpiries(value) != nil
+    case .expiries where key == ExpiryIndexCleanupCursor.key:
+      hasStaleExpiries = ExpiryIndexCleanupCursor(value) != nil
       isKnown = hasStaleExpiries
     case .expiries where hasStaleExpiries && backend.size(of: key) == nil:
       staleBytes &+= key.count
@@ -75,14 +75,14 @@ private struct RestoredPairs {
     case .scripts: isKnown = StoredScripts.isReadable(key, value)
     // No content makes a command trap. Whether the records fit together isn't checked.
     case .members: isKnown = StoredCollection.isReadable(member: key)
-    case .garbage: isKnown = CollectionGarbage.split(key) != nil
-    case .latestCollection where ConversionCursor.keys.contains(key): isKnown = true
+    case .garbage: isKnown = CollectionGarbageCollector.split(key) != nil
+    case .latestCollection where LayoutMigrationCursor.keys.contains(key): isKnown = true
     // New collections get higher numbers.
     case .latestCollection:
       isKnown = key == StoredTable.latestCollection.prefix && Self.isNumber(value, upTo: 1 << 62 - 1)
     // The content isn't checked here, because a library is parsed again each time it runs.
     case .libraries, .functions: isKnown = key.count > StoredTable.prefixBytes
-    case .removals: isKnown = RemovedKeys.isReadable(key, value)
+    case .removals: isKnown = KeyTombstones.isReadable(key, value)
     case .namespaces:
       recordCount += 1
       isKnown = recordCount <= NamespaceTable.countMax && NamespaceRecord(key: key, value: value) != nil
@@ -120,7 +120,7 @@ private struct RestoredPairs {
   /// Stores the key count of the last namespace.
   mutating func end(in backend: inout NodeBackend) {
     guard let namespace, count > 0 else { return }
-    NamespaceCounts.set(count, of: namespace, in: &backend)
+    NamespaceKeyCounts.set(count, of: namespace, in: &backend)
     count = 0
   }
 }

@@ -18,10 +18,10 @@ extension KeyValueMachine {
     case .backup(let change): change.level
     case .run(let calls, _):
       calls.indices.reduce(calls.isResumableCall ? FeatureLevel.ofBackpressure : FeatureLevel.lowest) {
-        max($0, calls[$1].info?.level ?? ReservedCall.level(of: calls[$1]))
+        max($0, calls[$1].info?.level ?? InternalOperationCall.level(of: calls[$1]))
       }
     case .change(let changes):
-      changes.contains { $0.isRenewable } ? RenewableKeys.level : FeatureLevel.lowest
+      changes.contains { $0.isRenewable } ? LeasedKeys.level : FeatureLevel.lowest
     case .put, .delete, .tick: FeatureLevel.lowest
     }
   }
@@ -38,7 +38,7 @@ extension KeyValueMachine {
     if case .run(let calls, let watched) = command {
       return perform(calls, watched: watched, with: userPermissions)
     }
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       try userPermissions.check(command, &keyspace.meter)
     } catch {
       return .refused(KeyChangeRefusal(position: 0, reason: error.changeReason, version: 0))
@@ -73,7 +73,7 @@ extension KeyValueMachine {
   mutating func answer(_ query: KeyValueQuery, checking userPermissions: UserPermissions?) -> KeyValueAnswer {
     guard let userPermissions, query.isOfClient, !userPermissions.isUnrestricted else { return answer(query) }
     keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
-    do throws(Denial) { try userPermissions.check(query, &keyspace.meter) } catch {
+    do throws(PermissionDenial) { try userPermissions.check(query, &keyspace.meter) } catch {
       return .forbidden(needsLogin: userPermissions.needsLogin)
     }
     return answer(query)
@@ -93,20 +93,20 @@ extension KeyValueQuery {
 extension UserPermissions {
   /// Returns the reason why one of several calls must not run; nil if it may. For most, their command is enough to know.
   @inline(__always)
-  func denial(of position: Int, in calls: [KeyValueCall], _ meter: inout WorkMeter) -> Denial? {
+  func denial(of position: Int, in calls: [KeyValueCall], _ meter: inout WorkMeter) -> PermissionDenial? {
     if let info = calls[position].info, allowsAnyRequest(for: info) { return nil }
     return !needsLogin && calls[position].transactionCount != nil ? nil : denial(of: calls[position], &meter)
   }
 
   /// Returns the reason why a call must not run; nil if it may.
   @inline(never)
-  func denial(of call: KeyValueCall, _ meter: inout WorkMeter) -> Denial? {
-    do throws(Denial) {
+  func denial(of call: KeyValueCall, _ meter: inout WorkMeter) -> PermissionDenial? {
+    do throws(PermissionDenial) {
       try checkLogin()
       // Unknown commands get their own error when they run, and the calls of a bundle are checked then.
       if let info = call.info {
         try check(call.arguments, info, in: call.namespace, &meter)
-      } else if case .set = ReservedCall(call) {
+      } else if case .set = InternalOperationCall(call) {
         try check(.configSet)
       }
       return nil
@@ -116,7 +116,7 @@ extension UserPermissions {
   }
 }
 
-extension Denial {
+extension PermissionDenial {
   /// The reason, as the error of a rejected change.
   var changeReason: KeyChangeRefusal.Reason {
     switch self {

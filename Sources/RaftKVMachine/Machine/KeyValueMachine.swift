@@ -28,13 +28,13 @@ public struct KeyValueMachine: StateMachine {
   package internal(set) var keyspace: Keyspace
   /// The users and their permissions.
   var users: UserTable
-  var memory: MemoryGuard
-  var renewable = RenewableKeys()
-  var victims = VictimChooser()
-  let use = KeyUse()
-  let timerSlot = CallTimerSlot()
+  var memory: ReplicatedMemoryLimit
+  var renewable = LeasedKeys()
+  var victims = EvictionKeyChooser()
+  let use = KeyAccessTracker()
+  let timerSlot = SlowLogTimerReference()
   /// The latest notable changes, which the replica logs.
-  var notable: [NotableChange] = []
+  var notable: [AuditEvent] = []
   /// The context for commands in the log, and the one for reads that only this node runs. Each has the permissions
   /// of its latest user.
   var logContext = CommandContext()
@@ -63,7 +63,7 @@ public struct KeyValueMachine: StateMachine {
   public init(backend: NodeBackend, history: ChangeHistory = ChangeHistory()) {
     keyspace = Keyspace(backend: backend)
     users = UserTable(in: backend)
-    memory = MemoryGuard(in: backend)
+    memory = ReplicatedMemoryLimit(in: backend)
     readContext = logContext.forReads(with: use)
     keyspace.history = history
     keyspace.loadTime()
@@ -80,7 +80,7 @@ public struct KeyValueMachine: StateMachine {
     isOutcomePrivate = context.isOutcomePrivate
     keyspace.history.begin(context.revision)
     keyspace.history.trail?.clear()
-    (keyspace.tally, keyspace.command) = (Keyspace.Tally(), "")
+    (keyspace.tally, keyspace.command) = (Keyspace.LogEntryCounters(), "")
     if keyspace.rules.takesLimitsFromSettings {
       keyspace.beginWork(in: command.firstNamespace, totalBytesMax: memory.commandBytesMax)
     } else {
@@ -90,7 +90,7 @@ public struct KeyValueMachine: StateMachine {
     defer { entryBytes &+= keyspace.meter.heldBytes }
     if context.time > keyspace.time {
       let gap = context.time - keyspace.time
-      if gap >= RenewableKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
+      if gap >= LeasedKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
       if context.time / 1_000 > keyspace.time / 1_000 {
         use.note(context.revision, atSeconds: context.time / 1_000)
       }
@@ -121,8 +121,8 @@ public struct KeyValueMachine: StateMachine {
     case .tick:
       keyspace.reclaimExpired(limit: Self.reclaimedWithTick)
       keyspace.reclaimMembers(limit: membersWithTick)
-      LayoutConverter.advance(&keyspace)
-      StaleExpiries.advance(&keyspace)
+      CollectionLayoutMigrator.advance(&keyspace)
+      ExpiryIndexCleanupCursor.advance(&keyspace)
       if keyspace.namespaces.isMeasuring {
         // Measuring may move the slots that the changes so far refer to.
         keyspace.namespaces.store(in: &keyspace.backend)
@@ -159,7 +159,7 @@ public struct KeyValueMachine: StateMachine {
   /// Continues from existing data that includes all commands up to `revision`. Earlier changes are unknown.
   public mutating func resume(after revision: UInt64) {
     keyspace.revision = revision
-    victims = VictimChooser()
+    victims = EvictionKeyChooser()
     keyspace.history.restart(after: revision)
     keyspace.formerPages = ReplacedPages()
     keyspace.messages = .forMessages
@@ -171,16 +171,16 @@ extension KeyValueMachine: StoredStateMachine {
   /// Makes `state` the storage for the data, including any data already in it.
   public mutating func keep(in state: MachineState) {
     self = KeyValueMachine(backend: NodeBackend(in: state), history: keyspace.history)
-    if let counts = state.storedCounts.flatMap({ KeyspaceCounts($0, at: keyspace.time) }) {
+    if let counts = state.storedCounts.flatMap({ KeyspaceStatistics($0, at: keyspace.time) }) {
       keyspace.counts = counts
       let stored = state.storedIndexBytes
-      keyspace.counts.indexBytes = stored?.all ?? KeyspaceCounts.measureIndexes(in: keyspace.backend)
+      keyspace.counts.indexBytes = stored?.all ?? KeyspaceStatistics.measureIndexes(in: keyspace.backend)
       state.exemptIndexBytes = stored?.exempt ?? keyspace.counts.indexBytes
       keyspace.counts.recountNamed(in: keyspace.backend, fileBytes: state.estimatedBytes)
     } else {
       keyspace.counts =
-        KeyspaceCounts(reading: keyspace.backend)
-        ?? KeyspaceCounts(estimating: keyspace.backend, bytes: state.estimatedBytes)
+        KeyspaceStatistics(reading: keyspace.backend)
+        ?? KeyspaceStatistics(estimating: keyspace.backend, bytes: state.estimatedBytes)
     }
   }
 

@@ -73,7 +73,9 @@ extension KeyPage {
   /// Reads the keys that a query asks for.
   ///
   /// - Complexity: O(log n + keys in the page).
-  static func read(_ query: PageQuery, from store: Keyspace, noting reading: inout CurrentRead) -> KeyPage {
+  static func read(_ query: PageQuery, from store: Keyspace, noting reading: inout ReadOnlyQueryState)
+    -> KeyPage
+  {
     var page = KeyPage(index: store.revision)
     if let upper = query.upper, !query.lower.lexicographicallyPrecedes(upper) { return page }
     let range = KeyLayout.range(of: query.namespace)
@@ -98,7 +100,7 @@ extension KeyPage {
       let size = PagedValue(record: whole)?.count ?? record.total
       if query.hasValues, size > Keyspace.eagerBytesMax {
         reading.hasMetLongValue = reading.isBrief
-        guard !reading.isBrief, JSONView.makeRoom(for: size, beside: bytes, in: store.backend) else {
+        guard !reading.isBrief, ValueJSONRenderer.makeRoom(for: size, beside: bytes, in: store.backend) else {
           return false
         }
         whole = store.backend.get(stored) ?? whole
@@ -109,7 +111,7 @@ extension KeyPage {
       if query.hasValues, let paged = PagedValue(record: record.bytes) {
         value = paged.value(in: query.namespace, store.backend)
       } else if query.hasValues, header.kind.isCollection {
-        value = JSONView.shown(value, namespace: query.namespace, key: key, units: &units, store)
+        value = ValueJSONRenderer.shown(value, namespace: query.namespace, key: key, units: &units, store)
       }
       bytes += key.count + max(value.payload.count, record.total / Self.unwantedShare)
       page.items.append(.init(key: key, value: value))
@@ -122,7 +124,7 @@ extension KeyPage {
 extension NamespacePage {
   /// Reads up to `limit` namespaces that have keys, starting from `lower`.
   static func read(from lower: Bytes, limit: Int, in backend: NodeBackend) -> NamespacePage {
-    let names = NamespaceCounts.names(from: lower, limit: min(limit, .max - 1) + 1, in: backend)
+    let names = NamespaceKeyCounts.names(from: lower, limit: min(limit, .max - 1) + 1, in: backend)
     return names.count > limit
       ? NamespacePage(names: names.dropLast(), next: names.last) : NamespacePage(names: names)
   }

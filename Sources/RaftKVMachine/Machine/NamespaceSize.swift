@@ -14,7 +14,7 @@ package struct NamespaceSize: Hashable, Sendable {
   /// The maximum number of namespaces that are listed besides the numbered ones and those with a record.
   package static var countMax: Int { 256 }
 
-  /// The call of a query for the sizes. It has the form of a ``ReservedCall``, but never enters the log.
+  /// The call of a query for the sizes. It has the form of a ``InternalOperationCall``, but never enters the log.
   package static let call = KeyValueCall(namespace: [], arguments: [[0, 255] as Bytes])
 
   /// Reads the reply to ``call``.
@@ -31,9 +31,9 @@ package struct NamespaceSize: Hashable, Sendable {
 
   /// Answers ``call``.
   static func reply(from store: Keyspace) -> Reply {
-    var names = NamespaceCounts.names(limit: countMax, in: store.backend)
+    var names = NamespaceKeyCounts.names(limit: countMax, in: store.backend)
     let (isComplete, first) = (names.count < countMax, Set(names))
-    let numbered = (0..<Databases.count).compactMap { Databases.namespace(of: $0) }
+    let numbered = (0..<NumberedDatabases.count).compactMap { NumberedDatabases.namespace(of: $0) }
     names += numbered.filter {
       !first.contains($0) && store.namespaces[$0] == nil && store.count(namespace: $0) > 0
     }
@@ -79,7 +79,7 @@ package struct NamespaceSize: Hashable, Sendable {
     var (memberCount, index) = (0.0, Part())
     var values = sample(.values, of: name, in: store, &budget) { stored, record in
       record.lend { record in
-        let summary = RecordSummary(record)
+        let summary = KeyRecordMetadata(record)
         if summary.due != nil { index.bytes += Double(ExpiryIndex.recordBytes(of: stored)) }
         guard summary.collection != nil, let start = summary.header?.length, record.count >= start + 16
         else { return }

@@ -4,7 +4,7 @@ import RaftStore
 /// The records that a command or a query will probably read, judging by its words. A wrong guess only costs time.
 package struct RecordPrefetchPlan {
   /// It covers all victims of an eviction, which are rarely in a cache.
-  private static var recordsMax: Int { VictimPool.victimsMax }
+  private static var recordsMax: Int { EvictionCandidatePool.victimsMax }
   /// The size of the longest key or member, in bytes.
   static var nameBytesMax: Int { 1_024 }
 
@@ -46,7 +46,7 @@ package struct RecordPrefetchPlan {
         add(reserved: call)
         continue
       }
-      let members = MemberPrefetchPlan(call.arguments, info)
+      let members = CollectionPrefetchPlan(call.arguments, info)
       for position in info.keyIndices(of: call.arguments).prefix(Self.recordsMax) {
         add(call.arguments.slice(position), in: call.namespace, members: members)
       }
@@ -54,7 +54,7 @@ package struct RecordPrefetchPlan {
   }
 
   private mutating func add(reserved call: KeyValueCall) {
-    switch ReservedCall(call) {
+    switch InternalOperationCall(call) {
     case .reads(let watched): add(watched)
     case .evict(let eviction):
       for victim in eviction.victims.prefix(Self.recordsMax) { add(victim.key, in: victim.namespace) }
@@ -63,8 +63,9 @@ package struct RecordPrefetchPlan {
     }
   }
 
-  private mutating func add(_ key: ArraySlice<UInt8>, in namespace: Bytes, members: MemberPrefetchPlan? = nil)
-  {
+  private mutating func add(
+    _ key: ArraySlice<UInt8>, in namespace: Bytes, members: CollectionPrefetchPlan? = nil
+  ) {
     guard hasRoom, namespace.count + key.count <= Self.nameBytesMax else { return }
     let key = Bytes(key)
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)

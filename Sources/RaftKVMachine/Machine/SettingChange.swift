@@ -22,10 +22,10 @@ extension KeyValueCall {
   package static func set(_ changes: [SettingChange], selecting namespace: Bytes) -> Self {
     var writer = ByteWriter()
     writer.write(namespace)
-    return Self(namespace: [], arguments: [ReservedCall.set(changes).word + writer.bytes])
+    return Self(namespace: [], arguments: [InternalOperationCall.set(changes).word + writer.bytes])
   }
 
-  /// Returns that namespace of a ``ReservedCall/set(_:)`` with some changes; nil if it has none. Earlier versions ignore it.
+  /// Returns that namespace of a ``InternalOperationCall/set(_:)`` with some changes; nil if it has none. Earlier versions ignore it.
   func selectedNamespace(after changes: [SettingChange]) -> Bytes? {
     var reader = ByteReader(Bytes(arguments.slice(0).dropFirst(6 + 9 * changes.count)))
     return try? reader.readBytes()
@@ -34,10 +34,12 @@ extension KeyValueCall {
 
 extension KeyValueCommand {
   /// Returns the command that changes settings, all of them or none.
-  package static func set(_ changes: [SettingChange]) -> Self { .run([ReservedCall.set(changes).call]) }
+  package static func set(_ changes: [SettingChange]) -> Self {
+    .run([InternalOperationCall.set(changes).call])
+  }
 
   /// Returns the same for the settings of namespaces.
   package static func configure(_ changes: [NamespaceChange]) -> Self {
-    .run([ReservedCall.configure(changes).call])
+    .run([InternalOperationCall.configure(changes).call])
   }
 }

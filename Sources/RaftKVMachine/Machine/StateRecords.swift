@@ -6,7 +6,7 @@ import RaftStore
 import RaftText
 
 /// The digests of consecutive stored records. Keys and digests are in hexadecimal, which keeps their order.
-package struct RecordPage: Hashable, Sendable, JSONRecord {
+package struct RecordDigestPage: Hashable, Sendable, JSONRecord {
   /// The digest of all records of the page.
   package var digest = ""
   /// The stored key of the first record after the page; nil at the end of the state.
@@ -27,7 +27,7 @@ package struct RecordPage: Hashable, Sendable, JSONRecord {
 }
 
 /// The thing that a stored record belongs to, in the terms of users.
-package struct RecordOwner: Hashable, Sendable {
+package struct RecordOwnerDescription: Hashable, Sendable {
   /// The name of the record's table.
   package var table: String
   package var namespace: Bytes?
@@ -42,9 +42,9 @@ extension KeyValueMachine {
   /// pages. This isn't metered, so call it on a frozen machine.
   ///
   /// - Parameter isListed: Whether the page lists its records. It then has fewer of them.
-  package func records(from lower: Bytes, isListed: Bool) -> RecordPage {
+  package func records(from lower: Bytes, isListed: Bool) -> RecordDigestPage {
     let (countMax, bytesMax) = isListed ? (1_000, 1 << 20) : (20_000, 16 << 20)
-    var (page, digests, bytes) = (RecordPage(), Bytes(), 0)
+    var (page, digests, bytes) = (RecordDigestPage(), Bytes(), 0)
     keyspace.backend.scan(from: lower, to: nil) { key, value in
       guard digests.count < countMax * SHA256Digest.bytes, bytes < bytesMax else {
         page.next = key.hexadecimalText
@@ -64,10 +64,10 @@ extension KeyValueMachine {
   }
 
   /// Returns the owner of a stored record. For a member of a collection, this reads all keys of its namespace.
-  package func owner(of record: Bytes) -> RecordOwner {
+  package func owner(of record: Bytes) -> RecordOwnerDescription {
     let table = StoredTable(of: record)
     let rest = Bytes(record.dropFirst(StoredTable.prefixBytes))
-    var owner = RecordOwner(table: table.map { "\($0)" } ?? "unknown", end: record + [0])
+    var owner = RecordOwnerDescription(table: table.map { "\($0)" } ?? "unknown", end: record + [0])
     switch table {
     case .values, .expiries:
       let stored = table == .values ? record : StoredTable.values.prefix + rest.dropFirst(8)
@@ -90,7 +90,7 @@ extension KeyValueMachine {
     var found: Bytes?
     keyspace.backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) {
       stored, value in
-      if value.bytes.lend({ RecordSummary($0).collection }) == id { found = KeyLayout.split(stored)?.key }
+      if value.bytes.lend({ KeyRecordMetadata($0).collection }) == id { found = KeyLayout.split(stored)?.key }
       return found == nil
     }
     return found

@@ -66,7 +66,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .dataLimit: 0...1 << 50
     case .evictionPolicy, .redisMode: 0...choices.count - 1
     case .notices: 0...1 << Self.noticeLetters.count - 1
-    case .databases: Databases.count...Databases.countMax
+    case .databases: NumberedDatabases.count...NumberedDatabases.countMax
     }
   }
 
@@ -77,7 +77,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .workMemoryLimit: 512 << 20
     case .replyLimit: 256 << 20
     case .valueLimit: 64 << 20
-    case .databases: Databases.count
+    case .databases: NumberedDatabases.count
     case .dataLimit, .evictionPolicy, .notices, .redisMode: 0
     }
   }

@@ -1,7 +1,7 @@
 /// The values of all settings, for the cluster or as they apply to one namespace.
 package struct ClusterSettings: Hashable, Sendable {
   /// The numbers by raw value; negative for a setting that was never set.
-  private var numbers = FourValues(repeating: SIMD2<Int>(repeating: -1))
+  private var numbers = InlineArrayOfFour(repeating: SIMD2<Int>(repeating: -1))
   private var databases: Int32 = -1
   /// One bit for each setting whose value is that of a namespace.
   private var ownBits: UInt16 = 0

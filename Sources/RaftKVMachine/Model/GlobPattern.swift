@@ -9,11 +9,11 @@ package struct GlobPattern: Hashable, Sendable {
   }
 
   private struct ByteSet: Hashable {
-    private var words = FourValues<UInt64>(repeating: 0)
+    private var words = InlineArrayOfFour<UInt64>(repeating: 0)
 
     static var all: ByteSet {
       var set = ByteSet()
-      set.words = FourValues(repeating: UInt64.max)
+      set.words = InlineArrayOfFour(repeating: UInt64.max)
       return set
     }
 

@@ -1,8 +1,8 @@
 import RaftCore
 import RaftStore
 
+import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
-import struct RaftSystem.ByteFiller
 
 /// Bytes in one piece of memory: an array, a word of a request, or ``InlineBytes``.
 protocol ByteString {
@@ -42,7 +42,7 @@ extension Bytes {
   }
 
   /// Replaces a part with the `size` bytes that `fill` writes.
-  mutating func splice(_ range: Range<Int>, size: Int, _ fill: (inout ByteFiller) -> Void) {
+  mutating func splice(_ range: Range<Int>, size: Int, _ fill: (inout ByteArrayBuilder) -> Void) {
     resize(range, to: size)
     _ = overwrite(from: range.lowerBound, fill)
   }
@@ -104,20 +104,23 @@ struct BorrowedBytes: ByteString {
 
   /// Lends the bytes that `fill` writes, which are at most `size`. Unless they are long, they are on the stack.
   @inline(__always)
-  static func lend(upTo size: Int, _ fill: (inout ByteFiller) -> Void, to body: (BorrowedBytes) -> Void) {
+  static func lend(upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void, to body: (BorrowedBytes) -> Void)
+  {
     withUnsafeTemporaryAllocation(byteCount: size, alignment: 1) {
-      body(BorrowedBytes(UnsafeRawBufferPointer(start: $0.baseAddress, count: ByteFiller.fill($0, fill))))
+      body(
+        BorrowedBytes(UnsafeRawBufferPointer(start: $0.baseAddress, count: ByteArrayBuilder.fill($0, fill))))
     }
   }
 
   /// Does the same for a `body` that may fail.
   @inline(__always)
   static func borrow<Value>(
-    upTo size: Int, _ fill: (inout ByteFiller) -> Void, to body: (BorrowedBytes) throws(CommandError) -> Value
+    upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void,
+    to body: (BorrowedBytes) throws(CommandError) -> Value
   ) throws(CommandError) -> Value {
     try withUnsafeTemporaryAllocation(byteCount: size, alignment: 1) { room in
       let bytes = BorrowedBytes(
-        UnsafeRawBufferPointer(start: room.baseAddress, count: ByteFiller.fill(room, fill)))
+        UnsafeRawBufferPointer(start: room.baseAddress, count: ByteArrayBuilder.fill(room, fill)))
       return Result<Value, CommandError> { () throws(CommandError) in try body(bytes) }
     }.get()
   }
@@ -175,9 +178,9 @@ struct InlineBytes: ByteString, Sendable {
 
   /// Creates the bytes that `fill` writes, which are at most `size`.
   @inline(__always)
-  init(upTo size: Int, _ fill: (inout ByteFiller) -> Void) {
+  init(upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void) {
     if size <= Self.capacity {
-      count = withUnsafeMutableBytes(of: &room) { ByteFiller.fill($0, fill) }
+      count = withUnsafeMutableBytes(of: &room) { ByteArrayBuilder.fill($0, fill) }
     } else {
       long = Self.allocate(upTo: size, fill)
       count = long?.count ?? 0
@@ -189,7 +192,7 @@ struct InlineBytes: ByteString, Sendable {
   init(littleEndian number: UInt64) { self.init(upTo: 8) { $0.append(littleEndian: number) } }
 
   @inline(never)
-  private static func allocate(upTo size: Int, _ fill: (inout ByteFiller) -> Void) -> Bytes {
+  private static func allocate(upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void) -> Bytes {
     Bytes(upTo: size, fill)
   }
 
@@ -212,7 +215,7 @@ extension ByteBuffer {
   }
 }
 
-extension ByteFiller {
+extension ByteArrayBuilder {
   @inline(__always)
   mutating func append(string: some ByteString) { string.lend { append(raw: $0.memory) } }
 

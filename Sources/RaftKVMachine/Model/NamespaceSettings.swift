@@ -9,7 +9,7 @@ package struct NamespaceSettings: Hashable, Sendable {
   package static var nameBytesMax: Int { 1_024 }
 
   /// Negative for a setting that follows the cluster.
-  private var numbers = FourValues(repeating: -1)
+  private var numbers = InlineArrayOfFour(repeating: -1)
 
   /// Creates settings that all follow the cluster.
   package init() {}
@@ -20,7 +20,7 @@ package struct NamespaceSettings: Hashable, Sendable {
     set { if let position = Self.supported.firstIndex(of: setting) { numbers[position] = newValue ?? -1 } }
   }
 
-  package var isEmpty: Bool { numbers == FourValues(repeating: -1) }
+  package var isEmpty: Bool { numbers == InlineArrayOfFour(repeating: -1) }
   /// The limit on its data; nil if only the cluster's applies.
   package var bytesMax: Int? { numbers[0] > 0 ? numbers[0] : nil }
   package var policy: EvictionPolicy? { EvictionPolicy(rawValue: numbers[1]) }

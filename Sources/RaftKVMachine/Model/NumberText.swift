@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// Conversions between numbers and the text in commands.
 @usableFromInline package enum NumberText {

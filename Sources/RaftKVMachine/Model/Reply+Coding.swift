@@ -3,7 +3,7 @@ import RaftCore
 /// The encoding of replies, both between nodes and for clients that repeat a request. A byte identifies the
 /// case, and its contents follow.
 extension Reply: ByteCodable {
-  /// The maximum nesting of lists in a command's reply. A ``CallBundle`` puts one more around it.
+  /// The maximum nesting of lists in a command's reply. A ``PackedCallBatch`` puts one more around it.
   static let depthMax = 32
 
   public func encode(into writer: inout ByteWriter) {

@@ -51,13 +51,13 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.3
 
-  /// Whether ``WorkMeter`` limits work and answers. Before, ``ByteBudget`` did.
+  /// Whether ``WorkMeter`` limits work and answers. Before, ``LegacyByteBudget`` did.
   var limitsWork: Bool { level >= 1 }
   /// Whether deleting an expired key leaves it to be reclaimed. Before, it was removed at once.
   var leavesExpiredKeys: Bool { level >= 1 }
   /// Whether RANDOMKEY chooses among the first 1,000 keys. Before, it chose among all.
   var limitsRandomKey: Bool { level >= 1 }
-  /// Whether a cursor of SCAN is a ``ScanCursor``. Before, it was a ``PrefixCursor``.
+  /// Whether a cursor of SCAN is a ``ScanCursor``. Before, it was a ``LegacyScanCursor``.
   var scansAlongPaths: Bool { level >= 1 }
   /// Whether the parts of a Bloom filter have a smallest error rate. Before, the rate halved without end.
   var limitsErrorRates: Bool { level >= 1 }
@@ -72,7 +72,7 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.4: work of real size
 
-  /// Whether a call can be a ``ReservedCall``. Before, it was an unknown command.
+  /// Whether a call can be a ``InternalOperationCall``. Before, it was an unknown command.
   var hasReservedCalls: Bool { level >= 6 }
   /// Whether the limits are ``ClusterSettings``. Before, they were constants, and memory had none.
   var takesLimitsFromSettings: Bool { level >= 6 }
@@ -95,7 +95,7 @@ struct Rules: Hashable, Sendable {
 
   /// Whether scripts run in the second edition of Lua's library.
   var runsSecondEdition: Bool { level >= 6 }
-  /// Whether ``RemovedKeys`` notes removals. Before, WATCH missed a key that was set and removed again.
+  /// Whether ``KeyTombstones`` notes removals. Before, WATCH missed a key that was set and removed again.
   var notesRemovals: Bool { level >= FeatureLevel.ofAbsentKeys }
   /// Whether a range of ranks ignores the offset of LIMIT. Before, it skipped that many members.
   var ignoresOffsetOfRanks: Bool { level >= 6 }
@@ -104,7 +104,7 @@ struct Rules: Hashable, Sendable {
 
   /// Whether SET takes a ``ValueCondition``. Before, that was a syntax error.
   var comparesValues: Bool { level >= 7 }
-  /// Whether groups have a ``ConsumerIndex``, and XINFO tells when a consumer last got entries.
+  /// Whether groups have a ``StreamConsumerIndex``, and XINFO tells when a consumer last got entries.
   var indexesConsumers: Bool { level >= 7 }
   /// Whether a group counts what it reads entry by entry, and its lag leaves out trimmed entries.
   var countsEachDelivery: Bool { level >= 7 }
@@ -129,7 +129,7 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.5
 
-  /// Whether small collections are ``PackedMembers``, in the order of Redis. Before, each member had a record.
+  /// Whether small collections are ``PackedSmallCollection``, in the order of Redis. Before, each member had a record.
   var packsCollections: Bool { level >= 7 }
   /// Whether ZRANK and ZREVRANK accept WITHSCORE, and HSCAN accepts NOVALUES.
   var hasMemberOptions: Bool { level >= 7 }
@@ -165,7 +165,7 @@ struct Rules: Hashable, Sendable {
 
   /// Whether replies have the details that version 0.6 left out, such as the descriptions and flags in FUNCTION LIST.
   var completesReplies: Bool { level >= 9 }
-  /// Whether a pipeline can stop once its replies are long or its entry has created much data, and a ``LoggedRead`` can have a rank.
+  /// Whether a pipeline can stop once its replies are long or its entry has created much data, and a ``ReadThroughLog`` can have a rank.
   var hasBackpressure: Bool { level >= 9 }
   /// Whether collections that aren't packed get a tree, ticks convert the older ones, and commands avoid scans. Before,
   /// each member had a record. Reads follow the log in this, so that a leader proposes such ticks only when they work.
@@ -173,7 +173,7 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.8
 
-  /// Whether ``MemoryGuard`` counts the data that a command adds. Before, it also counted the copies for undoing, so a command
+  /// Whether ``ReplicatedMemoryLimit`` counts the data that a command adds. Before, it also counted the copies for undoing, so a command
   /// that pops a long element seemed to create one.
   var countsNetGrowth: Bool { level >= 10 }
   /// Whether namespaces can have settings and a ``NamespaceRecord``, and the cluster LFU policies and more databases. Flushing a

@@ -67,7 +67,7 @@ enum ScoreText {
       return LuaNumber.decimal(Int(score))
     }
     guard score.isFinite, score != 0 else { return long(score) }
-    let text = DecimalDigits(score).text
+    let text = ShortestDoubleDigits(score).text
     return score < 0 ? [UInt8(ascii: "-")] + text : text
   }
 

@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// A member of a sorted set.
 struct ScoredMember: Hashable {
@@ -15,7 +15,7 @@ struct ScoredMember: Hashable {
   var place: Bytes { Bytes(upTo: 8 + member.count) { Self.write(placeOf: member, score: score, to: &$0) } }
 
   @inline(__always)
-  static func write(placeOf member: some ByteString, score: Double, to place: inout ByteFiller) {
+  static func write(placeOf member: some ByteString, score: Double, to place: inout ByteArrayBuilder) {
     // Both zeros have the same place.
     let bits = (score == 0 ? 0 : score).bitPattern
     place.append(bigEndian: bits >> 63 == 0 ? bits | 1 << 63 : ~bits)

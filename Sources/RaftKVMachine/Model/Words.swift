@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The words of a request in the format of the log, each with a 4-byte length before it.
 ///

@@ -54,12 +54,12 @@ package struct WorkMeter: Hashable, Sendable {
     /// The maximum size of a string, or of a member of a collection.
     var valueBytes = 32 << 20
     /// The maximum size of the reply to one command, and of all replies together.
-    var replyBytes = AnswerLimit.replyBytes
-    var answerBytes = AnswerLimit.entryBytes
+    var replyBytes = ReplySizeLimit.replyBytes
+    var answerBytes = ReplySizeLimit.entryBytes
     /// The maximum memory of the commands; nil if it isn't counted.
     var memoryBytes: Int?
 
-    /// Version 0.2 counted nothing here. Its entries have a ``ByteBudget``.
+    /// Version 0.2 counted nothing here. Its entries have a ``LegacyByteBudget``.
     static var none: Limits { Limits(countsWork: false, answerBytes: .max) }
 
     /// Since version 0.4, the cluster's settings are the limits.
@@ -96,7 +96,7 @@ package struct WorkMeter: Hashable, Sendable {
   var isQuery = false
   /// The memory of the running script.
   var scriptBytes = 0
-  private var longValues = LongValueReads()
+  private var longValues = LargeValueReadBudget()
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
   /// The stored scripts that this budget has run without paying to compile them, by their digests, and their size.
@@ -111,7 +111,7 @@ package struct WorkMeter: Hashable, Sendable {
   ///
   /// - Parameter answerBytesMax: The maximum size of all answers together. The default is the limit for a log
   ///   entry.
-  package init(answerBytesMax: Int = AnswerLimit.entryBytes) {
+  package init(answerBytesMax: Int = ReplySizeLimit.entryBytes) {
     self.init(limits: Limits(answerBytes: answerBytesMax))
   }
 
@@ -234,8 +234,8 @@ package struct WorkMeter: Hashable, Sendable {
   mutating func makeRoom(for comingBytes: Int, valueBytes: Int? = nil) throws(CommandError) {
     let bytes = heldBytes &+ answeredBytes &+ scriptBytes &+ gatheredBytes &+ comingBytes
     let valueBytes = min(valueBytes ?? comingBytes, limits.valueBytes)
-    guard isQuery else { return MachineMemory.draw(forCommand: bytes, valueBytes: valueBytes) }
-    guard MachineMemory.draw(forRead: bytes, valueBytes: valueBytes) else {
+    guard isQuery else { return StateMachineMemoryBudget.draw(forCommand: bytes, valueBytes: valueBytes) }
+    guard StateMachineMemoryBudget.draw(forRead: bytes, valueBytes: valueBytes) else {
       throw refuse(with: .noFreeMemory)
     }
   }

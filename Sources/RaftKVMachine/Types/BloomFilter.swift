@@ -1,7 +1,7 @@
 import RaftCore
 
 /// A Bloom filter in an array.
-package typealias BloomFilter = BloomChain<Bytes>
+package typealias BloomFilter = ScalableBloomFilter<Bytes>
 
 /// A set that may report an element that it doesn't contain, but never misses one that it does. It is a chain
 /// of parts. When a part is full, a larger one with a lower error rate follows, so that the total error rate
@@ -12,7 +12,7 @@ package typealias BloomFilter = BloomChain<Bytes>
 /// number of elements, the number of bits, the number of bits per element, the error rate as the bits of a
 /// floating-point number (8 bytes each), and the bits, padded to whole bytes. Sizes are computed once and
 /// stored.
-package struct BloomChain<Storage: EditableBytes> {
+package struct ScalableBloomFilter<Storage: EditableBytes> {
   static var defaultExpansion: UInt64 { 2 }
 
   /// The maximum size of a filter in bytes.
@@ -28,9 +28,9 @@ package struct BloomChain<Storage: EditableBytes> {
   /// The filter's bytes, starting at ``start``.
   private(set) var bytes: Storage
   private let start: Int
-  private var parts: [Part]
+  private var parts: [SubFilter]
 
-  private struct Part: Hashable {
+  private struct SubFilter: Hashable {
     var capacity: UInt64
     var count: UInt64
     var bitCount: UInt64
@@ -41,7 +41,7 @@ package struct BloomChain<Storage: EditableBytes> {
 
     static var headerLength: Int { 40 }
 
-    var bits: Int { offset + Part.headerLength }
+    var bits: Int { offset + SubFilter.headerLength }
     /// The position of the next part.
     var end: Int { bits + Int((bitCount + 7) / 8) }
   }
@@ -83,8 +83,8 @@ package struct BloomChain<Storage: EditableBytes> {
     let partCount = bytes.number(at: start + 8)
     guard partCount <= Self.partsMax else { return nil }
     for _ in 0..<partCount {
-      guard bytes.count - offset >= Part.headerLength else { return nil }
-      let part = Part(
+      guard bytes.count - offset >= SubFilter.headerLength else { return nil }
+      let part = SubFilter(
         capacity: bytes.number(at: offset), count: bytes.number(at: offset + 8),
         bitCount: bytes.number(at: offset + 16), hashCount: bytes.number(at: offset + 24),
         errorRate: Double(bitPattern: bytes.number(at: offset + 32)), offset: offset)
@@ -169,7 +169,7 @@ package struct BloomChain<Storage: EditableBytes> {
   }
 
   private func bit(
-    _ number: UInt64, of hashes: (first: UInt64, step: UInt64), in part: Part
+    _ number: UInt64, of hashes: (first: UInt64, step: UInt64), in part: SubFilter
   ) -> (offset: Int, mask: UInt8, isSet: Bool) {
     // The sum is mixed again. Counter-example to using it directly: a part of 1,600 bits has few distinct
     // steps. Elements then share whole sequences of bits more often than an error rate of 0.05 % allows.
@@ -185,9 +185,9 @@ package struct BloomChain<Storage: EditableBytes> {
     let hashCount = BloomFilterSize.hashCount(errorRate: errorRate)
     guard parts.count < Self.partsMax,
       let bitCount = BloomFilterSize.bitCount(errorRate: errorRate, capacity: capacity),
-      Int(bitCount / 8) <= Self.longest - length - Part.headerLength
+      Int(bitCount / 8) <= Self.longest - length - SubFilter.headerLength
     else { return false }
-    let part = Part(
+    let part = SubFilter(
       capacity: capacity, count: 0, bitCount: bitCount, hashCount: hashCount, errorRate: errorRate,
       offset: bytes.count)
     bytes.extend(to: part.end)
@@ -204,7 +204,7 @@ package struct BloomChain<Storage: EditableBytes> {
   }
 }
 
-extension BloomChain: Equatable where Storage: Equatable {}
+extension ScalableBloomFilter: Equatable where Storage: Equatable {}
 
 /// Computes the size of a part. Logarithms use only the four basic operations, which every processor rounds
 /// in the same way.

@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// Writes a new hash, set or sorted set page by page.
 enum CollectionBuilder {
@@ -9,11 +9,12 @@ enum CollectionBuilder {
 
   /// Whether it takes so many members. Fewer may stay packed, which depends on their order.
   static func takes(_ count: Int, of kind: StoredValue.Kind, by rules: Rules) -> Bool {
-    rules.worksByPages && count > (kind == .sortedSet ? PackedMembers.membersMax : PackedMembers.fieldsMax)
+    rules.worksByPages
+      && count > (kind == .sortedSet ? PackedSmallCollection.membersMax : PackedSmallCollection.fieldsMax)
   }
 
   /// Returns a collection that takes the place of an empty one. Of a member that the batch repeats, the last value counts.
-  static func build(_ empty: StoredCollection, from batch: MemberBatch, _ store: inout Keyspace)
+  static func build(_ empty: StoredCollection, from batch: CollectionMemberBatch, _ store: inout Keyspace)
     throws(CommandError) -> StoredCollection
   {
     var (record, distinct) = (empty.emptied(id: 0), batch)
@@ -23,7 +24,7 @@ enum CollectionBuilder {
     if record.kind == .sortedSet {
       // The batch is often in order already.
       try buildOrder(of: distinct.count < batch.count ? distinct : batch, in: &record, &store)
-      if !record.lacksScoreRecords { try MemberRecords.fill(&record, with: distinct, &store) }
+      if !record.lacksScoreRecords { try CollectionMemberRecords.fill(&record, with: distinct, &store) }
     } else if distinct.fitsTree, distinct.size <= treeBytesMax {
       var appender = TreeAppender()
       record.beginTree()
@@ -33,13 +34,13 @@ enum CollectionBuilder {
       try appender.finish(&record, &store)
     } else {
       record.recordCount = distinct.count
-      try MemberRecords.fill(&record, with: distinct, &store)
+      try CollectionMemberRecords.fill(&record, with: distinct, &store)
     }
     return record
   }
 
   private static func buildOrder(
-    of batch: MemberBatch, in set: inout StoredCollection, _ store: inout Keyspace
+    of batch: CollectionMemberBatch, in set: inout StoredCollection, _ store: inout Keyspace
   )
     throws(CommandError)
   {

@@ -81,7 +81,7 @@ struct GeoCell: Hashable {
   }
 
   /// The scores of the places in the cell.
-  var scores: SortedRange {
+  var scores: SortedSetRange {
     let shift = UInt64(2 * (Self.depthMax - depth))
     return .scores(
       lower: .init(Double(number << shift), isIncluded: true),

@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// An estimate of the number of distinct elements in a fixed amount of memory. It divides the hashes of the
 /// elements into groups, and stores the longest run of zeros in each group.

@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The pages of a ``PagedValue`` that one command has used, with its changes to them.
 ///

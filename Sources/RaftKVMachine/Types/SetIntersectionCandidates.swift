@@ -1,7 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
-import struct RaftSystem.ByteFiller
 
 /// The candidates for an intersection or a difference of sets that aren't packed. All such sets have the same order, so one
 /// pass compares two of them.

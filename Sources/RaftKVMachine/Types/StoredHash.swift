@@ -1,7 +1,7 @@
 import RaftCore
 
-/// Fields with values. They are packed by expiry and then in the order of insertion, or in a ``MemberMap``.
-struct StoredHash: PackableType {
+/// Fields with values. They are packed by expiry and then in the order of insertion, or in a ``CollectionMemberMap``.
+struct StoredHash: PackableCollectionType {
   static var kind: StoredValue.Kind { .hash }
   private(set) var record: StoredCollection
   private var hasLostEarliestExpiry = false
@@ -14,16 +14,18 @@ struct StoredHash: PackableType {
 
   /// Returns the value of a field, or nil if it's absent.
   func value(of field: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
-    try store.isExpired(field: field, in: record) ? nil : MemberTable.value(of: field, in: record, &store)
+    try store.isExpired(field: field, in: record)
+      ? nil : CollectionMemberTable.value(of: field, in: record, &store)
   }
 
   func contains(_ field: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    try store.isExpired(field: field, in: record) ? false : MemberTable.contains(field, in: record, &store)
+    try store.isExpired(field: field, in: record)
+      ? false : CollectionMemberTable.contains(field, in: record, &store)
   }
 
   /// Returns all fields with their values.
   func fields(_ store: inout Keyspace) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
-    try MemberTable(record).all(&store)
+    try CollectionMemberTable(record).all(&store)
   }
 
   /// Sets a field, and returns whether it's new.
@@ -38,10 +40,10 @@ struct StoredHash: PackableType {
       wasExpired = try store.isExpired(field: field, in: record)
       if wasExpired || !keepsExpiry { try setExpiry(nil, of: field, &store) }
     }
-    let isLong = max(field.count, value.count) > PackedMembers.itemBytesMax
+    let isLong = max(field.count, value.count) > PackedSmallCollection.itemBytesMax
     if record.isPacked {
       let row = try record.packed.find(field, &store.meter)
-      if !isLong, row != nil || count < PackedMembers.fieldsMax {
+      if !isLong, row != nil || count < PackedSmallCollection.fieldsMax {
         value.lend { value in
           if let row { return record.packed.set(PackedItem(value), column: 1, inRowAt: row) }
           field.lend {
@@ -53,8 +55,8 @@ struct StoredHash: PackableType {
       try unpack(&store)
     }
     try store.meter.checkLength(value.count)
-    let isNew = try MemberMap.set(field, to: value, isAbsent: isAbsent, in: &record, &store)
-    if isLong || count > PackedMembers.fieldsMax { record.isLarge = true }
+    let isNew = try CollectionMemberMap.set(field, to: value, isAbsent: isAbsent, in: &record, &store)
+    if isLong || count > PackedSmallCollection.fieldsMax { record.isLarge = true }
     return isNew || wasExpired
   }
 
@@ -67,7 +69,7 @@ struct StoredHash: PackableType {
       record.packed.removeRows(at: row)
       return true
     }
-    guard try MemberMap.remove(field, from: &record, &store) != nil else { return false }
+    guard try CollectionMemberMap.remove(field, from: &record, &store) != nil else { return false }
     try setExpiry(nil, of: field, &store)
     return true
   }

@@ -1,8 +1,8 @@
 import RaftCore
 
 /// Elements in order. A short list is packed, and a longer one is in a tree. Elements that haven't been converted follow
-/// those of the tree, in a ``PositionList``.
-struct StoredList: PackableType {
+/// those of the tree, in a ``LegacyList``.
+struct StoredList: PackableCollectionType {
   static var kind: StoredValue.Kind { .list }
   private(set) var record: StoredCollection
 
@@ -12,8 +12,8 @@ struct StoredList: PackableType {
     case left, right
   }
 
-  private var positions: PositionList {
-    get { PositionList(record: record.recordPart) }
+  private var positions: LegacyList {
+    get { LegacyList(record: record.recordPart) }
     set { record.recordPart = newValue.record }
   }
 
@@ -31,7 +31,7 @@ struct StoredList: PackableType {
     guard record.isPacked else { return false }
     let size = record.packed.bytes.count
     // Redis has one more byte for each element.
-    guard size + count + element.count + 2 <= PackedMembers.listBytesMax else {
+    guard size + count + element.count + 2 <= PackedSmallCollection.listBytesMax else {
       try unpack(&store)
       return false
     }
@@ -252,7 +252,8 @@ struct StoredList: PackableType {
     var trimmed = self
     if record.isPacked { try store.meter.charge(record.packed.passUnits) }
     // A copy pays only if it may be packed.
-    let isPruned = record.changesByPages(by: store.rules) && range.count > PackedMembers.listBytesMax / 2
+    let isPruned =
+      record.changesByPages(by: store.rules) && range.count > PackedSmallCollection.listBytesMax / 2
     if record.isPacked || isPruned || record.count - range.count <= 2 * range.count {
       try trimmed.drop(range.upperBound..<count, at: .right, &store)
       try trimmed.drop(0..<range.lowerBound, at: .left, &store)

@@ -1,9 +1,9 @@
 import RaftCore
 
-/// Distinct members. They are packed, or in a ``MemberMap`` with empty values.
+/// Distinct members. They are packed, or in a ``CollectionMemberMap`` with empty values.
 ///
 /// A packed set is sorted until it gets a member that isn't an integer. From then on, new members come last.
-struct StoredSet: PackableType {
+struct StoredSet: PackableCollectionType {
   static var kind: StoredValue.Kind { .set }
   private(set) var record: StoredCollection
 
@@ -15,18 +15,18 @@ struct StoredSet: PackableType {
 
   /// Returns distinct members in the order that a new set would give them.
   static func ordered(_ members: [Bytes], by rules: Rules) -> [Bytes] {
-    guard rules.packsCollections, members.count <= PackedMembers.fieldsMax else { return members }
+    guard rules.packsCollections, members.count <= PackedSmallCollection.fieldsMax else { return members }
     let integers = members.map { NumberText.integer($0) }.prefix { $0 != nil }.compactMap { $0 }
     return integers.sorted().map(NumberText.text) + members.dropFirst(integers.count)
   }
 
   func contains(_ member: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    try MemberTable.contains(member, in: record, &store)
+    try CollectionMemberTable.contains(member, in: record, &store)
   }
 
   /// Returns all members.
   func members(_ store: inout Keyspace) throws(CommandError) -> [Bytes] {
-    try MemberTable(record).all(&store) { member, _ in member }
+    try CollectionMemberTable(record).all(&store) { member, _ in member }
   }
 
   /// Adds a member, and returns whether it's new.
@@ -43,24 +43,27 @@ struct StoredSet: PackableType {
       if member.lend({ pack(PackedItem($0), keepsOrder: keepsOrder) }) { return true }
       try unpack(&store)
     }
-    guard try MemberMap.set(member, to: BorrowedBytes.empty, isAbsent: isAbsent, in: &record, &store) else {
+    guard
+      try CollectionMemberMap.set(member, to: BorrowedBytes.empty, isAbsent: isAbsent, in: &record, &store)
+    else {
       return false
     }
     if NumberText.integer(member) == nil { record.isOfIntegers = false }
-    if count > PackedMembers.fieldsMax { record.isLarge = true }
+    if count > PackedSmallCollection.fieldsMax { record.isLarge = true }
     return true
   }
 
   /// Adds a new member to a packed set, or returns false if it doesn't fit.
   private mutating func pack(_ member: PackedItem, keepsOrder: Bool) -> Bool {
-    if record.packed.isOfIntegers, let number = member.integer, count < PackedMembers.fieldsMax {
+    if record.packed.isOfIntegers, let number = member.integer, count < PackedSmallCollection.fieldsMax {
       let next = record.packed.firstRow { $0.next().integer ?? .max > number }
       if next.index == count || !keepsOrder {
         record.packed.insertRow(member, at: next.offset)
         return true
       }
     }
-    guard count < PackedMembers.membersMax, member.size <= PackedMembers.itemBytesMax + 1 else {
+    guard count < PackedSmallCollection.membersMax, member.size <= PackedSmallCollection.itemBytesMax + 1
+    else {
       return false
     }
     record.packed.allowTexts()
@@ -76,7 +79,7 @@ struct StoredSet: PackableType {
       record.packed.removeRows(at: row)
       return true
     }
-    return try MemberMap.remove(member, from: &record, &store) != nil
+    return try CollectionMemberMap.remove(member, from: &record, &store) != nil
   }
 
   /// Removes members that were just read from the set.
@@ -85,9 +88,9 @@ struct StoredSet: PackableType {
       for member in members { try remove(member[...], &store) }
       return
     }
-    var batch = MemberBatch()
+    var batch = CollectionMemberBatch()
     for member in members { batch.add(member) }
-    try MemberRecords.remove(found: batch, from: &record, &store)
+    try CollectionMemberRecords.remove(found: batch, from: &record, &store)
     record.count -= members.count
   }
 }

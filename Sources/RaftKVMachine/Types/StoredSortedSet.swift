@@ -1,15 +1,15 @@
 import RaftCore
 import RaftStore
 
-/// Members ordered by score. They are packed in that order, or in an ``OrderIndex``. Unless that is a single leaf,
-/// ``MemberRecords`` also have their scores.
-struct StoredSortedSet: PackableType {
+/// Members ordered by score. They are packed in that order, or in an ``SortedIndexWriter``. Unless that is a single leaf,
+/// ``CollectionMemberRecords`` also have their scores.
+struct StoredSortedSet: PackableCollectionType {
   static var kind: StoredValue.Kind { .sortedSet }
   private(set) var record: StoredCollection
 
   init(_ record: StoredCollection) { self.record = record }
 
-  private var order: OrderReader<[ScoredMember]> { OrderReader(record) }
+  private var order: SortedIndexReader<[ScoredMember]> { SortedIndexReader(record) }
 
   mutating func take(_ member: Bytes, _ value: Bytes, _ store: inout Keyspace) throws(CommandError) {
     try set(ScoredMember(member, Self.score(value)), formerly: try score(of: member, &store), &store)
@@ -21,7 +21,7 @@ struct StoredSortedSet: PackableType {
   ) throws(CommandError) -> Double? {
     if record.isPacked { return try record.packed.value(of: member, &store.meter) { $0.next().score } }
     var score: Double?
-    try MemberMap.lend(member, in: record, &store) { score = Self.score($0) }
+    try CollectionMemberMap.lend(member, in: record, &store) { score = Self.score($0) }
     return score
   }
 
@@ -45,7 +45,8 @@ struct StoredSortedSet: PackableType {
     guard former != member.score else { return }
     if record.isPacked {
       if former != nil { try remove([member], &store) }
-      if member.member.count <= PackedMembers.itemBytesMax, former != nil || count < PackedMembers.membersMax
+      if member.member.count <= PackedSmallCollection.itemBytesMax,
+        former != nil || count < PackedSmallCollection.membersMax
       {
         try store.meter.charge(record.packed.passUnits)
         return record.packed.insert(member.score == 0 && !isInBulk ? ScoredMember(member.member, 0) : member)
@@ -53,18 +54,20 @@ struct StoredSortedSet: PackableType {
       try unpack(&store)
     }
     if let former {
-      try OrderIndex.remove(
+      try SortedIndexWriter.remove(
         at: CollectionOfOne(ScoredMember(member.member, former).place), from: &record, &store)
     } else {
       record.count += 1
     }
     if !record.lacksScoreRecords { try storeScore(of: member, isAbsent: isAbsent, &store) }
     let place = member.place
-    try OrderIndex.add(member.mark, at: place, isLast: isLast, to: &record, &store)
+    try SortedIndexWriter.add(member.mark, at: place, isLast: isLast, to: &record, &store)
     if record.lacksScoreRecords, record.tree.height > 0 || place.count >= LeafEntry.keyBytesMax {
       try storeAllScores(&store)
     }
-    if member.member.count > PackedMembers.itemBytesMax || record.count > PackedMembers.membersMax {
+    if member.member.count > PackedSmallCollection.itemBytesMax
+      || record.count > PackedSmallCollection.membersMax
+    {
       record.isLarge = true
     }
   }
@@ -73,13 +76,13 @@ struct StoredSortedSet: PackableType {
     throws(CommandError)
   {
     let value = InlineBytes(littleEndian: member.score.bitPattern)
-    try MemberRecords.set(member.member, to: value, isAbsent: isAbsent, in: &record, &store)
+    try CollectionMemberRecords.set(member.member, to: value, isAbsent: isAbsent, in: &record, &store)
   }
 
   @inline(never)
   private mutating func storeAllScores(_ store: inout Keyspace) throws(CommandError) {
     record.lacksScoreRecords = false
-    var members = MemberBatch()
+    var members = CollectionMemberBatch()
     try store.lendItems(.order, of: record) {
       members.add($0.part(from: 8), score: ScoredMember.score(at: $0, $1))
       return true
@@ -89,7 +92,7 @@ struct StoredSortedSet: PackableType {
       return
     }
     members.sortByHash()
-    try MemberRecords.fill(&record, with: members, &store)
+    try CollectionMemberRecords.fill(&record, with: members, &store)
   }
 
   /// Turns each -0 into 0, if the set has stayed packed.
@@ -112,17 +115,17 @@ struct StoredSortedSet: PackableType {
       return
     }
     for member in members where !record.lacksScoreRecords {
-      try MemberRecords.remove(member.member, from: &record, &store)
+      try CollectionMemberRecords.remove(member.member, from: &record, &store)
     }
     record.count -= members.count
-    try OrderIndex.remove(at: members.map(\.place), from: &record, &store)
+    try SortedIndexWriter.remove(at: members.map(\.place), from: &record, &store)
   }
 
   /// Returns the members in a range of ranks, in order.
-  func members<List: ScoredList>(
+  func members<List: ScoredMemberList>(
     ranked range: Range<Int>, as list: List.Type = [ScoredMember].self, _ store: inout Keyspace
   ) throws(CommandError) -> List {
-    guard record.isPacked else { return try OrderReader<List>(record).records(ranked: range, &store) }
+    guard record.isPacked else { return try SortedIndexReader<List>(record).records(ranked: range, &store) }
     try store.meter.charge(record.packed.units(copying: range.count))
     var found = List()
     found.reserveCapacity(min(range.count, count))
@@ -166,29 +169,33 @@ struct StoredSortedSet: PackableType {
   // MARK: - Ranges
 
   /// Returns the places of the members in a range, or nil if it's a range of ranks.
-  private func places(_ range: SortedRange, _ store: inout Keyspace) throws(CommandError) -> OrderRange? {
+  private func places(_ range: SortedSetRange, _ store: inout Keyspace) throws(CommandError)
+    -> SortedIndexRange?
+  {
     switch range {
     case .ranks: return nil
     case .scores(let lower, let upper):
-      return OrderRange(lower: lower.place(isLower: true) ?? [], upper: upper.place(isLower: false))
+      return SortedIndexRange(lower: lower.place(isLower: true) ?? [], upper: upper.place(isLower: false))
     case .texts(let lower, let upper): return try self.places(from: lower, to: upper, &store)
     }
   }
 
-  private static var nowhere: OrderRange { OrderRange(lower: [0xFF, 0xFF], upper: [0xFF, 0xFF]) }
+  private static var nowhere: SortedIndexRange {
+    SortedIndexRange(lower: [0xFF, 0xFF], upper: [0xFF, 0xFF])
+  }
 
   /// Returns the places of the members between two texts. Such ranges are meant for sets in which all members
   /// have the same score. In other sets, the range starts with the first member that isn't below the lower
   /// text, and ends before the next one that is above the upper text.
   private func places(
-    from lower: SortedRange.TextBound, to upper: SortedRange.TextBound, _ store: inout Keyspace
-  ) throws(CommandError) -> OrderRange {
+    from lower: SortedSetRange.TextBound, to upper: SortedSetRange.TextBound, _ store: inout Keyspace
+  ) throws(CommandError) -> SortedIndexRange {
     guard let first = try members(ranked: 0..<1, &store).first,
       let last = try members(ranked: record.count - 1..<record.count, &store).first
     else { return Self.nowhere }
     if case .end = lower { return Self.nowhere }
     if case .start = upper { return Self.nowhere }
-    var places = OrderRange()
+    var places = SortedIndexRange()
     guard first.score == last.score else {
       var start: Bytes?
       try store.visit(.order, of: record, valueBytes: 0) { place, _ in
@@ -208,7 +215,7 @@ struct StoredSortedSet: PackableType {
   }
 
   /// Returns the ranks of the members in a range.
-  func ranks(_ range: SortedRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
+  func ranks(_ range: SortedSetRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
     if case .ranks(let start, let stop) = range {
       return Range(from: start, through: stop, count: record.count)
     }
@@ -223,11 +230,11 @@ struct StoredSortedSet: PackableType {
   ///   - isReversed: Whether the order is reversed. Ranks then count from the end.
   ///   - offset: The number of members to skip at the start. It's ignored for ranges of ranks.
   ///   - limit: The maximum number of members. It's also ignored for ranges of ranks.
-  func members<List: ScoredList>(
-    _ range: SortedRange, isReversed: Bool, offset: Int = 0, limit: Int = .max,
+  func members<List: ScoredMemberList>(
+    _ range: SortedSetRange, isReversed: Bool, offset: Int = 0, limit: Int = .max,
     as list: List.Type = [ScoredMember].self, _ store: inout Keyspace
   ) throws(CommandError) -> List {
-    let order = OrderReader<List>(record)
+    let order = SortedIndexReader<List>(record)
     if record.isPacked, !range.isOfRanks {
       let ranks = try self.ranks(range, &store)
       return isReversed
@@ -260,7 +267,7 @@ struct StoredSortedSet: PackableType {
   ///
   /// Counter-example to always removing them: after a pause, most entries of a rate limiter are out of date. Removing
   /// them exceeds the budget, and so does every later attempt.
-  func remove(_ range: SortedRange, _ store: inout Keyspace) throws(CommandError) -> Int {
+  func remove(_ range: SortedSetRange, _ store: inout Keyspace) throws(CommandError) -> Int {
     if record.isPacked {
       let ranks = try self.ranks(range, &store)
       var rest = self
@@ -313,7 +320,7 @@ struct StoredSortedSet: PackableType {
     let isCopied =
       keptCount < ranks.count && ranks.count > TreePruner.keptCountMax
       && (mayCopyLong || !record.mayHaveLooseMembers)
-    var (batch, rest) = (MemberBatch(), record)
+    var (batch, rest) = (CollectionMemberBatch(), record)
     for part in isCopied ? [0..<ranks.lowerBound, ranks.upperBound..<count] : [ranks] {
       try TreeReader.visit(part, in: record, units: WorkMeter.wordUnits, &store) { place, mark in
         batch.add(place.part(from: 8), score: ScoredMember.score(at: place, mark))
@@ -324,7 +331,7 @@ struct StoredSortedSet: PackableType {
       rest = try CollectionBuilder.build(record, from: batch, &store)
       rest.isNew = true
     } else {
-      if !rest.lacksScoreRecords { try MemberRecords.remove(found: batch, from: &rest, &store) }
+      if !rest.lacksScoreRecords { try CollectionMemberRecords.remove(found: batch, from: &rest, &store) }
       try TreeEditor.remove(ranks, from: &rest, &store)
     }
     try Self(rest).save(&store)
@@ -355,7 +362,7 @@ struct StoredSortedSet: PackableType {
 
 // MARK: - The packed order
 
-extension PackedMembers {
+extension PackedSmallCollection {
   /// Returns the position of the first row that doesn't sort before a member.
   fileprivate func position(of sought: ScoredMember) -> (index: Int, offset: Int) {
     firstRow { row in
@@ -372,7 +379,8 @@ extension PackedMembers {
   }
 
   /// Returns the ranks of the members in a range.
-  fileprivate func ranks(_ range: SortedRange, _ meter: inout WorkMeter) throws(CommandError) -> Range<Int> {
+  fileprivate func ranks(_ range: SortedSetRange, _ meter: inout WorkMeter) throws(CommandError) -> Range<Int>
+  {
     func rank(of bound: Double, isBefore: Bool) -> Int {
       firstRow { row in
         row.skip(1)

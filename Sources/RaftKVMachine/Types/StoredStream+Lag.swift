@@ -8,13 +8,15 @@ extension StoredStream {
     if record.tree.count > 0 {
       return try TreeReader.seek(.rank(0), in: record, &store).withEntry { StreamID($0.key.array) }
     }
-    return try entries.records(at: OrderRange(), limit: 1, &store).first.map { StreamID($0.place) }
+    return try entries.records(at: SortedIndexRange(), limit: 1, &store).first.map { StreamID($0.place) }
   }
 
   /// Moves a group past its next entries.
   ///
   /// - Parameter hasEarlier: Whether the stream has entries before them, if that is known. Which ID is first then doesn't matter.
-  func advance(_ group: inout StreamGroup, past ids: [StreamID], hasEarlier: Bool?, _ store: inout Keyspace)
+  func advance(
+    _ group: inout StreamConsumerGroup, past ids: [StreamID], hasEarlier: Bool?, _ store: inout Keyspace
+  )
     throws(CommandError)
   {
     guard let end = ids.last else { return }
@@ -35,7 +37,7 @@ extension StoredStream {
   }
 
   /// Returns the number of entries that a group has yet to read; nil if that is unknown.
-  func lag(of group: StreamGroup, _ store: inout Keyspace) throws(CommandError) -> Int64? {
+  func lag(of group: StreamConsumerGroup, _ store: inout Keyspace) throws(CommandError) -> Int64? {
     let (state, first) = (state, try firstID(&store))
     if store.rules.countsEachDelivery {
       // Entries that were trimmed before the group read them don't count.

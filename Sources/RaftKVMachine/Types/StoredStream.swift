@@ -1,9 +1,9 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
-/// Entries in the order of their IDs, which only increase. They are in an ``OrderIndex``.
-struct StoredStream: DataType {
+/// Entries in the order of their IDs, which only increase. They are in an ``SortedIndexWriter``.
+struct StoredStream: CollectionType {
   static var kind: StoredValue.Kind { .stream }
   private(set) var record: StoredCollection
 
@@ -19,7 +19,7 @@ struct StoredStream: DataType {
   }
 
   /// The entries by rank and by place.
-  var entries: OrderReader<[OrderedRecord]> { OrderReader(record) }
+  var entries: SortedIndexReader<[SortedIndexRecord]> { SortedIndexReader(record) }
 
   /// Returns the fields of an entry in their stored form, or nil if there is no such entry.
   func entry(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
@@ -51,7 +51,7 @@ struct StoredStream: DataType {
   /// Returns an entry in the format of clients, or nil if it was deleted.
   func reply(for id: StreamID, _ store: inout Keyspace) throws(CommandError) -> Reply? {
     guard let value = try entry(id, &store) else { return nil }
-    return try StreamEntry.reply(for: OrderedRecord(place: id.place, value: value), &store.meter)
+    return try StreamEntry.reply(for: SortedIndexRecord(place: id.place, value: value), &store.meter)
   }
 
   /// Visits the place and the fields of each entry from an ID on, until `visit` returns false.
@@ -85,7 +85,7 @@ struct StoredStream: DataType {
     throws(CommandError)
   {
     record.count += 1
-    try OrderIndex.add(entry, at: id.inlinePlace, isLast: true, to: &record, &store)
+    try SortedIndexWriter.add(entry, at: id.inlinePlace, isLast: true, to: &record, &store)
   }
 
   /// Removes the oldest entries.
@@ -95,7 +95,7 @@ struct StoredStream: DataType {
     }
     let places = try entries.records(ranked: 0..<count, &store).map(\.place)
     record.count -= places.count
-    try OrderIndex.remove(at: places, from: &record, &store)
+    try SortedIndexWriter.remove(at: places, from: &record, &store)
   }
 
   /// Removes an entry, and returns whether it existed.
@@ -105,7 +105,7 @@ struct StoredStream: DataType {
     } else {
       guard hasRecords, try store.hasMember(record.stored(.order, id.place)) else { return false }
       record.count -= 1
-      try OrderIndex.remove(at: [id.place], from: &record, &store)
+      try SortedIndexWriter.remove(at: [id.place], from: &record, &store)
     }
     if id > state.deleted { state.deleted = id }
     return true
@@ -113,7 +113,7 @@ struct StoredStream: DataType {
 
   /// Sets the ID after which new entries follow. No entry may have a higher one.
   mutating func setLast(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) {
-    if id < state.last { try BlockIndex.extendLastBlock(to: id.place, in: record, &store) }
+    if id < state.last { try LegacyRankIndex.extendLastBlock(to: id.place, in: record, &store) }
     state.last = id
   }
 }

@@ -33,9 +33,9 @@ enum StoredString {
 
   /// Returns a draft for changing parts of a string. It is empty if there is none.
   static func draft(_ key: some ByteString, in namespace: Bytes, _ store: inout Keyspace) throws(CommandError)
-    -> ValueDraft
+    -> EditableStringValue
   {
-    let draft = try ValueDraft(key, in: namespace, &store)
+    let draft = try EditableStringValue(key, in: namespace, &store)
     guard draft.header?.kind.isString ?? true else { throw .wrongType }
     return draft
   }

@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The ID of a stream entry. It consists of a time in milliseconds, and a number that distinguishes entries
 /// with the same time.
@@ -41,7 +41,7 @@ struct StreamID: Hashable, Comparable {
   var place: Bytes { Bytes(upTo: 17, appendPlace) }
   var inlinePlace: InlineBytes { InlineBytes(upTo: 17, appendPlace) }
 
-  func appendPlace(to bytes: inout ByteFiller) {
+  func appendPlace(to bytes: inout ByteArrayBuilder) {
     bytes.append(0)
     bytes.append(bigEndian: time)
     bytes.append(bigEndian: number)
@@ -120,7 +120,7 @@ struct StreamState {
     return added - min(UInt64(count), added) + (id == first ? 1 : 0)
   }
 
-  func write(to details: inout ByteFiller) {
+  func write(to details: inout ByteArrayBuilder) {
     last.appendPlace(to: &details)
     deleted.appendPlace(to: &details)
     details.append(littleEndian: added)
@@ -166,7 +166,7 @@ enum StreamEntry {
   }
 
   /// Returns a stream entry in the format of clients.
-  static func reply(for record: OrderedRecord, _ meter: inout WorkMeter) throws(CommandError) -> Reply {
+  static func reply(for record: SortedIndexRecord, _ meter: inout WorkMeter) throws(CommandError) -> Reply {
     var words: [Reply] = []
     words.reserveCapacity(4)
     visitWords(in: record.value) { words.append(.bulk($0.array)) }
@@ -176,7 +176,8 @@ enum StreamEntry {
   }
 
   /// Returns stream entries in the format of clients.
-  static func replies(for records: [OrderedRecord], _ meter: inout WorkMeter) throws(CommandError) -> [Reply]
+  static func replies(for records: [SortedIndexRecord], _ meter: inout WorkMeter) throws(CommandError)
+    -> [Reply]
   {
     var found: [Reply] = []
     for record in records { found.append(try reply(for: record, &meter)) }

@@ -5,20 +5,20 @@ import RaftCore
 /// Its owner passes a sample with ``update(_:at:)`` before it asks anything, calls ``admitNext(of:)`` after events that may
 /// have changed the load, and calls ``expire()`` whenever it checks deadlines. See Docs/internals/admission.md.
 struct AdmissionController: Sendable {
-  typealias Waiter = WaitingRequests.Waiter
-  private typealias Resource = WaitingRequests.Resource
+  typealias Waiter = AdmissionQueues.Waiter
+  private typealias Resource = AdmissionQueues.Resource
 
   enum Verdict: Hashable {
     case admit
     case wait
-    case reject(ReplicaError.Reason, WaitReason)
+    case reject(ReplicaError.Reason, AdmissionWaitReason)
   }
 
   let limits: AdmissionLimits
-  private(set) var conditions = AdmissionConditions()
+  private(set) var conditions = NodeLoadSample()
   private var now = Ticks.zero
-  private var waiting = WaitingRequests()
-  private var statistics = WaitStatistics()
+  private var waiting = AdmissionQueues()
+  private var statistics = AdmissionWaitStatistics()
   /// The bytes of medium writes, and the turns of other kinds, that haven't been returned yet.
   private var granted = (mediumBytes: 0, trials: 0, retries: 0, inputs: 0)
   /// The weight of the medium writes that haven't been returned yet, for each tenant that has any.
@@ -28,10 +28,10 @@ struct AdmissionController: Sendable {
   /// The time until which the next part of a large write waits for that of another node.
   private var yieldsUntil = Ticks.zero
   /// The reason why the large write that is being sent gets no further part, and the time since then.
-  private var pause: (reason: WaitReason, since: Ticks)?
+  private var pause: (reason: AdmissionWaitReason, since: Ticks)?
   /// The reason for which that write has last waited since its deadline was set. If it may go on just before the deadline, and
   /// then runs out of time, that is still the cause.
-  private var latestWait: WaitReason?
+  private var latestWait: AdmissionWaitReason?
 
   init(_ limits: AdmissionLimits) { self.limits = limits }
 
@@ -39,7 +39,7 @@ struct AdmissionController: Sendable {
   var hasGrants: Bool { granted != (0, 0, 0, 0) || !weights.isEmpty }
 
   /// Takes a sample of the load, and the time.
-  mutating func update(_ conditions: AdmissionConditions, at now: Ticks) {
+  mutating func update(_ conditions: NodeLoadSample, at now: Ticks) {
     if now > self.now, hasWaiters {
       let milliseconds = (now.rawValue - self.now.rawValue) * UInt64(limits.tickMilliseconds)
       for (reason, count) in waitingCounts { statistics.add(milliseconds * UInt64(count), to: reason) }
@@ -168,7 +168,7 @@ struct AdmissionController: Sendable {
     }
   }
 
-  private func reason(for resource: Resource) -> WaitReason {
+  private func reason(for resource: Resource) -> AdmissionWaitReason {
     switch resource {
     case .roomForData: .eviction
     case .share(.smallWrite), .share(.mediumWrite): conditions.isFlushBehind ? .flush : .writes
@@ -183,7 +183,7 @@ struct AdmissionController: Sendable {
 
   /// Lets the longest chain finish first if all of them together are large. Otherwise, every replica would hold a command of
   /// the largest size for each node.
-  mutating func note(_ chains: ChainSizes) {
+  mutating func note(_ chains: PartialLargeCommandSizes) {
     yieldsUntil =
       chains.bytesAhead > 0 && chains.bytes > limits.chainBytesMax ? now + limits.chainTicks : .zero
   }
@@ -193,7 +193,8 @@ struct AdmissionController: Sendable {
   /// It waits for a lagging majority. Otherwise, it would fill the backlogs of those followers, which then drop all entries,
   /// and small writes would have no quorum until they catch up.
   mutating func admitsParts(isMajorityLagging: Bool) -> Bool {
-    let reason: WaitReason? = isMajorityLagging ? .majorityLag : now < yieldsUntil ? .largeWrites : nil
+    let reason: AdmissionWaitReason? =
+      isMajorityLagging ? .majorityLag : now < yieldsUntil ? .largeWrites : nil
     if reason != pause?.reason { pause = reason.map { ($0, now) } }
     latestWait = reason ?? latestWait
     return reason == nil
@@ -203,7 +204,7 @@ struct AdmissionController: Sendable {
   mutating func endPause() { pause = nil }
 
   /// Rejects that write at its deadline. Returns the reason for which it has waited; nil if it hasn't.
-  mutating func expirePausedWrite() -> WaitReason? {
+  mutating func expirePausedWrite() -> AdmissionWaitReason? {
     guard let reason = pause.take()?.reason ?? latestWait else { return nil }
     statistics.countRejection(for: reason)
     return reason
@@ -223,11 +224,11 @@ struct AdmissionController: Sendable {
   // MARK: - Giving up
 
   /// Removes and returns the requests whose deadlines have passed.
-  mutating func expire() -> [(ticket: UInt64, reason: WaitReason)] {
+  mutating func expire() -> [(ticket: UInt64, reason: AdmissionWaitReason)] {
     if let pause, now >= pause.since + limits.longWaitTicks {
       statistics.noteLongWait(for: pause.reason, at: now)
     }
-    var (expired, skipping) = ([(ticket: UInt64, reason: WaitReason)](), [UInt64]())
+    var (expired, skipping) = ([(ticket: UInt64, reason: AdmissionWaitReason)](), [UInt64]())
     for resource in Resource.all {
       let reason = reason(for: resource)
       var earliest = now
@@ -277,14 +278,14 @@ struct AdmissionController: Sendable {
 
   // MARK: - Reports
 
-  private var waitingCounts: [(reason: WaitReason, count: Int)] {
+  private var waitingCounts: [(reason: AdmissionWaitReason, count: Int)] {
     Resource.all.map { (reason(for: $0), waiting.count(for: $0)) } + (pause.map { [($0.reason, 1)] } ?? [])
   }
 
-  var figures: [WaitTotals] { statistics.figures(waiting: waitingCounts) }
+  var figures: [AdmissionWaitTotals] { statistics.figures(waiting: waitingCounts) }
 
   /// Returns the reason for which requests have most recently waited long; nil if that is over.
-  func reasonOfLongWaits(at now: Ticks) -> WaitReason? {
+  func reasonOfLongWaits(at now: Ticks) -> AdmissionWaitReason? {
     statistics.latestLongWait.flatMap { now < $0.time + limits.reportTicks ? $0.reason : nil }
   }
 }

@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The kind of a client's operation on the state machine or on its session.
 package enum OperationKind: UInt8, Sendable {
@@ -16,7 +16,7 @@ package enum OperationKind: UInt8, Sendable {
   case backup = 5
   /// Replaces the ``TimeOffset``.
   case timeOffset = 6
-  /// Runs a command unless its idempotency key is known. An ``IdempotencyStamp`` precedes the command.
+  /// Runs a command unless its idempotency key is known. An ``IdempotencyKeyHeader`` precedes the command.
   case keyedCommand = 7
   /// Carries the last part of such a stamp and its large command.
   case keyedPart = 8
@@ -44,7 +44,7 @@ extension ByteWriter {
   }
 
   private static let blankHeader =
-    [BatchLayout.format] + Bytes(repeating: 0, count: BatchLayout.headerBytes - 1)
+    [WriteBatchFormat.format] + Bytes(repeating: 0, count: WriteBatchFormat.headerBytes - 1)
 
   /// Adds an operation to a batch, and returns the range of its command.
   @discardableResult
@@ -56,7 +56,7 @@ extension ByteWriter {
     if stamp == .none {
       write(kind.rawValue)
     } else {
-      write(kind.rawValue | BatchLayout.stampFlag)
+      write(kind.rawValue | WriteBatchFormat.stampFlag)
       stamp.encode(into: &self)
     }
     let commandStart = count
@@ -69,7 +69,7 @@ extension ByteWriter {
 extension Bytes {
   /// Writes the source and number of a batch into its header.
   mutating func nameBatch(_ source: BatchSource, number: UInt64) {
-    _ = overwrite(from: BatchLayout.sourceOffset) {
+    _ = overwrite(from: WriteBatchFormat.sourceOffset) {
       $0.append(littleEndian: source.node.rawValue)
       $0.append(littleEndian: source.run)
       $0.append(littleEndian: number)
@@ -78,16 +78,16 @@ extension Bytes {
 
   /// Writes the leader's time into the header of a batch.
   mutating func stampBatch(time: UInt64) {
-    _ = overwrite(from: BatchLayout.timeOffset) { $0.append(littleEndian: time) }
+    _ = overwrite(from: WriteBatchFormat.timeOffset) { $0.append(littleEndian: time) }
   }
 
   /// Returns the number of a batch, or nil if it isn't from `source`.
   func numberOfBatch(from source: BatchSource) -> UInt64? {
-    guard count >= BatchLayout.headerBytes, self[0] == BatchLayout.format,
-      read(at: BatchLayout.sourceOffset + 8) == source.run,
-      read(at: BatchLayout.sourceOffset) == source.node.rawValue
+    guard count >= WriteBatchFormat.headerBytes, self[0] == WriteBatchFormat.format,
+      read(at: WriteBatchFormat.sourceOffset + 8) == source.run,
+      read(at: WriteBatchFormat.sourceOffset) == source.node.rawValue
     else { return nil }
-    return read(at: BatchLayout.sourceOffset + 16)
+    return read(at: WriteBatchFormat.sourceOffset + 16)
   }
 
   private func read(at offset: Int) -> UInt64 {
@@ -131,7 +131,7 @@ package struct BatchReader: Sendable {
         lowestUnacknowledged: try reader.readUInt64())
       single = Operation(kind: kind, stamp: stamp, command: reader)
       (source, number) = (nil, 0)
-    case BatchLayout.format:
+    case WriteBatchFormat.format:
       source = BatchSource(node: NodeID(try reader.readUInt64()), run: try reader.readUInt64())
       number = try reader.readUInt64()
       time = try reader.readUInt64()
@@ -152,8 +152,8 @@ package struct BatchReader: Sendable {
     guard reader.remaining > 0 else { return nil }
     var part = try reader.readPart()
     let mark = try part.readUInt8()
-    let kind = try Self.kind(mark & ~BatchLayout.stampFlag)
-    let stamp = mark & BatchLayout.stampFlag == 0 ? SessionStamp.none : try SessionStamp(from: &part)
+    let kind = try Self.kind(mark & ~WriteBatchFormat.stampFlag)
+    let stamp = mark & WriteBatchFormat.stampFlag == 0 ? SessionStamp.none : try SessionStamp(from: &part)
     return Operation(kind: kind, stamp: stamp, command: part)
   }
 }

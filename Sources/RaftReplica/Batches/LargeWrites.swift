@@ -2,7 +2,7 @@ import RaftCore
 
 /// The commands of this node's clients that are larger than an entry. The admission controller says which one is next.
 ///
-/// One at a time is cut into parts, which join the ``ClientWrites`` a few at a time, so that other writes pass
+/// One at a time is cut into parts, which join the ``PendingClientWrites`` a few at a time, so that other writes pass
 /// between them. Only the last part carries the write's ticket. Until it exists, the command is certain not to
 /// run. From then on, the rules for batches decide its fate.
 struct LargeWrites: Sendable {
@@ -46,9 +46,9 @@ struct LargeWrites: Sendable {
   private var isCutUp: Bool { cursor.offset > 0 && cursor.offset == current?.pieces.bytes }
 
   /// Returns the command whose last part is on its way, if it's known.
-  func known(at node: NodeID) -> KnownChain? {
+  func known(at node: NodeID) -> CachedLargeCommand? {
     guard isCutUp, let command = current?.pieces.command else { return nil }
-    return KnownChain(node: node, chain: chain, command: command)
+    return CachedLargeCommand(node: node, chain: chain, command: command)
   }
 
   /// Holds a write until ``begin(_:until:)``.
@@ -65,27 +65,27 @@ struct LargeWrites: Sendable {
   }
 
   /// Lets go of a write whose last part has ended, and of an abandoned chain. Call this before ``feed(_:)``.
-  mutating func tidy(_ writes: inout ClientWrites) {
+  mutating func tidy(_ writes: inout PendingClientWrites) {
     if isCutUp, !writes.hasOpenPart { endCurrent() }
     if exchange(&hasAbandonedChain, with: false) { replaceChain(in: &writes) }
   }
 
   /// Adds the next parts to the node's writes.
-  mutating func feed(_ writes: inout ClientWrites) {
+  mutating func feed(_ writes: inout PendingClientWrites) {
     while let write = current, !isCutUp, writes.partCount < Self.partsAheadMax {
       let (total, offset) = (write.pieces.bytes, cursor.offset)
       let count = min(partBytes, total - offset)
       writes.addPart(of: offset + count == total ? write : nil, bytes: count) {
-        ChainPart.writeHead(of: chain, total: total, offset: offset, into: &$0)
+        LargeCommandChunk.writeHead(of: chain, total: total, offset: offset, into: &$0)
         cursor.write(count, of: write.pieces, into: &$0)
       }
     }
   }
 
   /// Begins a chain of one byte that never ends. Otherwise, every replica would hold the abandoned parts for a minute.
-  private mutating func replaceChain(in writes: inout ClientWrites) {
+  private mutating func replaceChain(in writes: inout PendingClientWrites) {
     writes.addPart(of: nil, bytes: 1) {
-      ChainPart.writeHead(of: chain, total: 2, offset: 0, into: &$0)
+      LargeCommandChunk.writeHead(of: chain, total: 2, offset: 0, into: &$0)
       $0.write(0 as UInt8)
     }
     startOver()

@@ -47,7 +47,7 @@ struct CommitFingerprints: Hashable, Sendable {
       let content = awaitsOpening && isAdjacent && next > base ? entry(next)?.content : nil
       awaitsOpening = content != nil
       if case .payload(let batch)? = content {
-        let header = 0..<min(batch.count, BatchLayout.headerBytes)
+        let header = 0..<min(batch.count, WriteBatchFormat.headerBytes)
         spans[spans.count - 1].opening = UInt64(Checksum.crc32c(batch, in: header))
         (awaitsOpening, isNews) = (false, true)
       }

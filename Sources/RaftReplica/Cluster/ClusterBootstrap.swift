@@ -63,7 +63,7 @@ struct ClusterBootstrap: Sendable {
   ///     bootstrap one.
   init(
     own: Member, peers: [String], note: SavedMembership? = nil, mustJoin: Bool = false,
-    automation: MemberAutomation = MemberAutomation()
+    automation: AutomaticMembershipPolicy = AutomaticMembershipPolicy()
   ) {
     self.own = own
     isExtra = automation.isExtra(own.address)
@@ -158,14 +158,14 @@ struct ClusterBootstrap: Sendable {
   ///
   /// After an interrupted bootstrap, a node can have several: the cluster that was being bootstrapped, which
   /// some nodes haven't learned of, and whatever came before. One match is enough.
-  private enum Bond {
+  private enum SharedSetting {
     /// The nodes were never in a cluster, and were started with the same addresses.
     case sameStart
     /// The nodes were members of this cluster.
     case lost(ClusterID)
   }
 
-  private var bonds: [Bond] { (isFresh ? [.sameStart] : []) + (former?.ids.map { .lost($0) } ?? []) }
+  private var bonds: [SharedSetting] { (isFresh ? [.sameStart] : []) + (former?.ids.map { .lost($0) } ?? []) }
 
   /// The initial members that are absent, or don't have enough in common with this node.
   private var missing: [String] {
@@ -175,7 +175,7 @@ struct ClusterBootstrap: Sendable {
   }
 
   /// Whether the node at an address is present, is empty, reports that address as its own, and shares a bond.
-  private func shares(_ bond: Bond, _ address: String) -> Bool {
+  private func shares(_ bond: SharedSetting, _ address: String) -> Bool {
     guard let identity = peers.first(where: { $0.address == address })?.identity, identity.cluster == nil,
       identity.address == address
     else { return false }

@@ -20,7 +20,7 @@ extension FrameKind {
 
 /// A node's last message before it stops. With it, the other members can report why the node doesn't respond.
 /// It is meant for operators, and the protocol doesn't depend on it.
-struct LastWords: ByteCodable, Hashable {
+struct ShutdownNotice: ByteCodable, Hashable {
   /// Whether the store failed. Otherwise the node was shut down cleanly.
   var isFailure: Bool
   /// The reason in words, on one line.

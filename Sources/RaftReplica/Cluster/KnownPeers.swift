@@ -24,7 +24,7 @@ struct KnownPeers: Sendable {
   private(set) var moved: [(node: NodeID, address: String, until: UInt64)] = []
   /// The peers that the node was started with.
   var given: [String] = []
-  /// The addresses at which a second cluster may run; see Cluster+Probing.swift.
+  /// The addresses at which a second cluster may run; see ClusterMembership+Probing.swift.
   var probed: [String] = []
   /// The members with another history. Only an operator may remove them.
   var rivals: [NodeID] = []
@@ -48,7 +48,7 @@ struct KnownPeers: Sendable {
   /// milliseconds.
   private var replacements: [(member: Member, address: String, until: UInt64)] = []
   /// The last messages of nodes that have stopped, with their arrival times in milliseconds.
-  private var words: [(node: NodeID, words: LastWords, at: UInt64)] = []
+  private var words: [(node: NodeID, words: ShutdownNotice, at: UInt64)] = []
   /// Whether the member file needs an update.
   var isNoteDue = false
   /// Addresses at which a node of another cluster was found.
@@ -128,7 +128,7 @@ struct KnownPeers: Sendable {
   }
 
   /// Records the last message of a member that is stopping.
-  mutating func stops(_ node: NodeID, _ lastWords: LastWords, now: UInt64) {
+  mutating func stops(_ node: NodeID, _ lastWords: ShutdownNotice, now: UInt64) {
     words.removeAll { $0.node == node }
     if words.count >= Self.triedMax { words.removeFirst() }
     words.append((node, lastWords, now))

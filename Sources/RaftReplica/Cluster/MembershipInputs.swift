@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The parts of the log and the leadership that membership depends on. ``Cluster`` knows nothing else about
+/// The parts of the log and the leadership that membership depends on. ``ClusterMembership`` knows nothing else about
 /// the protocol.
 package struct MembershipInputs: Hashable, Sendable {
   /// The last configuration in the log, which is the one in force.
@@ -40,7 +40,7 @@ package struct MembershipInputs: Hashable, Sendable {
 
 extension MembershipInputs {
   /// The numbers without whose change a settled standing stays the same. They are cheap enough to compare in every turn.
-  struct Mark: Equatable {
+  struct ChangeMarker: Equatable {
     let term: Term
     let leader: NodeID?
     let configuredAt: LogIndex
@@ -51,9 +51,9 @@ extension MembershipInputs {
 }
 
 extension Driver {
-  var standingMark: MembershipInputs.Mark {
+  var standingMark: MembershipInputs.ChangeMarker {
     mutating get {
-      MembershipInputs.Mark(
+      MembershipInputs.ChangeMarker(
         term: core.node.term, leader: core.node.leader, configuredAt: core.node.configurationIndex)
     }
   }

@@ -16,12 +16,12 @@ public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, Cust
 
   public func encode(to encoder: any Encoder) throws {
     try type(of: value).checkListing()
-    var fields = encoder.container(keyedBy: PlainKey.self)
-    try fields.encode(value, forKey: PlainKey(stringValue: type(of: value).name))
+    var fields = encoder.container(keyedBy: IndexCodingKey.self)
+    try fields.encode(value, forKey: IndexCodingKey(stringValue: type(of: value).name))
   }
 
   public init(from decoder: any Decoder) throws {
-    let fields = try decoder.container(keyedBy: PlainKey.self)
+    let fields = try decoder.container(keyedBy: IndexCodingKey.self)
     self = try State.command(namedIn: fields).command(in: fields)
   }
 }
@@ -56,12 +56,12 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   public var description: String { stored.description }
 
   public func encode(to encoder: any Encoder) throws {
-    var fields = encoder.container(keyedBy: PlainKey.self)
-    try fields.encode(stored, forKey: PlainKey(stringValue: name))
+    var fields = encoder.container(keyedBy: IndexCodingKey.self)
+    try fields.encode(stored, forKey: IndexCodingKey(stringValue: name))
   }
 
   public init(from decoder: any Decoder) throws {
-    let fields = try decoder.container(keyedBy: PlainKey.self)
+    let fields = try decoder.container(keyedBy: IndexCodingKey.self)
     self = try State.command(namedIn: fields).reply(in: fields)
   }
 }
@@ -76,7 +76,7 @@ private struct StoredReply<Command: TypedCommand>: Codable, Sendable, CustomStri
 }
 
 extension TypedStateMachine {
-  fileprivate static func command(namedIn fields: KeyedDecodingContainer<PlainKey>) throws
+  fileprivate static func command(namedIn fields: KeyedDecodingContainer<IndexCodingKey>) throws
     -> any TypedCommand<Self>.Type
   {
     let names = fields.allKeys.map(\.stringValue)
@@ -97,13 +97,17 @@ extension TypedCommand {
     }
   }
 
-  fileprivate static func command(in fields: KeyedDecodingContainer<PlainKey>) throws -> AnyTypedCommand<
-    State
-  > {
-    AnyTypedCommand(try fields.decode(Self.self, forKey: PlainKey(stringValue: name)))
+  fileprivate static func command(in fields: KeyedDecodingContainer<IndexCodingKey>) throws
+    -> AnyTypedCommand<
+      State
+    >
+  {
+    AnyTypedCommand(try fields.decode(Self.self, forKey: IndexCodingKey(stringValue: name)))
   }
 
-  fileprivate static func reply(in fields: KeyedDecodingContainer<PlainKey>) throws -> AnyTypedReply<State> {
-    AnyTypedReply(try fields.decode(StoredReply<Self>.self, forKey: PlainKey(stringValue: name)))
+  fileprivate static func reply(in fields: KeyedDecodingContainer<IndexCodingKey>) throws -> AnyTypedReply<
+    State
+  > {
+    AnyTypedReply(try fields.decode(StoredReply<Self>.self, forKey: IndexCodingKey(stringValue: name)))
   }
 }

@@ -13,15 +13,15 @@ extension CodableMachine.Outcome: StructuredOutcome {
     return replayed.lacksField(of: recorded, knownIn: known)
   }
 
-  private static func tree(_ bytes: Bytes) -> CodedValue? {
+  private static func tree(_ bytes: Bytes) -> CodableValueTree? {
     var reader = ByteReader(bytes)
-    return try? CodedValue(from: &reader, depth: 100)
+    return try? CodableValueTree(from: &reader, depth: 100)
   }
 }
 
-extension CodedValue {
+extension CodableValueTree {
   /// It doesn't look into lists, whose elements may be in any order.
-  fileprivate func lacksField(of recorded: CodedValue, knownIn known: CodedValue) -> Bool {
+  fileprivate func lacksField(of recorded: CodableValueTree, knownIn known: CodableValueTree) -> Bool {
     guard case .fields(let own) = self, case .fields(let recorded) = recorded, case .fields(let known) = known
     else { return false }
     return recorded.contains { field in
@@ -33,7 +33,7 @@ extension CodedValue {
     }
   }
 
-  fileprivate func mayEqual(_ other: CodedValue) -> Bool {
+  fileprivate func mayEqual(_ other: CodableValueTree) -> Bool {
     switch (self, other) {
     case (.fields(let own), .fields(let others)):
       let shared = own.compactMap { field in others.first { $0.name == field.name }.map { (field, $0) } }

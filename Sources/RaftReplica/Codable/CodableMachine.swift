@@ -5,7 +5,7 @@ import RaftCore
 public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   /// Your machine.
   public private(set) var state: State
-  let emptiedFields = EmptiedFields()
+  let emptiedFields = DefaultedMissingFields()
 
   /// Wraps a machine in its initial state.
   public init(_ state: State) { self.state = state }
@@ -30,7 +30,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     // Inlined into the conformance, it gets its own type from the caller instead of looking it up.
     @inline(__always)
     public init(from reader: inout ByteReader) throws(MalformedBytes) {
-      var attempt: DecodingAttempt?
+      var attempt: SharedDecodingState?
       // The limit keeps a peer from overflowing the stack.
       value = try CodableBytes.read(State.Command.self, from: &reader, depth: 100, in: &attempt)
       if let attempt { emptied = attempt.emptiedNames }
@@ -54,7 +54,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
       if State.Outcome.self == Void.self, let nothing = () as? State.Outcome {
         value = nothing
       } else {
-        var attempt: DecodingAttempt?
+        var attempt: SharedDecodingState?
         value = try CodableBytes.read(StoredOutcome<State.Outcome>.self, from: &reader, in: &attempt).value
       }
     }
@@ -73,17 +73,17 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
   public func snapshot(into writer: inout SnapshotWriter) {
     do {
-      try CodedStream.write(state, into: &writer)
+      try CodableSnapshotEncoder.write(state, into: &writer)
     } catch {
       writer.fail("the state of \(State.self) can't be encoded: \(error)")
     }
   }
 
   public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
-    let coded = try CodedStream.read(from: &reader)
-    var attempt: DecodingAttempt? = DecodingAttempt()
+    let coded = try CodableSnapshotEncoder.read(from: &reader)
+    var attempt: SharedDecodingState? = SharedDecodingState()
     let restored = try CodableBytes.decode(
-      State.self, from: coded, at: 0, defaults: try? CodedValue(encoding: state), in: &attempt)
+      State.self, from: coded, at: 0, defaults: try? CodableValueTree(encoding: state), in: &attempt)
     // Counter-example to accepting whatever decodes: all fields of this machine are optional. It reads another
     // machine's state as empty, and its next snapshot loses that state for good.
     if case .fields(let fields) = coded, !fields.isEmpty, attempt?.knowsAnyField != true {
@@ -103,20 +103,23 @@ extension CodableMachine: SlowlyDecodingMachine {}
 private enum CodableBytes {
   /// Writes a value. If it can't be encoded, writes bytes that can't be read, so a command never enters the log.
   static func write(_ value: some Encodable, into writer: inout ByteWriter) {
-    guard let coded = try? CodedValue(encoding: value) else { return writer.writeRaw(CodedValue.unreadable) }
+    guard let coded = try? CodableValueTree(encoding: value) else {
+      return writer.writeRaw(CodableValueTree.unreadable)
+    }
     coded.write(into: &writer)
   }
 
   static func read<Value: Decodable>(
-    _ type: Value.Type, from reader: inout ByteReader, depth: Int = .max, in attempt: inout DecodingAttempt?
+    _ type: Value.Type, from reader: inout ByteReader, depth: Int = .max,
+    in attempt: inout SharedDecodingState?
   ) throws(MalformedBytes) -> Value {
     let start = reader.offset
-    return try decode(type, from: try CodedValue(from: &reader, depth: depth), at: start, in: &attempt)
+    return try decode(type, from: try CodableValueTree(from: &reader, depth: depth), at: start, in: &attempt)
   }
 
   static func decode<Value: Decodable>(
-    _ type: Value.Type, from coded: CodedValue, at start: Int, defaults: CodedValue? = nil,
-    in attempt: inout DecodingAttempt?
+    _ type: Value.Type, from coded: CodableValueTree, at start: Int, defaults: CodableValueTree? = nil,
+    in attempt: inout SharedDecodingState?
   ) throws(MalformedBytes) -> Value {
     do {
       return try coded.decodeEarlier(type, defaults: defaults, in: &attempt)

@@ -7,7 +7,7 @@ import RaftCore
 /// - A list: the index of the elements' node, or those of a dictionary's keys and values.
 /// - Anything else, for a type that reveals nothing. An index may be null for the same reason.
 package struct CommandSchema: Equatable, Sendable {
-  private let nodes: [CodedValue]
+  private let nodes: [CodableValueTree]
 
   package init(of type: any Decodable.Type) {
     var builder = SchemaBuilder()
@@ -18,11 +18,11 @@ package struct CommandSchema: Equatable, Sendable {
   /// Reads the ``bytes`` of a schema. Returns nil if they are malformed.
   package init?(_ bytes: Bytes) {
     var reader = ByteReader(bytes)
-    guard case .list(let nodes)? = try? CodedValue(from: &reader, depth: 2) else { return nil }
+    guard case .list(let nodes)? = try? CodableValueTree(from: &reader, depth: 2) else { return nil }
     self.nodes = nodes
   }
 
-  package var bytes: Bytes { CodedValue.list(nodes).bytes }
+  package var bytes: Bytes { CodableValueTree.list(nodes).bytes }
 
   /// Returns the path of a field or case that a command of this build sets, and that another build would lose; nil if
   /// there is none.
@@ -32,8 +32,8 @@ package struct CommandSchema: Equatable, Sendable {
   {
     let bytes = command.encoded()
     var reader = ByteReader(bytes)
-    guard let value = try? CodedValue(from: &reader, depth: 100) else { return nil }
-    func copy(dropping isDropped: (String) -> Bool) -> CodedValue {
+    guard let value = try? CodableValueTree(from: &reader, depth: 100) else { return nil }
+    func copy(dropping isDropped: (String) -> Bool) -> CodableValueTree {
       self.copy(value, at: [], (.natural(0), .natural(0)), of: other) { isDropped($0.joined(separator: ".")) }
     }
     var unknown: [String] = []
@@ -44,7 +44,7 @@ package struct CommandSchema: Equatable, Sendable {
     return unknown.first { path in (try? Command(decoding: copy { $0 == path }.bytes))?.encoded() != bytes }
   }
 
-  private subscript(reference: CodedValue) -> CodedValue {
+  private subscript(reference: CodableValueTree) -> CodableValueTree {
     guard case .natural(let index) = reference, index < nodes.count else { return .null }
     return nodes[Int(index)]
   }
@@ -53,12 +53,13 @@ package struct CommandSchema: Equatable, Sendable {
   ///
   /// A path has no keys of dictionaries, because those are the users' data.
   private func copy(
-    _ value: CodedValue, at path: [String], _ references: (own: CodedValue, other: CodedValue),
+    _ value: CodableValueTree, at path: [String],
+    _ references: (own: CodableValueTree, other: CodableValueTree),
     of other: CommandSchema, _ isDropped: ([String]) -> Bool
-  ) -> CodedValue {
+  ) -> CodableValueTree {
     switch (self[references.own], other[references.other], value) {
     case (.fields(let own), .fields(let theirs), _):
-      func part(_ part: CodedValue, named name: String) -> CodedValue? {
+      func part(_ part: CodableValueTree, named name: String) -> CodableValueTree? {
         guard let known = own.first(where: { $0.name == name }) else { return part }
         guard let shared = theirs.first(where: { $0.name == name }) else {
           return isDropped(path + [name]) ? nil : part
@@ -89,7 +90,7 @@ package struct CommandSchema: Equatable, Sendable {
   }
 }
 
-extension CodedValue {
+extension CodableValueTree {
   /// The name that a schema has for this raw value of an enum; nil if it can't be one.
   var rawName: String? {
     switch self {

@@ -6,14 +6,14 @@ struct SchemaBuilder {
   /// A generic type can expand without end.
   private static let limits = (nodes: 4_096, depth: 64)
 
-  private(set) var nodes: [CodedValue] = []
+  private(set) var nodes: [CodableValueTree] = []
   /// Only accessed by key, never iterated.
   private var indices: [ObjectIdentifier: Int] = [:]
   private var depth = 0
 
   /// Adds a type and all that it holds, and returns the reference to its node.
   @discardableResult
-  mutating func add(_ type: Any.Type?) -> CodedValue {
+  mutating func add(_ type: Any.Type?) -> CodableValueTree {
     if let optional = type as? any OptionalType.Type { return add(optional.wrappedType) }
     guard let type = type as? any Decodable.Type else { return .null }
     if let index = indices[ObjectIdentifier(type)] { return .natural(UInt64(index)) }
@@ -23,7 +23,7 @@ struct SchemaBuilder {
   }
 
   /// Reserves the index first, so that a type can refer to itself.
-  private mutating func addNode(_ make: (inout Self) -> CodedValue) -> CodedValue {
+  private mutating func addNode(_ make: (inout Self) -> CodableValueTree) -> CodableValueTree {
     let index = nodes.count
     nodes.append(.null)
     depth += 1
@@ -33,19 +33,19 @@ struct SchemaBuilder {
     return .natural(UInt64(index))
   }
 
-  private mutating func node<Value: Decodable>(of type: Value.Type) -> CodedValue {
+  private mutating func node<Value: Decodable>(of type: Value.Type) -> CodableValueTree {
     if let union = type as? any CommandUnion.Type {
       return .fields(union.commandTypes.map { .init($0.name, add($0.type)) })
     }
     if let dictionary = type as? any DictionaryType.Type {
       return .list(dictionary.keyAndValueTypes.map { add($0) })
     }
-    let request: ContainerRequest
+    let request: RequestedDecodingContainer
     do {
-      _ = try Value(from: ContainerProbe())
+      _ = try Value(from: SchemaProbingDecoder())
       // A struct without fields asks for nothing.
       return ReflectedType(type)?.names.isEmpty == true ? .fields([]) : .null
-    } catch let error as ContainerRequest {
+    } catch let error as RequestedDecodingContainer {
       request = error
     } catch {
       return .null
@@ -59,7 +59,9 @@ struct SchemaBuilder {
 
   private static func elementType<Run: Sequence>(of type: Run.Type) -> Any.Type { Run.Element.self }
 
-  private mutating func fields(for keys: [ContainerRequest.Key], of owner: ReflectedType?) -> CodedValue {
+  private mutating func fields(for keys: [RequestedDecodingContainer.Key], of owner: ReflectedType?)
+    -> CodableValueTree
+  {
     .fields(
       keys.map { key in
         let type = owner?.type(of: key.property)
@@ -68,21 +70,23 @@ struct SchemaBuilder {
       })
   }
 
-  private mutating func associatedValues(_ type: Any.Type) -> CodedValue {
+  private mutating func associatedValues(_ type: Any.Type) -> CodableValueTree {
     let values = ReflectedType.elements(ofTuple: type) ?? [("", type)]
     return .fields(values.enumerated().map { .init($1.label.isEmpty ? "_\($0)" : $1.label, add($1.type)) })
   }
 
   /// Returns the node of an enum that is stored as a string or a number; nil for any other type.
-  private func rawValues<Value>(of type: Value.Type) -> CodedValue? {
+  private func rawValues<Value>(of type: Value.Type) -> CodableValueTree? {
     ReflectedType.cases(of: type).map { cases in
-      let values = cases.compactMap { ($0.value as? any Encodable).flatMap { try? CodedValue(encoding: $0) } }
+      let values = cases.compactMap {
+        ($0.value as? any Encodable).flatMap { try? CodableValueTree(encoding: $0) }
+      }
       return .fields(values.compactMap(\.rawName).map { .init($0, .null) })
     }
   }
 
   /// Returns the node of the only property of a struct that is stored as that property.
-  private mutating func wrappedNode(of wrapper: ReflectedType?) -> CodedValue {
+  private mutating func wrappedNode(of wrapper: ReflectedType?) -> CodableValueTree {
     guard let wrapper, !wrapper.isEnum, wrapper.names.count == 1,
       case .natural(let index) = add(wrapper.type(of: wrapper.names[0]))
     else { return .null }
@@ -112,7 +116,7 @@ extension Dictionary: DictionaryType {
 }
 
 /// The first container for which a type has asked.
-private enum ContainerRequest: Error {
+private enum RequestedDecodingContainer: Error {
   typealias Key = (property: String, stored: String)
 
   /// The keys are nil if their type is no enum.
@@ -120,16 +124,17 @@ private enum ContainerRequest: Error {
   case unkeyed, singleValue
 }
 
-private struct ContainerProbe: Decoder {
+private struct SchemaProbingDecoder: Decoder {
   var codingPath: [any CodingKey] { [] }
   var userInfo: [CodingUserInfoKey: Any] { .init() }
 
   func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
-    throw ContainerRequest.keyed(ReflectedType.cases(of: type)?.map { ($0.name, $0.value.stringValue) })
+    throw RequestedDecodingContainer.keyed(
+      ReflectedType.cases(of: type)?.map { ($0.name, $0.value.stringValue) })
   }
 
-  func unkeyedContainer() throws -> any UnkeyedDecodingContainer { throw ContainerRequest.unkeyed }
+  func unkeyedContainer() throws -> any UnkeyedDecodingContainer { throw RequestedDecodingContainer.unkeyed }
   func singleValueContainer() throws -> any SingleValueDecodingContainer {
-    throw ContainerRequest.singleValue
+    throw RequestedDecodingContainer.singleValue
   }
 }

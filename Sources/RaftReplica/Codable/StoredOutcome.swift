@@ -38,7 +38,7 @@ private protocol StoredResult {
   init(storedIn decoder: any Decoder) throws
 }
 
-private enum ResultKey: CodingKey { case success, failure }
+private enum ResultCodingKey: CodingKey { case success, failure }
 
 extension Result: StoredResult where Success: Copyable & Escapable {
   fileprivate static var isStorable: Bool {
@@ -46,7 +46,7 @@ extension Result: StoredResult where Success: Copyable & Escapable {
   }
 
   fileprivate func store(to encoder: any Encoder) throws {
-    var fields = encoder.container(keyedBy: ResultKey.self)
+    var fields = encoder.container(keyedBy: ResultCodingKey.self)
     switch self {
     case .success(let value): try fields.encode(StoredOutcome(value), forKey: .success)
     case .failure(let error): try fields.encode(StoredOutcome(error), forKey: .failure)
@@ -54,7 +54,7 @@ extension Result: StoredResult where Success: Copyable & Escapable {
   }
 
   fileprivate init(storedIn decoder: any Decoder) throws {
-    let fields = try decoder.container(keyedBy: ResultKey.self)
+    let fields = try decoder.container(keyedBy: ResultCodingKey.self)
     self =
       fields.contains(.failure)
       ? .failure(try fields.decode(StoredOutcome<Failure>.self, forKey: .failure).value)

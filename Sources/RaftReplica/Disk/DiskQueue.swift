@@ -27,7 +27,7 @@ final class DiskQueue: @unchecked Sendable {
   /// stay in memory until they are written.
   private let stateQueue = DispatchQueue(label: "raftnode.state", qos: .utility)
   /// The thread that reads states for checks; nil if they are off.
-  let reader: StateReader?
+  let reader: StateHashingThread?
   /// Whether long-running tasks should be aborted.
   private let isClosing = Atomic(false)
   /// The number of tasks whose handlers haven't run yet, and the action that waits until there are none.
@@ -35,7 +35,7 @@ final class DiskQueue: @unchecked Sendable {
   private var whenIdle: (() -> Void)?
   /// The time that it took to make entries durable.
   let syncDurations = Mutex(DurationHistogram())
-  private(set) var syncs = RecentSyncs()
+  private(set) var syncs = RecentSyncLatencies()
   /// A moving average of the time from the beginning of a short write to its end. The disk counts as slow at first.
   private var usualNanoseconds = 2 * DiskQueue.brief.nanoseconds
 
@@ -45,7 +45,7 @@ final class DiskQueue: @unchecked Sendable {
   /// Takes ownership of a store.
   init(_ store: Store, isDetached: Bool, loop: EventLoop, checks: StateCheckOptions?) {
     self.store = store
-    reader = checks.map { StateReader($0, beside: loop) }
+    reader = checks.map { StateHashingThread($0, beside: loop) }
     self.isDetached = isDetached
     isLogSynced = store.isSynced
     self.loop = loop
@@ -204,9 +204,9 @@ final class DiskQueue: @unchecked Sendable {
   ///
   /// - Parameter work: The means to cancel the copy; nil if it must be completed.
   func hold(
-    reading view: MachineStateView? = nil, as work: FrozenWork? = nil,
+    reading view: MachineStateView? = nil, as work: SnapshotReadWork? = nil,
     _ write: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot,
-    then handler: @escaping @Sendable (Result<Snapshot, SnapshotHoldFailure>) -> Void
+    then handler: @escaping @Sendable (Result<Snapshot, SnapshotCaptureFailure>) -> Void
   ) {
     use { store in
       store.beginSnapshot()
@@ -215,7 +215,7 @@ final class DiskQueue: @unchecked Sendable {
         return handler(.failure(.store(.failed("the store is closed"))))
       }
       inBulk(draft, reading: view, as: work, write) { [self] written in
-        use { store throws(StoreError) -> Result<Snapshot, SnapshotHoldFailure> in
+        use { store throws(StoreError) -> Result<Snapshot, SnapshotCaptureFailure> in
           if draft.hasMachineFailed || draft.wasInterrupted && work?.isCancelled == true,
             case .failure(let error) = written
           {
@@ -226,7 +226,7 @@ final class DiskQueue: @unchecked Sendable {
           try store.hold(snapshot, draft)
           return .success(snapshot)
         } then: { result in
-          handler(result.mapError(SnapshotHoldFailure.store).flatMap { $0 })
+          handler(result.mapError(SnapshotCaptureFailure.store).flatMap { $0 })
         }
       }
     }
@@ -239,7 +239,7 @@ final class DiskQueue: @unchecked Sendable {
 
   /// Writes a draft in the background. Calls the handler on the loop.
   private func inBulk<Value: Sendable>(
-    _ draft: SnapshotDraft, reading view: MachineStateView?, as work: FrozenWork?,
+    _ draft: SnapshotDraft, reading view: MachineStateView?, as work: SnapshotReadWork?,
     _ body: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Value,
     then handler: @escaping @Sendable (Result<Value, StoreError>) -> Void
   ) {
@@ -250,7 +250,7 @@ final class DiskQueue: @unchecked Sendable {
       on: bulkQueue,
       {
         func write() -> Result<Value, StoreError> { Result { () throws(StoreError) in try body(draft) } }
-        return budget?.scanning(work ?? FrozenWork(), bufferBytes: bufferBytes, write) ?? write()
+        return budget?.scanning(work ?? SnapshotReadWork(), bufferBytes: bufferBytes, write) ?? write()
       }, then: handler)
   }
 

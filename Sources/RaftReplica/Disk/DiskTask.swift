@@ -28,7 +28,7 @@ package enum DiskWorkItem: Sendable {
   /// Copies the state for another node's repair, as it is when the work begins.
   case lend
   /// Performs work for a check or a repair.
-  case check(CheckTask)
+  case check(ConsistencyCheckTask)
 
   fileprivate var isBulk: Bool { if case .check(let task) = self { task.isBulk } else { false } }
 }
@@ -40,11 +40,11 @@ package enum DiskTask: ~Copyable, Sendable {
   case persist(PendingWrite, entries: ArraySlice<Entry<Bytes>>, install: Installation?)
   /// Takes a snapshot of a copy of the applier, and saves it. If the copy reads from a view, the view reports
   /// errors.
-  case save(any StorableApplier, MachineStateView?, IndexedConfiguration)
+  case save(any AnySnapshottableApplier, MachineStateView?, IndexedConfiguration)
   /// Copies the state's files for a snapshot.
   case copy(MachineState)
   /// Writes the changes of the state, which reflects everything up to an index, and makes it durable.
-  case flush(MachineState, MachineState.Sealed, through: LogIndex)
+  case flush(MachineState, MachineState.ImmutableWriteBuffer, through: LogIndex)
   /// Any other work.
   case work(DiskWorkItem)
 
@@ -52,9 +52,9 @@ package enum DiskTask: ~Copyable, Sendable {
   package struct Installation: Sendable {
     package let snapshot: Snapshot
     /// An applier in its initial state.
-    let blank: any StorableApplier
+    let blank: any AnySnapshottableApplier
     /// The current state, if it is in doubt and must be kept, and the place for it.
-    let aside: (state: FrozenState, shelf: any CheckStorage)?
+    let aside: (state: FrozenState, shelf: any ConsistencyCheckStorage)?
   }
 
   /// The name of the task, for traces.
@@ -116,7 +116,7 @@ package enum DiskTask: ~Copyable, Sendable {
     switch consume self {
     case .persist(let write, let entries, let install):
       guard let install else { return .persisted(try store.persist(write, entries: entries), nil) }
-      let applier: any StorableApplier
+      let applier: any AnySnapshottableApplier
       var place: String?
       do {
         if let aside = install.aside { place = try aside.shelf.setAside(aside.state) }
@@ -184,7 +184,7 @@ package enum DiskTask: ~Copyable, Sendable {
     _ state: MachineState, unless isBroken: () -> Bool
   ) throws(StoreError) -> (SnapshotFolder, EntryID) {
     guard let files = try state.copyFiles() else { throw .failed("the state has no files") }
-    guard let last = try StateProgress.lastEntry(of: try files.state()) else {
+    guard let last = try AppliedPositionRecord.lastEntry(of: try files.state()) else {
       throw .corrupt("a checkpoint of the state has no applied index")
     }
     try files.takeFingerprint(unless: isBroken)
@@ -211,14 +211,14 @@ package enum DiskResult: ~Copyable, Sendable {
   /// The entries for a peer; none if the log no longer holds all of them.
   case fetched(ArraySlice<Entry<Bytes>>)
   /// The result of work for a check or a repair.
-  case checked(CheckTask.Outcome)
+  case checked(ConsistencyCheckTask.Outcome)
   /// The task is complete and has no further result.
   case done
 
   /// A snapshot that has replaced the state machine.
   package struct Installed: Sendable {
     let snapshot: Snapshot
-    let applier: any StorableApplier
+    let applier: any AnySnapshottableApplier
     /// The place of the former state, if it was set aside.
     let aside: String?
 

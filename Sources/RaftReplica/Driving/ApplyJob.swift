@@ -5,8 +5,8 @@ import RaftCore
 ///
 /// Its owner reuses it. Between two loans, it holds a blank applier.
 package struct ApplyJob: Sendable {
-  package internal(set) var applier: any DrivenApplier
-  var work: ApplyWork
+  package internal(set) var applier: any AnyApplier
+  var work: ApplyBatch
 
   /// Applies the entries, or as many as there is time for.
   package mutating func run(until isOverdue: () -> Bool) { applier.perform(&work, until: isOverdue) }

@@ -6,7 +6,7 @@ import RaftStore
 // driver goes on with everything else: heartbeats, votes, writes to the log, and new requests.
 
 /// The driver's record of what its state machine is doing.
-struct MachineActivity: Sendable {
+struct StateMachineActivity: Sendable {
   /// The time for which one command or query may run before the machine counts as stalled, in milliseconds.
   static let stallMilliseconds = 10_000
   /// The time by which the machine may trail that of another member before the default deadlines run again.
@@ -32,15 +32,15 @@ struct MachineActivity: Sendable {
   /// The time by which default deadlines have moved so far, in ticks.
   var allPausedTicks = 0
   /// The sizes of the incomplete large commands in its state.
-  var chains = ChainSizes()
+  var chains = PartialLargeCommandSizes()
   /// An entry that another member had applied, and the time at which this node learned that.
   var goal = (index: LogIndex.zero, since: Ticks.zero)
-  var window = ApplyWindow()
+  var window = RecentlyAppliedEntries()
   /// Whether the machine may get entries that this node hasn't written yet. Counter-example for one that lives in its own
   /// files: it commits entry 9, the node crashes, and its log ends with entry 8.
   var mayRunAhead = true
   /// The check of outcomes, which each job gets; nil if there is none.
-  var replayCheck: ReplayCheck?
+  var replayCheck: ReplayDeterminismCheck?
 
   var isBusy: Bool { busySince != nil }
 }
@@ -60,7 +60,7 @@ extension DriverCore {
   mutating func noteMachine(until ticks: Ticks) {
     guard machine.isBusy || applyingThrough != nil, ticks > now.ticks else { return }
     if let since = machine.busySince {
-      guard ticks < since + MachineActivity.stallMilliseconds / options.tickMilliseconds else { return }
+      guard ticks < since + StateMachineActivity.stallMilliseconds / options.tickMilliseconds else { return }
       if node.isLeader { node.excuseApplier() }
     }
     if node.leader != nil { machine.pausedTicks += Int(clamping: ticks.rawValue - now.ticks.rawValue) }
@@ -74,7 +74,7 @@ extension DriverCore {
   mutating func pauseDeadlines() {
     guard machine.pausedTicks > 0 else { return }
     defer { machine.pausedTicks = 0 }
-    guard !lags(by: MachineActivity.lagMilliseconds) else { return }
+    guard !lags(by: StateMachineActivity.lagMilliseconds) else { return }
     machine.allPausedTicks += machine.pausedTicks
     writes.pause(for: machine.pausedTicks)
     largeWrites.pause(for: machine.pausedTicks)
@@ -91,9 +91,9 @@ extension DriverCore {
   mutating func avoidLeadershipIfLagging() {
     let isLagging =
       node.unappliedBytes > UInt64(options.raft.unappliedBytesMax)
-      && lags(by: MachineActivity.leaderLagMilliseconds.decline)
+      && lags(by: StateMachineActivity.leaderLagMilliseconds.decline)
     node.isReluctant = isWithdrawn || isLagging
-    guard isLagging, node.isLeader, lags(by: MachineActivity.leaderLagMilliseconds.transfer),
+    guard isLagging, node.isLeader, lags(by: StateMachineActivity.leaderLagMilliseconds.transfer),
       let target = checks.fastestVoter(past: machine.goal.index, in: situation)
     else { return }
     try? node.transferLeadership(to: target, into: &outputs)
@@ -114,7 +114,7 @@ extension Driver {
   package var isMachineBusy: Bool { mutating get { core.machine.isBusy } }
 
   /// Returns a job for ``lend(to:)``.
-  package func makeJob() -> ApplyJob { ApplyJob(applier: blank, work: ApplyWork(node: id)) }
+  package func makeJob() -> ApplyJob { ApplyJob(applier: blank, work: ApplyBatch(node: id)) }
 
   /// Whether there are committed entries to apply now.
   package mutating func hasJob() -> Bool {
@@ -174,9 +174,11 @@ extension Driver {
     return true
   }
 
-  private mutating func report(findingsOf check: ReplayCheck) {
+  private mutating func report(findingsOf check: ReplayDeterminismCheck) {
     if let warning = check.warning.take() { core.effects.notify(.warning, warning) }
-    if let difference = check.difference { core.obstacle = .failed(FailureCause.machine.label(difference)) }
+    if let difference = check.difference {
+      core.obstacle = .failed(FatalFailureCause.machine.label(difference))
+    }
   }
 
   /// Returns whether the work that a job has made possible needs another turn. With no request left that could share that
@@ -199,7 +201,7 @@ extension Driver {
   }
 
   /// Passes the job's entries and effects to the requests that wait for them.
-  private mutating func settle(_ work: inout ApplyWork) {
+  private mutating func settle(_ work: inout ApplyBatch) {
     var position = 0
     for place in 0..<work.begunCount {
       let entry = work.entries[place]
@@ -236,7 +238,7 @@ extension Driver {
     case .reusedKey: result = .failure(.idempotencyKey(.reused))
     case .tooManyKeys: result = .failure(.idempotencyKey(.tooManyKeys))
     }
-    completions.append(EndedWrite(ticket: ticket, result: result, revision: revision))
+    completions.append(AnyWriteCompletion(ticket: ticket, result: result, revision: revision))
   }
 
   /// Completes the membership changes up to this entry. Each caller learns whether its change was made.
@@ -244,7 +246,7 @@ extension Driver {
     guard core.memberChanges.count > 0 else { return }
     for change in core.memberChanges.takeAll(through: entry.id.index) {
       completions.append(
-        EndedWrite(
+        AnyWriteCompletion(
           ticket: change.ticket,
           result: change.entry == entry.id ? .success(.configured) : .failure(.notExecuted(.leaderChanged))))
     }

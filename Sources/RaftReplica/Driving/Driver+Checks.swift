@@ -7,8 +7,10 @@ extension Driver {
   ///   - record: The bytes last passed to the shelf; nil if there are none. If they can't be read, the node
   ///     counts as outvoted until a check shows otherwise.
   ///   - shelf: The place for the record, and for states that are replaced.
-  package mutating func resumeChecks(from record: Bytes?, on shelf: any CheckStorage) {
-    let stored = record.map { (try? CheckRecord(decoding: $0)) ?? CheckRecord(isOutvoted: true) }
+  package mutating func resumeChecks(from record: Bytes?, on shelf: any ConsistencyCheckStorage) {
+    let stored = record.map {
+      (try? ConsistencyCheckRecord(decoding: $0)) ?? ConsistencyCheckRecord(isOutvoted: true)
+    }
     core.carryOut(core.checks.resume(from: stored, on: shelf))
     // The state may have been replaced just before the process ended.
     guard let stored, stored.isOutvoted else { return }
@@ -30,10 +32,10 @@ extension Driver {
 
   /// Starts a check if the entry that was just applied asks for one.
   mutating func checkState(after payload: Bytes) {
-    guard core.checks.isOn, let request = CheckRequest(payload), let state = frozenState(),
+    guard core.checks.isOn, let request = ConsistencyCheckEntry(payload), let state = frozenState(),
       let configuration = core.node.configuration(at: state.last.index)?.configuration
     else { return }
-    let round = CheckRound(at: state.last, time: freeApplier.time, among: configuration)
+    let round = ConsistencyCheckRound(at: state.last, time: freeApplier.time, among: configuration)
     core.carryOut(core.checks.begin(round, of: state, isKept: request.isKept, in: core.situation))
   }
 
@@ -66,7 +68,9 @@ extension Driver {
   }
 
   /// Returns the state that must be set aside before `snapshot` replaces it; nil if it isn't in doubt.
-  mutating func stateToSetAside(before snapshot: Snapshot) -> (state: FrozenState, shelf: any CheckStorage)? {
+  mutating func stateToSetAside(before snapshot: Snapshot) -> (
+    state: FrozenState, shelf: any ConsistencyCheckStorage
+  )? {
     guard core.isWithdrawn, let shelf = core.checks.shelf else { return nil }
     // No client waits for the rest of the entry.
     freeApplier.finishEntry()

@@ -115,7 +115,7 @@ extension Driver {
   }
 
   /// Makes each job record or compare its outcomes. Call this before any input.
-  mutating func checkReplay(with check: ReplayCheck?) { core.machine.replayCheck = check }
+  mutating func checkReplay(with check: ReplayDeterminismCheck?) { core.machine.replayCheck = check }
 
   /// Whether a node that stops now may store its state.
   var isStorableAtStop: Bool { mutating get { isStorable && !core.isReplayUnchecked } }
@@ -202,12 +202,12 @@ extension Driver {
   var isStateInDoubt: Bool { mutating get { core.isWithdrawn && !core.history.isStopped } }
 
   /// The histories of nodes that weren't known to belong to the cluster when they sent them.
-  var earlyHistories: [(node: NodeID, boot: UInt64, note: HistoryMessage)] {
+  var earlyHistories: [(node: NodeID, boot: UInt64, note: LogHistoryMessage)] {
     mutating get { core.history.early }
   }
 
   /// Continues from the record of an earlier process. Call this before any input.
-  mutating func resumeHistory(from record: HistoryRecord, on shelf: (any CheckStorage)?) {
+  mutating func resumeHistory(from record: LogHistoryRecord, on shelf: (any ConsistencyCheckStorage)?) {
     core.resumeHistory(from: record, on: shelf)
   }
 
@@ -217,7 +217,7 @@ extension Driver {
   /// Adds a history to ``earlyHistories``.
   mutating func holdHistory(_ frame: Frame, from peer: NodeID) { core.holdHistory(frame, from: peer) }
 
-  mutating func compareHistory(with note: HistoryMessage, of peer: NodeID, boot: UInt64) {
+  mutating func compareHistory(with note: LogHistoryMessage, of peer: NodeID, boot: UInt64) {
     core.compareHistory(with: note, of: peer, boot: boot)
   }
 }

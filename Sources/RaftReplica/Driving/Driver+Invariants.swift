@@ -22,7 +22,7 @@ extension Driver {
     assert(core.disk.savingFrom == nil || core.disk.isSaving, "only a snapshot in progress retains entries")
     assert(!core.disk.isFlushUrgent || core.disk.isFlushing, "applying waits only for a planned flush")
     assert(core.readQueue.views >= 0, "each frozen view ends once")
-    assert(core.readQueue.views <= ReadQueue.viewsMax, "the number of frozen views is limited")
+    assert(core.readQueue.views <= ReadyReadQueue.viewsMax, "the number of frozen views is limited")
   }
 }
 #endif

@@ -1,8 +1,8 @@
 import RaftCore
 import RaftTransport
 
-// Reads, from their arrival to their end. A linearizable one waits in `ReadBatches` until the state is recent enough.
-// Every read then waits in `ReadQueue` for its turn on the state machine.
+// Reads, from their arrival to their end. A linearizable one waits in `LinearizableReadBatches` until the state is recent enough.
+// Every read then waits in `ReadyReadQueue` for its turn on the state machine.
 
 extension DriverCore {
   /// Accepts a read, and returns its ticket. Either its answer or one ``ReadAction/fail(_:_:)`` will follow.
@@ -53,7 +53,9 @@ extension DriverCore {
   /// longer for a view. Otherwise, the last of thirty long reads from a slow disk would wait for many minutes.
   mutating func expireQueuedReads() {
     let now = now.ticks
-    let stall = machine.busySince.map { $0 + MachineActivity.stallMilliseconds / options.tickMilliseconds }
+    let stall = machine.busySince.map {
+      $0 + StateMachineActivity.stallMilliseconds / options.tickMilliseconds
+    }
     let patience = Int(min(options.requestMilliseconds, 1 << 40)) / options.tickMilliseconds
     let queuedMax = patience + 60_000 / options.tickMilliseconds
     readQueue.fail(with: .deadline) { read in
@@ -105,7 +107,7 @@ extension DriverCore {
   /// acknowledges no write.
   mutating func takeReadAction(after milliseconds: UInt64) -> ReadAction? {
     if let failure = readQueue.takeFailure() { return failure }
-    guard !machine.isBusy, milliseconds < MachineActivity.sliceMilliseconds else { return nil }
+    guard !machine.isBusy, milliseconds < StateMachineActivity.sliceMilliseconds else { return nil }
     return readQueue.start(at: now.ticks, isWithdrawn: isWithdrawn)
   }
 }

@@ -14,12 +14,12 @@ import RaftTransport
 package struct Driver: Sendable {
   var core: DriverCore
   /// The applier, or a blank one while that is lent out.
-  var ownApplier: any DrivenApplier
+  var ownApplier: any AnyApplier
   /// The applier from a snapshot that was installed while the state machine was busy.
-  var replacement: (any DrivenApplier)?
+  var replacement: (any AnyApplier)?
   /// An applier in its initial state, into which snapshots are installed.
-  let blank: any DrivenApplier
-  var completions: Deque<EndedWrite> = []
+  let blank: any AnyApplier
+  var completions: Deque<AnyWriteCompletion> = []
 
   /// Starts a replica from the state recovered from its store.
   ///
@@ -37,9 +37,9 @@ package struct Driver: Sendable {
   ///   - isTracing: Whether the effects should include the core's decisions.
   /// - Throws: ``RecoveryError`` if the recovered state is inconsistent.
   package init(
-    id: NodeID, boot: UInt64, address: String, blank: any DrivenApplier, applier: (any DrivenApplier)? = nil,
+    id: NodeID, boot: UInt64, address: String, blank: any AnyApplier, applier: (any AnyApplier)? = nil,
     recovered: RecoveredState<Bytes>, keepsLogBehindSnapshot: Bool = false, options: ReplicaOptions,
-    seed: UInt64, now: Moment, isTracing: Bool = false
+    seed: UInt64, now: MonotonicAndWallTime, isTracing: Bool = false
   ) throws(RecoveryError) {
     self.blank = blank
     ownApplier = applier ?? blank
@@ -62,7 +62,7 @@ package struct Driver: Sendable {
   package var id: NodeID { core.id }
   package var boot: UInt64 { core.boot }
   /// The applier. It must not be used while ``isMachineBusy``.
-  package internal(set) var freeApplier: any DrivenApplier {
+  package internal(set) var freeApplier: any AnyApplier {
     _read {
       precondition(!core.machine.isBusy, "the state machine is used by one thread at a time")
       yield ownApplier
@@ -109,7 +109,7 @@ package struct Driver: Sendable {
   // MARK: - Inputs
 
   /// Updates the time. Call this before every other input.
-  package mutating func advance(to moment: Moment) { core.advance(to: moment) }
+  package mutating func advance(to moment: MonotonicAndWallTime) { core.advance(to: moment) }
 
   /// Returns the time that lies `milliseconds` ahead. If that is nil, uses the default request timeout.
   package func deadline(in milliseconds: UInt64?) -> Ticks { core.deadline(in: milliseconds) }
@@ -239,9 +239,9 @@ package struct Driver: Sendable {
   }
 
   /// Removes and returns the completed requests.
-  package mutating func takeCompletions<Machine>(of type: Machine.Type) -> [Completion<Machine>] {
+  package mutating func takeCompletions<Machine>(of type: Machine.Type) -> [WriteCompletion<Machine>] {
     takeEndings()
-    return exchange(&completions, with: []).map { Completion($0) }
+    return exchange(&completions, with: []).map { WriteCompletion($0) }
   }
 
   /// The reason why the node must stop; nil if it can continue. Either the state machine's state can no
@@ -269,7 +269,7 @@ package struct Driver: Sendable {
     guard !core.endings.isEmpty else { return }
     for (ticket, error) in core.endings {
       completions.append(
-        EndedWrite(
+        AnyWriteCompletion(
           ticket: ticket, result: .failure(.replica(error)),
           wait: core.expiredWaits.removeValue(forKey: ticket)))
     }
@@ -353,7 +353,7 @@ package struct Driver: Sendable {
     case .persisted(let proof, let installed):
       core.didPersist(proof)
       if let installed {
-        guard var next = installed.applier as? any DrivenApplier else {
+        guard var next = installed.applier as? any AnyApplier else {
           preconditionFailure("a snapshot is loaded into the driver's own blank applier")
         }
         core.resumeVersion(of: &next, from: installed.snapshot.configuration)

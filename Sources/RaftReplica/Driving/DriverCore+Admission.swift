@@ -8,8 +8,8 @@ extension DriverCore {
   /// Passes the current load to the controller.
   ///
   /// - Parameter server: The server's part of it; nil if the last sample stands.
-  mutating func sampleLoad(_ server: ServerConditions? = nil) {
-    var load = AdmissionConditions()
+  mutating func sampleLoad(_ server: ClientServerLoad? = nil) {
+    var load = NodeLoadSample()
     (load.writeCount, load.writeBytes) = (writes.count, writes.bytes)
     (load.isSendingLargeWrite, load.largeWriteBytes) = (largeWrites.isSending, largeWrites.bytes)
     load.isFlushBehind =
@@ -77,7 +77,7 @@ extension DriverCore {
   }
 
   /// Completes a request that the controller no longer holds.
-  mutating func reject(_ ticket: UInt64, as error: ReplicaError.Reason, after wait: WaitReason?) {
+  mutating func reject(_ ticket: UInt64, as error: ReplicaError.Reason, after wait: AdmissionWaitReason?) {
     largeWrites.drop(ticket)
     endings.append((ticket, .notExecuted(error)))
     if error == .deadline { expiredWaits[ticket] = wait }
@@ -113,7 +113,7 @@ extension DriverCore {
   }
 
   /// Notes the progress of all nodes' large commands. Waiting for another node's doesn't count toward a deadline.
-  mutating func note(_ chains: ChainSizes) {
+  mutating func note(_ chains: PartialLargeCommandSizes) {
     if chains.bytesAhead > exchange(&machine.chains, with: chains).bytesAhead { renewLargeDeadlines() }
     sampleLoad()
     admission.note(chains)
@@ -130,7 +130,7 @@ extension DriverCore {
 
 extension Driver {
   var requestClock: Ticks { mutating get { core.requestClock } }
-  var waitFigures: [WaitTotals] { mutating get { core.admission.figures } }
+  var waitFigures: [AdmissionWaitTotals] { mutating get { core.admission.figures } }
   /// Whether no request waits for its turn, and none holds one.
   var isAdmissionIdle: Bool { mutating get { !core.admission.hasWaiters && !core.admission.hasGrants } }
 
@@ -140,7 +140,7 @@ extension Driver {
     core.admission.admitsSmallWrite(of: client, besides: core.writes.count, writeBytes: core.writes.bytes)
   }
 
-  mutating func admits(_ kind: AdmissionRequest.Kind, of client: UInt64, under server: ServerConditions)
+  mutating func admits(_ kind: AdmissionRequest.Kind, of client: UInt64, under server: ClientServerLoad)
     -> Bool
   {
     core.sampleLoad(server)
@@ -148,7 +148,7 @@ extension Driver {
   }
 
   mutating func requestTurn(
-    for request: AdmissionRequest, on terms: RequestWaitState, under server: ServerConditions
+    for request: AdmissionRequest, on terms: RequestWaitState, under server: ClientServerLoad
   )
     -> UInt64?
   {
@@ -157,7 +157,7 @@ extension Driver {
   }
 
   /// Admits the next request of a server that may go now, and returns its ticket.
-  mutating func admitNext(under server: ServerConditions) -> UInt64? {
+  mutating func admitNext(under server: ClientServerLoad) -> UInt64? {
     core.sampleLoad(server)
     return core.admission.admitNext(of: [.smallWrite, .mediumWrite, .retry, .trial, .largeInput])?.ticket
   }

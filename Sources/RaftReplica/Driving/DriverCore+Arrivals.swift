@@ -9,7 +9,7 @@ extension FrameKind {
 }
 
 /// The notice that a frame is arriving, for its sender.
-struct Receipt: ByteCodable, Hashable, Sendable {
+struct FrameArrivalReceipt: ByteCodable, Hashable, Sendable {
   /// The term of the frame's receiver.
   var term: Term
   /// Whether the frame is on the link for snapshots and forwarded writes.
@@ -21,7 +21,7 @@ struct Receipt: ByteCodable, Hashable, Sendable {
   }
 }
 
-extension Receipt {
+extension FrameArrivalReceipt {
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(term: Term(try reader.readUInt64()), isBulk: try reader.readBool())
   }
@@ -39,10 +39,12 @@ extension DriverCore {
     if peer == node.leader, arrival.milliseconds >= Self.slowFrameMilliseconds {
       resend.postpone(at: now.ticks)
     }
-    send(Receipt(term: node.term, isBulk: arrival.trafficClass == .bulk), .receipt, .consensus, to: peer)
+    send(
+      FrameArrivalReceipt(term: node.term, isBulk: arrival.trafficClass == .bulk), .receipt, .consensus,
+      to: peer)
   }
 
-  mutating func receive(_ receipt: Receipt, from peer: NodeID) {
+  mutating func receive(_ receipt: FrameArrivalReceipt, from peer: NodeID) {
     guard receipt.term == node.term else { return }
     if node.isLeader {
       node.noteSignOfLife(of: peer, into: &outputs)

@@ -5,14 +5,14 @@ import RaftTransport
 
 extension DriverCore {
   /// The getter is inlined, so that callers don't copy the driver for it.
-  @inline(__always) var situation: CheckInputs {
-    CheckInputs(
+  @inline(__always) var situation: ConsistencyCheckInputs {
+    ConsistencyCheckInputs(
       now: now.ticks, tickMilliseconds: options.tickMilliseconds, time: time.proposalTime,
       timeOffset: time.offset, term: node.term,
       applied: lastApplied, configuration: node.configuration, links: links, isWithdrawn: isWithdrawn)
   }
 
-  mutating func carryOut(_ actions: [CheckAction]) {
+  mutating func carryOut(_ actions: [ConsistencyCheckAction]) {
     for action in actions {
       switch action {
       case .store(let work): disk.waiting.append(work)
@@ -69,7 +69,7 @@ extension DriverCore {
   mutating func requestCheck(isKept: Bool) -> LogIndex? {
     // Two sets of voters have no single majority.
     guard !node.configuration.isJoint else { return nil }
-    let (request, time) = (CheckRequest(isKept: isKept), time.proposalTime)
+    let (request, time) = (ConsistencyCheckEntry(isKept: isKept), time.proposalTime)
     guard let index = append(request.payload(from: id, at: time), at: time) else { return nil }
     checkPlan.didRequest(at: node.lastEntry)
     return index
@@ -81,7 +81,7 @@ extension DriverCore {
   }
 
   /// Handles the result of a task.
-  mutating func didComplete(_ outcome: CheckTask.Outcome) {
+  mutating func didComplete(_ outcome: ConsistencyCheckTask.Outcome) {
     switch outcome {
     case .digest(let entry, let digest): carryOut(checks.didHash(entry, digest, in: situation))
     case .copied(let snapshot): carryOut(lender.didCopy(snapshot))

@@ -263,7 +263,7 @@ extension DriverCore {
   private var hasSpaceToReturn: Bool {
     mutating get {
       disk.hasShrunk(to: machine.dataBytes) && disk.flushed != nil && !disk.isFlushing
-        && now.ticks >= disk.flushingSince + DiskWork.flushMilliseconds / 5 / options.tickMilliseconds
+        && now.ticks >= disk.flushingSince + DiskTaskTracker.flushMilliseconds / 5 / options.tickMilliseconds
     }
   }
 

@@ -5,7 +5,7 @@ import RaftTransport
 // entries from the store.
 
 /// A message to a peer that waits for entries from the store, or behind one that does.
-struct WaitingAppend: Sendable {
+struct AppendAwaitingEntries: Sendable {
   let message: Message
   let request: AppendEntries
 }
@@ -34,7 +34,7 @@ extension DriverCore {
     guard request.count > 0 else { return }
     // If the leader has gone back, it sends the later entries again.
     disk.appends.removeAll { $0.message.to == message.to && $0.request.lastIndex > request.previous.index }
-    disk.appends.append(WaitingAppend(message: message, request: request))
+    disk.appends.append(AppendAwaitingEntries(message: message, request: request))
     planFetch()
   }
 

@@ -83,7 +83,7 @@ extension DriverCore {
 
   /// Tells an applier the version of the state that it was loaded with, which only the configuration records.
   mutating func resumeVersion(
-    of applier: inout any DrivenApplier, from configuration: IndexedConfiguration?
+    of applier: inout any AnyApplier, from configuration: IndexedConfiguration?
   ) {
     guard let configuration, canFollow(configuration) else { return }
     applier.version = configuration.configuration.machineVersion

@@ -141,7 +141,7 @@ extension DriverCore {
     return status
   }
 
-  private func status(of member: Member, _ known: RaftStatus, _ situation: CheckInputs)
+  private func status(of member: Member, _ known: RaftStatus, _ situation: ConsistencyCheckInputs)
     -> NodeStatus.MemberStatus
   {
     var status = NodeStatus.MemberStatus()

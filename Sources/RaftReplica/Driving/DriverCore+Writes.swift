@@ -1,8 +1,8 @@
 import RaftCore
 import RaftTransport
 
-// The path of writes into the log. See ``ClientWrites`` for the node that receives the request, and
-// ``BatchIntake`` for the leader.
+// The path of writes into the log. See ``PendingClientWrites`` for the node that receives the request, and
+// ``ForwardedBatchTracker`` for the leader.
 
 extension DriverCore {
   /// Accepts a write.
@@ -16,7 +16,7 @@ extension DriverCore {
     on terms: RequestWaitState? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
-    if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
+    if let encoded, encoded.count - WriteBatchFormat.operationBytes > options.commandBytesMax {
       return submit(
         CommandChunks(encoded[...], isKeyed: kind.isKeyed), session: session, level: level, version: version,
         deadline: deadline, on: terms)
@@ -183,7 +183,7 @@ extension DriverCore {
     guard
       intake.takes(
         source, batch.number, since: handed.since, bytes: handed.payload.count,
-        bytesMax: 2 * ClientWrites.inflightBytesMax + options.commandBytesMax)
+        bytesMax: 2 * PendingClientWrites.inflightBytesMax + options.commandBytesMax)
     else { return }
     // An entry that can't be read would stop every replica permanently.
     guard isReadable(batch) else { throw MalformedBytes("a forwarded write cannot be decoded", offset: 0) }
@@ -202,7 +202,7 @@ extension DriverCore {
         if operation.kind.isKeyed, node.configuration.level < FeatureLevel.ofIdempotencyKeys { return false }
         if operation.kind == .keyedCommand {
           var command = operation.command
-          _ = try IdempotencyStamp(from: &command)
+          _ = try IdempotencyKeyHeader(from: &command)
           guard isReadable(command) else { return false }
         }
         if operation.kind == .backup {
@@ -213,7 +213,7 @@ extension DriverCore {
         }
         guard operation.kind == .part || operation.kind == .keyedPart else { continue }
         guard node.configuration.level >= FeatureLevel.ofChains else { return false }
-        _ = try ChainPart(operation.command)
+        _ = try LargeCommandChunk(operation.command)
       }
       return true
     } catch {
@@ -232,7 +232,7 @@ extension DriverCore {
   /// them to the next leader.
   private mutating func appendHeld() {
     guard node.isLeader else {
-      if !intake.held.isEmpty { intake = BatchIntake() }
+      if !intake.held.isEmpty { intake = ForwardedBatchTracker() }
       return
     }
     noteMembers()
@@ -304,7 +304,7 @@ extension DriverCore {
     effects.report(.gaveUp(writes: tickets.count, term: writes.term, reason: reason))
   }
 
-  private mutating func end(_ ended: [ClientWrites.Ended], with reason: ReplicaError.Reason) {
+  private mutating func end(_ ended: [PendingClientWrites.AbandonedWrite], with reason: ReplicaError.Reason) {
     for write in ended where !write.isSent { endings.append((write.ticket, .notExecuted(reason))) }
     giveUp(ended.filter(\.isSent).map(\.ticket), reason)
   }

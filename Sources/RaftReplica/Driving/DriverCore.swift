@@ -16,10 +16,10 @@ struct DriverCore: Sendable {
   var effects = DriverEffects()
   /// The writes that ended without a result from the state machine, in order.
   var endings: [(ticket: UInt64, error: ReplicaError)] = []
-  var now: Moment
+  var now: MonotonicAndWallTime
 
   // The store.
-  var disk: DiskWork
+  var disk: DiskTaskTracker
   var compactor: LogCompactor
   /// The number of chunks in ``outputs`` that have been collected, and the number of discarded snapshots.
   var chunksSeen = 0
@@ -28,20 +28,20 @@ struct DriverCore: Sendable {
   // Requests that wait for their turn.
   var admission: AdmissionController
   /// The reasons for which the requests in ``endings`` have waited in vain.
-  var expiredWaits: [UInt64: WaitReason] = [:]
+  var expiredWaits: [UInt64: AdmissionWaitReason] = [:]
 
   // Writes.
   var lastTicket: UInt64 = 0
-  var writes: ClientWrites
+  var writes: PendingClientWrites
   var largeWrites: LargeWrites
   var resend = ResendTimer()
   /// The batches received from other nodes while this one leads.
-  var intake = BatchIntake()
-  var memberChanges = MemberChanges()
+  var intake = ForwardedBatchTracker()
+  var memberChanges = PendingMembershipChanges()
   /// Whether there are new entries that haven't been sent to the followers yet.
   var hasAppended = false
-  var notices = CommitNotices()
-  var time: Timekeeper
+  var notices = DeferredCommitNotices()
+  var time: ClusterTimeTracker
   /// The last applied entry.
   var lastApplied: EntryID
   /// Whether the entry being applied is the first of the sent batches, and how many of its operations have
@@ -54,11 +54,11 @@ struct DriverCore: Sendable {
   /// Whether the state machine waits until the log is written, because its state will be stored when the node
   /// stops.
   var isStopping = false
-  var machine = MachineActivity()
+  var machine = StateMachineActivity()
 
   // Reads.
-  var reads: ReadBatches
-  var readQueue = ReadQueue()
+  var reads: LinearizableReadBatches
+  var readQueue = ReadyReadQueue()
 
   /// The snapshot chunks to send to peers.
   var pacing: SnapshotPacing
@@ -69,8 +69,8 @@ struct DriverCore: Sendable {
   let isReadable: @Sendable (ByteReader) -> Bool
 
   // Checks of the state, and repairs.
-  var checks: StateChecks
-  var checkPlan = CheckPlan()
+  var checks: ConsistencyChecker
+  var checkPlan = ConsistencyCheckSchedule()
   var repair = StateRepair()
   var lender: RepairSource
   var history = HistoryConflictDetector()
@@ -82,13 +82,14 @@ struct DriverCore: Sendable {
   var space: VolumeSpace?
 
   // The peers, and what was last reported about them.
-  var links: LinkTable
-  var reported = ReportedState()
+  var links: PeerLinkTable
+  var reported = LastReportedState()
   private var nextDeadlineCheck = Ticks.zero
 
   init(
     id: NodeID, boot: UInt64, address: String, recovered: RecoveredState<Bytes>, applied: EntryID,
-    keepsLogBehindSnapshot: Bool, options: ReplicaOptions, seed: UInt64, now: Moment, isTracing: Bool,
+    keepsLogBehindSnapshot: Bool, options: ReplicaOptions, seed: UInt64, now: MonotonicAndWallTime,
+    isTracing: Bool,
     isReadable: @escaping @Sendable (ByteReader) -> Bool
   ) throws(RecoveryError) {
     self.id = id
@@ -98,16 +99,16 @@ struct DriverCore: Sendable {
     self.now = now
     self.isReadable = isReadable
     lastApplied = applied
-    time = Timekeeper(startingAt: now, tickMilliseconds: options.tickMilliseconds)
+    time = ClusterTimeTracker(startingAt: now, tickMilliseconds: options.tickMilliseconds)
     outputs = Outputs(isTracing: isTracing)
-    disk = DiskWork(newest: recovered.snapshot, keepsLogBehindSnapshot: keepsLogBehindSnapshot)
-    writes = ClientWrites(node: id, run: boot, queueBytes: options.transport.linkQueueBytesMax)
+    disk = DiskTaskTracker(newest: recovered.snapshot, keepsLogBehindSnapshot: keepsLogBehindSnapshot)
+    writes = PendingClientWrites(node: id, run: boot, queueBytes: options.transport.linkQueueBytesMax)
     largeWrites = LargeWrites(boot: boot, options: options)
     admission = AdmissionController(AdmissionLimits(options))
-    reads = ReadBatches(boot: boot)
-    links = LinkTable(options)
+    reads = LinearizableReadBatches(boot: boot)
+    links = PeerLinkTable(options)
     compactor = LogCompactor(options, hasResumed: applied.index > .zero)
-    checks = StateChecks(id: id, options: options)
+    checks = ConsistencyChecker(id: id, options: options)
     lender = RepairSource(chunkBytes: UInt64(options.raft.snapshotChunkBytes))
     pacing = SnapshotPacing(
       bytesPerSecond: options.snapshotBytesPerSecond, tickMilliseconds: options.tickMilliseconds)
@@ -118,7 +119,7 @@ struct DriverCore: Sendable {
   // MARK: - Inputs
 
   /// Updates the time. Call this before every other input.
-  mutating func advance(to moment: Moment) {
+  mutating func advance(to moment: MonotonicAndWallTime) {
     links.excuseSilence(since: now.ticks, now: moment.ticks)
     noteMachine(until: moment.ticks)
     now = moment
@@ -183,13 +184,13 @@ struct DriverCore: Sendable {
         var reader = frame.bodyReader()
         try receive(try ForwardedBatch(from: &reader), from: peer)
       case .beat: beat(from: peer)
-      case .receipt: receive(try decode(Receipt.self, from: frame), from: peer)
+      case .receipt: receive(try decode(FrameArrivalReceipt.self, from: frame), from: peer)
       case .clock:
         let ahead = time.receive(try decode(ClockReading.self, from: frame), from: peer, on: node)
         if let ahead { effects.report(.clockDiffers(address: name(of: peer), milliseconds: ahead)) }
       case .check:
         var reader = frame.bodyReader()
-        carryOut(checks.receive(try CheckStatusMessage(from: &reader), from: peer, in: situation))
+        carryOut(checks.receive(try ConsistencyCheckMessage(from: &reader), from: peer, in: situation))
       case .history: try receiveHistory(frame, from: peer)
       case .repair: receive(try decode(RepairMessage.self, from: frame), from: peer)
       default:
@@ -218,7 +219,7 @@ struct DriverCore: Sendable {
   /// Returns whether this node is new, and may have joined a restored cluster in that term.
   @inline(never)
   private mutating func isFirstTerm(_ term: Term) -> Bool {
-    node.term == .zero && term.rawValue <= 2 * SuccessorTerm.highest
+    node.term == .zero && term.rawValue <= 2 * FirstTermAfterRecovery.highest
   }
 
   private func decode<Value: ByteCodable>(_ type: Value.Type, from frame: Frame) throws(MalformedBytes)

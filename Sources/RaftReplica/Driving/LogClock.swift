@@ -26,14 +26,14 @@ struct LogClock: Sendable {
   /// Whether the time in the log is known. Until then, the clock shows the time of day.
   private(set) var isSet = false
 
-  init(startingAt moment: Moment, tickMilliseconds: Int) {
+  init(startingAt moment: MonotonicAndWallTime, tickMilliseconds: Int) {
     self.tickMilliseconds = UInt64(max(1, tickMilliseconds))
     ticks = moment.ticks
     estimate = moment.wallMilliseconds
   }
 
   /// Advances the clock to `moment`.
-  mutating func advance(to moment: Moment) {
+  mutating func advance(to moment: MonotonicAndWallTime) {
     let wall = moment.wallMilliseconds
     guard isSet else {
       (ticks, estimate) = (max(ticks, moment.ticks), wall)
@@ -53,7 +53,7 @@ struct LogClock: Sendable {
   }
 
   /// Continues from `time`, which is the time in the log at `moment`.
-  mutating func set(to time: UInt64, at moment: Moment) {
+  mutating func set(to time: UInt64, at moment: MonotonicAndWallTime) {
     isSet = true
     ticks = max(ticks, moment.ticks)
     guard time != moment.wallMilliseconds else {
@@ -69,7 +69,7 @@ struct LogClock: Sendable {
   }
 
   /// Returns the time in the log at `moment`, to which the clock must have been advanced.
-  func time(at moment: Moment) -> UInt64 {
+  func time(at moment: MonotonicAndWallTime) -> UInt64 {
     let lowest = estimate - min(estimate, Self.slackMilliseconds)
     let (highest, isTooLate) = estimate.addingReportingOverflow(Self.slackMilliseconds)
     return min(max(moment.wallMilliseconds, lowest), isTooLate ? .max : highest)

@@ -48,7 +48,7 @@ struct LogCompactor: Sendable {
   ///
   /// Up to a size limit, the log keeps all entries that a member still lacks, because sending entries costs
   /// less than sending a snapshot. Beyond the limit, a returning member receives the snapshot.
-  mutating func compactMemory(_ node: inout RaftNode<Bytes>, _ disk: inout DiskWork) {
+  mutating func compactMemory(_ node: inout RaftNode<Bytes>, _ disk: inout DiskTaskTracker) {
     let (base, applied) = (node.baseIndex, node.appliedIndex)
     let kept = UInt64(retainedEntries)
     let limit = lastUnneededIndex(of: &node, isInMemory: disk.flushed == nil).rawValue
@@ -118,7 +118,7 @@ struct LogCompactor: Sendable {
 
   /// Lets the store's log follow the one in memory, but only as far as the state is flushed. Counter-example: the node
   /// crashes while a large command arrives, and neither its state nor its log has the first parts.
-  mutating func compactStore(_ node: inout RaftNode<Bytes>, _ disk: inout DiskWork) {
+  mutating func compactStore(_ node: inout RaftNode<Bytes>, _ disk: inout DiskTaskTracker) {
     guard let storeBase else { return }
     let target = min(node.baseIndex, disk.flushed ?? node.baseIndex)
     guard target > storeBase else { return }

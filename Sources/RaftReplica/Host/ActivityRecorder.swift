@@ -7,14 +7,14 @@ import RaftTransport
 final class ActivityRecorder {
   private let context: HostContext
   private let activity: RecentActivity
-  private let measurements: Measurements
+  private let measurements: ReplicaMetricsStorage
   private let space: DiskSpace
   private let memory: ReplicaMemory
-  private let notable: Broadcast<String>
+  private let notable: ObserverBroadcaster<String>
 
   init(
-    _ context: HostContext, activity: RecentActivity, measurements: Measurements, space: DiskSpace,
-    memory: ReplicaMemory, notable: Broadcast<String>
+    _ context: HostContext, activity: RecentActivity, measurements: ReplicaMetricsStorage, space: DiskSpace,
+    memory: ReplicaMemory, notable: ObserverBroadcaster<String>
   ) {
     self.context = context
     self.activity = activity
@@ -34,7 +34,7 @@ final class ActivityRecorder {
     var traffic = measurements.traffic.map { [$0] } ?? []
     let freeBytes = space.volume?.freeBytes
     var members = [
-      Timeline.Member(address: context.address, load: activity.gauge?.load, freeBytes: freeBytes)
+      ClusterMetricsHistory.Member(address: context.address, load: activity.gauge?.load, freeBytes: freeBytes)
     ]
     for member in status.members where member.isReachable {
       guard let health = measurements.health.latest(of: member.id, now: context.loop.nanoseconds) else {
@@ -42,7 +42,7 @@ final class ActivityRecorder {
       }
       if let other = health.traffic { traffic.append(other) }
       members.append(
-        Timeline.Member(
+        ClusterMetricsHistory.Member(
           address: member.address, load: measurements.health.peer(member.id)?.load,
           freeBytes: health.space?.freeBytes))
     }
@@ -53,7 +53,7 @@ final class ActivityRecorder {
   // MARK: - Notable changes
 
   /// - Parameter isReplaying: Whether the changes come from reapplying the log after a restart.
-  func note(_ changes: [NotableChange], isReplaying: Bool = false) {
+  func note(_ changes: [AuditEvent], isReplaying: Bool = false) {
     for var change in changes {
       // Replayed changes are logged too. Otherwise, a crash before their first logging would hide them.
       if isReplaying, change.kind != .members { change.text = "before the restart, \(change.text)" }
@@ -70,7 +70,7 @@ final class ActivityRecorder {
   }
 
   func announceChangeOfMembers(_ text: String) {
-    note([NotableChange(.members, text, revision: 0, time: context.loop.wallMilliseconds)])
+    note([AuditEvent(.members, text, revision: 0, time: context.loop.wallMilliseconds)])
     broadcastAuthor(0, text)
   }
 
@@ -80,7 +80,7 @@ final class ActivityRecorder {
     if omitted > 0 { notable.send("at least \(omitted) more such changes were not logged") }
   }
 
-  private func publish(_ entries: [Journal.Entry]) {
+  private func publish(_ entries: [RecentEventJournal.Entry]) {
     for entry in entries {
       activity.journal.add(entry)
       // Otherwise, a node that catches up would seem to tell of a new flush.
@@ -100,7 +100,7 @@ final class ActivityRecorder {
       let revision = try reader.readUInt64()
       let text = try reader.readBytes().legible(upTo: 1_024, isProse: true)
       guard revision > 0 else {
-        return note([NotableChange(.members, text, revision: 0, time: context.loop.wallMilliseconds)])
+        return note([AuditEvent(.members, text, revision: 0, time: context.loop.wallMilliseconds)])
       }
       activity.ledger.expect(revision, from: text)
       publish(activity.ledger.resolve(revision, from: text))

@@ -15,11 +15,11 @@ package final class AdmissionGate {
   package typealias Handler = (Result<Grant, ReplicaError>) -> Void
 
   /// Returns the server's part of the load. Call ``conditionsChanged()`` when it has fallen.
-  package var sampleServer: () -> ServerConditions = { ServerConditions() }
+  package var sampleServer: () -> ClientServerLoad = { ClientServerLoad() }
   /// The reason for which the write whose handler is running has waited until its deadline.
-  package internal(set) var expiredWait: WaitReason?
+  package internal(set) var expiredWait: AdmissionWaitReason?
   private let context: HostContext
-  private var running: Running?
+  private var running: DriverBox?
   private var driverNumber = 0
   private var waiting: [UInt64: (grant: Grant, handler: Handler)] = [:]
   private var lastClient: UInt64 = 0
@@ -34,7 +34,7 @@ package final class AdmissionGate {
 
   /// The current time for ``RequestWaitState/start``.
   package var clock: Ticks { running?.driver.requestClock ?? .zero }
-  package var figures: [WaitTotals] { running?.driver.waitFigures ?? WaitTotals.initial }
+  package var figures: [AdmissionWaitTotals] { running?.driver.waitFigures ?? AdmissionWaitTotals.initial }
   /// Whether no request waits, and every grant has been returned.
   package var isIdle: Bool { waiting.isEmpty && running?.driver.isAdmissionIdle ?? true }
 
@@ -93,7 +93,7 @@ package final class AdmissionGate {
 
   var hasWaiters: Bool { !waiting.isEmpty }
 
-  func driverDidChange(to running: Running?) { (self.running, driverNumber) = (running, driverNumber + 1) }
+  func driverDidChange(to running: DriverBox?) { (self.running, driverNumber) = (running, driverNumber + 1) }
 
   /// Starts the requests whose turn has come. Each gets a fresh sample, which includes the one before it.
   func admitWaiting() {

@@ -37,10 +37,12 @@ final class ArchivableLog: AppliedLog, @unchecked Sendable {
 
   private let context: HostContext
   private let disk: DiskQueue
-  private let machine: any HostedMachine
-  private let shutdown: Shutdown
+  private let machine: any TypedMachineOperations
+  private let shutdown: ReplicaShutdown
 
-  init(_ context: HostContext, disk: DiskQueue, machine: any HostedMachine, shutdown: Shutdown) {
+  init(
+    _ context: HostContext, disk: DiskQueue, machine: any TypedMachineOperations, shutdown: ReplicaShutdown
+  ) {
     self.context = context
     self.disk = disk
     self.machine = machine
@@ -62,7 +64,7 @@ final class ArchivableLog: AppliedLog, @unchecked Sendable {
 
   /// Retains entries from the start. Otherwise, a restarted node would compact its log while it reapplies it, before it
   /// knows the schedule.
-  func retainEntries(for applier: any DrivenApplier) {
+  func retainEntries(for applier: any AnyApplier) {
     let state = machine.backups(in: applier)
     retainEntries(after: state?.storedSpan.map { LogIndex($0.stored) })
   }

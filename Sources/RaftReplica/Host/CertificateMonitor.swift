@@ -3,7 +3,7 @@ import RaftTransport
 /// Renews this node's certificate, and finds the problems with it.
 final class CertificateMonitor {
   /// It is nil without encryption.
-  private var keeper: CertificateKeeper?
+  private var keeper: CertificateRenewer?
   private let context: HostContext
 
   init(_ context: HostContext) {
@@ -15,7 +15,7 @@ final class CertificateMonitor {
   /// The switch is unconditional. Otherwise, if a program replaced a leaked key in all its replicas, each of them would
   /// keep the old key for the sake of the others.
   func protect(by security: TransportSecurity) {
-    keeper = CertificateKeeper(
+    keeper = CertificateRenewer(
       security, of: context.transport, at: (try? Endpoint(context.identity.address))?.host)
   }
 

@@ -5,18 +5,18 @@ import RaftTransport
 /// Makes the drivers of a host: one after a restart or on entering a cluster, and another whenever the node starts over.
 final class DriverFactory {
   /// The applier that the next driver starts with; nil while a driver exists.
-  var applier: (any DrivenApplier)?
+  var applier: (any AnyApplier)?
   /// The check of outcomes for the next driver.
-  var replayCheck: ReplayCheck?
+  var replayCheck: ReplayDeterminismCheck?
   private let context: HostContext
   /// An applier in its initial state.
-  private let blank: any DrivenApplier
+  private let blank: any AnyApplier
   /// The directory of the store; nil if it has none.
   private let directory: String?
   private var random: RandomSource
 
   init<Machine>(
-    _ context: HostContext, blank: any DrivenApplier, opened: OpenedStore<Machine>, random: RandomSource
+    _ context: HostContext, blank: any AnyApplier, opened: OpenedStore<Machine>, random: RandomSource
   ) {
     self.context = context
     self.blank = blank
@@ -29,7 +29,8 @@ final class DriverFactory {
   /// Returns an ID for a node that starts over.
   func makeNodeID() -> NodeID { NodeID(max(random.next(), 1)) }
 
-  func makeDriver(from recovered: RecoveredState<Bytes>, keepsLog: Bool, now: Moment) throws(RecoveryError)
+  func makeDriver(from recovered: RecoveredState<Bytes>, keepsLog: Bool, now: MonotonicAndWallTime)
+    throws(RecoveryError)
     -> Driver
   {
     try Driver(
@@ -40,15 +41,16 @@ final class DriverFactory {
   }
 
   /// Gives a new driver its history and the files of its checks. Call this before any input.
-  func prepare(_ driver: inout Driver, in cluster: ClusterID?, history: HistoryRecord, space: VolumeSpace?) {
+  func prepare(_ driver: inout Driver, in cluster: ClusterID?, history: LogHistoryRecord, space: VolumeSpace?)
+  {
     let identity = context.identity
     driver.adaptToRealLinks()
     driver.setVolumeSpace(space)
     driver.checkReplay(with: replayCheck.take())
     driver.resumeHistory(
-      from: history, on: CheckDirectory(forHistoryIn: directory, of: identity.node, cluster))
+      from: history, on: ConsistencyCheckFiles(forHistoryIn: directory, of: identity.node, cluster))
     guard let path = context.options.checks?.folder, let cluster else { return }
-    let folder = CheckDirectory(
+    let folder = ConsistencyCheckFiles(
       path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
     driver.resumeChecks(from: folder.record(), on: folder)
   }

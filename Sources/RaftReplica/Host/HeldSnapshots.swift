@@ -38,10 +38,10 @@ final class HeldSnapshots: @unchecked Sendable {
   private var isStopped = false
   private let disk: DiskQueue
   private let loop: EventLoop
-  private let notices: Broadcast<CheckNotice>
+  private let notices: ObserverBroadcaster<CheckNotice>
   var whenStoreFails: (StoreError) -> Void = { _ in }
 
-  init(_ disk: DiskQueue, loop: EventLoop, notices: Broadcast<CheckNotice>) {
+  init(_ disk: DiskQueue, loop: EventLoop, notices: ObserverBroadcaster<CheckNotice>) {
     (self.disk, self.loop, self.notices) = (disk, loop, notices)
   }
 
@@ -58,7 +58,7 @@ final class HeldSnapshots: @unchecked Sendable {
     lastNumber += 1
     let number = lastNumber
     takers[number] = handler
-    let work = FrozenWork()
+    let work = SnapshotReadWork()
     disk.hold(reading: state.view, as: work) { [write = state.write] draft throws(StoreError) in
       if let label { try draft.add(label) }
       return try write(draft)
@@ -68,7 +68,7 @@ final class HeldSnapshots: @unchecked Sendable {
   }
 
   private func didHold(
-    _ result: Result<Snapshot, SnapshotHoldFailure>, of cluster: ClusterID, _ number: UInt64,
+    _ result: Result<Snapshot, SnapshotCaptureFailure>, of cluster: ClusterID, _ number: UInt64,
     wasCancelled: Bool
   ) {
     guard let handler = takers.removeValue(forKey: number) else { return }

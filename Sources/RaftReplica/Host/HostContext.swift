@@ -5,7 +5,7 @@ import RaftTransport
 /// The inputs that the parts of a ``ReplicaHost`` may give it.
 protocol HostInputs: AnyObject {
   func withDriver<Value>(_ input: (inout Driver) -> Value) -> Value?
-  func withCluster<Value>(_ input: (inout Cluster) -> Value) -> Value
+  func withCluster<Value>(_ input: (inout ClusterMembership) -> Value) -> Value
   func scheduleFlush()
   var isMachineBusy: Bool { get }
   func whenMachineIsFree(_ handler: @escaping () -> Void)
@@ -22,16 +22,17 @@ final class HostContext {
   let address: String
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void
-  private let shutdown: Shutdown
+  private let shutdown: ReplicaShutdown
   private(set) weak var inputs: (any HostInputs)?
   /// The driver; nil while the node isn't in a cluster, and after it has stopped.
-  private(set) var running: Running?
+  private(set) var running: DriverBox?
   private(set) var identity: LocalIdentity
   private var linkedPeers: [RemotePeer] = []
 
   init(
     loop: EventLoop, options: ReplicaOptions, address: String, identity: LocalIdentity,
-    transport: DispatchTransport, shutdown: Shutdown, report: @escaping @Sendable (ReplicaEvent) -> Void
+    transport: DispatchTransport, shutdown: ReplicaShutdown,
+    report: @escaping @Sendable (ReplicaEvent) -> Void
   ) {
     self.loop = loop
     self.options = options
@@ -48,7 +49,7 @@ final class HostContext {
 
   func attach(to host: any HostInputs) { inputs = host }
 
-  func driverDidChange(to running: Running?) { self.running = running }
+  func driverDidChange(to running: DriverBox?) { self.running = running }
 
   func clusterDidChange(identity: LocalIdentity, linkedPeers: [RemotePeer]) {
     self.identity = identity
@@ -62,7 +63,9 @@ final class HostContext {
 
   /// Runs an input of the cluster, and carries out its actions. Returns nil if the host is gone.
   @discardableResult
-  func withCluster<Value>(_ input: (inout Cluster) -> Value) -> Value? { inputs?.withCluster(input) }
+  func withCluster<Value>(_ input: (inout ClusterMembership) -> Value) -> Value? {
+    inputs?.withCluster(input)
+  }
 
   func scheduleFlush() { inputs?.scheduleFlush() }
 

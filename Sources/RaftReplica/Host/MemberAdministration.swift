@@ -4,9 +4,9 @@ import RaftTransport
 /// The changes of members and of leadership that an operator or a program asks for.
 final class MemberAdministration {
   private let context: HostContext
-  private let measurements: Measurements
+  private let measurements: ReplicaMetricsStorage
 
-  init(_ context: HostContext, measurements: Measurements) {
+  init(_ context: HostContext, measurements: ReplicaMetricsStorage) {
     self.context = context
     self.measurements = measurements
   }

@@ -10,7 +10,7 @@ import RaftTransport
 /// restarted with the same command. It would bootstrap a second cluster and accept writes that the first one
 /// never sees.
 ///
-/// ``Cluster`` decides what to write and when.
+/// ``ClusterMembership`` decides what to write and when.
 final class MemberFile: Sendable {
   /// The path of the file.
   let path: String

@@ -5,11 +5,13 @@ import RaftTransport
 /// Exchanges the health figures and problems of the members, so that each of them can show the whole cluster.
 final class MemberHealthExchange {
   private let context: HostContext
-  private let measurements: Measurements
+  private let measurements: ReplicaMetricsStorage
   private let space: DiskSpace
   private let readiness: ReadinessTracker
 
-  init(_ context: HostContext, measurements: Measurements, space: DiskSpace, readiness: ReadinessTracker) {
+  init(
+    _ context: HostContext, measurements: ReplicaMetricsStorage, space: DiskSpace, readiness: ReadinessTracker
+  ) {
     self.context = context
     self.measurements = measurements
     self.space = space

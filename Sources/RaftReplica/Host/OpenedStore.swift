@@ -14,8 +14,8 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   let keepsLogBehindSnapshot: Bool
   /// The directory of the store; nil if it has none.
   let folder: String?
-  var history = HistoryRecord()
-  private(set) var replayCheck: ReplayCheck?
+  var history = LogHistoryRecord()
+  private(set) var replayCheck: ReplayDeterminismCheck?
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
   ///
@@ -57,8 +57,8 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
     self.store = store
     guard let recovered else { return }
-    let stored = CheckDirectory(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
-    history = HistoryRecord(stored, continuedBy: recovered, in: store)
+    let stored = ConsistencyCheckFiles(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
+    history = LogHistoryRecord(stored, continuedBy: recovered, in: store)
   }
 
   /// Makes the replica record its outcomes in `files`, and compare those that they have, if the options ask for that.
@@ -69,7 +69,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     options: ReplicaOptions, tell: @escaping (String) -> Void
   ) {
     guard options.isCustomMachine, options.checksReplay, let files = files() else { return }
-    let check = ReplayCheck(
+    let check = ReplayDeterminismCheck(
       in: files, of: identity.node, continuing: recovered,
       build: BuildIdentity.of(Machine.self, in: program()),
       fileBytesMax: max(options.snapshotBytes, 1 << 20), tell: tell)

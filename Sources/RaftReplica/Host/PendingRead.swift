@@ -18,11 +18,12 @@ class PendingRead: @unchecked Sendable {
   init() {}
 
   /// Runs the query within the small budget, and keeps the answer.
-  func run(on applier: inout any DrivenApplier, at moment: ReadContext) -> ReadAttempt { .answered }
+  func run(on applier: inout any AnyApplier, at moment: ReadContext) -> BoundedReadResult { .answered }
 
   /// Returns a function that does the same on a frozen copy, without that budget; nil if the machine has no such copies.
   func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadContext
+    from applier: any AnyApplier, in view: MachineStateView?, for long: BackgroundQueryHandle,
+    at moment: ReadContext
   ) -> (@Sendable () -> Void)? { nil }
 
   /// Passes the answer to the caller.
@@ -34,7 +35,7 @@ class PendingRead: @unchecked Sendable {
 
 /// A pending read with its result. The result's whole type is the parameter, so that no step asks the runtime for it.
 @usableFromInline
-class ResultWaiter<Value>: PendingRead, @unchecked Sendable {
+class ReadResultWaiter<Value>: PendingRead, @unchecked Sendable {
   @usableFromInline final var result: Value
   @usableFromInline let handler: (Value) -> Void
 
@@ -53,13 +54,13 @@ class ResultWaiter<Value>: PendingRead, @unchecked Sendable {
 }
 
 /// A caller that has no query, and only waits until the state is current.
-final class CurrentWaiter: ResultWaiter<Result<Void, ReplicaError>>, @unchecked Sendable {
+final class ReadBarrierWaiter: ReadResultWaiter<Result<Void, ReplicaError>>, @unchecked Sendable {
   override func fail(_ error: ReplicaError) { handler(.failure(error)) }
 }
 
 /// A caller that waits for the answer to a query.
 @usableFromInline
-final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answer, ReplicaError>>,
+final class ReadWaiter<Machine: StateMachine>: ReadResultWaiter<Result<Machine.Answer, ReplicaError>>,
   @unchecked Sendable
 {
   @usableFromInline let query: Machine.Query
@@ -72,8 +73,8 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
     super.init(result: .failure(.notExecuted(.stopping)), handler: handler)
   }
 
-  override func run(on applier: inout any DrivenApplier, at moment: ReadContext) -> ReadAttempt {
-    var attempt = ReadAttempt.answered
+  override func run(on applier: inout any AnyApplier, at moment: ReadContext) -> BoundedReadResult {
+    var attempt = BoundedReadResult.answered
     if let shortcuts {
       applier.lendMachine(as: Machine.self) { machine, _ in
         attempt = shortcuts.readBriefly(&machine, query, at: moment, into: &result)
@@ -85,7 +86,8 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
   }
 
   override func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadContext
+    from applier: any AnyApplier, in view: MachineStateView?, for long: BackgroundQueryHandle,
+    at moment: ReadContext
   ) -> (@Sendable () -> Void)? {
     guard let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, in: view, for: long) else {
       return nil
@@ -97,7 +99,9 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
 }
 
 /// A caller that looks at the machine itself, for a figure that has no query.
-final class InspectionWaiter<Machine: StateMachine, Value>: ResultWaiter<Value?>, @unchecked Sendable {
+final class MachineInspectionWaiter<Machine: StateMachine, Value>: ReadResultWaiter<Value?>,
+  @unchecked Sendable
+{
   private let look: @Sendable (inout Machine) -> Value
 
   init(_ look: @escaping @Sendable (inout Machine) -> Value, _ handler: @escaping (Value?) -> Void) {
@@ -105,7 +109,7 @@ final class InspectionWaiter<Machine: StateMachine, Value>: ResultWaiter<Value?>
     super.init(result: nil, handler: handler)
   }
 
-  override func run(on applier: inout any DrivenApplier, at moment: ReadContext) -> ReadAttempt {
+  override func run(on applier: inout any AnyApplier, at moment: ReadContext) -> BoundedReadResult {
     applier.lendMachine(as: Machine.self) { machine, _ in result = look(&machine) }
     return .answered
   }

@@ -4,16 +4,16 @@ import RaftTransport
 
 /// The state of a replica's reading ahead. Servers look at it for every read, so it isn't behind generic code. Use it on
 /// the replica's loop.
-package final class ReadAhead {
+package final class PrefetchState {
   /// Whether the disk is slow enough for fetching to pay.
   package fileprivate(set) var isOn = false
-  let pool: FetchPool
+  let pool: PrefetchThreadPool
   /// It is weak, because it would keep the database open after a snapshot has replaced that.
   fileprivate weak var cache: DeviceCache?
   /// The last entry whose records were asked for.
   fileprivate var through = LogIndex(0)
 
-  init(beside loop: EventLoop) { pool = FetchPool(beside: loop) }
+  init(beside loop: EventLoop) { pool = PrefetchThreadPool(beside: loop) }
 }
 
 /// Reads the records of coming commands and queries ahead on a slow disk; see Docs/internals/fetching.md.
@@ -25,17 +25,17 @@ final class Prefetcher {
   private static var fetchMillisecondsMax: UInt64 { 500 }
 
   private let context: HostContext
-  private let readAhead: ReadAhead
-  private let machine: any HostedMachine
+  private let readAhead: PrefetchState
+  private let machine: any TypedMachineOperations
 
-  init(_ context: HostContext, readAhead: ReadAhead, machine: any HostedMachine) {
+  init(_ context: HostContext, readAhead: PrefetchState, machine: any TypedMachineOperations) {
     self.context = context
     self.readAhead = readAhead
     self.machine = machine
   }
 
   /// Turns reading ahead on or off. While it's off, this is called only after slow work of the state machine.
-  func noticeDiskSpeed(_ running: Running) {
+  func noticeDiskSpeed(_ running: DriverBox) {
     guard machine.hasShortcuts, !running.driver.isMachineBusy else { return }
     let state = running.driver.ownApplier.state
     let cache = state?.cache
@@ -47,7 +47,7 @@ final class Prefetcher {
   }
 
   /// Starts to fetch the records of the next entries, committed or not. Applying doesn't wait for that.
-  func fetchForEntries(_ running: Running) {
+  func fetchForEntries(_ running: DriverBox) {
     noticeDiskSpeed(running)
     let applied = running.driver.appliedIndex
     let end = min(
@@ -66,14 +66,14 @@ final class Prefetcher {
       guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
         continue
       }
-      while records.count < FetchPool.recordsMax, let operation = try? batch.next() {
+      while records.count < PrefetchThreadPool.recordsMax, let operation = try? batch.next() {
         if operation.kind == .command { records += machine.wantedRecords(of: operation.command) }
       }
     }
     if let cache = readAhead.cache { readAhead.pool.add(missing(records, in: cache, running), to: cache) }
   }
 
-  private func missing(_ records: [PrefetchRequest], in cache: DeviceCache, _ running: Running)
+  private func missing(_ records: [PrefetchRequest], in cache: DeviceCache, _ running: DriverBox)
     -> [PrefetchRequest]
   {
     cache.missing(records, above: running.driver.isMachineBusy ? nil : running.driver.ownApplier.state)

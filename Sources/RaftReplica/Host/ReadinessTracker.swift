@@ -110,11 +110,11 @@ final class ReadinessTracker {
   /// a moment before it hears from the leader again.
   var isCutOff: Bool {
     let timeout = max(4_000, 4 * electionMillisecondsMax, context.options.requestMilliseconds / 5 * 2)
-    guard leaderlessBeats > timeout / LinkTable.beatMilliseconds, let running = context.running else {
+    guard leaderlessBeats > timeout / PeerLinkTable.beatMilliseconds, let running = context.running else {
       return false
     }
     let election = UInt64(running.driver.pace.election * context.options.tickMilliseconds)
-    return leaderlessBeats > 2 * election / LinkTable.beatMilliseconds && leaderlessReason != nil
+    return leaderlessBeats > 2 * election / PeerLinkTable.beatMilliseconds && leaderlessReason != nil
   }
 
   func countBeat() {

@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 import RaftTransport
 
-// The shell around ``Cluster``, which carries out its decisions.
+// The shell around ``ClusterMembership``, which carries out its decisions.
 
 extension ReplicaHost {
   var identity: LocalIdentity { cluster.identity }
@@ -10,7 +10,7 @@ extension ReplicaHost {
   /// Runs an input of the cluster. First passes it the time and the state of the log, then the input, and
   /// finally carries out the resulting actions.
   @discardableResult
-  func withCluster<Value>(_ input: (inout Cluster) -> Value) -> Value {
+  func withCluster<Value>(_ input: (inout ClusterMembership) -> Value) -> Value {
     let standing = running?.driver.standing
     running?.settledMark = nil
     committedLevel = standing?.committed?.configuration.level ?? FeatureLevel.lowest
@@ -25,7 +25,7 @@ extension ReplicaHost {
   }
 
   /// Notifies the cluster of changes in the log.
-  func noticeStanding(_ running: Running) {
+  func noticeStanding(_ running: DriverBox) {
     let mark = running.driver.standingMark
     guard running.settledMark != mark else { return }
     let standing = running.driver.standing
@@ -33,7 +33,7 @@ extension ReplicaHost {
     running.settledMark = standing.isSettled ? mark : nil
   }
 
-  private func carryOut(_ action: Cluster.Action) {
+  private func carryOut(_ action: ClusterMembership.Action) {
     switch action {
     case .connect(let addresses): duplicates.connect(to: addresses)
     case .send(let bytes, let node): _ = transport.send(bytes, to: node, class: .consensus)
@@ -66,7 +66,7 @@ extension ReplicaHost {
     }
   }
 
-  private func enter(_ beginning: Cluster.Beginning) {
+  private func enter(_ beginning: ClusterMembership.InitialState) {
     disk.use { store throws(StoreError) in
       try beginning.store(in: &store)
       return store.keepsLogBehindSnapshot

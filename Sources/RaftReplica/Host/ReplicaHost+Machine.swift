@@ -12,7 +12,7 @@ extension ReplicaHost {
 
   /// Applies committed entries for a few milliseconds, or for one command if that takes longer. Returns whether there
   /// were any. The replica may stop in the meantime.
-  func applyCommitted(_ running: Running) -> Bool {
+  func applyCommitted(_ running: DriverBox) -> Bool {
     noticeReplacement(running)
     // The leader waits for a brief write, and nobody here for the entries before it. The write ends with a flush.
     // They are postponed only once. Otherwise, each of these flushes could begin another write, and nothing be applied.
@@ -23,10 +23,10 @@ extension ReplicaHost {
     summarizeRarely(running, at: begin)
     if isObserved { running.driver.freeApplier.beginRecord() }
     running.driver.lend(to: &running.job)
-    useMachine { running.job.run { loop.milliseconds >= begin + MachineActivity.sliceMilliseconds } }
+    useMachine { running.job.run { loop.milliseconds >= begin + StateMachineActivity.sliceMilliseconds } }
     guard self.running === running else { return false }
     let taken = readClock() - begin
-    if taken >= MachineActivity.sliceMilliseconds { running.driver.advance(to: moment) }
+    if taken >= StateMachineActivity.sliceMilliseconds { running.driver.advance(to: moment) }
     let counted = taken > 0 && options.flushes.savesWrites ? applyClock.count(taken) : taken
     let isKept = running.driver.takeBack(&running.job, after: Int(counted))
     summarize(running)
@@ -62,7 +62,7 @@ extension ReplicaHost {
   }
 
   /// Brings the summary up to date. Call this after anything that may change the machine, before any caller runs.
-  func summarize(_ running: Running) {
+  func summarize(_ running: DriverBox) {
     guard running.driver.takeMachineChange() else { return }
     running.isRareSummaryOld = true
     dataSize.bytes = running.driver.dataBytes
@@ -71,7 +71,7 @@ extension ReplicaHost {
   }
 
   /// Copies the costly parts of the summary if they are due. Call this before the machine becomes busy.
-  func summarizeRarely(_ running: Running, at now: UInt64) {
+  func summarizeRarely(_ running: DriverBox, at now: UInt64) {
     guard running.isRareSummaryOld, now >= running.nextRareSummary else { return }
     (running.isRareSummaryOld, running.nextRareSummary) = (false, now + Self.summaryMilliseconds)
     // A node that lags is busy at nearly every beat.
@@ -91,7 +91,7 @@ extension ReplicaHost {
 
   /// Tells the observers if the state was replaced. Call this before entries are applied, because the event that says
   /// so comes after the commands that follow the gap.
-  private func noticeReplacement(_ running: Running) {
+  private func noticeReplacement(_ running: DriverBox) {
     if progress.noticeGap(before: running.driver.appliedIndex, isWithdrawn: running.driver.isWithdrawn) {
       machine.interruptChanges()
     }
@@ -104,7 +104,7 @@ extension ReplicaHost {
   }
 
   /// Passes the commands of a job to the observers.
-  private func passOnChanges(_ running: Running) {
+  private func passOnChanges(_ running: DriverBox) {
     guard let record = running.driver.freeApplier.takeRecord(), running.driver.freeApplier.failure == nil
     else {
       return

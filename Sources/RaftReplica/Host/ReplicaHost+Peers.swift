@@ -51,7 +51,7 @@ extension ReplicaHost: TransportDelegate {
   }
 
   func received(_ frame: Frame, from peer: NodeID) {
-    guard !Cluster.takes(frame.header.kind) else {
+    guard !ClusterMembership.takes(frame.header.kind) else {
       if running?.driver.shuns(peer, boot: frame.header.boot) == true { return }
       return withCluster { $0.receive(frame, from: peer) }
     }
@@ -106,7 +106,7 @@ extension ReplicaHost: TransportDelegate {
   }
 }
 
-extension ReplicaHost: DropLogger {
+extension ReplicaHost: ClientDropLogger {
   func log(drop line: String) { observers.notable.send(line) }
 }
 

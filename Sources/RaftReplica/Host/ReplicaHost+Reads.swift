@@ -29,7 +29,7 @@ extension ReplicaHost {
 
   /// Reads what this node has applied, no matter how old it is, before it returns. If the machine is busy and the answer
   /// isn't in its summary, the whole loop waits.
-  func readStale<Machine>(_ query: Machine.Query, of machine: MachineAccess<Machine>) -> Result<
+  func readStale<Machine>(_ query: Machine.Query, of machine: TypedMachineAdapter<Machine>) -> Result<
     Machine.Answer, ReplicaError
   > {
     loop.preconditionOnLoop()
@@ -42,7 +42,7 @@ extension ReplicaHost {
     }
     var result = Result<Machine.Answer, ReplicaError>.failure(.notExecuted(.stopping))
     let moment = running.driver.readMoment()
-    func ask(_ applier: inout any DrivenApplier) -> StoreError? {
+    func ask(_ applier: inout any AnyApplier) -> StoreError? {
       if let shortcuts = machine.shortcuts {
         applier.lendMachine(as: Machine.self) { state, _ in
           result = .success(shortcuts.read(state, query, at: moment))
@@ -69,7 +69,7 @@ extension ReplicaHost {
   }
 
   /// Carries out the driver's actions for this turn. The replica may stop in the meantime.
-  func carryOutReads(_ running: Running, usesMachine: Bool) {
+  func carryOutReads(_ running: DriverBox, usesMachine: Bool) {
     let begin = latestTime
     var now = begin
     while let action = running.driver.takeReadAction(after: usesMachine ? (now - begin) / 1_000_000 : .max) {
@@ -111,12 +111,12 @@ extension ReplicaHost {
     return waiter
   }
 
-  private func answer(_ ticket: UInt64, in running: Running, at now: UInt64) {
+  private func answer(_ ticket: UInt64, in running: DriverBox, at now: UInt64) {
     let waiter = waiter(for: ticket)
     summarizeRarely(running, at: now / 1_000_000)
     var moment = running.driver.readMoment()
     (moment.mayAwaitTick, moment.isMemoryTight) = (waiter.mayAwaitTick, memory.isTight)
-    var attempt = ReadAttempt.tooLong
+    var attempt = BoundedReadResult.tooLong
     running.driver.lend(forQuery: &running.job)
     useMachine { attempt = waiter.run(on: &running.job.applier, at: moment) }
     if case .needsTick = attempt {
@@ -134,7 +134,7 @@ extension ReplicaHost {
 
   /// Proposes one tick for all reads that need one, unless a tick is under way.
   @inline(never)
-  private func proposeTick(_ running: Running) {
+  private func proposeTick(_ running: DriverBox) {
     guard let tick = machine.tick, let ticket = running.driver.submitTick(tick) else { return }
     scheduleFlush()
     whenEnded(ticket) { [weak self, driver = driversEnded] result in
@@ -146,10 +146,10 @@ extension ReplicaHost {
     }
   }
 
-  private func answerOnView(_ ticket: UInt64, in running: Running) {
+  private func answerOnView(_ ticket: UInt64, in running: DriverBox) {
     let state = running.driver.freeApplier.state
     let view = state?.view()
-    let long = LongQuery { [budget = YieldBudget()] in budget.yield() }
+    let long = BackgroundQueryHandle { [budget = CPUYieldBudget()] in budget.yield() }
     let moment = running.driver.readMoment()
     // The replica is about to stop if there is no view.
     guard state == nil || view != nil,
@@ -173,7 +173,8 @@ extension ReplicaHost {
 
   // MARK: - Backups
 
-  func appliedBackups<Machine>(of machine: MachineAccess<Machine>) -> Result<BackupState, ReplicaError> {
+  func appliedBackups<Machine>(of machine: TypedMachineAdapter<Machine>) -> Result<BackupState, ReplicaError>
+  {
     if let own = machine.ownBackups { return readStale(own.query, of: machine).map(own.state) }
     guard let running, replay == nil, !running.driver.isWithdrawn else {
       return .failure(.notExecuted(reasonNotRunning))
@@ -187,6 +188,6 @@ extension ReplicaHost {
   /// Accepts a linearizable read without a query, because no query exists that every machine knows.
   func whenCurrent(within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void)
   {
-    read(CurrentWaiter(result: .success(()), handler: handler), within: milliseconds)
+    read(ReadBarrierWaiter(result: .success(()), handler: handler), within: milliseconds)
   }
 }

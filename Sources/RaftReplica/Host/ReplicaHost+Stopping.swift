@@ -8,7 +8,7 @@ extension ReplicaHost {
   func fail(_ error: StoreError) {
     var words = "\(error)"
     if case .tooNew(let reason) = error {
-      words = FailureCause.tooOld.label(reason)
+      words = FatalFailureCause.tooOld.label(reason)
       report(.tooOld(reason: reason))
     } else {
       report(.storeFailed(reason: words))

@@ -9,10 +9,10 @@ extension ReplicaHost {
   /// entering a cluster doesn't have it in its identity yet.
   func beginDriver(
     _ recovered: RecoveredState<Bytes>, in cluster: ClusterID?, keepsLog: Bool,
-    history: HistoryRecord = HistoryRecord()
+    history: LogHistoryRecord = LogHistoryRecord()
   ) -> Bool {
     do {
-      running = Running(try driverFactory.makeDriver(from: recovered, keepsLog: keepsLog, now: moment))
+      running = DriverBox(try driverFactory.makeDriver(from: recovered, keepsLog: keepsLog, now: moment))
     } catch {
       fail(.corrupt("\(error)"))
       return false
@@ -28,7 +28,7 @@ extension ReplicaHost {
   func resume<Machine>(_ opened: OpenedStore<Machine>, since start: UInt64) {
     loop.preconditionOnLoop()
     let recovered = opened.recovered.map {
-      SuccessorTerm.raising(
+      FirstTermAfterRecovery.raising(
         $0, of: identity.node, announcing: options.announcedLevel, at: loop.wallMilliseconds)
     }
     guard let recovered, let cluster = opened.identity.cluster,
@@ -39,7 +39,7 @@ extension ReplicaHost {
     archivableLog.retainEntries(for: opened.applier)
     let applied = opened.applier.last.index
     let through = max(recovered.commitIndex, applied)
-    replay = Replay(
+    replay = LogReplayProgress(
       through: through, entries: applied.distance(to: through), beganAt: start, reportedAt: loop.milliseconds)
     let members = running?.driver.node.configuration.members.map(\.address) ?? []
     report(.resumed(cluster: cluster, members: members, applied: applied, through: through))
@@ -82,7 +82,7 @@ extension ReplicaHost {
   // MARK: - Tasks
 
   /// Performs the next task on the loop. Returns whether there was one.
-  func performDiskTask(_ running: Running) throws(StoreError) -> Bool {
+  func performDiskTask(_ running: DriverBox) throws(StoreError) -> Bool {
     guard let task = running.driver.takePlannedTask(isDetached: false) else { return false }
     guard !task.isBulk else {
       beginBulk(task)

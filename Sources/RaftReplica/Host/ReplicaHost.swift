@@ -15,29 +15,29 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   let loop: EventLoop
   let options: ReplicaOptions
-  var applyClock = ApplyClock()
+  var applyClock = ApplyCPUTimer()
   let address: String
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void
-  let observers = Observers()
+  let observers = ReplicaObservers()
   /// The cluster's membership and its changes.
-  var cluster: Cluster
+  var cluster: ClusterMembership
   let disk: DiskQueue
   var appliedNote: AppliedIndexRecorder?
-  let measurements = Measurements()
+  let measurements = ReplicaMetricsStorage()
   let activity = RecentActivity()
-  let ownDeliveries = OwnDeliveries()
+  let ownDeliveries = LocalPubSubDeliveries()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
   let memberFile: MemberFile?
   let clusterAlarm = ReusableTimer()
   /// The progress of reapplying the log after a restart; nil once that is done.
-  var replay: Replay? { didSet { noticeAvailability() } }
+  var replay: LogReplayProgress? { didSet { noticeAvailability() } }
   private(set) var accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
 
   /// The driver; nil while the node isn't in a cluster, and after it has stopped.
-  var running: Running? {
+  var running: DriverBox? {
     didSet {
       context.driverDidChange(to: running)
       admission.driverDidChange(to: running)
@@ -47,24 +47,24 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   }
   /// The number of earlier drivers. Each driver's tickets start over.
   private(set) var driversEnded = 0
-  let shutdown = Shutdown()
+  let shutdown = ReplicaShutdown()
   let space: DiskSpace
   let memory: ReplicaMemory
   /// The committed ``FeatureLevel`` as of the last flush.
   var committedLevel = FeatureLevel.lowest
-  var dataPolicy = DataPolicy()
+  var dataPolicy = DataSizePolicy()
   var isTestingBackups = false
 
-  let progress = ProgressObservers()
+  let progress = ApplyProgressObservers()
   /// The revision of the write whose handler is running.
   private(set) var endingRevision: UInt64?
 
   /// The callers waiting for a write, by ticket.
-  var writers = TicketTable<WriteWaiter>()
+  var writers = RequestTicketTable<WriteWaiter>()
   /// The callers waiting for a read, by ticket.
-  var readers = TicketTable<PendingRead>()
-  let readAhead: ReadAhead
-  let machine: any HostedMachine
+  var readers = RequestTicketTable<PendingRead>()
+  let readAhead: PrefetchState
+  let machine: any TypedMachineOperations
   /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
   var isMachineBusy = false
   /// Whether the last flush has left the committed entries for the next one.
@@ -86,22 +86,22 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   // The parts.
   let context: HostContext
   let admission: AdmissionGate
-  var heartbeats: Heartbeats
+  var heartbeats: PeerHeartbeats
   let archivableLog: ArchivableLog
   let certificates: CertificateMonitor
-  let clock: ClusterClock
-  let counts: CountExchange
+  let clock: ClusterClockCorrector
+  let counts: SubscriberCountExchange
   let driverFactory: DriverFactory
-  let duplicates: DuplicateDetector
-  let longReads: LongReads
-  private let shedder: MemoryShedder
+  let duplicates: DuplicateNodeDetector
+  let longReads: BackgroundQueryRunner
+  private let shedder: MemoryReclaimer
   let members: MemberAdministration
   let prefetcher: Prefetcher
   let readiness: ReadinessTracker
   let recorder: ActivityRecorder
   let reporter: StatusReporter
   let safeStop: SafeStopCoordinator
-  let schemas: MemberSchemas?
+  let schemas: PeerCommandSchemas?
   let snapshots: SnapshotExporter
   let timeouts: TimeoutTuner
   let health: MemberHealthExchange
@@ -111,7 +111,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   var dataSize: DataSize { space.dataSize }
 
   init<Machine>(
-    opened: OpenedStore<Machine>, machine: MachineAccess<Machine>, address: String, peers: [String],
+    opened: OpenedStore<Machine>, machine: TypedMachineAdapter<Machine>, address: String, peers: [String],
     memberFile: MemberFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop,
     report: @escaping @Sendable (ReplicaEvent) -> Void
   ) {
@@ -130,28 +130,29 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     var random = random
     // Two lives of a real node must differ, even with a fixed seed.
     let boot = loop.world == nil ? UInt64.random(in: 0 ... .max) : random.next()
-    cluster = Cluster(
+    cluster = ClusterMembership(
       opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil,
-      peers: peers, file: memberFile.map { Cluster.Record(note: $0.note, isDamaged: $0.isDamaged) },
+      peers: peers,
+      file: memberFile.map { ClusterMembership.MemberFileState(note: $0.note, isDamaged: $0.isDamaged) },
       options: options, seed: random.next())
     transport = DispatchTransport(loop: loop, options: options.transport, seed: random.next())
     self.memberFile = memberFile
-    readAhead = ReadAhead(beside: loop)
+    readAhead = PrefetchState(beside: loop)
     memory = ReplicaMemory(on: loop)
     space = DiskSpace(options, loop: loop, report: self.report)
     context = HostContext(
       loop: loop, options: options, address: address, identity: cluster.identity, transport: transport,
       shutdown: shutdown, report: self.report)
     admission = AdmissionGate(context)
-    heartbeats = Heartbeats(context, space: space)
+    heartbeats = PeerHeartbeats(context, space: space)
     archivableLog = ArchivableLog(context, disk: disk, machine: machine, shutdown: shutdown)
     certificates = CertificateMonitor(context)
-    clock = ClusterClock(context, machine: machine)
-    counts = CountExchange(context, ownDeliveries: ownDeliveries)
+    clock = ClusterClockCorrector(context, machine: machine)
+    counts = SubscriberCountExchange(context, ownDeliveries: ownDeliveries)
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
-    duplicates = DuplicateDetector(context)
-    longReads = LongReads(loop: loop, budget: memory.budget)
-    shedder = MemoryShedder(context, budget: memory.budget)
+    duplicates = DuplicateNodeDetector(context)
+    longReads = BackgroundQueryRunner(loop: loop, budget: memory.budget)
+    shedder = MemoryReclaimer(context, budget: memory.budget)
     members = MemberAdministration(context, measurements: measurements)
     prefetcher = Prefetcher(context, readAhead: readAhead, machine: machine)
     readiness = ReadinessTracker(context)
@@ -159,7 +160,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
       context, activity: activity, measurements: measurements, space: space, memory: memory,
       notable: observers.notable)
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
-    schemas = MemberSchemas(options, directory: opened.folder, disk: disk, notices: observers.checks)
+    schemas = PeerCommandSchemas(options, directory: opened.folder, disk: disk, notices: observers.checks)
     snapshots = SnapshotExporter(
       context, shutdown: shutdown, held: HeldSnapshots(disk, loop: loop, notices: observers.checks))
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
@@ -291,8 +292,8 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     return latestTime / 1_000_000
   }
 
-  var moment: Moment {
-    Moment(
+  var moment: MonotonicAndWallTime {
+    MonotonicAndWallTime(
       ticks: Ticks(readClock() / UInt64(options.tickMilliseconds)),
       wallMilliseconds: loop.wallMilliseconds)
   }
@@ -308,7 +309,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   /// Passes the current time to the driver before a request. Requests in the same turn of the loop share one
   /// timestamp.
-  func beginInput(_ running: Running) {
+  func beginInput(_ running: DriverBox) {
     guard !hasTurnBegun else { return }
     hasTurnBegun = true
     running.driver.advance(to: moment)
@@ -364,7 +365,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     noticeLeadership()
   }
 
-  private func passOnReports(_ running: Running) {
+  private func passOnReports(_ running: DriverBox) {
     for event in running.driver.effects.takeEvents() {
       measurements.note(event)
       report(event)
@@ -377,7 +378,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   /// Runs the driver's pending work. Returns false if the replica had to stop because its state can't be trusted. In that
   /// case, nothing that may depend on the state leaves the node.
-  private func flushDriver(_ running: Running, usesMachine: Bool) -> Bool {
+  private func flushDriver(_ running: DriverBox, usesMachine: Bool) -> Bool {
     var hasApplied: Bool
     repeat {
       repeat { running.driver.flushRequests() } while serveStore(running)
@@ -399,7 +400,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   /// Sends the frames, and then gives the store its work, so that followers write while their leader does. Returns
   /// whether the store has finished a task at once. If it has failed, the replica has stopped.
-  private func serveStore(_ running: Running) -> Bool {
+  private func serveStore(_ running: DriverBox) -> Bool {
     sendAll(running)
     guard running.driver.hasDiskTask() else { return false }
     guard !disk.isDetached else {
@@ -414,7 +415,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     }
   }
 
-  func sendAll(_ running: Running) {
+  func sendAll(_ running: DriverBox) {
     guard running.driver.effects.hasFrames else { return }
     let outboxes = running.driver.effects.takeOutboxes()
     for position in outboxes.indices where outboxes[position].writer.count > 0 {
@@ -427,7 +428,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   }
 
   /// Calls the handlers of the writes that have ended. Those that a handler submits end in a later turn.
-  private func finishWrites(_ running: Running) {
+  private func finishWrites(_ running: DriverBox) {
     running.driver.takeEndings()
     while let ended = running.driver.completions.popFirst() {
       let error: WriteFailure? = if case .failure(let error) = ended.result { error } else { nil }

@@ -40,7 +40,7 @@ extension ReplicaStore {
       _ = try blank.loading(snapshot, from: &store)
     }
     try store.expectState(in: options.path) { state throws(StoreError) in
-      try StateProgress.lastEntry(of: state)
+      try AppliedPositionRecord.lastEntry(of: state)
     }
     return store
   }
@@ -55,7 +55,8 @@ extension ReplicaStore {
       try Volume.open(VolumeOptions(path: directory)).identity()?.node.description == code
     else { return }
     let cluster = ClusterID(.random(in: 1 ... .max))
-    _ = try ForcedCluster.form(at: directory, NodeIdentity(node: node, cluster: cluster, address: address))
+    _ = try ForcedQuorumRecovery.form(
+      at: directory, NodeIdentity(node: node, cluster: cluster, address: address))
     // In the other order, a crash in between would leave a member of the old cluster that no longer notices the change.
     try SystemOutcomeFile.remove(in: directory)
     StandardError.write(
@@ -74,7 +75,7 @@ extension ReplicaStore {
       ])
     }
     @Sendable func recover() throws -> OpenedStore<Machine> {
-      let machineFile = try MachineFile(
+      let machineFile = try MachineSchemaFile(
         in: self, for: replica.machineOutline, keepsState: Machine.self is any StoredStateMachine.Type)
       if let directoryPath, let code = replica.acceptedReplay {
         try Self.acceptReplay(in: directoryPath, code: code, as: newNode, at: address)
@@ -93,7 +94,7 @@ extension ReplicaStore {
       }
       try machineFile?.claim(holding: opened.recovered)
       if case .durable(let volume) = self, let log = opened.recovered {
-        opened.applier.witness = ApplyRecorder(
+        opened.applier.witness = CrashingCommandRecorder(
           in: volume.path, applied: opened.applier.last.index,
           end: log.base.index.advanced(by: log.entries.count)
         ) { StandardError.write("raftnode: \($0)") }

@@ -1,14 +1,14 @@
 import RaftCore
 import RaftTransport
 
-/// The timer and the frames of ``SafeStop``, the wait that precedes the drain.
+/// The timer and the frames of ``SafeStopPolicy``, the wait that precedes the drain.
 final class SafeStopCoordinator {
-  private var safeStop = SafeStop()
+  private var safeStop = SafeStopPolicy()
   private var currentStatus: () -> NodeStatus? = { nil }
   private let context: HostContext
-  private let notable: Broadcast<String>
+  private let notable: ObserverBroadcaster<String>
 
-  init(_ context: HostContext, notable: Broadcast<String>) {
+  init(_ context: HostContext, notable: ObserverBroadcaster<String>) {
     self.context = context
     self.notable = notable
   }
@@ -45,7 +45,7 @@ final class SafeStopCoordinator {
     context.scheduleFlush()
     if phase == .resigning { context.withCluster { $0.takeVote(of: status.id) } }
     let pending = phase == .going ? nil : done
-    context.loop.schedule(after: SafeStop.intervalMilliseconds) { [weak self] in
+    context.loop.schedule(after: SafeStopPolicy.intervalMilliseconds) { [weak self] in
       self?.advance(then: pending)
     }
     if phase == .going { done?() }

@@ -4,10 +4,10 @@ import RaftTransport
 /// Decides when the state may be copied for a backup or an export, and passes the copies to ``HeldSnapshots``.
 final class SnapshotExporter {
   private let context: HostContext
-  private let shutdown: Shutdown
+  private let shutdown: ReplicaShutdown
   private let held: HeldSnapshots
 
-  init(_ context: HostContext, shutdown: Shutdown, held: HeldSnapshots) {
+  init(_ context: HostContext, shutdown: ReplicaShutdown, held: HeldSnapshots) {
     self.context = context
     self.shutdown = shutdown
     self.held = held
@@ -19,7 +19,7 @@ final class SnapshotExporter {
 
   /// Takes a copy of the state and holds it.
   ///
-  /// - Parameter isLabelled: Whether the copy begins with a ``SnapshotLabel``.
+  /// - Parameter isLabelled: Whether the copy begins with a ``SnapshotMachineHeader``.
   func hold(isLabelled: Bool = false, then handler: @escaping HeldSnapshots.TakenHandler) {
     context.loop.preconditionOnLoop()
     guard !shutdown.isDraining, context.running != nil, !isStateInDoubt,

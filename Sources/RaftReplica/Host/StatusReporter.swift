@@ -5,19 +5,19 @@ import Synchronization
 /// Assembles a node's status, problems and metrics from the driver, the cluster and the host's other parts.
 final class StatusReporter {
   private let context: HostContext
-  private let measurements: Measurements
+  private let measurements: ReplicaMetricsStorage
   private let disk: DiskQueue
   private let space: DiskSpace
-  private let clock: ClusterClock
+  private let clock: ClusterClockCorrector
   private let health: MemberHealthExchange
-  private let duplicates: DuplicateDetector
+  private let duplicates: DuplicateNodeDetector
   private let safeStop: SafeStopCoordinator
   private let certificates: CertificateMonitor
   private let timeouts: TimeoutTuner
 
   init(
-    _ context: HostContext, measurements: Measurements, disk: DiskQueue, space: DiskSpace,
-    clock: ClusterClock, health: MemberHealthExchange, duplicates: DuplicateDetector,
+    _ context: HostContext, measurements: ReplicaMetricsStorage, disk: DiskQueue, space: DiskSpace,
+    clock: ClusterClockCorrector, health: MemberHealthExchange, duplicates: DuplicateNodeDetector,
     safeStop: SafeStopCoordinator, certificates: CertificateMonitor, timeouts: TimeoutTuner
   ) {
     self.context = context
@@ -33,7 +33,7 @@ final class StatusReporter {
   }
 
   /// Returns the current status of this node.
-  func status(in cluster: Cluster, dataPolicy: DataPolicy) -> NodeStatus {
+  func status(in cluster: ClusterMembership, dataPolicy: DataSizePolicy) -> NodeStatus {
     context.loop.preconditionOnLoop()
     var status = context.running?.driver.status ?? NodeStatus()
     status.id = context.identity.node

@@ -6,11 +6,14 @@ final class TimeoutTuner {
   /// The slow disks and links that the last second showed.
   private(set) var problems: [Problem] = []
   private let context: HostContext
-  private let measurements: Measurements
+  private let measurements: ReplicaMetricsStorage
   private let disk: DiskQueue
   private let members: MemberAdministration
 
-  init(_ context: HostContext, measurements: Measurements, disk: DiskQueue, members: MemberAdministration) {
+  init(
+    _ context: HostContext, measurements: ReplicaMetricsStorage, disk: DiskQueue,
+    members: MemberAdministration
+  ) {
     self.context = context
     self.measurements = measurements
     self.disk = disk

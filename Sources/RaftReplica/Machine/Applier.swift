@@ -5,7 +5,7 @@ import RaftStore
 package struct Applier<Machine: StateMachine>: Sendable {
   package private(set) var machine: Machine
   private var sessions: SessionTable
-  private(set) var chains = ChainTable()
+  private(set) var chains = LargeCommandAssembler()
   package var backups = BackupTable()
   private(set) var idempotency = IdempotencyTable()
   /// The last entry that has been applied completely.
@@ -35,11 +35,11 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The way to change a machine that lives in its own files; nil for any other.
   package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
   /// The witness of the entries that the node had when it started; nil once they are applied.
-  var witness: ApplyRecorder?
+  var witness: CrashingCommandRecorder?
   /// The check of outcomes while a job runs; nil if there is none.
-  var replayCheck: ReplayCheck?
+  var replayCheck: ReplayDeterminismCheck?
   /// The commands that are decoded already, which all copies share; nil if decoding is cheap.
-  let checked = Machine.self is any SlowlyDecodingMachine.Type ? CheckedCommands() : nil
+  let checked = Machine.self is any SlowlyDecodingMachine.Type ? DecodedCommandCache() : nil
 
   /// It is kept so that commands needn't ask the runtime for it.
   private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
@@ -106,7 +106,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   }
 
   /// Does the same on a node that may already have the command of a chain.
-  mutating func next(knowing known: KnownChain?) throws(MalformedBytes) -> (
+  mutating func next(knowing known: CachedLargeCommand?) throws(MalformedBytes) -> (
     stamp: SessionStamp, effect: AppliedEffect<AnyOutcome>
   )? {
     guard let operation = try batch?.next() else {
@@ -145,7 +145,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   ///   index. Counter-example to any other: one node applied the entry before the upgrade and others apply it
   ///   afterwards, so the same value has two versions.
   private mutating func run(
-    _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: KnownChain?
+    _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: CachedLargeCommand?
   ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
     switch operation.kind {
     case .openSession:
@@ -187,7 +187,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   @inline(never)
   private mutating func run(
-    part operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: KnownChain?
+    part operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: CachedLargeCommand?
   ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
     var isWhole = false
     guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
@@ -206,15 +206,15 @@ package struct Applier<Machine: StateMachine>: Sendable {
     }
     var reader = operation.command
     if operation.kind == .keyedPart {
-      guard var parts = try chains.add(ChainPart(reader), from: node, at: time, in: state) else {
+      guard var parts = try chains.add(LargeCommandChunk(reader), from: node, at: time, in: state) else {
         return .part
       }
-      reader = ByteReader(ChainTable.join(&parts))
+      reader = ByteReader(LargeCommandAssembler.join(&parts))
     }
-    let stamp: IdempotencyStamp
+    let stamp: IdempotencyKeyHeader
     let command: Machine.Command
     do throws(MalformedBytes) {
-      stamp = try IdempotencyStamp(from: &reader)
+      stamp = try IdempotencyKeyHeader(from: &reader)
       if let kept = checked?.take(matching: reader) {
         command = kept.command(as: Machine.Command.self)
       } else {
@@ -249,7 +249,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   /// Adds a part to its chain. Returns the command if it is now whole and can be decoded. Its bytes are released
   /// before it runs.
-  private mutating func add(part body: ByteReader, _ known: KnownChain?, isWhole: inout Bool)
+  private mutating func add(part body: ByteReader, _ known: CachedLargeCommand?, isWhole: inout Bool)
     throws(MalformedBytes) -> Machine
     .Command?
   {
@@ -257,13 +257,13 @@ package struct Applier<Machine: StateMachine>: Sendable {
       throw MalformedBytes(
         "a part of a large command is not allowed at feature level \(level)", offset: body.offset)
     }
-    let part = try ChainPart(body)
+    let part = try LargeCommandChunk(body)
     guard var parts = try chains.add(part, from: node, at: time, in: state) else { return nil }
     isWhole = true
     if let known, known.node == node, known.chain == part.chain, let own = known.command as? Machine.Command {
       return own
     }
-    return try? Machine.Command(decoding: ChainTable.join(&parts))
+    return try? Machine.Command(decoding: LargeCommandAssembler.join(&parts))
   }
 
   @inline(__always)
@@ -308,7 +308,7 @@ extension Applier {
 
   /// Writes everything that later entries depend on.
   func snapshot(into writer: inout SnapshotWriter) {
-    var head = SnapshotHead(level: level, last: last, time: time, revision: revision.number)
+    var head = SnapshotContentHeader(level: level, last: last, time: time, revision: revision.number)
     (head.hasChains, head.hasBackups) = (!chains.isEmpty, backups.current != nil)
     head.hasIdempotencyKeys = !idempotency.isEmpty
     if timeOffset != .zero { head.timeOffset = timeOffset.milliseconds }
@@ -341,12 +341,14 @@ extension Applier {
   /// - Throws: `MalformedBytes` if the snapshot can't be read, or ends at an entry other than `last`.
   package mutating func restore(from reader: inout SnapshotReader, last: EntryID) throws(MalformedBytes) {
     let mark = try reader.readByte()
-    level = SnapshotHead.level(in: mark)
+    level = SnapshotContentHeader.level(in: mark)
     guard (FeatureLevel.lowest...levelRead).contains(level) else {
-      throw MalformedBytes(StateProgress.isTooOld(for: level, levelRead), offset: 0)
+      throw MalformedBytes(AppliedPositionRecord.isTooOld(for: level, levelRead), offset: 0)
     }
     state?.mayChunkValues = level >= FeatureLevel.ofChunkedValues
-    let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.read(UInt64.self) }
+    let head = try SnapshotContentHeader(mark: mark) { () throws(MalformedBytes) in
+      try reader.read(UInt64.self)
+    }
     (self.last, time, revision) = (head.last, head.time, Revision(head.revision))
     guard self.last == last else {
       throw MalformedBytes(
@@ -390,9 +392,9 @@ extension Applier {
     guard var stored = machine as? any StoredStateMachine else { return }
     // A machine with its own files has the records in them.
     if Machine.hasOwnFiles { stored.keep(in: state) }
-    if let record = state.own(StateProgress.key) {
+    if let record = state.own(AppliedPositionRecord.key) {
       if let level = record.first, level > levelRead {
-        throw .tooNew(StateProgress.isTooOld(for: level, levelRead))
+        throw .tooNew(AppliedPositionRecord.isTooOld(for: level, levelRead))
       }
       do throws(MalformedBytes) {
         var reader = ByteReader(record)
@@ -442,7 +444,7 @@ extension Applier {
     last.encode(into: &writer)
     writer.write(time)
     writer.write(revision.number)
-    state.setOwn(writer.bytes, for: StateProgress.key)
+    state.setOwn(writer.bytes, for: AppliedPositionRecord.key)
     for (id, record) in sessions.takeChanges() {
       var key: Bytes = [Self.sessionMark]
       for shift in stride(from: 56 as UInt64, through: 0, by: -8) {
@@ -458,7 +460,7 @@ extension Applier {
   func frozen() -> (applier: Applier, view: MachineStateView?)? {
     precondition(isBetweenEntries, "a copy holds whole entries")
     var copy = self
-    if let own = (machine as? any SharingMachine)?.unshared() as? Machine { copy.machine = own }
+    if let own = (machine as? any SharedObjectStateMachine)?.unshared() as? Machine { copy.machine = own }
     guard let state, let stored = machine as? any StoredStateMachine else { return (copy, nil) }
     guard let view = state.view(), let machine = stored.frozen(in: view) as? Machine else { return nil }
     copy.machine = machine

@@ -4,9 +4,9 @@ import RaftStore
 /// The ``StateMachine`` that runs a ``DurableStateMachine``. Start a replica of it with ``ReplicaStore/folder(_:)``.
 ///
 /// Only a replica may call its methods, because it has no files until a replica opens them.
-public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, MachineInDirectory {
+public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, DirectoryBackedMachine {
   package let open: @Sendable (String) throws -> Machine
-  private var files: OpenMachine<Machine>?
+  private var files: OpenDurableMachine<Machine>?
   private var writeFrozen: (@Sendable (inout SnapshotWriter) -> Void)?
 
   /// Creates a machine that isn't open yet.
@@ -24,7 +24,7 @@ public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, 
   public var dataBytes: Int { files?.dataBytes ?? 0 }
 
   public mutating func keep(in state: MachineState) {
-    do throws(StoreError) { files = try OpenMachine(in: state, open) } catch { state.fail(error) }
+    do throws(StoreError) { files = try OpenDurableMachine(in: state, open) } catch { state.fail(error) }
   }
 
   public func apply(_ command: Machine.Command, at context: ApplyContext) -> Machine.Outcome {

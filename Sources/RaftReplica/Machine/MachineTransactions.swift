@@ -14,25 +14,25 @@ package protocol MachineTransactions<Command, Outcome>: AnyObject, Sendable {
 }
 
 /// A state machine that needs a `MachineDirectory`.
-package protocol MachineInDirectory: StoredStateMachine {
+package protocol DirectoryBackedMachine: StoredStateMachine {
   /// Its ``MachineTransactions``; nil until it is kept in a state.
   var opened: AnyObject? { get }
 }
 
 extension StateMachine {
   /// Whether the machine lives in its own files.
-  package static var hasOwnFiles: Bool { self is any MachineInDirectory.Type }
+  package static var hasOwnFiles: Bool { self is any DirectoryBackedMachine.Type }
 
   /// The transactions of such a machine; nil for any other.
   package var transactions: (any MachineTransactions<Command, Outcome>)? {
-    (self as? any MachineInDirectory)?.opened as? any MachineTransactions<Command, Outcome>
+    (self as? any DirectoryBackedMachine)?.opened as? any MachineTransactions<Command, Outcome>
   }
 }
 
 /// A ``DurableStateMachine`` that is open in the directory of a state.
 ///
 /// It is `@unchecked Sendable` because, like the state, it is used by one thread at a time.
-final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
+final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
   let machine: Machine
   private let state: MachineState
   private let folder: MachineDirectory
@@ -48,16 +48,19 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
     let path = folder.place.path
     var opened: Machine? = try Self.calling("open its files", in: path) { try open(path) }
     if folder.clusters != nil {
-      try Self.calling("run", in: path) { try FileOrigin.expectOwnFiles(of: &opened, in: path, open) }
+      try Self.calling("run", in: path) {
+        try MachineFileOwnerCheck.expectOwnFiles(of: &opened, in: path, open)
+      }
     }
     guard let machine = opened else { preconditionFailure("a check that passes leaves the machine open") }
     (self.machine, dataBytes) = (machine, machine.dataBytes)
     let records = try Self.calling("read its records", in: path, machine.records)
-    hadState = records.contains { $0.key != FileOrigin.key }
+    hadState = records.contains { $0.key != MachineFileOwnerCheck.key }
     if let clusters = folder.clusters {
-      try FileOrigin.expect(records.first { $0.key == FileOrigin.key }?.value, among: clusters, in: path)
+      try MachineFileOwnerCheck.expect(
+        records.first { $0.key == MachineFileOwnerCheck.key }?.value, among: clusters, in: path)
     }
-    folder.attach(records.filter { $0.key != FileOrigin.key }) { () throws(StoreError) in
+    folder.attach(records.filter { $0.key != MachineFileOwnerCheck.key }) { () throws(StoreError) in
       try Self.calling("sync", in: path, machine.sync)
     }
     // Counter-example to trusting what was found: a killed process has left commits in the page cache. The log is
@@ -75,7 +78,8 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
     // Counter-example to going on: the snapshot's 180 rows are added to the 30 that the machine has.
     if hadState {
       let reason = "\(Machine.self) finds data in the new directory \(folder.place.path)"
-      state.fail(.failed(FailureCause.machine.label("\(reason); \(FileOrigin.adviceOnPaths)")))
+      state.fail(
+        .failed(FatalFailureCause.machine.label("\(reason); \(MachineFileOwnerCheck.adviceOnPaths)")))
     }
     try change("restore a snapshot", cause: .machine) { try machine.restore(from: next) }
   }
@@ -84,7 +88,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
     state.spill()
     var changes = folder.takeChanges()
     if !hasNamedCluster, let cluster = folder.clusters?.current {
-      changes.append((FileOrigin.key, Bytes(cluster.utf8)))
+      changes.append((MachineFileOwnerCheck.key, Bytes(cluster.utf8)))
       hasNamedCluster = true
     }
     for (key, value) in changes {
@@ -118,7 +122,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
 
   /// Runs a step of a transaction. After a failure, nothing runs any more, so that no half entry is committed.
   private func change<Value>(
-    _ action: @autoclosure () -> String, cause: FailureCause = .store, _ body: () throws -> Value
+    _ action: @autoclosure () -> String, cause: FatalFailureCause = .store, _ body: () throws -> Value
   )
     throws(MalformedBytes) -> Value
   {
@@ -138,7 +142,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   private static func calling<Value>(
-    _ action: @autoclosure () -> String, in path: String, cause: FailureCause = .store,
+    _ action: @autoclosure () -> String, in path: String, cause: FatalFailureCause = .store,
     _ body: () throws -> Value
   ) throws(StoreError) -> Value {
     do { return try body() } catch {

@@ -176,7 +176,7 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
     case .diskAlmostFull(let bytes):
       "the disk is almost full: \(bytes / 1_000_000) MB are free, and the node stops at the first write that does not fit"
     case .storeFailed(let reason):
-      "\(FailureCause(of: reason) == .store ? "the store failed, " : "")the node stops: \(reason)"
+      "\(FatalFailureCause(of: reason) == .store ? "the store failed, " : "")the node stops: \(reason)"
     case .stopped: "stopped"
     }
   }

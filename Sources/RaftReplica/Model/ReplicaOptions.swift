@@ -98,11 +98,11 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// Default 10,000.
   public var settleMilliseconds: UInt64 = 10_000
   /// The time in milliseconds after which a leader removes a silent member, 1,000 or more. The default, nil,
-  /// leaves that to operators. See `AbsencePolicy`.
+  /// leaves that to operators. See `DeadMemberRemovalPolicy`.
   public var removeAbsentMilliseconds: UInt64?
   /// The minimum number of voters that must remain when a leader removes a silent one, 1 or more. Default 3.
   public var votersMin = 3
-  package var automation = MemberAutomation()
+  package var automation = AutomaticMembershipPolicy()
   /// The maximum number of client sessions. Opening one more closes the least recently used. Must be the same
   /// on all nodes. Default 10,000.
   public var sessionsMax = 10_000
@@ -241,7 +241,7 @@ public struct ReplicaOptions: Hashable, Sendable {
     // A message with one large command, or with many small ones, must fit into a frame. Otherwise no follower
     // can ever receive it.
     let payload = max(
-      commandBytesMax.addingReportingOverflow(BatchLayout.headerBytes + BatchLayout.operationBytes)
+      commandBytesMax.addingReportingOverflow(WriteBatchFormat.headerBytes + WriteBatchFormat.operationBytes)
         .partialValue, raft.messageBytesMax)
     let (needed, isHuge) = payload.addingReportingOverflow(5 * max(0, raft.messageEntriesMax) + 1_024)
     if isHuge || needed > transport.frameBytesMax {

@@ -1,7 +1,7 @@
 import RaftJSON
 import RaftTransport
 
-extension OperatedReplica {
+extension OperatorReplicaAccess {
   /// Returns the fields of `/activity` that any machine has.
   ///
   /// - Parameter withNames: Whether the viewer may learn of users, clients and namespaces.

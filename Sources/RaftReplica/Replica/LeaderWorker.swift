@@ -3,7 +3,7 @@ import RaftCore
 /// Work that runs only while a replica leads; see ``Replica/whileLeader(_:)``. Start it with ``work()``, or import
 /// RaftService and put it into a `ServiceGroup`.
 public struct LeaderWorker: Sendable {
-  fileprivate let leadership: Broadcast<Term?>
+  fileprivate let leadership: ObserverBroadcaster<Term?>
   fileprivate let leadingTerm: @Sendable () -> Term?
   fileprivate let body: @Sendable (UInt64) async throws -> Void
 

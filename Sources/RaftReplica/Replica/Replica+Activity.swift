@@ -1,9 +1,9 @@
 extension Replica {
   package var recentActivity: RecentActivity { host.activity }
-  package var ownCounts: OwnCounts { host.counts.ownCounts }
-  package var peerCounts: PeerCounts { host.counts.peerCounts }
-  package var ownDeliveries: OwnDeliveries { host.ownDeliveries }
-  package var peerDeliveries: PeerDeliveries { host.counts.peerDeliveries }
+  package var ownCounts: LocalSubscriberCounts { host.counts.ownCounts }
+  package var peerCounts: PeerSubscriberCounts { host.counts.peerCounts }
+  package var ownDeliveries: LocalPubSubDeliveries { host.ownDeliveries }
+  package var peerDeliveries: PeerPubSubDeliveries { host.counts.peerDeliveries }
 
   /// The lines for a log that name flushes, and changes of settings, users and members.
   package var notableLines: AsyncStream<String> {

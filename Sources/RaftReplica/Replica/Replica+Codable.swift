@@ -34,8 +34,9 @@ extension Replica {
     _ consistency: ReadConsistency = .linearizable, timeout: Duration? = nil,
     _ query: @escaping @Sendable (State) -> Answer
   ) async throws(ReplicaError) -> Answer where Machine == CodableMachine<State> {
-    let erased: Machine.Query = { Found(answer: query($0)) }
-    return try Found.answer(in: try await read(erased, consistency, within: timeout?.wholeMilliseconds))
+    let erased: Machine.Query = { ErasedQueryResult(answer: query($0)) }
+    return try ErasedQueryResult.answer(
+      in: try await read(erased, consistency, within: timeout?.wholeMilliseconds))
   }
 
   /// Returns the commands that this replica applies from now on, with their outcomes. See ``AppliedCommand``
@@ -53,9 +54,9 @@ extension Replica {
   ) async throws(ReplicaError) -> (
     answer: Answer, changes: AsyncThrowingStream<AppliedCommand<State.Command, State.Outcome>, any Error>
   ) where Machine == CodableMachine<State> {
-    let erased: Machine.Query = { Found(answer: query($0)) }
+    let erased: Machine.Query = { ErasedQueryResult(answer: query($0)) }
     let (found, changes) = try await follow(erased, timeout: timeout, buffering: limit) { $0.unwrapped() }
-    return (try Found.answer(in: found), changes)
+    return (try ErasedQueryResult.answer(in: found), changes)
   }
 }
 
@@ -82,7 +83,7 @@ extension ClientSession {
 }
 
 /// The answer of a query on its way through a machine that doesn't know its type.
-private struct Found<Answer: Sendable>: Sendable {
+private struct ErasedQueryResult<Answer: Sendable>: Sendable {
   let answer: Answer
 
   static func answer(in found: any Sendable) throws(ReplicaError) -> Answer {

@@ -21,7 +21,7 @@ extension Replica {
   package var dataSize: DataSize { host.dataSize }
 
   /// The state machine's own limit, for the status.
-  package var dataPolicy: DataPolicy {
+  package var dataPolicy: DataSizePolicy {
     get { onLoop { host.dataPolicy } }
     set { onLoop { host.dataPolicy = newValue } }
   }

@@ -5,7 +5,7 @@ import RaftTransport
 
 extension Replica {
   /// The object that says whether ``fetch(_:then:)`` pays. It stays the same for the life of the replica.
-  package var readAhead: ReadAhead { host.readAhead }
+  package var readAhead: PrefetchState { host.readAhead }
 
   /// Starts to read those records from the disk that aren't in memory. Returns whether there are any; only then does it
   /// call `resume`, in a later turn.

@@ -56,7 +56,7 @@ extension Replica {
     // A committed command that can't be decoded would stop every replica.
     guard access.blank.commandCheck(ByteReader(command)) else { throw ReplicaError.notExecuted(.unreadable) }
     let retention = host.options.idempotencyKeyRetention
-    let stamp = IdempotencyStamp(
+    let stamp = IdempotencyKeyHeader(
       key: key, command: command,
       retention: retention.lowerBound.wholeMilliseconds...retention.upperBound.wholeMilliseconds,
       bytesMax: host.options.idempotencyKeyBytesMax)
@@ -82,7 +82,7 @@ extension ReplicaHost {
     } else {
       // A node that has just started doesn't know yet which level is committed. After a read, it does.
       let start = loop.milliseconds
-      let waiter = CurrentWaiter(result: .success(())) { [loop] result in
+      let waiter = ReadBarrierWaiter(result: .success(())) { [loop] result in
         if case .failure(let error) = result { return handler(.failure(.replica(error))) }
         submit(milliseconds.map { $0 - min($0, loop.milliseconds - start) })
       }

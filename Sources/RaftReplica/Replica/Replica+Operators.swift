@@ -1,7 +1,7 @@
 import RaftCore
 import RaftTransport
 
-extension Replica: OperatedReplica {
+extension Replica: OperatorReplicaAccess {
   /// Starts the options' ``OperatorService``, if any. It gets the connections that the program declines.
   func addingOperators(to clients: OperatorService.Accept?) -> OperatorService.Accept? {
     guard let service = host.options.operatorService else { return clients }

@@ -54,7 +54,7 @@ extension Replica {
   package func inspectMachineSoon<Value>(
     _ look: @escaping @Sendable (inout Machine) -> Value, then handler: @escaping (Value?) -> Void
   ) {
-    host.read(InspectionWaiter<Machine, Value>(look, handler), isLinearizable: false, within: nil)
+    host.read(MachineInspectionWaiter<Machine, Value>(look, handler), isLinearizable: false, within: nil)
   }
 
   /// The machine's shortcuts with its latest summary, even while the replica is withdrawn; nil if it has none. The object

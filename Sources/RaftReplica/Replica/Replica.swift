@@ -33,7 +33,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// The event loop on which this replica runs.
   public let loop: EventLoop
   let host: ReplicaHost
-  let access: MachineAccess<Machine>
+  let access: TypedMachineAdapter<Machine>
   private let splitter = Machine.splitter
   /// Whether it has started on real sockets. A simulated replica ends with its world.
   private let isListening = Atomic(false)
@@ -94,7 +94,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
         "the state machine's version is \(Machine.version) and must be 1 to \(UInt32.max)"
       ])
     }
-    let described = machine as? any DescribedMachine
+    let described = machine as? any AnyCodableMachine
     var options = try options.validated().completed(for: machine).placingChecks(in: store)
     options.machineVersion = version
     options.transport.asksHTTPClients = options.operatorService != nil
@@ -133,7 +133,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let (events, continuation) = AsyncStream.makeStream(
       of: ReplicaEvent.self, bufferingPolicy: .bufferingNewest(1024))
     self.events = events
-    access = MachineAccess(blank: blank)
+    access = TypedMachineAdapter(blank: blank)
     host = ReplicaHost(
       opened: opened, machine: access, address: address, peers: peers, memberFile: memberFile,
       options: options, random: random, loop: loop
@@ -374,7 +374,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     guard rejection(of: command) == nil else { return done(.failure(.notExecuted(.notSupportedYet))) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     let bytesMax = host.options.commandBytesMax
-    if var pieces = splitter?(command, bytesMax), pieces.bytes - BatchLayout.operationBytes > bytesMax {
+    if var pieces = splitter?(command, bytesMax), pieces.bytes - WriteBatchFormat.operationBytes > bytesMax {
       pieces.command = command
       return host.write(
         pieces, session: stamp, level: level, version: version, within: milliseconds, on: terms, then: done)

@@ -3,7 +3,7 @@ extension ReplicaOptions {
   ///
   /// Other machines aren't checked, because they have never had to write equal states as equal bytes.
   func completed<Machine: StateMachine>(for machine: Machine) throws(ReplicaOptionsError) -> ReplicaOptions {
-    let described = machine as? any DescribedMachine
+    let described = machine as? any AnyCodableMachine
     if let fault = described?.fault { throw ReplicaOptionsError(faults: [fault]) }
     var options = self
     options.machineOutline = described?.outline

@@ -34,7 +34,7 @@ struct AppliedIndexRecorder {
     guard now >= due, entry > noted, !writer.isBusy.exchange(true, ordering: .acquiring) else { return }
     (noted, due) = (entry, now + Self.intervalMilliseconds)
     writer.queue.async { [writer] in
-      writer.file[.applied] = ApplyingMark(entry: entry, position: 0, revision: 0)
+      writer.file[.applied] = OperationInProgress(entry: entry, position: 0, revision: 0)
       writer.isBusy.store(false, ordering: .releasing)
     }
   }

@@ -4,7 +4,7 @@ import RaftSystem
 import RaftText
 
 /// An operation of the log that a node has begun to apply.
-package struct ApplyingMark: ByteCodable, Hashable {
+package struct OperationInProgress: ByteCodable, Hashable {
   package var entry: EntryID
   /// The number of operations before this one in its entry.
   package var position: Int
@@ -34,7 +34,7 @@ package struct ApplyingMark: ByteCodable, Hashable {
   }
 }
 
-extension ApplyingMark {
+extension OperationInProgress {
   package init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(
       entry: try EntryID(from: &reader), position: Int(try reader.readUInt32()),
@@ -78,14 +78,16 @@ final class ApplyingFile: Sendable {
   /// Returns the furthest operation beyond a state that has failed, or at which the node has ended twice. Counter-example
   /// to the most recent one: the operator kills the looping node while it applies an old write again, and is advised to
   /// cut that off.
-  func furthest(after applied: LogIndex) -> ApplyingMark? {
+  func furthest(after applied: LogIndex) -> OperationInProgress? {
     let repeated = self[.current].flatMap { self[.suspect]?.isSame(as: $0) == true ? $0 : nil }
     return [self[.fatal], repeated].compactMap { $0 }.filter { $0.entry.index > applied }
       .max { $0.isBefore($1) }
   }
 
   /// Whether an earlier run got past an operation, so that clients may have had replies to it and to later ones.
-  func wasApplied(_ mark: ApplyingMark) -> Bool { self[.applied].map { mark.entry <= $0.entry } ?? false }
+  func wasApplied(_ mark: OperationInProgress) -> Bool {
+    self[.applied].map { mark.entry <= $0.entry } ?? false
+  }
 
   /// Removes marks for good, so that no power failure brings back the leave to cut.
   func clear(_ slots: [Slot] = Slot.allCases) {
@@ -94,7 +96,7 @@ final class ApplyingFile: Sendable {
   }
 
   /// The mark in a slot; nil if the slot is empty or damaged.
-  subscript(slot: Slot) -> ApplyingMark? {
+  subscript(slot: Slot) -> OperationInProgress? {
     get {
       var bytes = Bytes(repeating: 0, count: Self.slotBytes)
       guard pread(descriptor, &bytes, bytes.count, off_t(slot.rawValue * Self.slotBytes)) > 0 else {
@@ -104,7 +106,7 @@ final class ApplyingFile: Sendable {
       guard let body = try? reader.readBytes(), (try? reader.readUInt32()) == FastChecksum.crc32c(body) else {
         return nil
       }
-      return try? ApplyingMark(decoding: body)
+      return try? OperationInProgress(decoding: body)
     }
     set {
       let body = newValue?.encoded() ?? []

@@ -4,7 +4,7 @@ import RaftCore
 /// ten seconds, and between two elections all looks well.
 struct DegradationMonitor {
   /// The latest times at which something happened, in milliseconds.
-  private struct Series {
+  private struct EventTimes {
     private var times: [UInt64] = []
 
     /// Notes an occurrence. Returns whether it is the third within `span`.
@@ -23,8 +23,8 @@ struct DegradationMonitor {
   var hasWriteFailed = false
   private var isLeader = false
   private var isDeposed = false
-  private var depositions = Series()
-  private var failures = Series()
+  private var depositions = EventTimes()
+  private var failures = EventTimes()
   private var refusedConnections: UInt64 = 0
   private var pursuit: (goal: UInt64, lag: UInt64, seconds: Int)?
 

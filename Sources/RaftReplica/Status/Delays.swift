@@ -33,7 +33,7 @@ extension LeaderFitness {
 }
 
 /// The durations of the latest writes to the log.
-struct RecentSyncs: Sendable {
+struct RecentSyncLatencies: Sendable {
   private var nanoseconds: (previous: UInt64, latest: UInt64) = (0, 0)
   private var slowInARow = 0
 

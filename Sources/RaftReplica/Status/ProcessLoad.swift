@@ -31,7 +31,7 @@ extension ProcessLoad: ByteCodable {
 }
 
 /// Measures this process every few seconds.
-struct ProcessGauge {
+struct ProcessLoadSampler {
   private(set) var load: ProcessLoad?
   private var last: (milliseconds: UInt64, usedMicroseconds: Int)?
 

@@ -1,10 +1,10 @@
 /// A node's memory of the recent past, for its log and its status page. Use it on the replica's loop.
 package final class RecentActivity {
-  let journal = Journal()
-  var timeline = Timeline()
-  var ledger = ChangeLedger() { didSet { awaitsAuthor = ledger.isWaiting } }
+  let journal = RecentEventJournal()
+  var timeline = ClusterMetricsHistory()
+  var ledger = AuditEventAttribution() { didSet { awaitsAuthor = ledger.isWaiting } }
   /// The gauge of the process; nil in a simulation, whose runs must not depend on the real one.
-  var gauge: ProcessGauge? = ProcessGauge()
+  var gauge: ProcessLoadSampler? = ProcessLoadSampler()
   /// Whether a change waits for the address of its client. Servers ask after every write.
   package private(set) var awaitsAuthor = false
 }

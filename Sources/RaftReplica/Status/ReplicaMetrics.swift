@@ -59,14 +59,14 @@ public struct PeerMetrics: Hashable, Sendable {
 /// The storage for a replica's measurements.
 ///
 /// It is an object so that closures waiting for a response can hold it without holding the replica.
-final class Measurements {
+final class ReplicaMetricsStorage {
   var metrics = ReplicaMetrics()
   var board = ActiveProblems()
   var harm = DegradationMonitor()
   /// Returns whether clients must log in; nil without a server that has users.
   var needsLogin: (() -> Bool?)?
   var health = MemberHealthTable()
-  var clientAddresses = ClientAddresses()
+  var clientAddresses = AdvertisedClientAddresses()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?
   private(set) var traffic: ClientTraffic?

@@ -9,7 +9,7 @@ final class BackupChecker: @unchecked Sendable {
   /// The checks of one place.
   ///
   /// `@unchecked Sendable`: `survey` and `store` are confined to the worker, and the other variables to the loop.
-  private final class Lane: @unchecked Sendable {
+  private final class DestinationChecks: @unchecked Sendable {
     let place: String
     let worker: BackupWorker
     let survey: RestorabilityScan
@@ -35,7 +35,7 @@ final class BackupChecker: @unchecked Sendable {
   private weak let replica: (any BackupSource)?
   private let loop: EventLoop
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
-  private var lane: Lane?
+  private var lane: DestinationChecks?
 
   init(of replica: any BackupSource, tell: @escaping @Sendable (String, Bool) -> Void) {
     (self.replica, loop, self.tell) = (replica, replica.loop, tell)
@@ -52,7 +52,9 @@ final class BackupChecker: @unchecked Sendable {
     guard isAllDue || check.stored != former?.stored else { return }
     let isLate = now >= (former?.due ?? state.success?.time ?? 0) &+ Self.graceMilliseconds / 2
     guard state.checkers(status).prefix(isLate ? 2 : 1).contains(status.id) else { return }
-    if lane?.place != history.place { lane = Lane(place: history.place, of: cluster, beside: loop) }
+    if lane?.place != history.place {
+      lane = DestinationChecks(place: history.place, of: cluster, beside: loop)
+    }
     guard let lane, loop.milliseconds >= lane.waitsUntil else { return }
     if isAllDue || lane.checkedAt != former?.time { check.due = 0 }
     (lane.waitsUntil, lane.checkedAt) = (.max, check.time)
@@ -63,8 +65,11 @@ final class BackupChecker: @unchecked Sendable {
   }
 
   /// Looks at the destination, and at all of it if the check has no due time. This runs on the worker.
-  private static func complete(_ check: BackupCheck, of claim: RestorabilityScan.Claim, on lane: Lane)
-    -> BackupCheck
+  private static func complete(
+    _ check: BackupVerificationResult, of claim: RestorabilityScan.ReportedContents,
+    on lane: DestinationChecks
+  )
+    -> BackupVerificationResult
   {
     var check = check
     do throws(BackupError) {
@@ -86,8 +91,10 @@ final class BackupChecker: @unchecked Sendable {
     return check
   }
 
-  private func report(_ check: BackupCheck, of history: BackupHistory, on lane: Lane, after duration: UInt64)
-  {
+  private func report(
+    _ check: BackupVerificationResult, of history: BackupHistory, on lane: DestinationChecks,
+    after duration: UInt64
+  ) {
     guard let replica, !replica.isStopped else { return }
     let note = BackupHistoryChange.checked(span: history.span.id, from: history.span.from, check)
     replica.changeBackups(BackupChange(note), within: 5_000) { [self] _ in
@@ -106,12 +113,12 @@ final class BackupChecker: @unchecked Sendable {
 
 extension BackupState {
   /// Returns what the destination should have; nil until the schedule has stored something that can be restored.
-  func claim(at now: UInt64) -> RestorabilityScan.Claim? {
+  func claim(at now: UInt64) -> RestorabilityScan.ReportedContents? {
     guard let history, let next, let success, !isPaused else { return nil }
-    let audit = history.audit ?? BackupAudit()
+    let audit = history.audit ?? BackupVerificationState()
     // The writer is also unknown after an upgrade, but then no backup is under way.
     guard audit.writer != nil || audit.check != nil || run == nil && next > now else { return nil }
-    var claim = RestorabilityScan.Claim(backup: success.name)
+    var claim = RestorabilityScan.ReportedContents(backup: success.name)
     if let span = storedSpan {
       guard span.from > 0, span.stored > span.start else { return nil }
       (claim.stored, claim.from) = (span.stored, audit.isConfirmed ? span.from : nil)
@@ -125,9 +132,11 @@ extension BackupState {
   }
 
   /// Returns a check that hasn't read anything yet.
-  func beginCheck(of claim: RestorabilityScan.Claim, by node: String, at now: UInt64) -> BackupCheck {
+  func beginCheck(of claim: RestorabilityScan.ReportedContents, by node: String, at now: UInt64)
+    -> BackupVerificationResult
+  {
     let former = history?.audit?.check
-    var check = BackupCheck(by: node)
+    var check = BackupVerificationResult(by: node)
     check.time = max(now, (former?.time ?? 0) &+ 1)
     check.due = former?.due ?? 0
     check.expiry = former?.expiry ?? 0

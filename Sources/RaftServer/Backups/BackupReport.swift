@@ -59,8 +59,8 @@ extension BackupSource {
   }
 
   /// The verdict on the cluster and its backups.
-  package var verdict: ClusterVerdict {
-    var verdict = ClusterVerdict(currentStatus)
+  package var verdict: ClusterHealthVerdict {
+    var verdict = ClusterHealthVerdict(currentStatus)
     if let problem = latestBackups?.problem(at: proposalTime) { verdict.problems.append(problem) }
     verdict.problems += latestBackups?.problemsOfHistory(at: proposalTime) ?? []
     return verdict
@@ -116,7 +116,7 @@ extension BackupState {
       return .init(
         .backupFailed, at: failure.node, "The last backup failed at \(failure.node): \(failure.reason).")
     }
-    guard let success, now > success.time + ClusterVerdict.backupIntervalsMax * schedule.seconds * 1_000
+    guard let success, now > success.time + ClusterHealthVerdict.backupIntervalsMax * schedule.seconds * 1_000
     else {
       return nil
     }

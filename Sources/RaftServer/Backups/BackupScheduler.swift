@@ -27,10 +27,10 @@ package final class BackupScheduler: @unchecked Sendable {
   private let checker: BackupChecker
   /// The schedule at the last look.
   private var known: BackupState.Schedule?
-  private var task: PacedTask?
+  private var task: ThrottledTask?
   private var isProposing = false
   /// The attempt that this node is working on.
-  private var work: BackupWork?
+  private var work: BackupAttempt?
   private var heldAt: UInt64 = 0
   private var reportedAt: UInt64 = 0
   private var waitsUntil: UInt64 = 0
@@ -52,7 +52,7 @@ package final class BackupScheduler: @unchecked Sendable {
     replica.loop.async { [weak self] in
       guard let self, let replica = self.replica else { return }
       replica.appliedLog.keeper = uploader
-      task = PacedTask(following: replica, period: Self.period) { [weak self] in self?.look() }
+      task = ThrottledTask(following: replica, period: Self.period) { [weak self] in self?.look() }
     }
   }
 
@@ -105,7 +105,7 @@ package final class BackupScheduler: @unchecked Sendable {
   /// It sends no report while the upload makes no progress. Counter-example to always reporting that the node
   /// is alive: the backup directory is on a network disk that hangs. No other member takes over, and there is
   /// never another backup.
-  private func follow(_ work: BackupWork, as run: BackupState.Run?) {
+  private func follow(_ work: BackupAttempt, as run: BackupState.Run?) {
     guard let replica, run?.index == work.run.index, run?.attempt == work.run.attempt else { return }
     let now = replica.loop.milliseconds
     if now >= heldAt &+ Self.holdPeriod, let copy = work.copy {
@@ -129,7 +129,7 @@ package final class BackupScheduler: @unchecked Sendable {
     guard let replica else { return }
     let name = BackupName(
       cluster: cluster, milliseconds: replica.timeOffset.date(of: run.begin), index: run.index)
-    let work = BackupWork(replica, run, schedule, name, address)
+    let work = BackupAttempt(replica, run, schedule, name, address)
     self.work = work
     (heldAt, reportedAt) = (replica.loop.milliseconds, replica.loop.milliseconds)
     if firstTry?.run.index != run.index || firstTry?.run.attempt != run.attempt { firstTry = (run, heldAt) }
@@ -171,12 +171,12 @@ package final class BackupScheduler: @unchecked Sendable {
   }
 
   /// Handles the result of an attempt, on any thread.
-  private func end(_ work: BackupWork, _ change: BackupChange) {
+  private func end(_ work: BackupAttempt, _ change: BackupChange) {
     work.loop.async { [weak self] in self?.report(change, of: work) }
   }
 
   /// Reports the result of an attempt to the cluster, and retries until that succeeds.
-  private func report(_ change: BackupChange, of work: BackupWork) {
+  private func report(_ change: BackupChange, of work: BackupAttempt) {
     guard let replica, !replica.isStopped else { return }
     if let copy = work.copy { replica.releaseSnapshot(copy.id) }
     work.copy = nil

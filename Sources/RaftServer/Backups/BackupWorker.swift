@@ -4,12 +4,12 @@ import RaftTransport
 
 /// A simulated system in which a replica may make backups.
 package protocol BackupEnvironment: LoopEnvironment {
-  var backups: (any BackupSystem)? { get }
+  var backups: (any SimulatedBackupSystem)? { get }
 }
 
 /// A simulator's replacement for the destinations of backups, and for the threads that wait for them.
-package protocol BackupSystem: AnyObject {
-  func openDestination(_ place: BackupAddress) throws(BackupError) -> any BackupStore
+package protocol SimulatedBackupSystem: AnyObject {
+  func openDestination(_ place: BackupLocation) throws(BackupError) -> any BackupStore
   /// Runs a job that may block, after the earlier jobs of the same worker.
   func run(on worker: BackupWorker, _ job: @escaping @Sendable () -> Void)
   /// Blocks the running job until the function that `begin` receives is called. Returns false if the process ends first.
@@ -31,7 +31,7 @@ package final class BackupWorker: Sendable {
     queue = isInBackground ? nil : DispatchQueue(label: label)
   }
 
-  private var world: (any BackupSystem)? { (loop.world as? any BackupEnvironment)?.backups }
+  private var world: (any SimulatedBackupSystem)? { (loop.world as? any BackupEnvironment)?.backups }
 
   func async(_ job: @escaping @Sendable () -> Void) {
     if let world { return world.run(on: self, job) }
@@ -41,7 +41,7 @@ package final class BackupWorker: Sendable {
   // MARK: - Inside a job
 
   func open(_ place: String) throws(BackupError) -> any BackupStore {
-    let address = try BackupAddress(place)
+    let address = try BackupLocation(place)
     if let world { return try world.openDestination(address) }
     return try address.open()
   }
@@ -55,7 +55,7 @@ package final class BackupWorker: Sendable {
   func ask<Value: Sendable>(
     _ question: @escaping @Sendable (@escaping (Result<Value, ReplicaError>) -> Void) -> Void
   ) -> Result<Value, ReplicaError> {
-    let answer = BackupAnswer<Value>()
+    let answer = BackupThreadReply<Value>()
     func send(then resume: @escaping @Sendable () -> Void) {
       loop.async {
         question { result in

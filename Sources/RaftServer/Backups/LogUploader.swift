@@ -107,7 +107,7 @@ final class LogUploader: @unchecked Sendable {
     report(.begin(span: history.span.id, cluster: cluster.rawValue, after: start))
   }
 
-  private func fail(_ span: BackupHistory.Span, _ reason: String) {
+  private func fail(_ span: BackupHistory.ArchivedLogRange, _ reason: String) {
     waitsUntil = loop.milliseconds + Self.retryMilliseconds
     guard let replica, replica.isLeader, replica.latestBackups?.history?.failure == "" else { return }
     tell("log archiving failed: \(reason)", true)

@@ -12,21 +12,21 @@ package struct SavedSnapshot {
   package typealias Preview<Machine: StateMachine> = (Machine, UInt64) throws -> Void
 
   /// The entries to apply after the snapshot.
-  package var replay: LogReplay?
+  package var replay: PointInTimeReplay?
   /// The options of the cluster, whose limits on sessions decide what an entry does.
   var options = ReplicaOptions()
   /// The label; nil for the key-value machine, and for a state that a program or a repair has copied as it is.
-  package let label: SnapshotLabel?
+  package let label: SnapshotMachineHeader?
   private let last: EntryID
   private let bytes: UInt64
   /// Starts to read the snapshot from its beginning.
   private let open: () throws -> Chunks
 
   /// Opens a `SnapshotFile`.
-  package init(file path: String) throws(VolumeRefusal) {
+  package init(file path: String) throws(VolumeOperationError) {
     let file = try SnapshotFileReader(path)
     var start = ByteReader(try file.next() ?? [])
-    (label, last, bytes) = (try? SnapshotLabel(from: &start), file.head.last, file.head.bytes)
+    (label, last, bytes) = (try? SnapshotMachineHeader(from: &start), file.head.last, file.head.bytes)
     open = {
       let file = try SnapshotFileReader(path)
       return {
@@ -72,15 +72,15 @@ package struct SavedSnapshot {
   /// - Returns: The schedule of backups, which is paused in that directory.
   package func restore<Machine: StateMachine>(
     _ machine: Machine, into folder: String, as identity: NodeIdentity
-  ) throws(VolumeRefusal) -> BackupState.Schedule? {
+  ) throws(VolumeOperationError) -> BackupState.Schedule? {
     let version =
       label?.version ?? (Machine.version > 1 && hasMachineVersions ? UInt32(clamping: Machine.version) : 1)
     var paused: BackupState.Schedule?
-    func save<Other: StateMachine>(_ machine: Other, isPacked: Bool) throws(VolumeRefusal) {
+    func save<Other: StateMachine>(_ machine: Other, isPacked: Bool) throws(VolumeOperationError) {
       var applier: Applier<Other>
       do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
       paused = applier.backups.pause(in: nil)
-      try RestoredVolume.make(
+      try RestoredVolumeBuilder.make(
         at: folder, last: applier.last, identity, level: applier.level,
         version: max(version, applier.version), isPacked: isPacked
       ) {
@@ -95,7 +95,7 @@ package struct SavedSnapshot {
     guard Machine.knownBackups != nil || replay != nil else {
       // Counter-example to filling the state directly: the machine fails and rolls back, and the directory starts as a new,
       // empty node.
-      try save(UnknownMachine(), isPacked: true)
+      try save(OpaqueStateMachine(), isPacked: true)
       do throws(StoreError) {
         _ = try ReplicaStore.openVolume(
           VolumeOptions(path: folder), for: Applier(machine, options: ReplicaOptions()))
@@ -103,7 +103,7 @@ package struct SavedSnapshot {
       return paused
     }
     var end = (last: last, version: UInt32(1))
-    try RestoredVolume.make(
+    try RestoredVolumeBuilder.make(
       at: folder, last: end.last, identity, version: end.version,
       open: { options throws(StoreError) in
         try ReplicaStore.openVolume(options, for: Applier(machine, options: ReplicaOptions()))
@@ -151,7 +151,7 @@ package struct SavedSnapshot {
     let source = try source(spilling: state)
     var reader = SnapshotReader(source)
     do throws(MalformedBytes) {
-      if label != nil { _ = try reader.read(SnapshotLabel.self) }
+      if label != nil { _ = try reader.read(SnapshotMachineHeader.self) }
       try applier.restore(from: &reader, last: last)
     } catch {
       throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")

@@ -35,7 +35,7 @@ package struct HTTPRequest: Hashable, Sendable {
 
 /// The reason why a request is rejected. The connection closes, because the start of the next request is
 /// unknown.
-package struct HTTPRefusal: Error, Hashable, Sendable {
+package struct HTTPRequestError: Error, Hashable, Sendable {
   package var status: HTTPStatus
   package var reason: String
 }
@@ -69,12 +69,12 @@ package struct HTTPParser {
   }
 
   /// Returns the next request, or nil if it's incomplete.
-  package mutating func next() throws(HTTPRefusal) -> HTTPRequest? {
+  package mutating func next() throws(HTTPRequestError) -> HTTPRequest? {
     while position < bytes.count {
       position += 1
       headBytes += 1
       guard headBytes <= Self.headBytesMax else {
-        throw HTTPRefusal(
+        throw HTTPRequestError(
           status: .headTooLarge, reason: "the request's headers exceed \(Self.headBytesMax) bytes")
       }
       guard bytes[position - 1] == UInt8(ascii: "\n") else { continue }
@@ -93,7 +93,7 @@ package struct HTTPParser {
     return nil
   }
 
-  private mutating func take(_ line: ArraySlice<UInt8>) throws(HTTPRefusal) {
+  private mutating func take(_ line: ArraySlice<UInt8>) throws(HTTPRequestError) {
     guard request != nil else {
       request = try Self.request(line)
       return
@@ -101,13 +101,14 @@ package struct HTTPParser {
     guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > line.startIndex,
       !line[..<colon].contains(where: { $0 <= 0x20 })
     else {
-      throw HTTPRefusal(status: .badRequest, reason: "a header line is malformed: it must be NAME: VALUE")
+      throw HTTPRequestError(
+        status: .badRequest, reason: "a header line is malformed: it must be NAME: VALUE")
     }
     let value = Bytes(line[(colon + 1)...]).trimmed
     switch Self.lowered(line[..<colon]) {
     case "authorization":
       guard request?.authorization == nil else {
-        throw HTTPRefusal(status: .badRequest, reason: "the request has two Authorization headers")
+        throw HTTPRequestError(status: .badRequest, reason: "the request has two Authorization headers")
       }
       request?.authorization = value
     case "host": request?.host = Self.lowered(value)
@@ -120,19 +121,19 @@ package struct HTTPParser {
       }
     case "content-length" where value == [UInt8(ascii: "0")]: break
     case "content-length", "transfer-encoding":
-      throw HTTPRefusal(status: .badRequest, reason: "a GET or HEAD request must not have a body")
+      throw HTTPRequestError(status: .badRequest, reason: "a GET or HEAD request must not have a body")
     default: break
     }
   }
 
-  private static func request(_ line: ArraySlice<UInt8>) throws(HTTPRefusal) -> HTTPRequest {
+  private static func request(_ line: ArraySlice<UInt8>) throws(HTTPRequestError) -> HTTPRequest {
     let words = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
     guard words.count == 3, isVersion(words[2]), let path = path(of: words[1]) else {
-      throw HTTPRefusal(
+      throw HTTPRequestError(
         status: .badRequest, reason: "a request must begin with METHOD /PATH HTTP/1.1")
     }
     guard isMethod(words[0]) else {
-      throw HTTPRefusal(status: .badMethod, reason: "only GET and HEAD are served")
+      throw HTTPRequestError(status: .badMethod, reason: "only GET and HEAD are served")
     }
     return HTTPRequest(
       isHead: words[0].elementsEqual("HEAD".utf8), path: path,

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftJSON
 
-extension OperatedReplica {
+extension OperatorReplicaAccess {
   /// Answers a health probe, which needs no permissions. Returns false if the path isn't that of a probe.
   package func answerProbe(at path: String, then send: @escaping (HTTPResponse) -> Void) -> Bool {
     switch path {
@@ -29,7 +29,9 @@ extension OperatedReplica {
   /// - Parameters:
   ///   - withNames: Whether events may name clients.
   ///   - clients: Writes the metrics of a server's clients; nil if only the program calls the replica.
-  package func page(at path: String, withNames: Bool = false, clients: ((inout MetricsText) -> Void)? = nil)
+  package func page(
+    at path: String, withNames: Bool = false, clients: ((inout PrometheusText) -> Void)? = nil
+  )
     -> HTTPResponse
   {
     switch path {
@@ -64,9 +66,9 @@ extension OperatedReplica {
   }
 
   /// Returns the content of `/metrics`.
-  package func metricsText(clients: ((inout MetricsText) -> Void)? = nil) -> MetricsText {
+  package func metricsText(clients: ((inout PrometheusText) -> Void)? = nil) -> PrometheusText {
     let (status, metrics) = (currentStatus, currentMetrics)
-    var text = MetricsText()
+    var text = PrometheusText()
     text.write(status)
     if let checks = status.checks { text.write(checks) }
     text.write(metrics)

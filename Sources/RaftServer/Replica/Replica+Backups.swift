@@ -34,7 +34,7 @@ extension Replica {
     let copy: HeldSnapshot = try await ask { [self] in holdCurrentSnapshot(then: $0) }
     defer { loop.async { [self] in releaseSnapshot(copy.id) } }
     let head = copy.head(takenAt: loop.run { timeOffset.date(of: proposalTime) })
-    let file = try await onFileThread { SharedWriter(writer: try SnapshotFileWriter(path, head)) }
+    let file = try await onFileThread { SharedSnapshotWriter(writer: try SnapshotFileWriter(path, head)) }
     while case let offset = file.writer.bytes, offset < copy.bytes {
       let piece: Bytes? = try await ask { [self] in readSnapshot(copy.id, from: offset, then: $0) }
       guard let piece, !piece.isEmpty else { throw ReplicaError.notExecuted(.deadline) }
@@ -81,9 +81,9 @@ extension Replica {
   ) async throws {
     let identity = NodeIdentity(bootstrapAt: try Endpoint(address).description)
     try await onFileThread {
-      let log = try LogArchive(at: BackupAddress(place))
-      let replay = try LogReplay(log, to: point)
-      let copy = try WrittenFile(draft: RestoredVolume.downloadPath(beside: folder))
+      let log = try LogArchive(at: BackupLocation(place))
+      let replay = try PointInTimeReplay(log, to: point)
+      let copy = try SequentialFileWriter(draft: RestoredVolumeBuilder.downloadPath(beside: folder))
       defer { unlink(copy.path) }
       try log.store.read(replay.base.name) { bytes, _ throws(BackupError) in
         try BackupError.wrapping { () throws(StoreError) in try copy.append(bytes[...]) }
@@ -138,7 +138,7 @@ extension SavedSnapshot {
 }
 
 /// `@unchecked Sendable`: one task awaits each use of the writer before the next.
-private struct SharedWriter: @unchecked Sendable {
+private struct SharedSnapshotWriter: @unchecked Sendable {
   let writer: SnapshotFileWriter
 }
 
@@ -152,7 +152,7 @@ private func onFileThread<Value: Sendable>(_ work: @escaping @Sendable () throws
     }
   } catch let error as BackupError {
     throw StoreError.failed("\(error)")
-  } catch let refusal as VolumeRefusal {
+  } catch let refusal as VolumeOperationError {
     throw StoreError.failed("\(refusal)")
   }
 }
@@ -160,7 +160,7 @@ private func onFileThread<Value: Sendable>(_ work: @escaping @Sendable () throws
 extension BackupState.Schedule {
   fileprivate func validated() throws(ReplicaOptionsError) -> Self {
     var (schedule, faults) = (self, [String]())
-    do throws(BackupError) { schedule.place = try BackupAddress(place).description } catch {
+    do throws(BackupError) { schedule.place = try BackupLocation(place).description } catch {
       faults.append("\(error)")
     }
     for (name, value, allowed) in [

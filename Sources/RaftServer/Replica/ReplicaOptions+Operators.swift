@@ -15,7 +15,7 @@ extension ReplicaOptions {
   private static func serveOperators(
     of replica: AnyObject, notify: @escaping @Sendable (CheckNotice) -> Void
   ) -> OperatorService.Accept {
-    guard let replica = replica as? any OperatedReplica else {
+    guard let replica = replica as? any OperatorReplicaAccess else {
       preconditionFailure("only a replica starts the service")
     }
     let scheduler = BackupScheduler(of: replica) { line, isFailure in

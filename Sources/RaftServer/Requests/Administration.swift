@@ -36,7 +36,7 @@ package enum Administration: Hashable, Sendable {
   }
 }
 
-extension RequestFields {
+extension JSONRequestFields {
   package func transfer() throws(RequestRefusal) -> Administration {
     .transfer(try text(of: "addr", isRequired: false))
   }
@@ -82,7 +82,7 @@ extension BackupChange {
   }
 }
 
-extension OperatedReplica {
+extension OperatorReplicaAccess {
   private static func line(of notableAction: String, as user: Bytes?, from address: String) -> String {
     "\(notableAction): \(user.map { "user \($0.quotedName), " } ?? "")address \(address)"
   }

@@ -24,7 +24,7 @@ package enum BackupReply: Hashable, Sendable {
   case tested(writer: String?, backups: Int?)
 }
 
-extension RequestFields {
+extension JSONRequestFields {
   package func backupRequest() throws(RequestRefusal) -> BackupRequest {
     guard let action = document["action"] else {
       return .show(isStale: try isStale())
@@ -54,7 +54,7 @@ extension RequestFields {
     guard let value = document["to"] else { return nil }
     guard let text = value.string else { throw refusal(.badBackup, "'to' must be a string") }
     do throws(BackupError) {
-      return try BackupAddress(text).description
+      return try BackupLocation(text).description
     } catch {
       throw refusal(.badBackup, error.description)
     }
@@ -77,7 +77,7 @@ extension BackupRequest {
 
   /// Runs the request, and calls one of the two handlers. Call this on the replica's loop, which also runs them.
   package func carryOut(
-    on replica: any OperatedReplica, answer: @escaping Answer,
+    on replica: any OperatorReplicaAccess, answer: @escaping Answer,
     refuse: @escaping @Sendable (RequestRefusal) -> Void
   ) {
     switch self {
@@ -110,9 +110,9 @@ extension BackupRequest {
   }
 
   private static func test(
-    _ place: String?, from replica: any OperatedReplica, answer: @escaping Answer,
+    _ place: String?, from replica: any OperatorReplicaAccess, answer: @escaping Answer,
     refuse: @escaping @Sendable (RequestRefusal) -> Void,
-    _ steps: @escaping @Sendable (DestinationTest) throws(BackupError) -> BackupReply
+    _ steps: @escaping @Sendable (BackupDestinationTest) throws(BackupError) -> BackupReply
   ) {
     guard let place = place ?? replica.latestBackups?.schedule?.place else {
       return refuse(RequestRefusal(.badBackup, "there is no schedule: name the destination to test in 'to'"))
@@ -123,7 +123,9 @@ extension BackupRequest {
     replica.isTestingBackups = true
     let worker = BackupWorker(label: "raftnode.backup.test", beside: replica.loop)
     worker.async {
-      let result = Result { () throws(BackupError) in try steps(DestinationTest(of: try worker.open(place))) }
+      let result = Result { () throws(BackupError) in
+        try steps(BackupDestinationTest(of: try worker.open(place)))
+      }
       replica.loop.async {
         replica.isTestingBackups = false
         switch result {

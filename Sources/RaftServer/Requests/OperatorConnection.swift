@@ -10,7 +10,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
   /// The maximum time for a request to arrive.
   private static let millisecondsMax: UInt64 = 30_000
 
-  private let replica: any OperatedReplica
+  private let replica: any OperatorReplicaAccess
   private let connection: StreamConnection
   private let isJSON: Bool
   private var json = JSONParser(limits: JSONLimits(bytesMax: HTTPParser.headBytesMax))
@@ -19,7 +19,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
   private var timer: LoopTimer?
 
   /// Returns nil if neither protocol begins with these bytes.
-  init?(_ connection: StreamConnection, firstBytes: Bytes, of replica: any OperatedReplica) {
+  init?(_ connection: StreamConnection, firstBytes: Bytes, of replica: any OperatorReplicaAccess) {
     let isJSON = firstBytes.first { $0 > 0x20 } == UInt8(ascii: "{")
     guard isJSON || HTTPParser.speaksHTTP(firstBytes) != false else { return nil }
     (self.connection, self.replica, self.isJSON) = (connection, replica, isJSON)
@@ -60,7 +60,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
 
   private func receive(http bytes: Bytes) {
     http.append(bytes)
-    do throws(HTTPRefusal) {
+    do throws(HTTPRequestError) {
       guard let request = try http.next() else { return }
       endReceiving()
       func send(_ response: HTTPResponse) {
@@ -88,7 +88,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
   func refusePlainText(on connection: StreamConnection) { turnAway(.plainText) }
   func closed(_ connection: StreamConnection, reason: String) { endReceiving() }
 
-  private func turnAway(_ refusal: ClientRefusal) {
+  private func turnAway(_ refusal: ClientDisconnectReason) {
     // A refusal would claim that a request which is already running has no effect.
     guard timer != nil else { return connection.close(refusal.reason) }
     refuse(RequestRefusal(closing: refusal), or: HTTPResponse(closing: refusal))

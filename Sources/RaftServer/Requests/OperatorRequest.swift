@@ -2,7 +2,7 @@ import RaftCore
 import RaftJSON
 
 /// A JSON request to a replica that serves only operators.
-struct OperatorRequest: RequestFields {
+struct OperatorRequest: JSONRequestFields {
   let document: JSONDocument
   private(set) var type = RequestRefusal.unknownType
   private var name = ""
@@ -17,7 +17,7 @@ struct OperatorRequest: RequestFields {
 
   /// Runs the request on the replica's loop. Unless it throws, it calls `send` once, with the line of the reply.
   func carryOut(
-    on replica: any OperatedReplica, with userPermissions: OperatorPermissions, from address: String,
+    on replica: any OperatorReplicaAccess, with userPermissions: OperatorPermissions, from address: String,
     then send: @escaping @Sendable (Bytes) -> Void
   ) throws(RequestRefusal) {
     @Sendable func reply(_ write: (inout JSONWriter) -> Void) {
@@ -61,7 +61,7 @@ struct OperatorRequest: RequestFields {
     }
   }
 
-  private func verify(on replica: any OperatedReplica) throws(RequestRefusal) -> Result<
+  private func verify(on replica: any OperatorReplicaAccess) throws(RequestRefusal) -> Result<
     JSONValue, MembershipError
   > {
     do throws(RequestRefusal) {

@@ -24,7 +24,7 @@ package enum SnapshotReply: Hashable, Sendable {
 
 extension SnapshotRequest {
   /// Reads the fields of a request.
-  package init(_ request: some RequestFields) throws(RequestRefusal) {
+  package init(_ request: some JSONRequestFields) throws(RequestRefusal) {
     let (id, offset, type) = (request.document["id"], request.document["offset"], request.type)
     if id == nil, offset == nil {
       self = .take(isStale: try request.isStale())
@@ -45,7 +45,8 @@ extension SnapshotRequest {
   /// Runs the request. Call this on the replica's loop, which also runs the completion handler. A snapshot
   /// includes everything committed before the request, unless it is stale.
   package func carryOut(
-    on replica: any OperatedReplica, then handler: @escaping (Result<SnapshotReply, ReplicaError>) -> Void
+    on replica: any OperatorReplicaAccess,
+    then handler: @escaping (Result<SnapshotReply, ReplicaError>) -> Void
   ) {
     switch self {
     case .take(isStale: true):

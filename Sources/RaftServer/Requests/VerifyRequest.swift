@@ -15,7 +15,7 @@ package enum VerifyRequest: Hashable, Sendable {
   case repair(String, from: String)
 }
 
-extension RequestFields {
+extension JSONRequestFields {
   package func verifyRequest() throws(RequestRefusal) -> VerifyRequest {
     guard let action = try verifyText("action") else { return .start }
     guard let index = document["index"]?.integer() else {
@@ -48,7 +48,7 @@ extension RequestFields {
 extension VerifyRequest {
   /// Runs the request on the replica's loop, and returns the `data` of its reply. Returns nil for a request about records,
   /// which only a server that knows the machine can answer.
-  package func carryOut(on replica: any OperatedReplica) throws(RequestRefusal) -> Result<
+  package func carryOut(on replica: any OperatorReplicaAccess) throws(RequestRefusal) -> Result<
     JSONValue, MembershipError
   >? {
     let status = replica.currentStatus

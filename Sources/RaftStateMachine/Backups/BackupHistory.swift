@@ -4,7 +4,7 @@ import RaftCore
 /// backups outlast their rotation. It exists once a schedule has been set at feature level 7.
 package struct BackupHistory: Hashable, Sendable {
   /// A part of the log that is stored without a gap.
-  package struct Span: Hashable, Sendable {
+  package struct ArchivedLogRange: Hashable, Sendable {
     /// The revision at which it began. A report about another span is ignored.
     package var id: UInt64
     /// The cluster whose directory has the segments; 0 until a leader has begun the span.
@@ -18,7 +18,7 @@ package struct BackupHistory: Hashable, Sendable {
   }
 
   /// The last backup before the data shrank, and the one that showed it.
-  package struct Kept: Hashable, Sendable {
+  package struct BackupKeptBeforeShrink: Hashable, Sendable {
     /// The place of the earlier one; empty if it is unknown.
     package var place: String
     package var backup: BackupState.Success
@@ -30,7 +30,7 @@ package struct BackupHistory: Hashable, Sendable {
   private static var keptMax: Int { 8 }
 
   package var place: String
-  package var span: Span
+  package var span: ArchivedLogRange
   /// The reason why the leader can't store the log; empty if it can.
   package var failure = ""
   /// The last time at which entries were dropped before they were stored; 0 if none were.
@@ -39,14 +39,14 @@ package struct BackupHistory: Hashable, Sendable {
   var reference: BackupState.Success?
   var referencePlace = ""
   var referenceAge: UInt32 = 0
-  package var kept: [Kept] = []
+  package var kept: [BackupKeptBeforeShrink] = []
   /// This is nil below feature level 8. ``BackupState`` encodes it.
-  package var audit: BackupAudit?
+  package var audit: BackupVerificationState?
 
   /// The backup that a new span may continue.
   package var referenceHere: BackupState.Success? { referencePlace == place ? reference : nil }
 
-  package func kept(at time: UInt64) -> [Kept] { kept.filter { $0.until > time } }
+  package func kept(at time: UInt64) -> [BackupKeptBeforeShrink] { kept.filter { $0.until > time } }
 
   /// Returns the backups that a rotation must spare, each with the entries that stay with it.
   ///
@@ -70,7 +70,7 @@ package struct BackupHistory: Hashable, Sendable {
       if kept.count >= Self.keptMax, let least = kept.min(by: { $0.backup.bytes < $1.backup.bytes }) {
         kept.removeAll { $0 == least }
       }
-      kept.append(Kept(place: referencePlace, backup: reference, shrunk: backup))
+      kept.append(BackupKeptBeforeShrink(place: referencePlace, backup: reference, shrunk: backup))
     } else if let reference, backup.bytes < reference.bytes / 20 * 19, referenceAge &+ 1 < count {
       return
     }
@@ -80,7 +80,7 @@ package struct BackupHistory: Hashable, Sendable {
 
 extension BackupState {
   /// The span that is being stored; nil if the schedule stores no log.
-  package var storedSpan: BackupHistory.Span? {
+  package var storedSpan: BackupHistory.ArchivedLogRange? {
     schedule?.logSeconds ?? 0 > 0 && !isPaused ? history?.span : nil
   }
   package var storesLog: Bool { storedSpan != nil }
@@ -123,7 +123,7 @@ extension BackupState {
       guard span == storedSpan?.id else { return false }
       if history.span.cluster == cluster { history.droppedAt = time }
       history.span = .init(id: revision, cluster: cluster, start: start, stored: start)
-      history.audit = history.audit.map { BackupAudit(writer: $0.writer) }
+      history.audit = history.audit.map { BackupVerificationState(writer: $0.writer) }
       if let backup = history.referenceHere, backup.index >= start { history.span.from = backup.time }
     case .stored(let span, let index, let through):
       guard span == storedSpan?.id, index > history.span.stored else { return false }
@@ -169,7 +169,7 @@ extension BackupHistory: ByteCodable {
 
   package init(from reader: inout ByteReader) throws(MalformedBytes) {
     place = try reader.readBackupText()
-    span = try Span(
+    span = try ArchivedLogRange(
       id: reader.readUInt64(), cluster: reader.readUInt64(), start: reader.readUInt64(),
       stored: reader.readUInt64(), from: reader.readUInt64(), through: reader.readUInt64())
     droppedAt = try reader.readUInt64()
@@ -179,7 +179,8 @@ extension BackupHistory: ByteCodable {
     referenceAge = try reader.readUInt32()
     for _ in 0..<(try reader.readUInt8()) {
       kept.append(
-        try Kept(place: reader.readBackupText(), backup: .init(from: &reader), shrunk: .init(from: &reader)))
+        try BackupKeptBeforeShrink(
+          place: reader.readBackupText(), backup: .init(from: &reader), shrunk: .init(from: &reader)))
     }
   }
 }

@@ -13,7 +13,7 @@ package enum BackupHistoryChange: ByteCodable, Hashable, Sendable {
   /// Lets the kept backups rotate away, and forgets a schedule that was turned off.
   case dismiss
   /// Reports what a member has read back, while the span began at the time `from`.
-  indirect case checked(span: UInt64, from: UInt64, BackupCheck)
+  indirect case checked(span: UInt64, from: UInt64, BackupVerificationResult)
 
   package func encode(into writer: inout ByteWriter) {
     let (kind, numbers): (UInt8, [UInt64]) =
@@ -41,7 +41,8 @@ package enum BackupHistoryChange: ByteCodable, Hashable, Sendable {
     case 4: self = try .trimmed(span: reader.readUInt64(), oldest: reader.readUInt64())
     case 5: self = .dismiss
     case 6:
-      self = try .checked(span: reader.readUInt64(), from: reader.readUInt64(), BackupCheck(from: &reader))
+      self = try .checked(
+        span: reader.readUInt64(), from: reader.readUInt64(), BackupVerificationResult(from: &reader))
     case let kind: throw MalformedBytes("unknown note of backups \(kind)", offset: reader.offset - 1)
     }
   }

@@ -175,7 +175,7 @@ extension BackupState: ByteCodable {
     let logSeconds = try reader.readUInt32()
     schedule?.logSeconds = logSeconds
     history = try BackupHistory(from: &reader)
-    if format > 2 { history?.audit = try BackupAudit(from: &reader) }
+    if format > 2 { history?.audit = try BackupVerificationState(from: &reader) }
   }
 }
 

@@ -20,9 +20,9 @@ extension DurableStore: LazyLogStore {
 
   package mutating func recover(isSparing: Bool) throws(StoreError) -> RecoveredState<Bytes>? {
     let isSparing = isSparing && states != nil
-    guard let stored = try BaseRecord.read(in: consensus) else { return try recoverNothing() }
+    guard let stored = try LogBaseRecord.read(in: consensus) else { return try recoverNothing() }
     base = stored
-    guard let state = try StateRecord.read(in: consensus) else {
+    guard let state = try HardStateRecord.read(in: consensus) else {
       throw .corrupt("the record of term and vote is missing")
     }
     writes = state.writes

@@ -99,10 +99,11 @@ extension DurableStore: SnapshotStore {
     _ piece: InstallSnapshot, _ isOfFiles: Bool
   ) throws(StoreError) -> SnapshotReceiver {
     if isOfFiles, let home = states as? any DatabaseStateStorage {
-      return SnapshotReceiver(progress: SnapshotReception(piece), files: try home.receive(bytes: piece.bytes))
+      return SnapshotReceiver(
+        progress: SnapshotReceiveProgress(piece), files: try home.receive(bytes: piece.bytes))
     }
     lastGeneration += 1
-    return SnapshotReceiver(progress: SnapshotReception(piece), generation: lastGeneration)
+    return SnapshotReceiver(progress: SnapshotReceiveProgress(piece), generation: lastGeneration)
   }
 
   /// Finishes a complete snapshot. Returns whether it matches the announcement.

@@ -2,7 +2,7 @@ import RaftCore
 
 // A directory that was restored without the code of its machine. It has a snapshot in place of the machine's stored state.
 
-extension BaseRecord {
+extension LogBaseRecord {
   /// The value of ``state`` in such a directory.
   ///
   /// Counter-example to unpacking any snapshot: a machine has become a stored one, and has built its state from the log.
@@ -15,7 +15,7 @@ extension DurableStore {
   ///
   /// - Parameter fill: Fills a ``newState()`` from the snapshot, flushes it and closes it.
   package mutating func unpack(_ fill: (Snapshot, inout Self) throws(StoreError) -> Void) throws(StoreError) {
-    guard let states, try BaseRecord.read(in: consensus)?.state == BaseRecord.packedState,
+    guard let states, try LogBaseRecord.read(in: consensus)?.state == LogBaseRecord.packedState,
       let snapshot = try recover()?.snapshot
     else { return }
     try states.removeAll(but: 0)

@@ -17,7 +17,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   var consensus: Backend
   var data: Backend
   /// The contents of the base record.
-  var base = BaseRecord(base: .zero, baseConfiguration: nil, generation: 0, snapshot: nil, state: 0)
+  var base = LogBaseRecord(base: .zero, baseConfiguration: nil, generation: 0, snapshot: nil, state: 0)
   var isBootstrapped = false
   var lastIndex = LogIndex.zero
   var commitIndex = LogIndex.zero
@@ -26,7 +26,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   var configurations: [IndexedConfiguration] = []
   var batch = WriteBatch()
   /// The first failure to change a store. After it, nothing is changed any more.
-  let failure = FirstFailure()
+  let failure = FirstStoreFailure()
 
   // Snapshots besides the one that the base record names.
   /// Former snapshots that are kept because they are still being sent.
@@ -40,9 +40,9 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   /// The location of the state machine's states, or nil if it starts from snapshots.
   let states: (any StateHome)?
   /// The file that records the number of synced writes, or nil if there is none.
-  let synced: (any SyncedCount)?
+  let synced: (any SyncedWriteCount)?
   /// The mark that detects the loss of unsynced writes, or nil if there is none.
-  let unsynced: UnsyncedMark?
+  let unsynced: UnsyncedWritesMarkerFile?
   /// The log of a volume, and the feature level at which it moves into segments; nil if no move is due.
   package var move: (log: VolumeLog, level: UInt8)?
   /// The stores of a volume whose snapshots are to move into files; nil if no move is due.
@@ -76,8 +76,9 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   }
 
   package init(
-    consensus: Backend, data: Backend, states: (any StateHome)?, isSynced: Bool, synced: (any SyncedCount)?,
-    unsynced: UnsyncedMark? = nil
+    consensus: Backend, data: Backend, states: (any StateHome)?, isSynced: Bool,
+    synced: (any SyncedWriteCount)?,
+    unsynced: UnsyncedWritesMarkerFile? = nil
   ) {
     self.synced = synced
     self.unsynced = unsynced
@@ -92,7 +93,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   /// - Throws: ``StoreError/notEmpty`` if there is one already.
   public mutating func found(_ state: RecoveredState<Bytes>) throws(StoreError) {
     guard !isBootstrapped else { throw .notEmpty }
-    base = BaseRecord(
+    base = LogBaseRecord(
       base: state.base, baseConfiguration: state.baseConfiguration, generation: 0, snapshot: nil,
       state: lastState)
     lastIndex = state.base.index.advanced(by: state.entries.count)
@@ -217,7 +218,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
 
   mutating func putState(_ hardState: HardState) {
     writes += 1
-    let record = StateRecord(
+    let record = HardStateRecord(
       hardState: hardState, lastIndex: lastIndex, commitIndex: commitIndex, writes: writes)
     batch.put(StoredRecord.write(StoredKey.state) { record.encode(into: &$0) }, for: StoredKey.state)
   }
@@ -275,7 +276,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
 
 /// The first failure of a store. Either the store itself records it, or the code that writes a snapshot to it
 /// elsewhere.
-final class FirstFailure: Sendable {
+final class FirstStoreFailure: Sendable {
   private let first = Mutex<StoreError?>(nil)
 
   var error: StoreError? { first.withLock { $0 } }
@@ -288,7 +289,7 @@ final class FirstFailure: Sendable {
 }
 
 /// The value of ``StoredKey/state``.
-struct StateRecord: ByteCodable {
+struct HardStateRecord: ByteCodable {
   var hardState: HardState
   /// The index of the last entry. It reveals whether the end of the log is missing.
   var lastIndex: LogIndex
@@ -319,16 +320,16 @@ struct StateRecord: ByteCodable {
   }
 
   /// Returns the record in a consensus store, or nil if it has none.
-  static func read(in consensus: some OrderedView) throws(StoreError) -> StateRecord? {
+  static func read(in consensus: some OrderedView) throws(StoreError) -> HardStateRecord? {
     guard let stored = try consensus.get(StoredKey.state) else { return nil }
     return try StoredRecord.read(StoredKey.state, stored, "the record of term and vote") {
-      reader throws(MalformedBytes) in try StateRecord(from: &reader)
+      reader throws(MalformedBytes) in try HardStateRecord(from: &reader)
     }
   }
 }
 
 /// The value of ``StoredKey/base``.
-struct BaseRecord: ByteCodable {
+struct LogBaseRecord: ByteCodable {
   /// The entry before the first retained one.
   var base: EntryID
   /// The configuration in force there, or nil while the log is complete.
@@ -368,10 +369,10 @@ struct BaseRecord: ByteCodable {
   }
 
   /// Returns the record in a consensus store, or nil if it has none.
-  static func read(in consensus: some OrderedView) throws(StoreError) -> BaseRecord? {
+  static func read(in consensus: some OrderedView) throws(StoreError) -> LogBaseRecord? {
     guard let stored = try consensus.get(StoredKey.base) else { return nil }
     return try StoredRecord.read(StoredKey.base, stored, "the record of the log's first index") {
-      reader throws(MalformedBytes) in try BaseRecord(from: &reader)
+      reader throws(MalformedBytes) in try LogBaseRecord(from: &reader)
     }
   }
 }

@@ -9,8 +9,8 @@ package struct VolumeCheck {
   private let progress: Progress
   private let tell: (String) -> Void
   private var report: VolumeReport
-  private var base: BaseRecord?
-  private var state: StateRecord?
+  private var base: LogBaseRecord?
+  private var state: HardStateRecord?
   /// The log entry at the index of the last applied entry.
   private var atApplied: EntryID?
   /// The explanation if synced writes are missing.
@@ -25,10 +25,10 @@ package struct VolumeCheck {
   ///   - path: The directory.
   ///   - progress: Returns the last entry applied to a kept state.
   ///   - tell: Receives repeated progress messages.
-  /// - Throws: ``VolumeRefusal`` if the directory is not a volume or is in use.
+  /// - Throws: ``VolumeOperationError`` if the directory is not a volume or is in use.
   package static func report(
     on path: String, progress: @escaping Progress, tell: @escaping (String) -> Void = { _ in }
-  ) throws(VolumeRefusal) -> VolumeReport {
+  ) throws(VolumeOperationError) -> VolumeReport {
     let folder = try VolumeDirectory(reading: path)
     do throws(StoreError) { try Volume.expectReadable(folder) } catch { throw .failed("\(error)") }
     var check = VolumeCheck(folder, progress, tell)
@@ -71,9 +71,9 @@ package struct VolumeCheck {
 
   private mutating func openSegments() -> SegmentLog? {
     tell("the files in consensus")
-    var ending: SegmentLog.Ending?
+    var ending: SegmentLog.EndPosition?
     do throws(StoreError) {
-      let log = try SegmentLog(in: SystemDirectory(path: "\(folder.path)/consensus")) { _, found in
+      let log = try SegmentLog(in: FileSystemSegmentDirectory(path: "\(folder.path)/consensus")) { _, found in
         ending = found
         return false
       }
@@ -89,9 +89,9 @@ package struct VolumeCheck {
     }
   }
 
-  private mutating func openChunks() -> ChunkFiles? {
+  private mutating func openChunks() -> ChunkFileStore? {
     do throws(StoreError) {
-      return try ChunkFiles(in: SystemDirectory(path: "\(folder.path)/snapshots"))
+      return try ChunkFileStore(in: FileSystemSegmentDirectory(path: "\(folder.path)/snapshots"))
     } catch {
       report.note(error)
       return nil
@@ -109,13 +109,13 @@ package struct VolumeCheck {
       options.isReadOnly = true
       // The report has its own advice.
       options.remedy = ""
-      let database = try LogFiles.openDatabase(at: path, options, holding: folder)
+      let database = try RocksLogFileInspector.openDatabase(at: path, options, holding: folder)
       // Scans skip removed data, but a compaction will read it.
       tell("the files in \(name)")
       do throws(StoreError) { try database.readAllBlocks() } catch { report.note(error) }
       return database
     } catch {
-      if let damage = try? LogFiles(in: path).firstDamage() {
+      if let damage = try? RocksLogFileInspector(in: path).firstDamage() {
         guard !damage.isTorn else {
           report.note(
             "\(damage.file) ends in a torn write, as after a power failure, at byte \(damage.offset)",
@@ -139,10 +139,10 @@ package struct VolumeCheck {
       reader throws(MalformedBytes) in try NodeIdentity(from: &reader)
     }
     base = read(StoredKey.base, "the record of the log's first index", in: consensus) {
-      reader throws(MalformedBytes) in try BaseRecord(from: &reader)
+      reader throws(MalformedBytes) in try LogBaseRecord(from: &reader)
     }
     state = read(StoredKey.state, "the record of term and vote", in: consensus) {
-      reader throws(MalformedBytes) in try StateRecord(from: &reader)
+      reader throws(MalformedBytes) in try HardStateRecord(from: &reader)
     }
     report.hardState = state?.hardState
     report.commitIndex = state?.commitIndex
@@ -176,7 +176,7 @@ package struct VolumeCheck {
 
   private mutating func checkLog(in consensus: any OrderedView) {
     guard let base else { return }
-    var log = LogWalk(from: base.base)
+    var log = LogGapChecker(from: base.base)
     scan(consensus, "entries of the log", from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) {
       check, key, record throws(StoreError) in
       let name = StoredKey.index(of: key).map { "entry \($0)" } ?? "the key of an entry"
@@ -356,7 +356,7 @@ package struct VolumeCheck {
 }
 
 /// Walks through a log and detects gaps.
-private struct LogWalk {
+private struct LogGapChecker {
   private(set) var last: EntryID
 
   init(from base: EntryID) { last = base }

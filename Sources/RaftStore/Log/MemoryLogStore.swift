@@ -17,7 +17,7 @@ public struct MemoryLogStore: LogStore, SnapshotStore, Sendable {
   private var snapshots: [(snapshot: Snapshot, bytes: MemorySnapshot)] = []
   /// The snapshots held for callers that asked for a copy.
   private var held: [(snapshot: Snapshot, bytes: MemorySnapshot)] = []
-  private var reception: (progress: SnapshotReception, bytes: MemorySnapshot)?
+  private var reception: (progress: SnapshotReceiveProgress, bytes: MemorySnapshot)?
   private let budget: MemoryBudget
 
   /// Creates an empty store.
@@ -159,7 +159,7 @@ extension MemoryLogStore {
       // This store cannot give a state machine the files of a database. The leader will find that out too.
       reception =
         DirectorySnapshotReceiver.isMeant(by: bytes)
-        ? nil : (SnapshotReception(piece), MemorySnapshot(within: budget))
+        ? nil : (SnapshotReceiveProgress(piece), MemorySnapshot(within: budget))
     }
     guard reception?.progress.continues(with: piece, bytes) == true, reception?.bytes.hasRoomToGrow == true
     else {

@@ -32,7 +32,7 @@ public struct MemoryBackend: OrderedStore {
   ///
   /// - Complexity: O(log n).
   public mutating func put(_ value: Bytes, for key: Bytes) {
-    key.withUnsafeBytes { _ = tree.put(LentBytes(value), for: $0) }
+    key.withUnsafeBytes { _ = tree.put(BorrowedKeyOrValue(value), for: $0) }
   }
 
   /// Sets the value of `key`. Returns the bytes in `range` of the previous value, or nil if there was none.
@@ -41,7 +41,7 @@ public struct MemoryBackend: OrderedStore {
   public mutating func exchange(_ value: Bytes, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
     var former: ValuePart?
     key.withUnsafeBytes { key in
-      _ = tree.put(LentBytes(value), for: key) {
+      _ = tree.put(BorrowedKeyOrValue(value), for: key) {
         former = $0?.part(range)
         return true
       }
@@ -53,7 +53,7 @@ public struct MemoryBackend: OrderedStore {
   @inlinable package static var warmedMax: Int { 16 }
 
   /// Makes the next lookups of some keys faster. `write` writes the key with a number, if it fits.
-  package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
+  package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteArrayBuilder) -> Void) {
     tree.warm(numbers, write)
   }
 
@@ -70,7 +70,7 @@ public struct MemoryBackend: OrderedStore {
     _ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer, along path: TreePath,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
-    tree.put(value.map { LentBytes($0) }, for: key, along: path) {
+    tree.put(value.map { BorrowedKeyOrValue($0) }, for: key, along: path) {
       $0?.withMemory { accepts($0) } ?? accepts(nil)
     }
   }

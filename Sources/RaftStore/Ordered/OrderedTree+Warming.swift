@@ -11,7 +11,7 @@ extension OrderedTree {
   /// the slots of its leaf, and for its record. Here, all keys share these two waits.
   ///
   /// - Parameter write: Writes the key with a number, if it fits.
-  func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
+  func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteArrayBuilder) -> Void) {
     precondition(numbers.count <= MemoryBackend.warmedMax, "there is room for all keys")
     guard bytes >= Self.cachedBytes else { return }
     defer { root.keepAlive() }
@@ -24,7 +24,7 @@ extension OrderedTree {
       withUnsafeTemporaryAllocation(of: Search.self, capacity: MemoryBackend.warmedMax) { searches in
         var start = 0
         for (place, number) in numbers.enumerated() {
-          let end = ByteFiller.fill(keys, from: start) { write(number, &$0) }
+          let end = ByteArrayBuilder.fill(keys, from: start) { write(number, &$0) }
           var search: Search = (UnsafeRawBufferPointer(rebasing: keys[start..<end]), root.content)
           for _ in 0..<depth {
             search.leaf = search.leaf.child(at: search.leaf.childPosition(of: search.key))

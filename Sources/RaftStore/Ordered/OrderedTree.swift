@@ -16,7 +16,7 @@ struct OrderedTree: Sendable {
 
   /// Returns what `body` makes of the value of a key, or nil if there is none.
   @inline(__always)
-  func withValue<Result>(of key: UnsafeRawBufferPointer, _ body: (LentBytes) -> Result) -> Result? {
+  func withValue<Result>(of key: UnsafeRawBufferPointer, _ body: (BorrowedKeyOrValue) -> Result) -> Result? {
     var path = TreePath()
     return withValue(of: key, along: &path, body)
   }
@@ -24,7 +24,7 @@ struct OrderedTree: Sendable {
   /// Does the same, but tries `path` first. Afterwards, `path` leads to the place where the key belongs.
   @inline(__always)
   func withValue<Result>(
-    of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (LentBytes) -> Result
+    of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (BorrowedKeyOrValue) -> Result
   ) -> Result? {
     defer { root.keepAlive() }
     guard let (leaf, position) = root.content.find(key, along: &path) else { return nil }
@@ -32,7 +32,7 @@ struct OrderedTree: Sendable {
   }
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
-  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, LentBytes) -> Bool) {
+  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, BorrowedKeyOrValue) -> Bool) {
     // This copy keeps the pages as they are, whatever `visit` does.
     let root = root
     defer { root.keepAlive() }
@@ -47,8 +47,8 @@ struct OrderedTree: Sendable {
   /// Sets or removes the value of a key if `accepts` returns true for the former one. Returns whether it did.
   @discardableResult @inline(__always)
   mutating func put(
-    _ value: LentBytes?, for key: UnsafeRawBufferPointer, along path: TreePath = TreePath(),
-    if accepts: (LentBytes?) -> Bool = { _ in true }
+    _ value: BorrowedKeyOrValue?, for key: UnsafeRawBufferPointer, along path: TreePath = TreePath(),
+    if accepts: (BorrowedKeyOrValue?) -> Bool = { _ in true }
   ) -> Bool {
     var path = path
     let found = root.content.find(key, along: &path)
@@ -146,7 +146,7 @@ extension PageContent {
   /// Visits pairs, with `key` as the array for their keys. Nil is no bound. Returns whether to continue.
   fileprivate func scan(
     from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?, _ key: inout Bytes,
-    _ visit: (Bytes, LentBytes) -> Bool
+    _ visit: (Bytes, BorrowedKeyOrValue) -> Bool
   ) -> Bool {
     var (next, end) = positions(from: lower, to: upper)
     if isLeaf {
@@ -179,7 +179,7 @@ extension PageContent {
 extension TreePage {
   /// Adds, replaces or removes the pair at the end of a path that was just found.
   fileprivate mutating func put(
-    _ value: LentBytes?, for key: UnsafeRawBufferPointer, along path: TreePath, isFound: Bool
+    _ value: BorrowedKeyOrValue?, for key: UnsafeRawBufferPointer, along path: TreePath, isFound: Bool
   ) {
     let position = path.first ?? content.place(of: key)
     guard content.isLeaf else {
@@ -187,8 +187,8 @@ extension TreePage {
       return mendChild(at: position)
     }
     guard let value else { return remove(position..<position + 1) }
-    guard isFound else { return insert(value, for: LentBytes(key), at: position) }
-    replace(at: position, with: value, for: LentBytes(key))
+    guard isFound else { return insert(value, for: BorrowedKeyOrValue(key), at: position) }
+    replace(at: position, with: value, for: BorrowedKeyOrValue(key))
   }
 
   /// Cuts off the children between the two bounds, and continues in the children that hold a bound.
@@ -246,7 +246,7 @@ extension TreePage {
       if shared + 1 < bound.count { bound = Bytes(bound[...shared]) }
     }
     let halves = [0..<middle, (isLeaf ? middle : middle + 1)..<full.content.count].map { full.page(with: $0) }
-    insert(LentBytes([]), for: LentBytes(bound), at: position)
+    insert(BorrowedKeyOrValue([]), for: BorrowedKeyOrValue(bound), at: position)
     replaceChildren(position..<position + 1, with: halves)
     splitChild(at: position + 1)
     splitChild(at: position)

@@ -80,10 +80,10 @@ struct PageContent {
 
   /// Returns a value, which is valid until the page changes.
   @inline(__always)
-  func value(at position: Int) -> LentBytes {
+  func value(at position: Int) -> BorrowedKeyOrValue {
     let record = record(at: position)
-    guard record.valueField < Self.longMark else { return LentBytes(long(record.valueField)) }
-    return LentBytes(UnsafeRawBufferPointer(start: record.value, count: record.valueField))
+    guard record.valueField < Self.longMark else { return BorrowedKeyOrValue(long(record.valueField)) }
+    return BorrowedKeyOrValue(UnsafeRawBufferPointer(start: record.value, count: record.valueField))
   }
 
   /// Returns the length of a value; nil if it's long.
@@ -108,8 +108,8 @@ struct PageContent {
     if key.count != prefix.count + record.keyField { key = Bytes(zeros: prefix.count + record.keyField) }
     key.withUnsafeMutableBytes {
       guard let target = $0.baseAddress else { return }
-      LentBytes(prefix).copy(to: target)
-      LentBytes(record.restOfKey).copy(to: target + prefix.count)
+      BorrowedKeyOrValue(prefix).copy(to: target)
+      BorrowedKeyOrValue(record.restOfKey).copy(to: target + prefix.count)
     }
   }
 
@@ -120,14 +120,14 @@ struct PageContent {
   }
 
   /// Returns the bytes that a new pair takes in a page with a prefix of this length.
-  static func size(of value: LentBytes, for key: LentBytes, prefixCount: Int) -> Int {
+  static func size(of value: BorrowedKeyOrValue, for key: BorrowedKeyOrValue, prefixCount: Int) -> Int {
     12 &+ (key.isShort ? key.count &- prefixCount : 0) &+ (value.isShort ? value.count : 0)
   }
 
   /// Returns the memory that a key or value counts as. It includes a share of the free space in pages and
   /// between them, or the header of an array. It doesn't depend on the order of changes, so replicas agree.
   private static func weight(of count: Int) -> Int {
-    6 &+ count &+ (count <= LentBytes.shortMax ? count >> 4 : 64)
+    6 &+ count &+ (count <= BorrowedKeyOrValue.shortMax ? count >> 4 : 64)
   }
 
   // MARK: - Searching
@@ -225,7 +225,7 @@ struct PageContent {
 
   /// Adds a pair whose key starts with the prefix.
   @inline(__always)
-  func insert(_ value: LentBytes, for key: LentBytes, at position: Int) {
+  func insert(_ value: BorrowedKeyOrValue, for key: BorrowedKeyOrValue, at position: Int) {
     let (slots, skipped) = (slots, header.pointee.prefixCount)
     let size = Self.size(of: value, for: key, prefixCount: skipped)
     let distance = header.pointee.recordBytes + size - 8
@@ -251,17 +251,17 @@ struct PageContent {
 
   /// Adds pairs of another page after all others. Their keys start with the prefix.
   func append(_ range: Range<Int>, of other: PageContent) {
-    withUnsafeTemporaryAllocation(byteCount: LentBytes.shortMax, alignment: 1) { key in
+    withUnsafeTemporaryAllocation(byteCount: BorrowedKeyOrValue.shortMax, alignment: 1) { key in
       guard let start = key.baseAddress else { return }
       let skipped = other.header.pointee.prefixCount
-      LentBytes(other.prefix).copy(to: start)
+      BorrowedKeyOrValue(other.prefix).copy(to: start)
       for position in range {
         let record = other.record(at: position)
-        LentBytes(record.restOfKey).copy(to: start + skipped)
+        BorrowedKeyOrValue(record.restOfKey).copy(to: start + skipped)
         let whole =
           record.keyField < Self.longMark
-          ? LentBytes(UnsafeRawBufferPointer(start: start, count: skipped + record.keyField))
-          : LentBytes(other.long(record.keyField))
+          ? BorrowedKeyOrValue(UnsafeRawBufferPointer(start: start, count: skipped + record.keyField))
+          : BorrowedKeyOrValue(other.long(record.keyField))
         insert(other.value(at: position), for: whole, at: count)
       }
     }
@@ -285,11 +285,11 @@ struct PageContent {
   func overwrite(at position: Int, with value: UnsafeRawBufferPointer) {
     let record = record(at: position)
     precondition(record.valueBytes == value.count, "the record keeps its size")
-    LentBytes(value).copy(to: record.value)
+    BorrowedKeyOrValue(value).copy(to: record.value)
   }
 
   /// Replaces the value of a leaf's pair, unless it needs more room, or only one of the values is long. Returns whether it did.
-  func replace(at position: Int, with value: LentBytes) -> Bool {
+  func replace(at position: Int, with value: BorrowedKeyOrValue) -> Bool {
     let record = record(at: position)
     guard record.valueField < Self.longMark else {
       guard !value.isShort else { return false }

@@ -40,7 +40,7 @@ struct TreePage: @unchecked Sendable {
     }
     content = storage.withUnsafeMutablePointers { header, start in
       precondition(UnsafeRawPointer(header + 1) == UnsafeRawPointer(start), "the prefix follows the header")
-      LentBytes(prefix).copy(to: start)
+      BorrowedKeyOrValue(prefix).copy(to: start)
       return PageContent(header: header)
     }
   }
@@ -93,7 +93,7 @@ struct TreePage: @unchecked Sendable {
 
   /// Adds a pair at the position where its key belongs.
   @inline(never)
-  mutating func insert(_ value: LentBytes, for key: LentBytes, at position: Int) {
+  mutating func insert(_ value: BorrowedKeyOrValue, for key: BorrowedKeyOrValue, at position: Int) {
     key.withMemory { memory in
       let shared =
         content.count == 0 ? min(key.count, PageContent.prefixMax) : memory.sharedCount(with: content.prefix)
@@ -123,7 +123,7 @@ struct TreePage: @unchecked Sendable {
 
   /// Replaces the value of `key`, which is at `position`.
   @inline(never)
-  mutating func replace(at position: Int, with value: LentBytes, for key: LentBytes) {
+  mutating func replace(at position: Int, with value: BorrowedKeyOrValue, for key: BorrowedKeyOrValue) {
     makeUnique()
     if !content.replace(at: position, with: value) {
       content.remove(at: position)
@@ -148,13 +148,13 @@ struct TreePage: @unchecked Sendable {
   mutating func append(_ next: TreePage, from bound: Bytes) {
     move(toCapacity: content.size + next.content.size)
     if !content.isLeaf {
-      insert(LentBytes([]), for: LentBytes(bound), at: content.count)
+      insert(BorrowedKeyOrValue([]), for: BorrowedKeyOrValue(bound), at: content.count)
       replaceChildren(content.count..<content.count, with: next.content.header.pointee.children)
     }
     var key: Bytes = []
     for position in 0..<next.content.count {
       next.content.copyKey(at: position, to: &key)
-      insert(next.content.value(at: position), for: LentBytes(key), at: content.count)
+      insert(next.content.value(at: position), for: BorrowedKeyOrValue(key), at: content.count)
     }
     next.keepAlive()
   }

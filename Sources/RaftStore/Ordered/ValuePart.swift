@@ -19,7 +19,8 @@ public struct ValuePart: Hashable, Sendable {
 
   /// Copies the bytes in `range` from a value in memory.
   init(_ range: Range<Int>, of value: UnsafeRawBufferPointer) {
-    bytes = LentBytes(UnsafeRawBufferPointer(rebasing: value[range.clamped(to: 0..<value.count)])).bytes
+    bytes =
+      BorrowedKeyOrValue(UnsafeRawBufferPointer(rebasing: value[range.clamped(to: 0..<value.count)])).bytes
     total = value.count
   }
 }

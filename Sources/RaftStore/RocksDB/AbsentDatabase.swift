@@ -18,7 +18,7 @@ package final class RocksDatabase {
   }
 
   package func write(_ changes: WriteBatch, isSynced: Bool) throws(StoreError) {}
-  func apply(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {}
+  func apply(_ changes: UnflushedStateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {}
   func withValue(
     of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void
   ) throws(StoreError) -> ValueLookup { .absent }
@@ -28,7 +28,7 @@ package final class RocksDatabase {
   func noteRemovals(in batch: WriteBatch) {}
   func reclaimSpace(keeping liveBytes: Int? = nil) {}
   func mergeTinyFiles() {}
-  func build(_ filter: inout KeyFilter, afterMisses misses: Int) {}
+  func build(_ filter: inout KeyBloomFilter, afterMisses misses: Int) {}
   package func leave() {}
 }
 

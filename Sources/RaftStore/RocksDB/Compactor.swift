@@ -26,9 +26,9 @@ final class Compactor: Sendable {
   /// minutes. After five seconds, the flush counts as hanging, and after ten, requests time out.
   private static let patience = 3_000
 
-  let files: RocksFiles
-  let limits: LevelLimits
-  let longestRecord = LongestRecord()
+  let files: RocksFileOperations
+  let limits: CompactionThresholds
+  let longestRecord = MaxRecordSizeBound()
   private let path: String
   private let settings: RocksDatabase.Options
   private let waiting = Mutex((work: Work(), isRunning: false))
@@ -37,8 +37,10 @@ final class Compactor: Sendable {
   /// It ends a scan, which could otherwise take that lock again and again.
   private let isStopping = Atomic(false)
 
-  init(of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options, limits: LevelLimits) {
-    (files, self.path, self.settings) = (RocksFiles(handle: handle), path, settings)
+  init(
+    of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options, limits: CompactionThresholds
+  ) {
+    (files, self.path, self.settings) = (RocksFileOperations(handle: handle), path, settings)
     self.limits = limits
   }
 
@@ -54,7 +56,7 @@ final class Compactor: Sendable {
     // The library has no event for the end of a compaction.
     for waited in stride(from: 0, to: Self.patience, by: 10) {
       guard isBehind,
-        waited < LevelLimits.pause(atNewFiles: files.newFiles)
+        waited < CompactionThresholds.pause(atNewFiles: files.newFiles)
           || !hasRoom(toRewrite: files.bytes + 12 * settings.writeBufferBytes)
       else { return }
       usleep(10_000)

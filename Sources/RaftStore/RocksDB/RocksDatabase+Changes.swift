@@ -25,7 +25,7 @@ extension RocksDatabase {
   ///   - isFlush: Whether they end a stretch of the log. They then replace the record of its progress, so their
   ///     file overlaps the others, and a compaction soon rewrites it.
   ///   - mayChunk: See ``MachineState/mayChunkValues``.
-  func apply(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {
+  func apply(_ changes: UnflushedStateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {
     if isFlush { compactor.awaitRoom() }
     let records = try records(for: changes, mayChunk: mayChunk)
     let isBehind = compactor.files.newFiles >= compactor.limits.addedFilesMax
@@ -57,12 +57,12 @@ extension RocksDatabase {
   }
 
   /// The chunks of a value that was only replaced start no compaction, which would follow every write of a long value.
-  private func noteRemovals(by changes: StateChanges, _ records: RecordChanges) {
+  private func noteRemovals(by changes: UnflushedStateChanges, _ records: ChunkedWriteBatch) {
     guard !changes.removed.isEmpty else { return }
     for range in records.removed { noteRemoval(from: range.lower, to: range.upper) }
   }
 
-  private func isWorthTable(_ changes: StateChanges) -> Bool {
+  private func isWorthTable(_ changes: UnflushedStateChanges) -> Bool {
     if isNumbered { return changes.bytes >= Self.tableBytesMin }
     // As a batch, the first changes need no file for numbering. But they take several times their size in memory, and
     // two arrays for each pair.
@@ -83,7 +83,9 @@ extension RocksDatabase {
   }
 
   /// Writes and syncs a table file. Its removed ranges cover only older files, not its own pairs.
-  private func writeTable(of changes: RecordChanges, to file: String, _ kind: TableKind) throws(StoreError) {
+  private func writeTable(of changes: ChunkedWriteBatch, to file: String, _ kind: TableKind)
+    throws(StoreError)
+  {
     let options: OpaquePointer = rocksdb_options_create()
     defer { rocksdb_options_destroy(options) }
     Self.setTables(of: options, kind: kind)

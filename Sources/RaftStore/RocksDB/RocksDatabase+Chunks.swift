@@ -41,21 +41,21 @@ extension RocksDatabase {
   }
 
   /// Prepares the records for some changes, and notes their sizes. Only one thread at a time may call it.
-  func records(for changes: StateChanges, mayChunk: Bool) throws(StoreError) -> RecordChanges {
-    var records = RecordChanges(changes, chunkingFrom: mayChunk ? chunkedBytesMin : nil)
+  func records(for changes: UnflushedStateChanges, mayChunk: Bool) throws(StoreError) -> ChunkedWriteBatch {
+    var records = ChunkedWriteBatch(changes, chunkingFrom: mayChunk ? chunkedBytesMin : nil)
     if try mayHaveChunks() { try records.removeObsoleteChunks(in: View(self)) }
     if records.hasChunks { hasChunks.withLock { $0 = true } }
     compactor.longestRecord.note(bytes: records.longestPairBytes)
     // A release that may still open the files wouldn't keep this record up to date.
     if mayChunk, let record = compactor.longestRecord.takeChange() {
-      records.trailer = [(LongestRecord.key, record)]
+      records.trailer = [(MaxRecordSizeBound.key, record)]
     }
     return records
   }
 
   private func mayHaveChunks() throws(StoreError) -> Bool {
     if let known = hasChunks.withLock({ $0 }) { return known }
-    // Only a raw cursor reports all damage; see `CheckedScan`.
+    // Only a raw cursor reports all damage; see `ErrorCheckedScan`.
     let cursor = RocksCursor(self, at: nil, before: [ChunkedValue.chunkMark], isRaw: true, fillsCache: false)
     cursor.seek([ChunkedValue.indexMark])
     try cursor.check()

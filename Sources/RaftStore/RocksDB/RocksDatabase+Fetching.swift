@@ -2,7 +2,7 @@
 import RaftCore
 import RaftSystem
 
-extension RocksDatabase: CachingDevice {
+extension RocksDatabase: CacheableStateDevice {
   /// The time without a processor from which a read counts as having waited.
   private static var waitNanoseconds: UInt64 { 80_000 }
 
@@ -10,7 +10,7 @@ extension RocksDatabase: CachingDevice {
     (writeBufferBytes / 2 * 3, recordBytes - 2 * filterBytes)
   }
 
-  /// The largest size of a ``KeyFilter``, which each flush copies. A node with a small cache has none, because building
+  /// The largest size of a ``KeyBloomFilter``, which each flush copies. A node with a small cache has none, because building
   /// it loads long values too.
   var filterBytes: Int { recordBytes >= 64 << 20 ? min(recordBytes / 32, 32 << 20) : 0 }
 
@@ -39,8 +39,8 @@ extension RocksDatabase: CachingDevice {
     return max((cacheBytes + recordBytes) / compactor.longestRecord.bytes, 1)
   }
 
-  package func source(of read: () -> Void) -> ReadSource {
-    let files = FileReads()
+  package func source(of read: () -> Void) -> ReadStorageTier {
+    let files = FileReadCounter()
     let (before, used) = (files.bytes, SystemClock.nanoseconds(CLOCK_THREAD_CPUTIME_ID))
     let begin = SystemClock.nanoseconds(CLOCK_MONOTONIC)
     read()

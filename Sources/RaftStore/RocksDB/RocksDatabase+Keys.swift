@@ -9,12 +9,12 @@ extension RocksDatabase {
   private static var stepNanoseconds: UInt64 { 200_000_000 }
 
   /// Builds a filter for about as long as some lookups of absent keys have taken.
-  func build(_ filter: inout KeyFilter, afterMisses misses: Int) {
+  func build(_ filter: inout KeyBloomFilter, afterMisses misses: Int) {
     let misses = eagerFilterBytes == nil ? misses : Self.missesMin
     guard misses >= Self.missesMin else { return }
     let keys = compactor.files.number("estimate-num-keys")
     filter.build(keys: keys, bytesMax: eagerFilterBytes ?? filterBytes) { start, visit throws(StoreError) in
-      // Only a raw cursor reports all damage; see `CheckedScan`. The removed keys that it passes do no harm.
+      // Only a raw cursor reports all damage; see `ErrorCheckedScan`. The removed keys that it passes do no harm.
       let cursor = RocksCursor(self, at: nil, before: nil, isRaw: true, fillsCache: false, skipsMax: 50_000)
       let end = SystemClock.nanoseconds(CLOCK_MONOTONIC) + Self.stepNanoseconds
       var visits = 4 * misses

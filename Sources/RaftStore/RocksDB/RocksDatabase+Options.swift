@@ -16,7 +16,7 @@ extension RocksDatabase {
     package var flushBytes = 0
     /// The size of the write buffer for which one more new file may wait for a compaction.
     var bufferBytesPerFile = 4 << 20
-    /// The size of a ``KeyFilter`` that every flush builds, for tests with little data; nil to build one when it pays.
+    /// The size of a ``KeyBloomFilter`` that every flush builds, for tests with little data; nil to build one when it pays.
     package var eagerFilterBytes: Int?
     /// The length from which a value of a state may be a ``ChunkedValue``.
     package var chunkedBytesMin = 2 << 20

@@ -41,7 +41,7 @@ extension RocksDatabase {
     func scan(
       from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
     ) throws(StoreError) {
-      try CheckedScan(database: database, instant: instant, upper: upper, loadsChunks: loadsChunks)
+      try ErrorCheckedScan(database: database, instant: instant, upper: upper, loadsChunks: loadsChunks)
         .run(from: lower, upTo: length, visit)
     }
   }

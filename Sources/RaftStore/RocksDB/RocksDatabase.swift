@@ -32,7 +32,7 @@ package final class RocksDatabase: @unchecked Sendable {
   /// The location for copies of its files, or nil if none are made.
   let copies: SnapshotDirectories?
   let compactor: Compactor
-  /// The tombstones that a ``CheckedScan`` of the current contents has passed again. Counter-example to counting them as
+  /// The tombstones that a ``ErrorCheckedScan`` of the current contents has passed again. Counter-example to counting them as
   /// skipped: all those of a stretch seem to lie at its end, and each stretch leaves a removed range that holds nothing.
   let repeatedTombstones = Atomic<UInt64>(0)
 
@@ -93,25 +93,26 @@ package final class RocksDatabase: @unchecked Sendable {
       throw Self.adding(settings.remedy, to: error)
     }
     compactor = Compactor(of: handle, at: path, settings, limits: limits)
-    ExitLock.install()
+    DatabaseExitLock.install()
     if !settings.hasLog, !settings.isReadOnly { loadLongestRecord() }
   }
 
   /// After a read error, the bound stays unknown, which is safe.
   private func loadLongestRecord() {
     guard compactor.files.bytes > 0 else { return compactor.longestRecord.didScan(upTo: nil) }
-    if let record = try? get(LongestRecord.key) { compactor.longestRecord.load(record) }
+    if let record = try? get(MaxRecordSizeBound.key) { compactor.longestRecord.load(record) }
   }
 
   /// Sets the sizes of buffers, levels and files.
-  private static func setSizes(of options: OpaquePointer, _ settings: Options, at path: String) -> LevelLimits
+  private static func setSizes(of options: OpaquePointer, _ settings: Options, at path: String)
+    -> CompactionThresholds
   {
     let writeBufferBytes = settings.writeBufferBytes
     rocksdb_options_set_write_buffer_size(options, writeBufferBytes)
     rocksdb_options_set_max_write_buffer_number(options, 3)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
     let diskBytes = (settings.space(path) ?? settings.space(Self.parent(of: path)))?.total ?? .max
-    let limits = LevelLimits(for: settings, diskBytes: diskBytes)
+    let limits = CompactionThresholds(for: settings, diskBytes: diskBytes)
     rocksdb_options_set_level0_file_num_compaction_trigger(options, Int32(limits.newFiles))
     rocksdb_options_set_level0_slowdown_writes_trigger(options, Int32(limits.slowFiles))
     rocksdb_options_set_level0_stop_writes_trigger(options, Int32(limits.stopFiles))
@@ -142,7 +143,7 @@ package final class RocksDatabase: @unchecked Sendable {
   private static func openToRead(
     _ path: String, _ options: OpaquePointer
   ) throws(StoreError) -> OpaquePointer {
-    if let missing = try LogFiles(in: path).missing {
+    if let missing = try RocksLogFileInspector(in: path).missing {
       throw .corrupt("the file \(missing) is missing: put it back, or replace this member")
     }
     var fault: UnsafeMutablePointer<CChar>?
@@ -154,7 +155,7 @@ package final class RocksDatabase: @unchecked Sendable {
 
   private static func open(_ path: String, _ options: OpaquePointer) throws(StoreError) -> OpaquePointer {
     // Without this check, RocksDB would create a new database over the existing one.
-    if let missing = (try? LogFiles(in: path))?.missing {
+    if let missing = (try? RocksLogFileInspector(in: path))?.missing {
       throw .corrupt("the file \(missing) is missing: put it back, or replace this member")
     }
     try VolumeDirectory.makePrivateDirectory(path)
@@ -163,17 +164,17 @@ package final class RocksDatabase: @unchecked Sendable {
     if let handle = rocksdb_open(options, path, &fault) { return handle }
     let error = error(fault, "opening", path)
     guard case .corrupt(let reason) = error else { throw error }
-    guard let damage = try LogFiles(in: path).firstDamage() else { throw error }
+    guard let damage = try RocksLogFileInspector(in: path).firstDamage() else { throw error }
     guard damage.isTorn else {
       throw .corrupt("\(damage.file) is damaged at byte \(damage.offset): \(reason)")
     }
-    try LogFiles.cut(damage.file, at: damage.offset)
+    try RocksLogFileInspector.cut(damage.file, at: damage.offset)
     fault = nil
     guard let handle = rocksdb_open(options, path, &fault) else { throw Self.error(fault, "opening", path) }
     return handle
   }
 
-  deinit { ExitLock.shared.pass { shutDown() } }
+  deinit { DatabaseExitLock.shared.pass { shutDown() } }
 
   private func shutDown() {
     compactor.stop()
@@ -319,7 +320,7 @@ package final class RocksDatabase: @unchecked Sendable {
   package func scan(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) throws(StoreError) {
-    try CheckedScan(database: self, instant: nil, upper: upper).run(from: lower, upTo: length, visit)
+    try ErrorCheckedScan(database: self, instant: nil, upper: upper).run(from: lower, upTo: length, visit)
   }
 
   /// Reads every block of the files, including removed data and filters, and so verifies its checksum.
@@ -328,7 +329,7 @@ package final class RocksDatabase: @unchecked Sendable {
   func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {
     var settings = Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
     (settings.isReadOnly, settings.loadsFilters, settings.remedy) = (true, true, remedy)
-    try CheckedScan(database: RocksDatabase(at: path, settings), instant: nil, upper: nil)
+    try ErrorCheckedScan(database: RocksDatabase(at: path, settings), instant: nil, upper: nil)
       .readBlocks(from: [], unless: isBroken)
   }
 
@@ -399,7 +400,7 @@ extension RocksDatabase: StateDevice {
 
   /// Only differences on one thread mean anything, and only while other threads scan nothing but views.
   package var skippedTombstones: Int {
-    Int(truncatingIfNeeded: FileReads().tombstones &- repeatedTombstones.load(ordering: .relaxed))
+    Int(truncatingIfNeeded: FileReadCounter().tombstones &- repeatedTombstones.load(ordering: .relaxed))
   }
 
   /// Removes the directory once the database is no longer used.

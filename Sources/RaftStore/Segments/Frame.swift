@@ -7,7 +7,7 @@ import RaftSystem
 /// its end. Both only ever leave zeros, so the header begins and ends with a mark, the body ends with one, and
 /// the header counts the body's sectors that hold anything else. Counter-example to taking any sector of zeros
 /// for an unwritten one: a value consists of zeros, and a flipped bit next to it passes for a power failure.
-struct FrameHeader {
+struct SegmentFrameHeader {
   static let bytes = 38
   /// A byte that no flipped bit turns into zero.
   static let mark: UInt8 = 0xA5
@@ -18,7 +18,7 @@ struct FrameHeader {
   var durable: Int
   /// The oldest segment that the log needs.
   var oldest: UInt64
-  var digest: BodyDigest.Value
+  var digest: FrameBodyChecksum.Value
 
   /// Writes the header over the first bytes of `frame`.
   func write(into frame: inout Bytes, at offset: Int, salt: UInt32) {
@@ -38,7 +38,7 @@ struct FrameHeader {
   }
 
   /// Returns the header at an offset of a segment, or nil if there is no sound one.
-  static func read(in file: Bytes, at offset: Int, salt: UInt32) -> FrameHeader? {
+  static func read(in file: Bytes, at offset: Int, salt: UInt32) -> SegmentFrameHeader? {
     guard offset + bytes <= file.count, file[offset] == mark, file[offset + bytes - 1] == mark else {
       return nil
     }
@@ -49,7 +49,7 @@ struct FrameHeader {
       (try? reader.readUInt32()) == checksum(of: file, from: offset, at: offset, salt: salt),
       length > 0, length < 1 << 48, durable <= offset
     else { return nil }
-    return FrameHeader(
+    return SegmentFrameHeader(
       bodyBytes: Int(length), durable: Int(durable), oldest: oldest,
       digest: (checksum: body, sectors: sectors))
   }
@@ -61,7 +61,7 @@ struct FrameHeader {
 }
 
 /// The checksum of a frame's body, and the number of sectors in which the body has a byte other than zero.
-package struct BodyDigest {
+package struct FrameBodyChecksum {
   typealias Value = (checksum: UInt32, sectors: UInt32)
 
   /// The smallest unit that a device writes as a whole.
@@ -80,7 +80,7 @@ package struct BodyDigest {
     while start < range.upperBound {
       let sector = offset / Self.sectorBytes
       let count = min(range.upperBound - start, Self.sectorBytes - offset % Self.sectorBytes)
-      if sector != countedSector, !Zeros.fill(bytes, start..<(start + count)) {
+      if sector != countedSector, !ZeroByteScanner.fill(bytes, start..<(start + count)) {
         value.sectors &+= 1
         countedSector = sector
       }
@@ -90,7 +90,7 @@ package struct BodyDigest {
   }
 }
 
-enum Zeros {
+enum ZeroByteScanner {
   static let block = Bytes(repeating: 0, count: 64 << 10)
 
   /// Whether `range` holds only zeros.
@@ -106,7 +106,7 @@ enum Zeros {
 }
 
 /// A change in a frame. A value is named by its place in the segment.
-enum FrameChange {
+enum SegmentFrameChange {
   case put(key: Bytes, value: Range<Int>)
   case delete(key: Bytes)
   case deleteRange(lower: Bytes, upper: Bytes)
@@ -128,7 +128,7 @@ enum FrameChange {
 }
 
 /// A batch, encoded for an offset in a segment.
-struct OutgoingFrame {
+struct EncodedSegmentFrame {
   /// The length from which a value gets a system call of its own instead of being copied.
   private static let longBytes = 32 << 10
 
@@ -142,33 +142,34 @@ struct OutgoingFrame {
 
   init(_ batch: WriteBatch, at offset: Int, salt: UInt32, durable: Int, oldest: UInt64) {
     end = offset
-    var capacity = FrameHeader.bytes + 1
+    var capacity = SegmentFrameHeader.bytes + 1
     for case .put(let key, let value) in batch.operations {
       capacity += 9 + key.count + (value.count < Self.longBytes ? value.count : 0)
     }
     var writer = ByteWriter(capacity: capacity)
-    writer.writeRaw(Zeros.block[..<FrameHeader.bytes])
+    writer.writeRaw(ZeroByteScanner.block[..<SegmentFrameHeader.bytes])
     for operation in batch.operations { add(operation, to: &writer) }
-    writer.write(FrameHeader.mark)
+    writer.write(SegmentFrameHeader.mark)
     endPart(&writer)
-    var digest = BodyDigest(at: offset + FrameHeader.bytes)
+    var digest = FrameBodyChecksum(at: offset + SegmentFrameHeader.bytes)
     for (number, part) in parts.enumerated() {
-      digest.add(part.bytes, in: part.range.dropFirst(number == 0 ? FrameHeader.bytes : 0))
+      digest.add(part.bytes, in: part.range.dropFirst(number == 0 ? SegmentFrameHeader.bytes : 0))
     }
-    let header = FrameHeader(
-      bodyBytes: end - offset - FrameHeader.bytes, durable: durable, oldest: oldest, digest: digest.value)
+    let header = SegmentFrameHeader(
+      bodyBytes: end - offset - SegmentFrameHeader.bytes, durable: durable, oldest: oldest,
+      digest: digest.value)
     header.write(into: &parts[0].bytes, at: offset, salt: salt)
   }
 
   private mutating func add(_ operation: WriteBatch.Operation, to writer: inout ByteWriter) {
     switch operation {
     case .put(let key, let value):
-      writer.write(FrameChange.putKind)
+      writer.write(SegmentFrameChange.putKind)
       writer.write(key)
       writer.write(UInt32(value.count))
       valueOffsets.append(end + writer.count)
       guard value.count >= Self.longBytes else { return writer.writeRaw(value) }
-      let (start, sector) = (end + writer.count, BodyDigest.sectorBytes)
+      let (start, sector) = (end + writer.count, FrameBodyChecksum.sectorBytes)
       let whole = (sector - start % sector)..<(value.count - (start + value.count) % sector)
       writer.writeRaw(value[..<whole.lowerBound])
       endPart(&writer)
@@ -176,10 +177,10 @@ struct OutgoingFrame {
       end += whole.count
       writer.writeRaw(value[whole.upperBound...])
     case .delete(let key):
-      writer.write(FrameChange.deleteKind)
+      writer.write(SegmentFrameChange.deleteKind)
       writer.write(key)
     case .deleteRange(let lower, let upper):
-      writer.write(FrameChange.deleteRangeKind)
+      writer.write(SegmentFrameChange.deleteRangeKind)
       writer.write(lower)
       writer.write(upper)
     }

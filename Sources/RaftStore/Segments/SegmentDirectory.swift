@@ -35,7 +35,7 @@ package protocol SegmentFile: AnyObject, Sendable {
 }
 
 /// A directory of the file system.
-package struct SystemDirectory: SegmentDirectory {
+package struct FileSystemSegmentDirectory: SegmentDirectory {
   package let path: String
 
   package init(path: String) { self.path = path }

@@ -3,7 +3,7 @@ import RaftCore
 /// The pairs of a ``SegmentLog``: the places of the entries, and the few other records themselves.
 struct SegmentIndex {
   /// The place of an entry's record.
-  struct Place {
+  struct RecordLocation {
     let index: LogIndex
     let segment: UInt64
     let bytes: Range<Int>
@@ -12,7 +12,7 @@ struct SegmentIndex {
   /// The records besides entries, sorted by key.
   private(set) var records: [(key: Bytes, value: Bytes)] = []
   /// The entries, sorted by index. That is also the order in which they were written.
-  private(set) var places: [Place] = []
+  private(set) var places: [RecordLocation] = []
 
   /// Notes a value that is at `bytes` of a segment.
   ///
@@ -22,7 +22,7 @@ struct SegmentIndex {
   ) throws(StoreError) {
     if StoredKey.isEntry(key), let index = StoredKey.index(of: key) {
       if let last = places.last?.index, index <= last { throw .gap(last: last, first: index) }
-      return places.append(Place(index: index, segment: segment, bytes: bytes))
+      return places.append(RecordLocation(index: index, segment: segment, bytes: bytes))
     }
     let position = records.firstIndex { compare($0.key, key) >= 0 } ?? records.count
     if position < records.count, records[position].key == key {

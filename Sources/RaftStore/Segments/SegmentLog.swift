@@ -29,7 +29,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     self.segmentBytes = segmentBytes
     try Self.removeSegments(in: folder)
     writer = try SegmentWriter(
-      SegmentHead(after: nil, endingAt: 0, salt: folder.drawSalt()), first: WriteBatch(), oldest: 1,
+      SegmentHeader(after: nil, endingAt: 0, salt: folder.drawSalt()), first: WriteBatch(), oldest: 1,
       in: folder)
     var (batch, bytes, fault) = (WriteBatch(), 0, StoreError?.none)
     // These come last, so that a copy that is cut later also lacks the count of writes, which reveals it.
@@ -60,7 +60,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of a file that is damaged or missing.
   package init(
     in folder: any SegmentDirectory, segmentBytes: Int = SegmentLog.segmentBytes,
-    accept: (SegmentLog, Ending) throws(StoreError) -> Bool = { _, _ in true }
+    accept: (SegmentLog, EndPosition) throws(StoreError) -> Bool = { _, _ in true }
   ) throws(StoreError) {
     self.folder = folder
     self.segmentBytes = segmentBytes
@@ -83,7 +83,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
       try replay(try SegmentContents(number, in: folder, before: try head(of: number + 1)))
     }
     try replay(last)
-    let ending = Ending(
+    let ending = EndPosition(
       file: "\(folder.path)/\(SegmentName.of(newest))", next: SegmentName.of(newest + 1), offset: last.end,
       isTorn: last.isTorn)
     guard try accept(self, ending) else { return }
@@ -92,7 +92,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   }
 
   /// The place at which a log ends.
-  package struct Ending {
+  package struct EndPosition {
     /// The path of the newest segment, and the name of the one that would follow it.
     let file: String
     let next: String
@@ -115,9 +115,9 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     }
   }
 
-  private func head(of number: UInt64) throws(StoreError) -> SegmentHead {
+  private func head(of number: UInt64) throws(StoreError) -> SegmentHeader {
     let name = SegmentName.of(number)
-    guard let head = SegmentHead(of: try folder.read(name, 0..<SegmentHead.bytes)), head.number == number
+    guard let head = SegmentHeader(of: try folder.read(name, 0..<SegmentHeader.bytes)), head.number == number
     else {
       throw .corrupt("\(folder.path)/\(name) is damaged at byte 0, or has been truncated or renamed")
     }
@@ -160,7 +160,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
       try open.sync()
       var records = WriteBatch()
       for (key, value) in index.records { records.put(value, for: key) }
-      let head = SegmentHead(after: open.head, endingAt: open.end, salt: folder.drawSalt())
+      let head = SegmentHeader(after: open.head, endingAt: open.end, salt: folder.drawSalt())
       open = try SegmentWriter(head, first: records, oldest: oldest, in: folder)
     }
     var offsets = try open.append(batch, oldest: oldest, isSynced: isSynced).makeIterator()

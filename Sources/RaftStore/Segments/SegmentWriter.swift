@@ -10,7 +10,7 @@ struct SegmentWriter {
   /// The length from which writing a frame twice, first as zeros, costs more than it saves.
   private static let unpreparedBytes = 256 << 10
 
-  let head: SegmentHead
+  let head: SegmentHeader
   /// The file; nil if this segment takes no more frames.
   private let file: (any SegmentFile)?
   /// The offset after the last frame.
@@ -23,10 +23,11 @@ struct SegmentWriter {
   /// Creates the next segment, with `first` as its first frame. It is durable before it gets its name, so
   /// a segment without a sound beginning is always damaged.
   init(
-    _ head: SegmentHead, first: WriteBatch, oldest: UInt64, in folder: any SegmentDirectory
+    _ head: SegmentHeader, first: WriteBatch, oldest: UInt64, in folder: any SegmentDirectory
   ) throws(StoreError) {
     let (draft, name) = (SegmentName.draft(of: head.number), SegmentName.of(head.number))
-    let frame = OutgoingFrame(first, at: SegmentHead.bytes, salt: head.salt, durable: 0, oldest: oldest)
+    let frame = EncodedSegmentFrame(
+      first, at: SegmentHeader.bytes, salt: head.salt, durable: 0, oldest: oldest)
     let new = try folder.open(draft, isNew: true)
     try new.write(frame.parts.reduce(into: head.encoded()) { $0 += $1.bytes[$1.range] }[...], at: 0)
     try new.sync()
@@ -55,7 +56,7 @@ struct SegmentWriter {
   /// Writes a batch as one frame. Returns the offsets of its values.
   mutating func append(_ batch: WriteBatch, oldest: UInt64, isSynced: Bool) throws(StoreError) -> [Int] {
     guard let file else { throw .failed("segment \(head.number) takes no more writes") }
-    let frame = OutgoingFrame(batch, at: end, salt: head.salt, durable: durable, oldest: oldest)
+    let frame = EncodedSegmentFrame(batch, at: end, salt: head.salt, durable: durable, oldest: oldest)
     if frame.end > length {
       length = frame.end
       // The zeros come first, so that a full disk is noticed before the frame is complete.
@@ -78,8 +79,8 @@ struct SegmentWriter {
   private mutating func addZeros(to file: any SegmentFile) throws(StoreError) {
     let target = (length + min(length, Self.zerosMax) + Self.zerosMin) / Self.zerosMin * Self.zerosMin
     while length < target {
-      let count = min(target - length, Zeros.block.count)
-      try file.write(Zeros.block[..<count], at: length)
+      let count = min(target - length, ZeroByteScanner.block.count)
+      try file.write(ZeroByteScanner.block[..<count], at: length)
       length += count
     }
   }

@@ -15,9 +15,9 @@ final class DirectorySnapshotReceiver: @unchecked Sendable {
   /// The file being written, and the number of its bytes still to come.
   private var position = 0
   private var left: UInt64 = 0
-  private var file: WrittenFile?
+  private var file: SequentialFileWriter?
   /// Complete files that are not synced yet. While more data is arriving, nothing waits for the device.
-  private var written: [WrittenFile] = []
+  private var written: [SequentialFileWriter] = []
   private var isTaken = false
 
   /// Whether a snapshot that begins with these bytes consists of files.
@@ -79,7 +79,7 @@ final class DirectorySnapshotReceiver: @unchecked Sendable {
   private func beginFile() throws(StoreError) {
     file = nil
     guard let list, position < list.files.count else { return }
-    file = try WrittenFile("\(path)/\(list.files[position].name)")
+    file = try SequentialFileWriter("\(path)/\(list.files[position].name)")
     left = list.files[position].bytes
   }
 
@@ -97,7 +97,7 @@ final class DirectorySnapshotReceiver: @unchecked Sendable {
 /// A snapshot that a store is receiving. It is either a stream of values, stored as chunks of a generation,
 /// or the files of a database.
 struct SnapshotReceiver: Sendable {
-  var progress: SnapshotReception
+  var progress: SnapshotReceiveProgress
   var generation: UInt64 = 0
   var files: DirectorySnapshotReceiver?
   /// The directory, once all files have arrived.

@@ -137,7 +137,7 @@ public final class SnapshotFolder: @unchecked Sendable {
         guard link(source, copy) == 0 else { throw .file(copy, cannotBe: "created") }
       } else {
         let content = try OpenedFile(file.name, in: path).read(from: 0, Int(file.bytes))
-        let written = try WrittenFile(copy)
+        let written = try SequentialFileWriter(copy)
         try written.append(content[...])
         try written.sync()
       }

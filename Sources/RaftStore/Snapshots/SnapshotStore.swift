@@ -145,7 +145,7 @@ public struct SnapshotFingerprint: Hashable, Sendable {
 }
 
 /// The progress of receiving a snapshot.
-struct SnapshotReception: Sendable {
+struct SnapshotReceiveProgress: Sendable {
   let fingerprint: UInt64
   let bytes: UInt64
   private(set) var received: UInt64 = 0

@@ -4,7 +4,7 @@ import RaftSystem
 /// Keys and values, packed into blocks. Copies share the blocks that neither of them changes.
 struct ByteArena: Sendable {
   /// The location of a key or value.
-  struct Spot {
+  struct Location {
     fileprivate var block: UInt32 = 0
     fileprivate var offset: UInt16 = 0
     /// The length; `UInt16.max` for a long array, which is a block of its own.
@@ -27,35 +27,35 @@ struct ByteArena: Sendable {
   private(set) var wasted = 0
 
   @inline(__always)
-  func withBytes<Result>(at spot: Spot, _ body: (LentBytes) -> Result) -> Result {
+  func withBytes<Result>(at spot: Location, _ body: (BorrowedKeyOrValue) -> Result) -> Result {
     let block = blocks[Int(spot.block)]
-    guard !spot.isLong else { return body(LentBytes(block)) }
+    guard !spot.isLong else { return body(BorrowedKeyOrValue(block)) }
     let start = Int(spot.offset)
     return block.withUnsafeBytes {
-      body(LentBytes(UnsafeRawBufferPointer(rebasing: $0[start..<start + Int(spot.count)])))
+      body(BorrowedKeyOrValue(UnsafeRawBufferPointer(rebasing: $0[start..<start + Int(spot.count)])))
     }
   }
 
   @inline(__always)
-  func withMemory<Result>(at spot: Spot, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+  func withMemory<Result>(at spot: Location, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
     withBytes(at: spot) { $0.withMemory(body) }
   }
 
-  func count(at spot: Spot) -> Int { spot.isLong ? blocks[Int(spot.block)].count : Int(spot.count) }
+  func count(at spot: Location) -> Int { spot.isLong ? blocks[Int(spot.block)].count : Int(spot.count) }
 
   /// Starts to fetch a key, and the value that usually follows it.
-  func prefetch(at spot: Spot) {
+  func prefetch(at spot: Location) {
     guard let start = blocks[Int(spot.block)].address else { return }
     // The block's reference count lies before its bytes, and each access needs it.
     SystemMemory.prefetch(start - 24, bytes: 64)
     SystemMemory.prefetch(start + Int(spot.offset), bytes: 192)
   }
 
-  mutating func add(_ item: LentBytes) -> Spot {
+  mutating func add(_ item: BorrowedKeyOrValue) -> Location {
     guard item.isShort else {
       blocks.append(item.bytes)
       bytes += item.count
-      return Spot(block: UInt32(blocks.count - 1), count: .max)
+      return Location(block: UInt32(blocks.count - 1), count: .max)
     }
     let spot = reserve(item.count)
     write(at: spot) { item.copy(to: $0) }
@@ -63,15 +63,15 @@ struct ByteArena: Sendable {
   }
 
   /// Adds the stored form of a key.
-  mutating func add(_ key: StateKey) -> Spot {
-    guard key.storedCount <= LentBytes.shortMax else { return add(LentBytes(key.stored)) }
+  mutating func add(_ key: BorrowedStateKey) -> Location {
+    guard key.storedCount <= BorrowedKeyOrValue.shortMax else { return add(BorrowedKeyOrValue(key.stored)) }
     let spot = reserve(key.storedCount)
     write(at: spot) { key.copy(to: $0) }
     return spot
   }
 
   /// Replaces the bytes at `spot`, in place if the new ones fit.
-  mutating func replace(at spot: Spot, with item: LentBytes) -> Spot {
+  mutating func replace(at spot: Location, with item: BorrowedKeyOrValue) -> Location {
     guard !spot.isLong, item.count <= Int(spot.count) else {
       remove(at: spot)
       return add(item)
@@ -79,33 +79,34 @@ struct ByteArena: Sendable {
     bytes -= Int(spot.count) - item.count
     wasted += Int(spot.count) - item.count
     write(at: spot) { item.copy(to: $0) }
-    return Spot(block: spot.block, offset: spot.offset, count: UInt16(item.count))
+    return Location(block: spot.block, offset: spot.offset, count: UInt16(item.count))
   }
 
-  mutating func remove(at spot: Spot) {
+  mutating func remove(at spot: Location) {
     bytes -= spot.isLong ? exchange(&blocks[Int(spot.block)], with: []).count : Int(spot.count)
     wasted += spot.isLong ? MemoryLayout<Bytes>.size : Int(spot.count)
   }
 
   /// Takes the start of a removed spot for new bytes. It must have room for them.
   @inline(__always)
-  mutating func reuse(_ removed: Spot, count: Int, _ fill: (UnsafeMutableRawPointer) -> Void) -> Spot {
+  mutating func reuse(_ removed: Location, count: Int, _ fill: (UnsafeMutableRawPointer) -> Void) -> Location
+  {
     (bytes, wasted) = (bytes + count, wasted - count)
     write(at: removed, fill)
-    return Spot(block: removed.block, offset: removed.offset, count: UInt16(count))
+    return Location(block: removed.block, offset: removed.offset, count: UInt16(count))
   }
 
-  private mutating func reserve(_ count: Int) -> Spot {
+  private mutating func reserve(_ count: Int) -> Location {
     if filled + count >= Self.blockBytes {
       (open, filled) = (blocks.count, 0)
       blocks.append(Bytes(zeros: Self.blockBytes))
     }
     defer { (filled, bytes) = (filled + count, bytes + count) }
-    return Spot(block: UInt32(open), offset: UInt16(filled), count: UInt16(count))
+    return Location(block: UInt32(open), offset: UInt16(filled), count: UInt16(count))
   }
 
   @inline(__always)
-  private mutating func write(at spot: Spot, _ fill: (UnsafeMutableRawPointer) -> Void) {
+  private mutating func write(at spot: Location, _ fill: (UnsafeMutableRawPointer) -> Void) {
     blocks[Int(spot.block)].withUnsafeMutableBytes {
       if let start = $0.baseAddress { fill(start + Int(spot.offset)) }
     }

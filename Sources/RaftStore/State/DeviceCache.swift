@@ -2,27 +2,27 @@ import RaftCore
 import RaftSystem
 
 /// A device whose reads are costly enough to be cached, and may wait for a disk. Any thread may read from it.
-package protocol CachingDevice: StateDevice {
+package protocol CacheableStateDevice: StateDevice {
   /// The memory for the values that were written last, and that for other records, in bytes.
   var cacheShares: (written: Int, records: Int) { get }
   /// Lends the value of a key to a fetch. Returns false if the value is too long for that, and after a failure, which the
   /// state's own read then reports.
   func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool
   /// Runs a read, and returns where its data came from.
-  func source(of read: () -> Void) -> ReadSource
+  func source(of read: () -> Void) -> ReadStorageTier
   /// Returns a view whose reads may fail instead of loading a long value.
   func viewForPrefetching() throws(StoreError) -> any OrderedView
   /// The number of threads that may load records at once, so that those fit into memory; 1 or more.
   var concurrentLoadsMax: Int { get }
 }
 
-extension CachingDevice {
+extension CacheableStateDevice {
   package func viewForPrefetching() throws(StoreError) -> any OrderedView { try view() }
   package var concurrentLoadsMax: Int { .max }
 }
 
 /// The slowest place that a read has needed.
-package enum ReadSource: Sendable {
+package enum ReadStorageTier: Sendable {
   case memory
   /// A file that was read in less time than it takes to wake another thread.
   case quickFile
@@ -42,13 +42,13 @@ package final class DeviceCache: Sendable {
 
   /// The evidence that reads wait. It grows if more than one in nine reads of files does. Counter-example to
   /// trusting one slow read: on a busy machine, any read can lose its processor.
-  private struct Evidence {
+  private struct SlowReadEvidence {
     private var points = 0
     private(set) var isEnough = false
     var isUndecided: Bool { points > 0 && !isEnough }
 
     /// - Parameter hits: The number of reads that one from memory stands for.
-    mutating func note(_ source: ReadSource, hits: Int) {
+    mutating func note(_ source: ReadStorageTier, hits: Int) {
       let more =
         switch source {
         case .memory: -hits
@@ -61,14 +61,14 @@ package final class DeviceCache: Sendable {
   }
 
   let records: RecordCache
-  private let device: any CachingDevice
-  private let evidence = ContendedMutex(Evidence())
+  private let device: any CacheableStateDevice
+  private let evidence = ContendedMutex(SlowReadEvidence())
   /// The hashes of keys that have had a long value.
   private let longKeys = ContendedMutex(Set<UInt32>())
   /// The number of rehearsals of each topic since one has waited, including the skipped ones.
   private let needless = ContendedMutex([UInt32: Int]())
 
-  init(of device: any CachingDevice) {
+  init(of device: any CacheableStateDevice) {
     (self.device, records) = (device, RecordCache(bytesMax: device.cacheShares.records))
   }
 
@@ -123,7 +123,7 @@ package final class DeviceCache: Sendable {
     let edition = records.edition
     var (value, isRead, isShort) = (Bytes?.none, false, true)
     useDevice {
-      isRead = device.load(StateKey.Owner.machine.stored(record.key)) { found in
+      isRead = device.load(BorrowedStateKey.Owner.machine.stored(record.key)) { found in
         isShort = found.count < Self.longBytes
         if isShort { (value, fetched.further) = (Bytes(found), record.records(behind: found)) }
       }
@@ -135,11 +135,13 @@ package final class DeviceCache: Sendable {
   /// Adds a fetched record to the cache, unless a flush has overtaken it.
   package func keep(_ fetched: FetchedRecord) {
     guard let (key, value, edition) = fetched.found else { return }
-    StateKey.Owner.machine.withKey(key) { records.add(value.map { LentBytes($0) }, for: $0, asOf: edition) }
+    BorrowedStateKey.Owner.machine.withKey(key) {
+      records.add(value.map { BorrowedKeyOrValue($0) }, for: $0, asOf: edition)
+    }
   }
 
   /// Frees the copy of a record that was just read for the last time. The flush would have to find it again.
-  package func forget(_ key: UnsafeRawBufferPointer) { records.forget(StateKey(.machine, key)) }
+  package func forget(_ key: UnsafeRawBufferPointer) { records.forget(BorrowedStateKey(.machine, key)) }
 
   func noteLong(_ hash: UInt32) {
     longKeys.withLock { keys in
@@ -149,16 +151,16 @@ package final class DeviceCache: Sendable {
   }
 
   @discardableResult
-  private func useDevice(_ read: () -> Void) -> ReadSource {
-    var source = ReadSource.memory
-    ExitLock.shared.pass { source = device.source(of: read) }
+  private func useDevice(_ read: () -> Void) -> ReadStorageTier {
+    var source = ReadStorageTier.memory
+    DatabaseExitLock.shared.pass { source = device.source(of: read) }
     // A needless fetch costs much more than a lookup in memory.
     evidence.withLock { [source] in $0.note(source, hits: 32) }
     return source
   }
 
   private func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    StateKey.Owner.machine.withKey(key) { records.lendValue(of: $0, to: body) != nil }
+    BorrowedStateKey.Owner.machine.withKey(key) { records.lendValue(of: $0, to: body) != nil }
   }
 
   private func isLong(_ hash: UInt32) -> Bool { longKeys.withLock { $0.contains(hash) } }

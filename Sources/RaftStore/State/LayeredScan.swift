@@ -5,7 +5,7 @@ struct LayeredScan {
   typealias Visit = (Bytes, ValuePart) -> Bool
 
   /// The layers, arranged, with the newest first.
-  let layers: [StateChanges]
+  let layers: [UnflushedStateChanges]
   let base: any OrderedView
   /// The maximum number of bytes visited per value.
   let length: Int
@@ -70,14 +70,14 @@ struct LayeredScan {
 
   /// Reads a layer a few changes at a time, so that a scan that ends early costs little.
   private struct Cursor {
-    private let all: StateChanges
+    private let all: UnflushedStateChanges
     private let upper: Bytes?
     private var isOver = false
     private var changes: [(key: Bytes, place: Int)] = []
     private var position = 0
     private var portion = 2
 
-    init(_ changes: StateChanges, from lower: Bytes, to upper: Bytes?) {
+    init(_ changes: UnflushedStateChanges, from lower: Bytes, to upper: Bytes?) {
       all = changes
       self.upper = upper
       fill(from: lower)

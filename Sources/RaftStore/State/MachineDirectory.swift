@@ -19,13 +19,13 @@ package final class MachineDirectory: StateDevice, @unchecked Sendable {
   private var sync: (@Sendable () throws(StoreError) -> Void)?
   package let place: any GenerationDirectory
   /// The clusters whose files may be here; nil in a simulation.
-  package let clusters: VolumeClusters?
+  package let clusters: VolumeClusterHistory?
   private var records = MemoryBackend()
   /// The changes that the machine doesn't have yet. Counter-example to passing them on at once: they arise while the
   /// machine reads a snapshot, and it is called from within its own call.
   private var changes: [(key: Bytes, value: Bytes?)] = []
 
-  package init(_ place: any GenerationDirectory, clusters: VolumeClusters? = nil) {
+  package init(_ place: any GenerationDirectory, clusters: VolumeClusterHistory? = nil) {
     (self.place, self.clusters) = (place, clusters)
   }
 

@@ -29,19 +29,19 @@ public final class MachineState: @unchecked Sendable {
   private var readsUntilSample = 1
   private var tombstoneDebt = 0
   /// Recent changes that are not being written to the device yet.
-  private(set) var recent = StateChanges()
+  private(set) var recent = UnflushedStateChanges()
   /// The changes being written to the device.
-  private var sealed = StateChanges()
+  private var sealed = UnflushedStateChanges()
   private var isSealed = false
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
-  private var written = StateChanges()
+  private var written = UnflushedStateChanges()
   /// The keys on the device, except for the ``sealed`` ones.
-  private(set) var filter = KeyFilter()
+  private(set) var filter = KeyBloomFilter()
   /// The number of keys that the device was asked for in vain since the last seal, or would have been without a removed range.
   private(set) var misses = 0
   /// The successors of ``written`` and ``filter``, which the flush prepares.
-  private let successors = Mutex<(StateChanges, KeyFilter)?>(nil)
+  private let successors = Mutex<(UnflushedStateChanges, KeyBloomFilter)?>(nil)
   /// The hashes of the keys in ``warm(_:_:)``. It's kept for its memory.
   private var warmed: [UInt32] = []
   /// Numbers that the state machine keeps besides its pairs, such as their total size. They reach the device
@@ -59,17 +59,17 @@ public final class MachineState: @unchecked Sendable {
   public private(set) var failure: StoreError?
   /// The first failure to write sealed changes. Nothing is written after it. Otherwise, the record of the
   /// last applied entry would cover changes that are missing.
-  private let flushFailure = FirstFailure()
+  private let flushFailure = FirstStoreFailure()
 
   /// Changes to write to the device.
-  package struct Sealed: Sendable {
-    fileprivate let changes: StateChanges
+  package struct ImmutableWriteBuffer: Sendable {
+    fileprivate let changes: UnflushedStateChanges
     fileprivate let mayChunk: Bool
     /// The values that were written before; nil if the state won't be read again.
-    fileprivate var written: StateChanges?
+    fileprivate var written: UnflushedStateChanges?
     /// The size of the data with these changes, if it has shrunk.
     fileprivate var liveBytes: Int?
-    fileprivate var filter = KeyFilter()
+    fileprivate var filter = KeyBloomFilter()
     fileprivate var misses = 0
   }
 
@@ -77,7 +77,7 @@ public final class MachineState: @unchecked Sendable {
   public init(_ device: any StateDevice, generation: UInt64) {
     self.device = device
     database = device as? RocksDatabase
-    cache = (device as? any CachingDevice).map { DeviceCache(of: $0) }
+    cache = (device as? any CacheableStateDevice).map { DeviceCache(of: $0) }
     self.generation = generation
   }
 
@@ -91,7 +91,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Returns the bytes in `range` of the value of `key`, or nil if there is none.
   public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
-    StateKey.Owner.machine.withKey(key) { key in
+    BorrowedStateKey.Owner.machine.withKey(key) { key in
       if let part = recent.withChange(to: key, { $0?.part(range) }) { return part }
       return partBelow(range, of: key)
     }
@@ -104,8 +104,8 @@ public final class MachineState: @unchecked Sendable {
   /// value, or nil if there was none.
   public func exchange(_ value: Bytes?, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
     noteSize(of: value, for: key)
-    return StateKey.Owner.machine.withKey(key) { key in
-      let value = value.map { LentBytes($0) }
+    return BorrowedStateKey.Owner.machine.withKey(key) { key in
+      let value = value.map { BorrowedKeyOrValue($0) }
       if let place = recent.place(of: key) {
         defer { recent.update(value, at: place, for: key) }
         return recent.withValue(at: place) { $0?.part(range) }
@@ -120,13 +120,13 @@ public final class MachineState: @unchecked Sendable {
   @inlinable package static var warmedMax: Int { 32 }
 
   /// Makes the next lookups of some keys faster. `write` writes the key with a number, if it fits.
-  package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
+  package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteArrayBuilder) -> Void) {
     // Fewer changes stay in the processor's cache anyway.
     guard recent.count + sealed.count + written.count >= 16_384 else { return }
     withUnsafeTemporaryAllocation(byteCount: 256, alignment: 1) { key in
       for number in numbers {
-        let end = ByteFiller.fill(key) { write(number, &$0) }
-        warmed.append(StateKey(.machine, UnsafeRawBufferPointer(rebasing: key[..<end])).hash)
+        let end = ByteArrayBuilder.fill(key) { write(number, &$0) }
+        warmed.append(BorrowedStateKey(.machine, UnsafeRawBufferPointer(rebasing: key[..<end])).hash)
       }
     }
     recent.warm(&warmed)
@@ -147,7 +147,7 @@ public final class MachineState: @unchecked Sendable {
   package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void)
     -> ValueLookup
   {
-    let key = StateKey(.machine, key)
+    let key = BorrowedStateKey(.machine, key)
     if let isLent = recent.lendValue(of: key, to: body) { return ValueLookup(isLent: isLent) }
     return withValueBelow(of: key, keeps: true, body)
   }
@@ -158,8 +158,8 @@ public final class MachineState: @unchecked Sendable {
     _ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
-    let key = StateKey(.machine, key)
-    let value = value.map { LentBytes($0) }
+    let key = BorrowedStateKey(.machine, key)
+    let value = value.map { BorrowedKeyOrValue($0) }
     if let isPut = recent.replace(with: value, for: key, if: accepts) { return isPut }
     var isAccepted = false
     let isHidden = recent.hides(key)
@@ -175,15 +175,15 @@ public final class MachineState: @unchecked Sendable {
   ///
   /// - Parameter isNew: Whether the caller knows that there is none, as for ``add(_:for:)``.
   package func write(_ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer, isNew: Bool) {
-    recent.set(value.map { LentBytes($0) }, for: StateKey(.machine, key), isNew: isNew)
+    recent.set(value.map { BorrowedKeyOrValue($0) }, for: BorrowedStateKey(.machine, key), isNew: isNew)
   }
 
   /// Gives `key` the value that it had at the last seal.
   package func revert(_ key: Bytes) {
-    StateKey.Owner.machine.withKey(key) { key in
+    BorrowedStateKey.Owner.machine.withKey(key) { key in
       guard recent.hides(key) else { return recent.dropChange(to: key) }
       // A scan has merged the key's tombstone into a range, which only a new change can override.
-      recent.set(partBelow(0..<Int.max, of: key).map { LentBytes($0.bytes) }, for: key)
+      recent.set(partBelow(0..<Int.max, of: key).map { BorrowedKeyOrValue($0.bytes) }, for: key)
     }
   }
 
@@ -193,7 +193,8 @@ public final class MachineState: @unchecked Sendable {
   /// Removes all keys with `lower <= key < upper`. The cost does not depend on how many of them are on the
   /// device.
   public func delete(from lower: Bytes, to upper: Bytes) {
-    recent.remove(from: StateKey.Owner.machine.stored(lower), to: StateKey.Owner.machine.stored(upper))
+    recent.remove(
+      from: BorrowedStateKey.Owner.machine.stored(lower), to: BorrowedStateKey.Owner.machine.stored(upper))
   }
 
   /// Visits pairs like `scan(from:to:upTo:_:)`, but usually reads a database only once, and leaves its cache alone.
@@ -201,11 +202,13 @@ public final class MachineState: @unchecked Sendable {
   package func skim(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
-    let lower = StateKey.Owner.machine.stored(lower)
+    let lower = BorrowedStateKey.Owner.machine.stored(lower)
     let runs = TombstoneRuns(from: lower, on: device, debt: 0)
     read { device throws(StoreError) in
       try LayeredScan(layers: layers(), base: unchecked ?? device, length: length, tombstones: runs)
-        .run(from: lower, to: StateKey.machineEnd(upper)) { visit(StateKey.content(of: $0), $1) }
+        .run(from: lower, to: BorrowedStateKey.machineEnd(upper)) {
+          visit(BorrowedStateKey.content(of: $0), $1)
+        }
     }
     // Counter-example to merging these runs without a checked scan: they hold keys that were missed, which would be lost.
     for run in runs.ranges { scanStored(from: run.lower, to: run.upper, upTo: 0) { _, _ in true } }
@@ -240,13 +243,13 @@ public final class MachineState: @unchecked Sendable {
   /// record of the last one.
   ///
   /// - Parameter liveBytes: The size of the data if it has shrunk, so that the flush returns the space.
-  package func seal(keeping liveBytes: Int? = nil) -> Sealed {
+  package func seal(keeping liveBytes: Int? = nil) -> ImmutableWriteBuffer {
     precondition(!isSealed, "changes are written to the device one after the other")
     storeCounts()
     (sealed, isSealed) = (recent, true)
-    recent = StateChanges()
+    recent = UnflushedStateChanges()
     defer { misses = 0 }
-    return Sealed(
+    return ImmutableWriteBuffer(
       changes: sealed, mayChunk: mayChunkValues, written: written, liveBytes: liveBytes, filter: filter,
       misses: misses)
   }
@@ -255,7 +258,7 @@ public final class MachineState: @unchecked Sendable {
   /// any thread.
   ///
   /// - Throws: ``StoreError``. The node must then stop.
-  package func flush(_ sealed: Sealed) throws(StoreError) {
+  package func flush(_ sealed: ImmutableWriteBuffer) throws(StoreError) {
     if let failure = flushFailure.error { throw failure }
     var filter = sealed.filter
     // This comes first, so that the scan needn't pass these changes.
@@ -276,31 +279,32 @@ public final class MachineState: @unchecked Sendable {
     let bytesMax = cache?.writtenBytesMax ?? 3 << 19
     let next =
       isKept
-      ? sealed.changes.cache(above: written, bytesMax: bytesMax, overflow: cache?.records) : StateChanges()
+      ? sealed.changes.cache(above: written, bytesMax: bytesMax, overflow: cache?.records)
+      : UnflushedStateChanges()
     filter.add(sealed.changes)
     successors.withLock { [filter] in $0 = (next, filter) }
   }
 
-  private func write(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {
+  private func write(_ changes: UnflushedStateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {
     if let database {
       try database.apply(changes, isFlush: isFlush, mayChunk: mayChunk)
     } else {
-      try device.apply(RecordChanges(changes, chunkingFrom: nil).batch)
+      try device.apply(ChunkedWriteBatch(changes, chunkingFrom: nil).batch)
     }
     cache?.records.didWrite(changes)
   }
 
   /// Returns the unwritten changes of a state that is no longer used. Flush them after any changes that were
   /// sealed before.
-  package func leftover() -> Sealed {
+  package func leftover() -> ImmutableWriteBuffer {
     storeCounts()
-    return Sealed(changes: recent, mayChunk: mayChunkValues)
+    return ImmutableWriteBuffer(changes: recent, mayChunk: mayChunkValues)
   }
 
   /// Records that the sealed changes are on the device.
   package func didFlush() {
-    (written, filter) = successors.withLock { $0.take() } ?? (sealed, KeyFilter())
-    (sealed, isSealed) = (StateChanges(), false)
+    (written, filter) = successors.withLock { $0.take() } ?? (sealed, KeyBloomFilter())
+    (sealed, isSealed) = (UnflushedStateChanges(), false)
   }
 
   /// Writes the changes to the device without making them durable. This is for states under construction,
@@ -310,7 +314,7 @@ public final class MachineState: @unchecked Sendable {
     precondition(database == nil || !isSealed, "the caches that a flush prepares would lack these changes")
     storeCounts()
     let changes = recent
-    (recent, written, filter) = (StateChanges(), StateChanges(), KeyFilter())
+    (recent, written, filter) = (UnflushedStateChanges(), UnflushedStateChanges(), KeyBloomFilter())
     attempt { _ throws(StoreError) in try write(changes, isFlush: false, mayChunk: mayChunkValues) }
   }
 
@@ -336,18 +340,18 @@ public final class MachineState: @unchecked Sendable {
   // MARK: - The device
 
   /// Returns all changes, sorted by key, with the newest layer first.
-  private func layers() -> [StateChanges] {
+  private func layers() -> [UnflushedStateChanges] {
     recent.arrange()
     sealed.arrange()
     return isSealed ? [recent, sealed] : [recent]
   }
 
-  func set(_ value: Bytes?, for key: Bytes, _ owner: StateKey.Owner, isNew: Bool = false) {
+  func set(_ value: Bytes?, for key: Bytes, _ owner: BorrowedStateKey.Owner, isNew: Bool = false) {
     noteSize(of: value, for: key)
-    owner.withKey(key) { recent.set(value.map { LentBytes($0) }, for: $0, isNew: isNew) }
+    owner.withKey(key) { recent.set(value.map { BorrowedKeyOrValue($0) }, for: $0, isNew: isNew) }
   }
 
-  func value(of key: Bytes, _ owner: StateKey.Owner) -> Bytes? {
+  func value(of key: Bytes, _ owner: BorrowedStateKey.Owner) -> Bytes? {
     owner.withKey(key) { key in
       if let value = recent.withChange(to: key, { $0?.bytes }) { return value }
       if let value = withOlderChange(to: key, { $0?.bytes }) { return value }
@@ -358,12 +362,14 @@ public final class MachineState: @unchecked Sendable {
   /// Returns what `body` makes of the value that a key had before the recent changes, or nil if only the device
   /// knows it.
   @inline(__always)
-  private func withOlderChange<Result>(to key: StateKey, _ body: (LentBytes?) -> Result) -> Result? {
+  private func withOlderChange<Result>(to key: BorrowedStateKey, _ body: (BorrowedKeyOrValue?) -> Result)
+    -> Result?
+  {
     if isSealed, let result = sealed.withChange(to: key, body) { return .some(result) }
     return written.withChange(to: key, body)
   }
 
-  private func storedPart(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
+  private func storedPart(_ range: Range<Int>, of key: BorrowedStateKey) -> ValuePart? {
     var part: ValuePart?
     if cache != nil, withStoredValue(of: key, keeps: true, { part = ValuePart(range, of: $0) }) != .chunked {
       return part
@@ -372,13 +378,13 @@ public final class MachineState: @unchecked Sendable {
   }
 
   /// Returns part of the value that a key had before the recent changes.
-  private func partBelow(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
+  private func partBelow(_ range: Range<Int>, of key: BorrowedStateKey) -> ValuePart? {
     if let part = withOlderChange(to: key, { $0?.part(range) }) { return part }
     return storedPart(range, of: key)
   }
 
   /// Lends the value that a key had before the recent changes.
-  private func withValueBelow(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void)
+  private func withValueBelow(of key: BorrowedStateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void)
     -> ValueLookup
   {
     if isSealed, let isLent = sealed.lendValue(of: key, to: body) { return ValueLookup(isLent: isLent) }
@@ -387,7 +393,9 @@ public final class MachineState: @unchecked Sendable {
   }
 
   /// Lends the device's value of a key that has no change. If `keeps`, the value enters the cache.
-  private func withStoredValue(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void)
+  private func withStoredValue(
+    of key: BorrowedStateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void
+  )
     -> ValueLookup
   {
     if filter.excludes(key.hash) { return .absent }
@@ -399,7 +407,7 @@ public final class MachineState: @unchecked Sendable {
     func pass(_ value: UnsafeRawBufferPointer) {
       // A flush can't overtake this read, because it writes only keys that have a change.
       if keeps, let records = cache?.records {
-        records.add(LentBytes(value), for: key, asOf: records.edition)
+        records.add(BorrowedKeyOrValue(value), for: key, asOf: records.edition)
       }
       if value.count >= DeviceCache.longBytes { cache?.noteLong(key.hash) }
       body(value)
@@ -434,7 +442,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Returns whether the state can read a key without the device. If so, it lends the value, if there is one.
   func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    StateKey.Owner.machine.withKey(key) { key in
+    BorrowedStateKey.Owner.machine.withKey(key) { key in
       if recent.lendValue(of: key, to: body) != nil { return true }
       if isSealed, sealed.lendValue(of: key, to: body) != nil { return true }
       return written.lendValue(of: key, to: body) != nil || filter.excludes(key.hash)
@@ -443,7 +451,9 @@ public final class MachineState: @unchecked Sendable {
 
   @inline(__always)
   private func noteSize(of value: Bytes?, for key: Bytes) {
-    if let value, value.count >= DeviceCache.longBytes { cache?.noteLong(key.withUnsafeBytes(KeyIndex.hash)) }
+    if let value, value.count >= DeviceCache.longBytes {
+      cache?.noteLong(key.withUnsafeBytes(KeyHashIndex.hash))
+    }
   }
 
   /// Attempts to read from the device, and measures some of these reads.

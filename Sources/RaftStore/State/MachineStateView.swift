@@ -4,11 +4,11 @@ import RaftCore
 public final class MachineStateView: @unchecked Sendable {
   private let view: any OrderedView
   /// The changes that the device did not hold yet, newest first.
-  private let layers: [StateChanges]
+  private let layers: [UnflushedStateChanges]
   /// The failure that makes the device unreadable, or nil if there is none.
   public private(set) var failure: StoreError?
 
-  init(_ view: any OrderedView, below layers: [StateChanges]) {
+  init(_ view: any OrderedView, below layers: [UnflushedStateChanges]) {
     self.view = view
     self.layers = layers
   }
@@ -23,11 +23,13 @@ public final class MachineStateView: @unchecked Sendable {
   public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
     guard failure == nil else { return nil }
     for layer in layers {
-      let change = StateKey.Owner.machine.withKey(key) { layer.withChange(to: $0) { $0?.part(range) } }
+      let change = BorrowedStateKey.Owner.machine.withKey(key) {
+        layer.withChange(to: $0) { $0?.part(range) }
+      }
       if let change { return change }
     }
     do throws(StoreError) {
-      return try view.part(range, of: StateKey.Owner.machine.stored(key))
+      return try view.part(range, of: BorrowedStateKey.Owner.machine.stored(key))
     } catch {
       failure = error
       return nil
@@ -44,10 +46,10 @@ public final class MachineStateView: @unchecked Sendable {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     guard failure == nil else { return }
-    let (lower, upper) = (StateKey.Owner.machine.stored(lower), StateKey.machineEnd(upper))
+    let (lower, upper) = (BorrowedStateKey.Owner.machine.stored(lower), BorrowedStateKey.machineEnd(upper))
     do throws(StoreError) {
       try LayeredScan(layers: layers, base: view, length: length).run(from: lower, to: upper) {
-        visit(StateKey.content(of: $0), $1)
+        visit(BorrowedStateKey.content(of: $0), $1)
       }
     } catch {
       failure = error

@@ -7,7 +7,7 @@ import Synchronization
 /// A copy is out of date only between a write to the device and the end of ``didWrite(_:)``. During that time, the state
 /// finds the key among its changes, and doesn't look here.
 final class RecordCache: Sendable {
-  private typealias Part = ContendedMutex<RecordShard>
+  private typealias Part = ContendedMutex<RecordCacheShard>
 
   private static var shardBytes: Int { 2 << 20 }
   /// The number of writes with removed ranges during which each shard is swept once. Counter-example to sweeping all
@@ -22,7 +22,7 @@ final class RecordCache: Sendable {
 
   init(bytesMax: Int) {
     let count = min(max(bytesMax / Self.shardBytes, 1), 16_384)
-    parts = (0..<count).map { _ in Part(RecordShard(bytesMax: bytesMax / count)) }
+    parts = (0..<count).map { _ in Part(RecordCacheShard(bytesMax: bytesMax / count)) }
   }
 
   deinit {
@@ -41,12 +41,12 @@ final class RecordCache: Sendable {
 
   /// Lends the value of a key to `body`, which must not use the cache. Returns false if the device lacks the key, and nil
   /// if that isn't known.
-  func lendValue(of key: StateKey, to body: (UnsafeRawBufferPointer) -> Void) -> Bool? {
+  func lendValue(of key: BorrowedStateKey, to body: (UnsafeRawBufferPointer) -> Void) -> Bool? {
     guard isUsed.load(ordering: .relaxed) else { return nil }
     return part(key.hash).withLock { $0.lendValue(of: key, to: body) }
   }
 
-  /// Brings the records of up to 64 hashes into the processor's cache; see ``StateChanges/warm(_:)``.
+  /// Brings the records of up to 64 hashes into the processor's cache; see ``UnflushedStateChanges/warm(_:)``.
   ///
   /// - Returns: One bit for each hash, from the lowest on. It is clear only if no record has that hash.
   func warm(_ hashes: [UInt32]) -> UInt64 {
@@ -63,7 +63,7 @@ final class RecordCache: Sendable {
   /// Adds what a read of the device has found, unless the device has changed since an ``edition``.
   ///
   /// Counter-example to adding it anyway: a write and its flush overtake a fetch, and the former value comes back.
-  func add(_ value: LentBytes?, for key: StateKey, asOf seen: Int) {
+  func add(_ value: BorrowedKeyOrValue?, for key: BorrowedStateKey, asOf seen: Int) {
     if !isUsed.load(ordering: .sequentiallyConsistent) {
       isUsed.store(true, ordering: .sequentiallyConsistent)
     }
@@ -71,10 +71,10 @@ final class RecordCache: Sendable {
   }
 
   /// Drops the copy of a key, if there is one.
-  func forget(_ key: StateKey) { part(key.hash).withLock { $0.change(key, to: nil) } }
+  func forget(_ key: BorrowedStateKey) { part(key.hash).withLock { $0.change(key, to: nil) } }
 
   /// Follows changes that the device has just applied.
-  func didWrite(_ changes: StateChanges) {
+  func didWrite(_ changes: UnflushedStateChanges) {
     // This comes first, so that a former value is either rejected, or already in its shard.
     writes.add(1, ordering: .sequentiallyConsistent)
     guard isUsed.load(ordering: .sequentiallyConsistent) else { return }

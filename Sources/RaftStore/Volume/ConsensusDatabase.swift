@@ -8,10 +8,10 @@ enum ConsensusDatabase {
   /// read first. Counter-example: a copy of the directory was interrupted. The node refuses to start, and still
   /// does after the file has been copied again.
   static func check(
-    at path: String, _ options: RocksDatabase.Options, against synced: any SyncedCount
+    at path: String, _ options: RocksDatabase.Options, against synced: any SyncedWriteCount
   ) throws(StoreError) {
     guard synced.value > 0 else { return }
-    let files = VolumeDirectory.isDirectory(path) ? try LogFiles(in: path) : nil
+    let files = VolumeDirectory.isDirectory(path) ? try RocksLogFileInspector(in: path) : nil
     let ending = files?.ending ?? "the directory \(path) is missing"
     guard let files, !files.isEmpty else { return try synced.expectAll(in: MemoryBackend(), ending) }
     let database = try read(path, options, files)
@@ -23,8 +23,8 @@ enum ConsensusDatabase {
 
   /// Whether all entries are there. A shortened manifest loses tables, whereas the latest writes are in the log.
   private static func isWhole(_ database: RocksDatabase) throws(StoreError) -> Bool {
-    guard let state = try StateRecord.read(in: database) else { return true }
-    guard let base = try BaseRecord.read(in: database) else { return false }
+    guard let state = try HardStateRecord.read(in: database) else { return true }
+    guard let base = try LogBaseRecord.read(in: database) else { return false }
     var last = base.base.index
     try database.scan(from: StoredKey.entry(last.next), to: StoredKey.entriesEnd, upTo: 0) { key, _ in
       guard StoredKey.index(of: key) == last.next else { return false }
@@ -46,19 +46,19 @@ enum ConsensusDatabase {
   }
 
   private static func read(
-    _ path: String, _ options: RocksDatabase.Options, _ files: LogFiles
+    _ path: String, _ options: RocksDatabase.Options, _ files: RocksLogFileInspector
   ) throws(StoreError) -> RocksDatabase {
     var options = options
     options.isReadOnly = true
     do throws(StoreError) {
-      return try LogFiles.openDatabase(at: path, options)
+      return try RocksLogFileInspector.openDatabase(at: path, options)
     } catch {
       guard case .corrupt(let reason) = error, let damage = try files.firstDamage() else { throw error }
       guard damage.isTorn else {
         throw .corrupt("\(damage.file) is damaged at byte \(damage.offset): \(reason)")
       }
-      try LogFiles.cut(damage.file, at: damage.offset)
-      return try LogFiles.openDatabase(at: path, options)
+      try RocksLogFileInspector.cut(damage.file, at: damage.offset)
+      return try RocksLogFileInspector.openDatabase(at: path, options)
     }
   }
 }

@@ -14,7 +14,7 @@ package protocol LogVolume: Sendable {
   var segmentBytes: Int { get }
 
   /// Checks that the database holds all synced writes, without opening it for writing.
-  func checkDatabase(against synced: any SyncedCount) throws(StoreError)
+  func checkDatabase(against synced: any SyncedWriteCount) throws(StoreError)
 
   /// Opens the database, or creates it. Everything in it is durable afterwards.
   func openDatabase() throws(StoreError) -> any LogDatabase
@@ -44,7 +44,7 @@ struct SystemVolume: LogVolume {
 
   var path: String { folder.path }
   var format: VolumeDirectory.Format { folder.format }
-  var logDirectory: any SegmentDirectory { SystemDirectory(path: logPath) }
+  var logDirectory: any SegmentDirectory { FileSystemSegmentDirectory(path: logPath) }
   var hasLogDirectory: Bool { VolumeDirectory.isDirectory(logPath) }
   var segmentBytes: Int { SegmentLog.segmentBytes }
 
@@ -56,7 +56,7 @@ struct SystemVolume: LogVolume {
 
   /// Gives a new volume of format 3 its empty log. The directory `snapshots` is made afterwards, so a volume that has it
   /// and no log has lost the log.
-  func beginLog(_ synced: any SyncedCount) throws(StoreError) {
+  func beginLog(_ synced: any SyncedWriteCount) throws(StoreError) {
     guard format == .files, synced.value == 0, !VolumeDirectory.isDirectory(snapshotsPath) else { return }
     try VolumeDirectory.makePrivateDirectory(logPath)
     guard try logDirectory.names().allSatisfy({ SegmentName.number(in: $0) == nil }) else { return }
@@ -65,24 +65,25 @@ struct SystemVolume: LogVolume {
 
   func openSnapshots() throws(StoreError) -> VolumeSnapshots {
     try VolumeDirectory.makePrivateDirectory(snapshotsPath)
-    return try VolumeSnapshots(in: self, SystemDirectory(path: snapshotsPath)) { () throws(StoreError) in
+    return try VolumeSnapshots(in: self, FileSystemSegmentDirectory(path: snapshotsPath)) {
+      () throws(StoreError) in
       try openSnapshotDatabase()
     }
   }
 
   func openSnapshotDatabase() throws(StoreError) -> RocksBackend {
     RocksBackend(
-      try LogFiles.openDatabase(
+      try RocksLogFileInspector.openDatabase(
         at: snapshotsPath, .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20),
         holding: folder))
   }
 
-  func checkDatabase(against synced: any SyncedCount) throws(StoreError) {
+  func checkDatabase(against synced: any SyncedWriteCount) throws(StoreError) {
     try ConsensusDatabase.check(at: logPath, options, against: synced)
   }
 
   func openDatabase() throws(StoreError) -> any LogDatabase {
-    try LogFiles.openDatabase(at: logPath, options, holding: folder)
+    try RocksLogFileInspector.openDatabase(at: logPath, options, holding: folder)
   }
 
   func mark(as format: VolumeDirectory.Format) throws(StoreError) { try folder.mark(as: format) }

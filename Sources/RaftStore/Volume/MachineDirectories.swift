@@ -7,15 +7,15 @@ final class MachineDirectories: ClusterStateStorage {
   static let prefix = "machine-"
 
   private let volume: VolumeDirectory
-  private let clusters = VolumeClusters()
-  private let opened = Mutex<[Weak]>([])
+  private let clusters = VolumeClusterHistory()
+  private let opened = Mutex<[WeakReference]>([])
 
-  private struct Weak {
-    weak var place: Place?
+  private struct WeakReference {
+    weak var place: DirectoryInUse?
   }
 
   /// A directory in use. It keeps the volume locked.
-  private final class Place: GenerationDirectory {
+  private final class DirectoryInUse: GenerationDirectory {
     let path: String
     let isObsolete = Atomic(false)
     private let volume: VolumeDirectory
@@ -24,7 +24,7 @@ final class MachineDirectories: ClusterStateStorage {
 
     deinit {
       // If this fails, the next start tries again.
-      if isObsolete.load(ordering: .relaxed) { try? DirectoryImage.remove(path) }
+      if isObsolete.load(ordering: .relaxed) { try? DirectoryCrashImage.remove(path) }
     }
 
     func willChange() {}
@@ -48,9 +48,9 @@ final class MachineDirectories: ClusterStateStorage {
   }
 
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
-    let place = Place("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
+    let place = DirectoryInUse("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
     try VolumeDirectory.makePrivateDirectory(place.path)
-    opened.withLock { $0.append(Weak(place: place)) }
+    opened.withLock { $0.append(WeakReference(place: place)) }
     return MachineDirectory(place, clusters: clusters)
   }
 
@@ -65,7 +65,7 @@ final class MachineDirectories: ClusterStateStorage {
       if let place = used.first(where: { $0.path == path }) {
         place.isObsolete.store(true, ordering: .relaxed)
       } else {
-        try DirectoryImage.remove(path)
+        try DirectoryCrashImage.remove(path)
       }
     }
   }

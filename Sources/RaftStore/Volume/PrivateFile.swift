@@ -61,7 +61,7 @@ package enum PrivateFile {
 
   /// Creates a small file durably. Its name must not exist yet.
   package static func create(_ path: String, with text: String) throws(StoreError) {
-    let file = try WrittenFile(path)
+    let file = try SequentialFileWriter(path)
     do {
       try file.append(ArraySlice(text.utf8))
       try file.sync()
@@ -82,7 +82,7 @@ package enum PrivateFile {
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
   package static func replace(_ path: String, with text: String, isOperators: Bool = false) throws(StoreError)
   {
-    let draft = try WrittenFile(draft: "\(path).new")
+    let draft = try SequentialFileWriter(draft: "\(path).new")
     do {
       try draft.append(ArraySlice(text.utf8))
       if isOperators { try draft.copyAccess(of: path) }

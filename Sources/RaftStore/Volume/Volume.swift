@@ -72,7 +72,7 @@ public enum Volume {
       at: options.path, needsLinks: needsDatabase,
       newFormat: needsDatabase || options.beginsWithDatabases && isSupported ? .database : .files)
     try expectReadable(folder)
-    let synced = try SyncedFile(in: options.path)
+    let synced = try SyncedWriteCountFile(in: options.path)
     let volume = SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes)
     try volume.beginLog(synced)
     let log = try VolumeLog(in: volume, synced)
@@ -88,7 +88,7 @@ public enum Volume {
     var store = DurableStore(
       consensus: RocksBackend(log), data: data,
       states: states, isSynced: options.isSynced,
-      synced: synced, unsynced: try UnsyncedMark(in: options.path, isSynced: options.isSynced))
+      synced: synced, unsynced: try UnsyncedWritesMarkerFile(in: options.path, isSynced: options.isSynced))
     store.move = options.segmentsLevel.map { (log, $0) }
     if options.movesSnapshots { store.snapshotMove = snapshots.map { ($0, log) } }
     return store
@@ -106,7 +106,8 @@ extension DurableStore<RocksBackend> {
   ///   - progress: Returns the last entry applied to a state.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of the manifest.
   package func expectState(in path: String, progress: VolumeCheck.Progress) throws(StoreError) {
-    guard states is StateDirectories, let base = try BaseRecord.read(in: consensus), base.base.index > .zero
+    guard states is StateDirectories, let base = try LogBaseRecord.read(in: consensus),
+      base.base.index > .zero
     else {
       return
     }
@@ -124,7 +125,7 @@ extension DurableStore<RocksBackend> {
     }
     guard applied.index < base.base.index else { return }
     throw .corrupt(
-      "\(folder)/\(try LogFiles(in: folder).manifest) has been truncated or replaced "
+      "\(folder)/\(try RocksLogFileInspector(in: folder).manifest) has been truncated or replaced "
         + "by an old copy: the state ends at entry \(applied), but the log begins after "
         + "entry \(base.base). Put the current files back, or replace this member")
   }
@@ -135,10 +136,10 @@ private final class StateDirectories: DatabaseStateStorage {
   private let folder: VolumeDirectory
   private let options: VolumeOptions
   private let copies: SnapshotDirectories
-  private let open = Mutex<[Weak]>([])
+  private let open = Mutex<[WeakReference]>([])
 
   /// A reference that does not keep a directory in use. One to the database itself would slow all its reference counting.
-  private struct Weak {
+  private struct WeakReference {
     weak var place: DatabaseDirectory?
   }
 
@@ -154,9 +155,10 @@ private final class StateDirectories: DatabaseStateStorage {
     var settings = RocksDatabase.Options(
       hasLog: false, cacheBytes: options.cacheBytes, writeBufferBytes: options.writeBufferBytes)
     settings.flushBytes = options.flushBytes
-    let database = try LogFiles.openDatabase(at: path(of: generation), settings, holding: folder, copies)
+    let database = try RocksLogFileInspector.openDatabase(
+      at: path(of: generation), settings, holding: folder, copies)
     try VolumeDirectory.syncDirectory(folder.path)
-    open.withLock { $0.append(Weak(place: database.place)) }
+    open.withLock { $0.append(WeakReference(place: database.place)) }
     return database
   }
 

@@ -54,8 +54,8 @@ package final class VolumeDirectory: @unchecked Sendable {
 
   /// Locks a directory without changing anything in it.
   ///
-  /// - Throws: ``VolumeRefusal`` if it is not a volume or is in use.
-  init(reading path: String) throws(VolumeRefusal) {
+  /// - Throws: ``VolumeOperationError`` if it is not a volume or is in use.
+  init(reading path: String) throws(VolumeOperationError) {
     self.path = path
     _ = try Self.format(reading: path)
     lock = try Self.takeLock(reading: path)
@@ -63,7 +63,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     format = try Self.format(reading: path)
   }
 
-  private static func format(reading path: String) throws(VolumeRefusal) -> Format {
+  private static func format(reading path: String) throws(VolumeOperationError) -> Format {
     var status = stat()
     guard stat(path, &status) == 0 else {
       throw .noVolume("the directory \(path) cannot be read: \(systemReason())")
@@ -86,7 +86,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     "\(path) is of format \(format), and this version reads formats 1 to 3"
   }
 
-  private static func takeLock(reading path: String) throws(VolumeRefusal) -> Int32 {
+  private static func takeLock(reading path: String) throws(VolumeOperationError) -> Int32 {
     // A volume that was never opened, or was copied without the lock file, is not in use.
     let descriptor = open("\(path)/LOCK", O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
@@ -254,7 +254,7 @@ package final class VolumeDirectory: @unchecked Sendable {
 }
 
 /// An error from inspecting or changing the directory of a stopped node by hand.
-package enum VolumeRefusal: Error, Hashable, Sendable, CustomStringConvertible {
+package enum VolumeOperationError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The directory is not a volume, or not one of this version.
   case noVolume(String)
   /// A process is using the directory.
@@ -289,6 +289,6 @@ extension VolumeDirectory {
   /// Returns the number of synced writes, if it was recorded.
   static func syncedCount(in path: String) -> UInt64? {
     guard access("\(path)/SYNCED", F_OK) == 0 else { return nil }
-    return try? SyncedFile(reading: path).value
+    return try? SyncedWriteCountFile(reading: path).value
   }
 }

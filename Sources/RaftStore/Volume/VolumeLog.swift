@@ -13,7 +13,7 @@ package final class VolumeLog: Sendable {
   private let storage: Mutex<Storage>
 
   /// Opens the store, unless it is damaged or lacks synced writes.
-  package init(in volume: any LogVolume, _ synced: any SyncedCount) throws(StoreError) {
+  package init(in volume: any LogVolume, _ synced: any SyncedWriteCount) throws(StoreError) {
     let opened: Storage
     switch volume.format {
     case .database: opened = .database(try Self.openDatabase(in: volume, synced))
@@ -24,7 +24,7 @@ package final class VolumeLog: Sendable {
   }
 
   private static func openDatabase(
-    in volume: any LogVolume, _ synced: any SyncedCount
+    in volume: any LogVolume, _ synced: any SyncedWriteCount
   ) throws(StoreError) -> any LogDatabase {
     if volume.hasLogDirectory { try expectDatabase(in: volume.logDirectory, volume) }
     try volume.checkDatabase(against: synced)
@@ -34,7 +34,7 @@ package final class VolumeLog: Sendable {
   }
 
   private static func openSegments(
-    in volume: any LogVolume, _ synced: any SyncedCount
+    in volume: any LogVolume, _ synced: any SyncedWriteCount
   ) throws(StoreError) -> SegmentLog {
     let folder = volume.logDirectory
     let log = try SegmentLog(in: folder, segmentBytes: volume.segmentBytes) { log, end throws(StoreError) in

@@ -2,7 +2,7 @@ import RaftCore
 import Synchronization
 
 /// The data store of a volume, in the directory `snapshots`. It is a RocksDB database in formats 1 and 2, and
-/// ``ChunkFiles`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
+/// ``ChunkFileStore`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
 package final class VolumeSnapshots: Sendable {
   private let volume: any LogVolume
   private let folder: any SegmentDirectory
@@ -18,16 +18,16 @@ package final class VolumeSnapshots: Sendable {
       // The former process may have ended before the new format was durable.
       try volume.syncMark()
       try ConsensusDatabase.remove(from: folder)
-      opened = try ChunkFiles(in: folder)
+      opened = try ChunkFileStore(in: folder)
     } else {
       // Without the database, the files are the only snapshots.
-      let hasChunks = try !ChunkFiles.numbers(in: folder).isEmpty
+      let hasChunks = try !ChunkFileStore.numbers(in: folder).isEmpty
       if hasChunks, try !folder.names().contains("CURRENT") {
         throw .corrupt(
           "\(volume.path)/VOLUME says format \(volume.format.rawValue), and \(folder.path) holds the files of format 3: "
             + "VOLUME has been replaced by an old copy, or \(folder.path)/CURRENT is missing")
       }
-      try ChunkFiles.remove(from: folder)
+      try ChunkFileStore.remove(from: folder)
       opened = try openDatabase()
     }
     self.volume = volume
@@ -42,12 +42,12 @@ package final class VolumeSnapshots: Sendable {
     try log.moveToSegments()
     guard log.isInSegments else { return }
     let hasMoved = try storage.withLock { storage throws(StoreError) in
-      guard !(storage is ChunkFiles) else { return false }
-      let files: ChunkFiles
+      guard !(storage is ChunkFileStore) else { return false }
+      let files: ChunkFileStore
       do throws(StoreError) {
-        files = try ChunkFiles(copying: storage, to: folder)
+        files = try ChunkFileStore(copying: storage, to: folder)
       } catch {
-        try? ChunkFiles.remove(from: folder)
+        try? ChunkFileStore.remove(from: folder)
         // The database is intact, so a disk without room for the copy needn't stop the node.
         guard case .failed = error else { throw error }
         return false

@@ -2,7 +2,7 @@ import RaftCore
 
 /// The links that peers have dialed to a ``StreamTransport``, each an ``InboundLink`` on a stream. Use it on the loop.
 final class AcceptedStreams {
-  private final class Accepted {
+  private final class AcceptedLink {
     let stream: LinkStream
     var link: InboundLink
     var timer: LoopTimer?
@@ -17,7 +17,7 @@ final class AcceptedStreams {
   /// Called with the address of each peer that completes its handshake.
   private let heardFrom: (String) -> Void
   /// In order of arrival.
-  private var all: [Accepted] = []
+  private var all: [AcceptedLink] = []
 
   init(_ context: TransportContext, heardFrom: @escaping (String) -> Void) {
     self.context = context
@@ -34,7 +34,7 @@ final class AcceptedStreams {
       guard let stranger else { return stream.close() }
       end(stranger, reason: "there are too many connections")
     }
-    let accepted = Accepted(
+    let accepted = AcceptedLink(
       stream,
       InboundLink(
         identity: identity, frameBytesMax: options.frameBytesMax,
@@ -53,13 +53,13 @@ final class AcceptedStreams {
   /// Closes all links without notifying the delegate.
   func dropAll() { for accepted in all { drop(accepted) } }
 
-  private func drop(_ accepted: Accepted, flushingFor milliseconds: UInt64 = 0) {
+  private func drop(_ accepted: AcceptedLink, flushingFor milliseconds: UInt64 = 0) {
     accepted.timer.take()?.cancel()
     accepted.stream.close(flushingFor: milliseconds)
     all.removeAll { $0 === accepted }
   }
 
-  private func end(_ accepted: Accepted, flushingFor milliseconds: UInt64 = 0, reason: String) {
+  private func end(_ accepted: AcceptedLink, flushingFor milliseconds: UInt64 = 0, reason: String) {
     drop(accepted, flushingFor: milliseconds)
     guard let node = accepted.link.peer?.node, let trafficClass = accepted.link.trafficClass,
       links(from: node, class: trafficClass).isEmpty
@@ -67,12 +67,12 @@ final class AcceptedStreams {
     context.delegate.inboundDown(node: node, class: trafficClass, reason: reason)
   }
 
-  private func links(from node: NodeID, class trafficClass: TrafficClass) -> [Accepted] {
+  private func links(from node: NodeID, class trafficClass: TrafficClass) -> [AcceptedLink] {
     all.filter { $0.link.peer?.node == node && $0.link.trafficClass == trafficClass }
   }
 
   private func perform(
-    on accepted: Accepted, _ input: (inout InboundLink, UInt64, inout [InboundLink.Effect]) -> Void
+    on accepted: AcceptedLink, _ input: (inout InboundLink, UInt64, inout [InboundLink.Effect]) -> Void
   ) {
     var effects: [InboundLink.Effect] = []
     input(&accepted.link, context.loop.milliseconds, &effects)
@@ -85,7 +85,7 @@ final class AcceptedStreams {
     for effect in effects { perform(effect, on: accepted) }
   }
 
-  private func perform(_ effect: InboundLink.Effect, on accepted: Accepted) {
+  private func perform(_ effect: InboundLink.Effect, on accepted: AcceptedLink) {
     let delegate = context.delegate
     var remote: String { accepted.link.peer?.address ?? "a connection without a handshake" }
     switch effect {

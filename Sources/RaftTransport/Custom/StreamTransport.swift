@@ -7,7 +7,7 @@ import RaftCore
 ///
 /// `@unchecked Sendable` because it is confined to the replica's loop.
 public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
-  private struct Running {
+  private struct RunningState {
     let context: TransportContext
     let accepted: AcceptedStreams
     let listening: Task<Void, Never>
@@ -17,7 +17,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
   /// The replica's loop. It is set once, before anything else uses the transport.
   private var loop: EventLoop?
   /// Nil before the start and after the stop.
-  private var running: Running?
+  private var running: RunningState?
   private var identity: LocalIdentity?
   private var addresses: [String] = []
   private var dialed: [DialedStream] = []
@@ -36,7 +36,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
       let accepted = AcceptedStreams(context) { [weak self] address in
         for link in self?.dialed ?? [] where link.address == address { link.heardFrom() }
       }
-      running = Running(context: context, accepted: accepted, listening: listening)
+      running = RunningState(context: context, accepted: accepted, listening: listening)
     }
   }
 

@@ -40,7 +40,7 @@ public struct InboundLink: Sendable {
   private var sender: (node: NodeID, boot: UInt64)?
   private let identity: LocalIdentity
   private let isStopping: Bool
-  private let proof: Proof
+  private let proof: IdentityProof
   private let frameMillisecondsMax: UInt64
   private let frameBytesMax: Int
   private var phase: Phase
@@ -49,7 +49,7 @@ public struct InboundLink: Sendable {
   private var decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
 
   /// The other side's proof of identity.
-  package enum Proof: Sendable {
+  package enum IdentityProof: Sendable {
     /// No proof was given, and none is required.
     case notNeeded
     /// The other side has a node's certificate.
@@ -69,7 +69,7 @@ public struct InboundLink: Sendable {
   ///   - proof: The dialer's proof of identity.
   package init(
     identity: LocalIdentity, frameBytesMax: Int, deadline: UInt64, frameMillisecondsMax: UInt64 = 30_000,
-    isStopping: Bool = false, proof: Proof = .notNeeded
+    isStopping: Bool = false, proof: IdentityProof = .notNeeded
   ) {
     self.proof = proof
     self.frameMillisecondsMax = frameMillisecondsMax

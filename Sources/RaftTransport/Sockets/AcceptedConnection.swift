@@ -6,14 +6,14 @@ import RaftCore
 /// `@unchecked Sendable` because it is confined to its loop, like ``StreamConnection``.
 final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   /// The limit that a connection counts toward.
-  enum Share {
+  enum Quota {
     case clients
     case reserve
     case peers
   }
 
   let connection: StreamConnection
-  private(set) var share: Share
+  private(set) var share: Quota
   /// Its position among the clients from the same origin.
   var place = 0
   private weak var owner: DispatchTransport?
@@ -25,12 +25,12 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   private var spareEffects: [InboundLink.Effect] = []
   private var timer: LoopTimer?
   private var arrivals = FrameArrivalMonitor()
-  private var idleClock = IdleClock()
+  private var idleClock = ConnectionIdleTimer()
   private var isOver = false
   /// Whether a TLS handshake is in progress.
   private var isShakingHands = false
 
-  init(_ connection: StreamConnection, share: Share, owner: DispatchTransport) {
+  init(_ connection: StreamConnection, share: Quota, owner: DispatchTransport) {
     self.connection = connection
     self.share = share
     self.owner = owner
@@ -209,13 +209,13 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     received(bytes, on: connection)
   }
 
-  private var proof: InboundLink.Proof {
+  private var proof: InboundLink.IdentityProof {
     guard let security = owner?.security else { return .notNeeded }
     if let objection = security.objection(to: connection) { return .failed(objection) }
     return connection.certificate.map { .certificate($0) } ?? .notNeeded
   }
 
-  func count(as share: Share) { self.share = share }
+  func count(as share: Quota) { self.share = share }
 
   static let tlsLine = Bytes("raftnode: this port does not speak TLS; connect without it\n".utf8)
 

@@ -8,7 +8,7 @@ package final class ClientDialer: @unchecked Sendable {
   private let loop: EventLoop
   private let options = TransportOptions()
   private let dialer: StreamDialer
-  private lazy var handshakes = HandshakeQueue(loop: loop)
+  private lazy var handshakes = TLSHandshakeQueue(loop: loop)
 
   package init(loop: EventLoop) {
     self.loop = loop

@@ -42,7 +42,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     security?.context.endings ?? []
   }
   /// The queue that runs handshakes for encrypted connections.
-  private(set) lazy var handshakes = HandshakeQueue(loop: loop)
+  private(set) lazy var handshakes = TLSHandshakeQueue(loop: loop)
 
   private let dialer: StreamDialer
   private var random: RandomSource
@@ -265,7 +265,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
 
 extension DispatchTransport {
   private func accept(_ descriptor: Int32, from remote: SocketAddress) {
-    let share: AcceptedConnection.Share = clients.count < clientConnectionsMax ? .clients : .reserve
+    let share: AcceptedConnection.Quota = clients.count < clientConnectionsMax ? .clients : .reserve
     Socket.prepare(descriptor, keepAliveSeconds: options.keepAliveSeconds)
     let connection = StreamConnection(
       descriptor: descriptor, remoteAddress: remote.description, origin: remote.origin, loop: loop,
@@ -278,7 +278,7 @@ extension DispatchTransport {
       guard let self, let line = droppedClients.note(reason, of: address, at: loop.milliseconds) else {
         return
       }
-      (delegate as? any DropLogger)?.log(drop: line)
+      (delegate as? any ClientDropLogger)?.log(drop: line)
     }
     link.start()
   }
@@ -337,7 +337,7 @@ extension DispatchTransport {
     return true
   }
 
-  private func recount(_ link: AcceptedConnection, as share: AcceptedConnection.Share) {
+  private func recount(_ link: AcceptedConnection, as share: AcceptedConnection.Quota) {
     uncount(link)
     link.count(as: share)
     count(link)

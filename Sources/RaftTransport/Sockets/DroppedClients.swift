@@ -1,5 +1,5 @@
 /// The reason why a node has closed a client's connection. The raw values appear in logs, metrics and `INFO`.
-package enum DropReason: String, CaseIterable, Sendable {
+package enum ClientDropReason: String, CaseIterable, Sendable {
   case maxClients = "max_clients"
   case maxWatches = "max_watches"
   case memory
@@ -35,7 +35,7 @@ package enum DropReason: String, CaseIterable, Sendable {
 }
 
 /// A transport's delegate that logs dropped clients.
-package protocol DropLogger {
+package protocol ClientDropLogger {
   func log(drop line: String)
 }
 
@@ -46,14 +46,14 @@ package struct DroppedClients: Sendable {
   /// The minimum time between two lines with the same reason.
   private static let intervalMilliseconds: UInt64 = 10_000
 
-  private var totals: [DropReason: UInt64] = [:]
-  private var latestLines: [DropReason: UInt64] = [:]
+  private var totals: [ClientDropReason: UInt64] = [:]
+  private var latestLines: [ClientDropReason: UInt64] = [:]
 
   /// The number of dropped clients for each reason.
-  package var counts: [(String, UInt64)] { DropReason.allCases.map { ($0.rawValue, totals[$0] ?? 0) } }
+  package var counts: [(String, UInt64)] { ClientDropReason.allCases.map { ($0.rawValue, totals[$0] ?? 0) } }
 
   /// Counts a client, and returns the line to log, if any.
-  mutating func note(_ reason: DropReason, of address: String, at now: UInt64) -> String? {
+  mutating func note(_ reason: ClientDropReason, of address: String, at now: UInt64) -> String? {
     let total = (totals[reason] ?? 0) &+ 1
     totals[reason] = total
     if let latest = latestLines[reason], now < latest + Self.intervalMilliseconds { return nil }

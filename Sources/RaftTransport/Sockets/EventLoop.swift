@@ -93,7 +93,7 @@ public final class EventLoop: @unchecked Sendable {
   /// Whether such a brief job waits for the end of this turn.
   package var hasBriefJob: Bool { thread.inlineWorker != nil }
 
-  var demand: LoopDemand {
+  var demand: RecentLoopCallers {
     get { thread.demand }
     set { thread.demand = newValue }
   }

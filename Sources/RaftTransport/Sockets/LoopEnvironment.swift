@@ -5,7 +5,7 @@ import RaftSystem
 /// Such a loop has no thread. The world calls ``EventLoop/turn()`` when the loop was woken, a socket is ready or a timer
 /// is due, so its `wait` never waits. Its descriptors are negative, so a system call that only sets an option of a
 /// socket fails without effect.
-package protocol LoopEnvironment: ReadinessQueue, Sendable {
+package protocol LoopEnvironment: SocketEventQueue, Sendable {
   /// The time of the monotonic clock.
   var nanoseconds: UInt64 { get }
   /// The time since 1970.
@@ -44,8 +44,8 @@ package protocol LoopEnvironment: ReadinessQueue, Sendable {
   func connect(to endpoint: Endpoint, unacknowledgedMilliseconds: UInt64) -> Int32
   /// Returns the error of a socket, or 0.
   func pendingError(_ descriptor: Int32) -> Int32
-  func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32) -> SocketOutcome
-  func receive(into buffer: UnsafeMutableRawBufferPointer, on descriptor: Int32) -> SocketOutcome
+  func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32) -> SocketCallResult
+  func receive(into buffer: UnsafeMutableRawBufferPointer, on descriptor: Int32) -> SocketCallResult
   /// Sends the end of the stream. Returns false if the connection is broken.
   func endOutput(_ descriptor: Int32) -> Bool
   func close(_ descriptor: Int32)

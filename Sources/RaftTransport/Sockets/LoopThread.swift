@@ -39,7 +39,7 @@ final class LoopThread: @unchecked Sendable {
   private var state = LoopState.unowned
   /// The action with which the stand-in begins.
   var whenStandingIn: (() -> Void)?
-  var demand = LoopDemand()
+  var demand = RecentLoopCallers()
   /// The worker whose first job waits for the end of this turn.
   private(set) var inlineWorker: SerialWorker?
   /// The semaphore on which the first thread waits to get the loop back.
@@ -52,7 +52,7 @@ final class LoopThread: @unchecked Sendable {
   /// Starts a thread that appears as `label` in a debugger, unless a world runs the loop.
   init(label: String, world: (any LoopEnvironment)? = nil) {
     (self.label, self.world) = (label, world)
-    poller = SocketPoller(world ?? Readinesses.makeQueue())
+    poller = SocketPoller(world ?? SocketEventQueueFactory.makeQueue())
     if world == nil { SystemThread.startOrBorrow(label: label) { self.runAsFirst() } }
   }
 
@@ -187,7 +187,7 @@ final class LoopThread: @unchecked Sendable {
 
   /// Chooses the thread for the job of an idle worker; see ``EventLoop/offload(to:isBrief:_:)``.
   func start(_ worker: SerialWorker, isBrief: Bool) {
-    let isSingle = exchange(&demand, with: LoopDemand()).isSingle
+    let isSingle = exchange(&demand, with: RecentLoopCallers()).isSingle
     guard isBrief, isSingle, state != .standingIn, inlineWorker == nil else { return worker.wake(in: world) }
     inlineWorker = worker
   }

@@ -33,7 +33,7 @@ struct OutputBuffer {
   }
 
   /// Passes as much data to the system as it accepts in one call.
-  func send(on descriptor: Int32, of loop: EventLoop) -> SocketOutcome {
+  func send(on descriptor: Int32, of loop: EventLoop) -> SocketCallResult {
     bytes.withUnsafeBytes {
       Socket.send(UnsafeRawBufferPointer(rebasing: $0[start...]), on: descriptor, of: loop)
     }

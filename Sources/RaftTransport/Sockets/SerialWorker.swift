@@ -83,7 +83,7 @@ package final class SerialWorker: Sendable {
 extension SerialWorker {
   /// The duty to run the first job. If a simulation ends and drops it, the jobs are dropped too. Otherwise, they would keep
   /// their worker and its owner alive for good.
-  private final class Claim: Sendable {
+  private final class FirstJobClaim: Sendable {
     let worker: SerialWorker
     let isUsed = Atomic(false)
 
@@ -96,7 +96,7 @@ extension SerialWorker {
 
   /// Returns a call of ``runFirst(in:)`` that a world makes later, or never.
   func firstJob(in world: (any LoopEnvironment)?) -> Job {
-    let claim = Claim(self)
+    let claim = FirstJobClaim(self)
     return {
       claim.isUsed.store(true, ordering: .relaxed)
       claim.worker.runFirst(in: world)

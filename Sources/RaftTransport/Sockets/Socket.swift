@@ -1,7 +1,7 @@
 import RaftSystem
 
 /// The outcome of a call on a socket that may have to wait.
-package enum SocketOutcome {
+package enum SocketCallResult {
   /// This many bytes were sent or received.
   case moved(Int)
   /// Nothing can be sent or received right now.
@@ -34,7 +34,8 @@ enum Socket {
   }
 
   /// Sends as many of the bytes as the system accepts in one call.
-  static func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32, of loop: EventLoop) -> SocketOutcome
+  static func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32, of loop: EventLoop)
+    -> SocketCallResult
   {
     if let world = loop.world { return world.send(bytes, on: descriptor) }
     while true {
@@ -50,7 +51,7 @@ enum Socket {
 
   /// Receives the available data in one call, as much as fits in `buffer`.
   static func receive(into buffer: UnsafeMutableRawBufferPointer, on descriptor: Int32, of loop: EventLoop)
-    -> SocketOutcome
+    -> SocketCallResult
   {
     if let world = loop.world { return world.receive(into: buffer, on: descriptor) }
     while true {

@@ -25,13 +25,13 @@ final class SocketPoller {
     var generation: UInt32 = 0
   }
 
-  private let queue: any ReadinessQueue
+  private let queue: any SocketEventQueue
   /// The number of waits so far.
   private(set) var turns: UInt64 = 0
   private var slots: [Slot] = []
   private var free: [UInt32] = []
 
-  init(_ queue: any ReadinessQueue) { self.queue = queue }
+  init(_ queue: any SocketEventQueue) { self.queue = queue }
 
   /// Ends the current wait, or the next one. Can be called from any thread.
   func wake() { queue.wake() }

@@ -39,7 +39,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// Called when the connection is closed, before the handler is notified.
   var onClosed: (() -> Void)?
   /// Called at most once, when this side drops an accepted connection.
-  var onDropped: ((DropReason) -> Void)?
+  var onDropped: ((ClientDropReason) -> Void)?
   /// Whether the other side has accepted none of the waiting data for ``unreadMillisecondsMax``.
   package private(set) var isOutputStalled = false
 
@@ -57,9 +57,9 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   private var unreadTimer: LoopTimer?
   private var sentBytes: UInt64 = 0
   /// The urgency of the next part of the TLS handshake. It rises once this side has answered.
-  private var handshakeUrgency = HandshakeQueue.Urgency.answered
+  private var handshakeUrgency = TLSHandshakeQueue.Priority.answered
   private var session: TLSSession?
-  private var handshakes: HandshakeQueue?
+  private var handshakes: TLSHandshakeQueue?
   /// Whether another thread is working on the session. Until it is done, nothing is read.
   private var isShakingHands = false
   /// Output that is waiting for the handshake to finish.
@@ -366,7 +366,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// Encrypts all further data. Data written during the handshake waits until it is done.
   ///
   /// - Parameter firstBytes: The bytes that have already arrived, if the other side dialed.
-  func encrypt(by session: TLSSession, _ handshakes: HandshakeQueue, firstBytes: Bytes = []) {
+  func encrypt(by session: TLSSession, _ handshakes: TLSHandshakeQueue, firstBytes: Bytes = []) {
     loop.preconditionOnLoop()
     (self.session, self.handshakes) = (session, handshakes)
     guard phase == .open else { return }
@@ -374,7 +374,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     shakeHands(with: firstBytes, handshakeUrgency)
   }
 
-  private func shakeHands(with bytes: Bytes, _ urgency: HandshakeQueue.Urgency) {
+  private func shakeHands(with bytes: Bytes, _ urgency: TLSHandshakeQueue.Priority) {
     guard let session, let handshakes else { return }
     isShakingHands = true
     watch()
@@ -436,10 +436,10 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   }
 
   /// Logs and counts that this side is about to close a client's connection. Only the first reason counts.
-  package func noteDrop(_ reason: DropReason) { if phase != .closed { onDropped.take()?(reason) } }
+  package func noteDrop(_ reason: ClientDropReason) { if phase != .closed { onDropped.take()?(reason) } }
 
   /// Closes at once, and logs and counts the reason if the other side may be a client.
-  package func drop(_ reason: DropReason, _ text: String? = nil) {
+  package func drop(_ reason: ClientDropReason, _ text: String? = nil) {
     noteDrop(reason)
     end(text ?? reason.explanation)
   }

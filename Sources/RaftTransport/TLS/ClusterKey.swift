@@ -29,12 +29,12 @@ public struct ClusterKey: Sendable {
     (self.key, self.authority, self.bridge, self.former) = (key, authority, bridge, former)
   }
 
-  private static func newAuthority() -> CertificateIssue {
+  private static func newAuthority() -> CertificateTemplate {
     // The names differ, so that each issuer can be identified by its name.
     let number = String(UInt32.random(in: .min ... .max), radix: 16)
-    return CertificateIssue(
+    return CertificateTemplate(
       name: "raftnode cluster \(number)", purpose: .authority,
-      seconds: (-CertificateIssue.day)...(authorityYears * 365 * CertificateIssue.day))
+      seconds: (-CertificateTemplate.day)...(authorityYears * 365 * CertificateTemplate.day))
   }
 
   /// Parses a key from its ``text``.
@@ -113,7 +113,7 @@ public struct ClusterKey: Sendable {
     hosts: [String], revoked: RevokedCertificates = RevokedCertificates()
   ) throws(TLSError) -> TLSContext {
     let nodeKey = try PrivateKey()
-    let issue = CertificateIssue(
+    let issue = CertificateTemplate(
       name: hosts.first ?? "administrator", purpose: .node(hosts: hosts), seconds: Self.nodeSeconds)
     let certificate = try issue.sign(nodeKey, by: (authority, key))
     return try TLSContext(
@@ -128,16 +128,16 @@ public struct ClusterKey: Sendable {
   ///   - days: The validity period.
   public func issue(nodeAt hosts: [String], days: Int) throws(TLSError) -> Bytes {
     try issue(
-      CertificateIssue(
+      CertificateTemplate(
         name: hosts.first ?? "node", purpose: .node(hosts: hosts), seconds: Self.seconds(days: days)))
   }
 
   /// Issues a certificate and private key for a client.
   public func issue(client name: String, days: Int) throws(TLSError) -> Bytes {
-    try issue(CertificateIssue(name: name, purpose: .client, seconds: Self.seconds(days: days)))
+    try issue(CertificateTemplate(name: name, purpose: .client, seconds: Self.seconds(days: days)))
   }
 
-  private func issue(_ issue: CertificateIssue) throws(TLSError) -> Bytes {
+  private func issue(_ issue: CertificateTemplate) throws(TLSError) -> Bytes {
     let newKey = try PrivateKey()
     var text = try newKey.pem
     text += try issue.sign(newKey, by: (authority, key)).pem
@@ -148,8 +148,8 @@ public struct ClusterKey: Sendable {
   /// Returns the validity period. It starts yesterday, because clocks differ. If `days` is negative, the
   /// certificate has already expired.
   private static func seconds(days: Int) -> ClosedRange<Int> {
-    let end = days * CertificateIssue.day
-    return min(-CertificateIssue.day, end - CertificateIssue.day)...end
+    let end = days * CertificateTemplate.day
+    return min(-CertificateTemplate.day, end - CertificateTemplate.day)...end
   }
 
   private static var nodeSeconds: ClosedRange<Int> { seconds(days: nodeDays) }

@@ -17,7 +17,7 @@ extension TLSContext {
   /// Counter-example to counting the time that has passed: a machine boots 60 days back, and its clock is then set. Its
   /// certificate is a minute old, and ended a month ago.
   package var fresh: TLSContext {
-    guard let renewal, !(0..<Int64(CertificateIssue.day)).contains(Self.now - renewal.issuedAt) else {
+    guard let renewal, !(0..<Int64(CertificateTemplate.day)).contains(Self.now - renewal.issuedAt) else {
       return self
     }
     return renewal.make() ?? self

@@ -108,6 +108,6 @@ package struct BackupUpload {
   }
 
   private static func end(of encoder: inout SnapshotFileEncoder) throws(BackupError) -> Bytes {
-    do throws(VolumeRefusal) { return try encoder.finish() } catch { throw BackupError("\(error)") }
+    do throws(VolumeOperationError) { return try encoder.finish() } catch { throw BackupError("\(error)") }
   }
 }

@@ -3,7 +3,7 @@ import RaftCore
 /// Reads the files in which Redis and Valkey save their data.
 package enum RDBFile {
   /// The facts that a file gives about its origin.
-  package struct Notes {
+  package struct Metadata {
     /// The database of the changes that follow the file, until one of them selects another.
     package var streamDatabase: UInt64 = 0
     /// Whether the file is the first part of an `appendonlydir`.
@@ -32,10 +32,10 @@ package enum RDBFile {
   @discardableResult
   package static func read(
     _ input: RDBInput, mayContinue: Bool = false, _ take: @escaping (RDBEvent) throws -> Void
-  ) throws -> Notes {
+  ) throws -> Metadata {
     let (version, isValkey) = try header(input)
-    let values = ValueReader(input: input, isLenient: true) { try take(.item($0)) }
-    var (database, expiry, notes) = (UInt64(0), UInt64?.none, Notes())
+    let values = RDBValueReader(input: input, isLenient: true) { try take(.item($0)) }
+    var (database, expiry, notes) = (UInt64(0), UInt64?.none, Metadata())
     while true {
       let code = try input.byte()
       switch RDBOpcode(rawValue: code) {
@@ -145,7 +145,7 @@ package struct RDBDump {
   package func read(_ take: (RDBItem) throws -> Void) throws -> UInt8? {
     guard let type else { throw RDBError.unsupported("its type is unknown") }
     try withoutActuallyEscaping(take) {
-      try ValueReader(input: input, isLenient: isLenient, take: $0).read(type)
+      try RDBValueReader(input: input, isLenient: isLenient, take: $0).read(type)
     }
     return try input.hasMore() ? try input.byte() : nil
   }

@@ -19,7 +19,7 @@ package struct RDBStreamWriter {
   }
 
   /// Decides where nodes end, by the default limits of Redis.
-  private struct Cutter {
+  private struct NodeSplitter {
     private(set) var nodes: UInt64 = 0
     private var (entries, bytes) = (0, 0)
 
@@ -33,7 +33,7 @@ package struct RDBStreamWriter {
   }
 
   private let writer: RDBWriter
-  private var (planned, written) = (Cutter(), Cutter())
+  private var (planned, written) = (NodeSplitter(), NodeSplitter())
   private var node: [(id: RDBStreamID, words: [Bytes])] = []
   private var first: RDBStreamID?
   private var count: UInt64 = 0
@@ -70,7 +70,7 @@ package struct RDBStreamWriter {
       (0..<words.count / 2).map { words[2 * $0 + offset] }
     }
     let shared = column(0, of: firstWords)
-    var list = Listpack(isForLaterServers: writer.isForLaterServers)
+    var list = ListpackBuilder(isForLaterServers: writer.isForLaterServers)
     for number in [node.count, 0, shared.count] { list.add(Int64(number)) }
     for field in shared { list.add(field) }
     list.add(0)
@@ -111,8 +111,8 @@ package struct RDBStreamWriter {
   }
 }
 
-/// Builds what ``PackedList`` reads as a listpack.
-private struct Listpack {
+/// Builds what ``ListpackReader`` reads as a listpack.
+private struct ListpackBuilder {
   private let isForLaterServers: Bool
   private var elements = Bytes()
   private(set) var count = 0

@@ -21,7 +21,7 @@ import RaftCore
 
   /// Adds the bytes that `fill` writes, which are at most `size`.
   @inlinable @inline(__always)
-  package mutating func append(upTo size: Int, _ fill: (inout ByteFiller) -> Void) {
+  package mutating func append(upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void) {
     if size > storage.count - filled { grow(by: size) }
     filled = storage.overwrite(from: filled, fill)
   }

@@ -10,7 +10,7 @@ import Synchronization
 /// memory, and each take it. Any thread may use this object.
 package final class MemoryBudget: Sendable {
   /// A use of memory that its owner reports.
-  package enum Use: Int, CaseIterable, Sendable {
+  package enum Category: Int, CaseIterable, Sendable {
     /// The memory that closing the connections of large clients would free, and their replies alone.
     case clients, replies
     /// The data that long reads have collected so far.
@@ -20,7 +20,7 @@ package final class MemoryBudget: Sendable {
   }
 
   package static let shared = MemoryBudget(of: MemoryLimit())
-  private static let currentRead = TaskLocal<FrozenWork?>(wrappedValue: nil)
+  private static let currentRead = TaskLocal<SnapshotReadWork?>(wrappedValue: nil)
   /// The size from which a value needs a claim.
   private static var claimedBytesMin: Int { 2 << 20 }
   /// The time that other work gets to end by itself before it is cancelled, and then to free its memory, in milliseconds.
@@ -37,7 +37,7 @@ package final class MemoryBudget: Sendable {
   /// The size of the budget.
   package let bytes: Int
   private let gauge: @Sendable (_ bytes: Int, _ largeBytes: Int) -> Bool
-  private let used = Mutex([Int](repeating: 0, count: Use.allCases.count))
+  private let used = Mutex([Int](repeating: 0, count: Category.allCases.count))
   private let command = Atomic(0)
   private let commandClaim = Atomic(0)
   /// The time for which the running command has waited so far, in milliseconds.
@@ -48,9 +48,9 @@ package final class MemoryBudget: Sendable {
   private let longestValue = Atomic(0)
   /// The time at which work was last cancelled, in milliseconds.
   private let lastShedding = Atomic(Int.min / 2)
-  private let frozen = Mutex<[(work: FrozenWork, loadsValues: Bool)]>([])
-  private let spares = SpareList()
-  private let lastResorts = SpareList()
+  private let frozen = Mutex<[(work: SnapshotReadWork, loadsValues: Bool)]>([])
+  private let spares = ReclaimableMemoryList()
+  private let lastResorts = ReclaimableMemoryList()
 
   /// - Parameter gauge: Returns whether the process can take so many more bytes, and so many as large blocks.
   package init(bytes: Int, gauge: @escaping @Sendable (_ bytes: Int, _ largeBytes: Int) -> Bool) {
@@ -59,7 +59,7 @@ package final class MemoryBudget: Sendable {
   }
 
   private convenience init(of limit: MemoryLimit) {
-    let free = FreeMemory(below: limit)
+    let free = AvailableMemoryProbe(below: limit)
     self.init(bytes: limit.bytes) { free.covers($0, largeBytes: $1) }
   }
 
@@ -94,7 +94,7 @@ package final class MemoryBudget: Sendable {
   /// Whether the next allocation of a command or read would probably fail.
   package var isCritical: Bool { isExhausted || !gauge(0, largeBytes()) }
 
-  /// Whether ``SpareMemory`` must give up instead of growing.
+  /// Whether ``ReclaimableMemory`` must give up instead of growing.
   package var needsSpareMemory: Bool { commandWait != nil || isExhausted }
 
   /// Returns whether work that holds some bytes may go on. Its next allocation can be a few times as large.
@@ -113,9 +113,9 @@ package final class MemoryBudget: Sendable {
 
   // MARK: - Uses
 
-  package subscript(use: Use) -> Int { used.withLock { $0[use.rawValue] } }
+  package subscript(use: Category) -> Int { used.withLock { $0[use.rawValue] } }
 
-  package func change(_ use: Use, by bytes: Int) { used.withLock { $0[use.rawValue] += bytes } }
+  package func change(_ use: Category, by bytes: Int) { used.withLock { $0[use.rawValue] += bytes } }
 
   /// The memory that the running command has taken.
   package var commandBytes: Int { command.load(ordering: .relaxed) }
@@ -128,10 +128,10 @@ package final class MemoryBudget: Sendable {
   package var hasWaitingReads: Bool { waitingReads.load(ordering: .relaxed) > 0 }
 
   /// Lets a committed command take some memory once, if waiting hasn't made room. The oldest offer goes first.
-  package func offer(_ memory: any SpareMemory) { spares.add(memory) }
+  package func offer(_ memory: any ReclaimableMemory) { spares.add(memory) }
 
   /// Lets a committed command ask for some memory whenever it would otherwise crash.
-  package func offer(asLastResort memory: any SpareMemory) { lastResorts.add(memory) }
+  package func offer(asLastResort memory: any ReclaimableMemory) { lastResorts.add(memory) }
 
   // MARK: - Committed commands
 
@@ -195,7 +195,7 @@ package final class MemoryBudget: Sendable {
   ///
   /// - Parameter bufferBytes: The size of the write buffers that it keeps alive; nil if the state is in memory. A scan of the
   ///   disk loads each value without a claim, so all other work leaves room for one.
-  package func scanning<Result>(_ work: FrozenWork, bufferBytes: Int?, _ body: () -> Result) -> Result {
+  package func scanning<Result>(_ work: SnapshotReadWork, bufferBytes: Int?, _ body: () -> Result) -> Result {
     change(.snapshots, by: bufferBytes ?? 0)
     defer { change(.snapshots, by: -(bufferBytes ?? 0)) }
     frozen.withLock { $0.append((work, loadsValues: bufferBytes != nil)) }
@@ -206,14 +206,14 @@ package final class MemoryBudget: Sendable {
   /// Runs a long read on this thread once unread replies leave room for another one. It doesn't run if it is cancelled first.
   ///
   /// Call ``end(_:)`` once its answer is encoded, which the read's last claim also covers.
-  package func reading(_ read: FrozenWork, _ body: () -> Void) {
+  package func reading(_ read: SnapshotReadWork, _ body: () -> Void) {
     frozen.withLock { $0.append((read, loadsValues: false)) }
     wait(as: read) { self[.replies] < bytes / 16 || isFree(min(bytes / 4, 768 << 20)) }
     if !read.isCancelled { Self.currentRead.withValue(read, operation: body) }
   }
 
   /// Returns the memory that some work has drawn or claimed.
-  package func end(_ work: FrozenWork) {
+  package func end(_ work: SnapshotReadWork) {
     frozen.withLock { $0.removeAll { $0.work === work } }
     change(.reads, by: -work.heldBytes.load(ordering: .relaxed))
   }
@@ -246,7 +246,7 @@ package final class MemoryBudget: Sendable {
     return true
   }
 
-  private func wait(as read: FrozenWork, until isOver: () -> Bool) {
+  private func wait(as read: SnapshotReadWork, until isOver: () -> Bool) {
     guard !read.isCancelled, !isOver() else { return }
     waitingReads.add(1, ordering: .relaxed)
     defer { waitingReads.subtract(1, ordering: .relaxed) }

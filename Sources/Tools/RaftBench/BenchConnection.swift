@@ -51,7 +51,7 @@ final class BenchConnection {
   var incoming: [UInt8] = []
   private var unsent: [UInt8] = []
   private var unsentFrom = 0
-  private var opening: BenchOpening?
+  private var opening: BenchHandshake?
   private var session: TLSSession?
 
   /// The buffer space that the encryption needs for leftovers of an earlier read.
@@ -99,7 +99,7 @@ final class BenchConnection {
   ///
   /// - Returns: Whether the client can send requests at once. If not, call ``goOn()`` until it can.
   func begin(_ plan: BenchPlan, host: String) throws(BenchError) -> Bool {
-    let opening = BenchOpening(plan, host: host)
+    let opening = BenchHandshake(plan, host: host)
     session = opening.session
     guard !opening.isDone else { return true }
     self.opening = opening

@@ -23,7 +23,7 @@ public struct BenchPlan: Sendable {
   }
 
   /// The order of reads and writes.
-  package enum Order: String, Sendable, CaseIterable {
+  package enum ReadWriteOrder: String, Sendable, CaseIterable {
     /// Each request is randomly a read or a write.
     case random
     /// Reads are spread evenly. With a share of one half, every other request is a read.
@@ -62,7 +62,7 @@ public struct BenchPlan: Sendable {
   /// The share of requests that are reads, from 0 to 1.
   public var readShare = 0.0
   /// The order of reads and writes.
-  package var order = Order.random
+  package var order = ReadWriteOrder.random
   /// The total number of requests, after which the test ends; nil to end it after ``seconds``. With
   /// ``Distribution/sequential``, each key is then written once, in order.
   public var requests: Int?
@@ -90,8 +90,8 @@ public struct BenchPlan: Sendable {
     if !(0...16_777_216).contains(valueBytes) {
       return "values of \(valueBytes) bytes; allowed are 0 to 16777216"
     }
-    if !(1...KeyPicker.keysMax).contains(keys) {
-      return "\(keys) keys; allowed are 1 to \(KeyPicker.keysMax)"
+    if !(1...BenchKeyPicker.keysMax).contains(keys) {
+      return "\(keys) keys; allowed are 1 to \(BenchKeyPicker.keysMax)"
     }
     if !(0...1).contains(readShare) { return "a share of reads of \(readShare); allowed is 0 to 1" }
     if !(0...86_400).contains(seconds) || seconds == 0 {

@@ -11,13 +11,13 @@ public final class LoadGenerator {
   static let pauseNanoseconds: UInt64 = 5_000_000
 
   let plan: BenchPlan
-  let scanner: AnswerScanner
-  let encoder: RequestEncoder
-  var picker: KeyPicker
+  let scanner: ReplyBoundaryScanner
+  let encoder: BenchRequestEncoder
+  var picker: BenchKeyPicker
   var addresses: [BenchAddress] = []
   var connections: [BenchConnection] = []
   var report = BenchReport()
-  let sockets = Readinesses.makeQueue()
+  let sockets = SocketEventQueueFactory.makeQueue()
   /// The number of requests passed to a connection.
   var issued = 0
   var start: UInt64 = 0
@@ -39,10 +39,10 @@ public final class LoadGenerator {
   /// Creates a load generator for a plan.
   public init(_ plan: BenchPlan) {
     self.plan = plan
-    scanner = AnswerScanner(wireProtocol: plan.wireProtocol)
-    encoder = RequestEncoder(plan)
-    picker = KeyPicker(
-      plan.distribution, keys: min(max(1, plan.keys), KeyPicker.keysMax), seed: plan.seed)
+    scanner = ReplyBoundaryScanner(wireProtocol: plan.wireProtocol)
+    encoder = BenchRequestEncoder(plan)
+    picker = BenchKeyPicker(
+      plan.distribution, keys: min(max(1, plan.keys), BenchKeyPicker.keysMax), seed: plan.seed)
     outgoing = .allocate(byteCount: max(64 << 10, encoder.bytesMax), alignment: 16)
     incoming = .allocate(byteCount: (256 << 10) + 4 * max(0, plan.valueBytes), alignment: 16)
   }
@@ -81,7 +81,7 @@ public final class LoadGenerator {
   }
 
   private func loop(_ progress: (BenchReport) -> Void) throws(BenchError) {
-    var events: [Readiness] = []
+    var events: [SocketReadiness] = []
     var nextProgress = start + 1_000_000_000
     var nextCare = start
     while true {
@@ -129,7 +129,7 @@ public final class LoadGenerator {
     return nextDue >= end && connections.allSatisfy { $0.pending == 0 }
   }
 
-  private func handle(_ event: Readiness, at time: UInt64) throws(BenchError) {
+  private func handle(_ event: SocketReadiness, at time: UInt64) throws(BenchError) {
     let number = Int(event.mark & 0xFFFF_FFFF)
     let connection = connections[number]
     // The event may belong to a connection that an earlier event in the same round has closed.

@@ -19,7 +19,7 @@ package struct ImportCommand: OperatorCommand {
       "A snapshot file; a backup destination; an RDB or append-only file, also in gzip; an appendonlydir; "
         + "- for standard input; or redis://[[USER]:PASSWORD@]HOST[:PORT], with rediss:// for TLS. "
         + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file(),
-    transform: ArgumentText.path)
+    transform: ArgumentParsing.path)
   var source: String
 
   @Flag(
@@ -45,17 +45,17 @@ package struct ImportCommand: OperatorCommand {
     help: ArgumentHelp(
       "The certificate authorities that signed the source's certificate. (default: those of the system)",
       valueName: "file"),
-    completion: .file(), transform: ArgumentText.path)
+    completion: .file(), transform: ArgumentParsing.path)
   var sourceAuthority: String?
 
   @Option(
     help: ArgumentHelp(
       "A client certificate to present to the source, with its private key.", valueName: "file"),
-    completion: .file(), transform: ArgumentText.path)
+    completion: .file(), transform: ArgumentParsing.path)
   var sourceCertificate: String?
 
   @OptionGroup var backup: BackupImport
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
 
   package init() {}
 
@@ -94,7 +94,7 @@ package struct ImportCommand: OperatorCommand {
     if let server {
       isComplete = try ImportRun(self, line).take(server)
     } else {
-      let data = try SavedData(path: source, line)
+      let data = try RedisDataFiles(path: source, line)
       isComplete = try ImportRun(self, line).take(data)
     }
     guard isComplete else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }

@@ -26,15 +26,15 @@ enum ImportMemory {
   }
 
   /// Returns a parser for what a server sends, which is either only read, or passed on to the cluster.
-  static func parser(passesOn: Bool) -> ReplyParser {
+  static func parser(passesOn: Bool) -> RESPReplyParser {
     // Its buffer grows by doubling, which counts as two more copies.
     let share = limit / ((passesOn ? copies : 1) + 2)
-    return ReplyParser(.importing.limited(to: max(share, RDBInput.stringBytesMax + 1 << 20)))
+    return RESPReplyParser(.importing.limited(to: max(share, RDBInput.stringBytesMax + 1 << 20)))
   }
 
   /// Returns the refusal for an error of that parser; nil unless a reply was too long.
   static func refusal(after error: any Error, of address: String) -> NodeError? {
-    guard let (bytes, bytesMax) = (error as? ReplyParser.Unreadable)?.excess else { return nil }
+    guard let (bytes, bytesMax) = (error as? RESPReplyParser.Unreadable)?.excess else { return nil }
     return .notInTime(
       "\(address) sends a value of at least \(bytes) bytes; with \(title), the limit is \(bytesMax). "
         + "Remove its key, which `redis-cli --memkeys` finds, or make a single copy")

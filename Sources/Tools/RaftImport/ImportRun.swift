@@ -11,15 +11,15 @@ struct ImportRun {
   private let command: ImportCommand
   private let line: ProgressLine
   private let target: ImportTarget
-  private let loader: KeyLoader
+  private let loader: ImportKeyWriter
 
   init(_ command: ImportCommand, _ line: ProgressLine) throws {
     (self.command, self.line, target) = (command, line, try ImportTarget(command.node, into: command.into))
     target.announce = { line.warn("waiting: \($0)") }
-    loader = KeyLoader(target, line)
+    loader = ImportKeyWriter(target, line)
   }
 
-  func take(_ data: SavedData) throws -> Bool {
+  func take(_ data: RedisDataFiles) throws -> Bool {
     defer { for warning in data.warnings { line.warn(warning) } }
     if command.compare { return try compare { try $0.compare(data) } && !data.isPartial }
     return try load([data], databases: nil, isCluster: data.notes.isShard, isOneShard: data.notes.isShard)
@@ -27,21 +27,21 @@ struct ImportRun {
   }
 
   func take(_ server: RedisSource) throws -> Bool {
-    let source = try SourceShards(
-      server, SourceRetrier(seconds: command.node.patience, announce: target.announce), line)
+    let source = try ImportSourceShards(
+      server, ImportSourceRetrier(seconds: command.node.patience, announce: target.announce), line)
     do {
       guard command.follow || command.compare else { return try copy(source) }
       try source.addOtherShards()
       return command.follow ? try follow(source) : try compare { try $0.compare(source) }
-    } catch is SourceProbe.Redirection {
+    } catch is ImportSourceProbe.Redirection {
       throw NodeError.notInTime(
-        "\(SourceShards.slotsMove); run the command again when they have arrived. `redis-cli --cluster fix` ends a move that is stuck"
+        "\(ImportSourceShards.slotsMove); run the command again when they have arrived. `redis-cli --cluster fix` ends a move that is stuck"
       )
     }
   }
 
-  private func compare(_ body: (SingleComparison) throws -> Void) throws -> Bool {
-    let comparison = SingleComparison(target, line)
+  private func compare(_ body: (OneTimeImportVerifier) throws -> Void) throws -> Bool {
+    let comparison = OneTimeImportVerifier(target, line)
     try body(comparison)
     line.end()
     ImportCommand.say(
@@ -51,10 +51,10 @@ struct ImportRun {
     return comparison.differences == 0
   }
 
-  private func copy(_ source: SourceShards) throws -> Bool {
+  private func copy(_ source: ImportSourceShards) throws -> Bool {
     let gap = command.oneShard ? nil : try addOtherShards(to: source)
     let files = try source.probes.map {
-      try ReplicaFeed($0.source, source.patience).receiveFile(line, .data)
+      try RedisReplicationStream($0.source, source.patience).receiveFile(line, .data)
     }
     try source.checkSlots()
     let isLoaded = try load(
@@ -65,7 +65,7 @@ struct ImportRun {
   }
 
   /// Returns why only the given server is copied, and whether other shards are known to exist.
-  private func addOtherShards(to source: SourceShards) throws -> (warning: String, isCertain: Bool)? {
+  private func addOtherShards(to source: ImportSourceShards) throws -> (warning: String, isCertain: Bool)? {
     guard source.probes[0].mode != nil else {
       return (
         "the source refuses INFO and HELLO. If it's part of a Redis Cluster, only this shard is imported",
@@ -84,7 +84,7 @@ struct ImportRun {
     return nil
   }
 
-  private func follow(_ source: SourceShards) throws -> Bool {
+  private func follow(_ source: ImportSourceShards) throws -> Bool {
     for probe in source.probes { try probe.checkPermissions() }
     // The comparison removes all keys that only the cluster has.
     target.needsEmptyDatabases = !command.flush
@@ -96,16 +96,16 @@ struct ImportRun {
       let scans = try target.usableDatabases(source.databaseCount).map { ($0, [Bytes](command: "SCAN 0")) }
       for answer in try target.run(scans) { try answer.granted("SCAN in the cluster") }
     }
-    let following = SourceFollower(
+    let following = ImportSourceFollower(
       source, try loadAndKeepFeeds(source), loader, line, isJSON: command.node.json)
     return try following.run() && loader.isComplete
   }
 
   /// Returns the feed of each shard, with the database of its first changes.
-  private func loadAndKeepFeeds(_ source: SourceShards) throws -> [(ReplicaFeed, UInt64)] {
+  private func loadAndKeepFeeds(_ source: ImportSourceShards) throws -> [(RedisReplicationStream, UInt64)] {
     target.meanwhile = source.receiveChanges
     let shards = try source.probes.map { probe in
-      let feed = try ReplicaFeed(probe.source, source.patience)
+      let feed = try RedisReplicationStream(probe.source, source.patience)
       let file = try feed.receiveFile(line, .dataAndChanges, meanwhile: target.meanwhile)
       probe.feed = feed
       return (feed: feed, data: try check(file))
@@ -114,17 +114,17 @@ struct ImportRun {
     return shards.map { ($0.feed, $0.data.notes.streamDatabase) }
   }
 
-  private func check(_ file: InputFile) throws -> SavedData {
-    try SavedData([file]) { offset in
+  private func check(_ file: InputFile) throws -> RedisDataFiles {
+    try RedisDataFiles([file]) { offset in
       line.tell("checking \(file.name): \(offset >> 20) MiB")
       try target.meanwhile()
     }
   }
 
   private func load(
-    _ shards: [SavedData], databases count: UInt64?, isCluster: Bool, isOneShard: Bool = false
+    _ shards: [RedisDataFiles], databases count: UInt64?, isCluster: Bool, isOneShard: Bool = false
   ) throws -> Bool {
-    let comparison = SingleComparison(target, line)
+    let comparison = OneTimeImportVerifier(target, line)
     if command.flush { try target.repeating { try flush(databases: count) } }
     do {
       for data in shards { try loader.load(data) }

@@ -7,9 +7,9 @@ import RaftSystem
 
 /// The node that receives an import, over several pipelined connections. A node runs one group of a connection's
 /// commands at a time, so with only one it would be idle while it waits for the disks.
-final class ImportTarget: KeyServer {
+final class ImportTarget: ImportEndpoint {
   /// The owner of an answer.
-  private enum Purpose {
+  private enum ReplyOwner {
     case key(RDBKey)
     /// Strings that were sent as one MSET.
     case strings([Pair])
@@ -23,16 +23,16 @@ final class ImportTarget: KeyServer {
   private typealias Pair = (key: RDBKey, value: Bytes)
 
   /// One connection, with the commands that it hasn't answered yet.
-  private final class Lane {
-    let link: RedisLink
+  private final class PipelinedConnection {
+    let link: RedisConnection
     /// The source's database that is selected; nil if none is.
     var database: UInt64?
-    var waiting: [Purpose] = []
+    var waiting: [ReplyOwner] = []
     var answered = 0
     /// The bytes since the lane's turn began.
     var turnBytes = 0
 
-    init(_ link: RedisLink, in database: UInt64?) { (self.link, self.database) = (link, database) }
+    init(_ link: RedisConnection, in database: UInt64?) { (self.link, self.database) = (link, database) }
 
     var waitingCount: Int { waiting.count - answered }
   }
@@ -55,17 +55,17 @@ final class ImportTarget: KeyServer {
   private(set) var wasInterrupted = false
 
   /// The cluster's number of numbered databases.
-  private(set) var databaseCount = Databases.count
+  private(set) var databaseCount = NumberedDatabases.count
 
   /// The namespace that gets database 0, and is then the only one that is touched; nil if the databases keep their numbers.
   let into: String?
 
-  private var finder: NodeFinder
+  private var finder: ImportNodeConnector
   /// The failure that ends the use of the present connections.
   private var interruption: NodeError?
   /// The end of the timeout, after an interruption.
   private var deadline: Int?
-  private var lanes: [Lane]
+  private var lanes: [PipelinedConnection]
   private var turn = 0
   private var kept: [Reply] = []
   /// The strings for the next MSET, and those of a refused one.
@@ -78,9 +78,11 @@ final class ImportTarget: KeyServer {
   /// The answers to SELECT and DBSIZE, for each database so far.
   private var databases: [UInt64: (refusal: String?, wasEmpty: Bool)] = [:]
 
-  init(_ node: NodeOptions, into: String? = nil) throws {
-    (finder, self.into) = (try NodeFinder(node), into)
-    lanes = try finder.connect(count: Self.laneCount).map { Lane($0, in: into == nil ? 0 : nil) }
+  init(_ node: NodeConnectionOptions, into: String? = nil) throws {
+    (finder, self.into) = (try ImportNodeConnector(node), into)
+    lanes = try finder.connect(count: Self.laneCount).map {
+      PipelinedConnection($0, in: into == nil ? 0 : nil)
+    }
     // A node of version 0.3 has no settings, and so answers with an error.
     let settings = try repeating { try ask(json: [NodeRequest("config")]) }
     if let count = settings.first?["data"]?["databases"]?.string.flatMap({ Int($0) }) {
@@ -110,13 +112,13 @@ final class ImportTarget: KeyServer {
     (deadline, wasInterrupted, interruption) = (end, true, nil)
     (lanes, kept, strings, refusedStrings, refusedDumps) = ([], [], [], [], [])
     while SystemClock.milliseconds < end {
-      RedisLink.wait(for: [])
+      RedisConnection.wait(for: [])
       try meanwhile()
       // A read succeeds only if there is a leader, which has settled the entries of the former one.
       guard let links = try? finder.connect(count: Self.laneCount), let answer = try? links[0].ask("DBSIZE"),
         !Self.isPassing(answer.failure ?? "")
       else { continue }
-      lanes = links.map { Lane($0, in: into == nil ? 0 : nil) }
+      lanes = links.map { PipelinedConnection($0, in: into == nil ? 0 : nil) }
       return
     }
     throw failure
@@ -155,7 +157,9 @@ final class ImportTarget: KeyServer {
 
   /// Does the same with requests in JSON, at the same node.
   func ask(json requests: [NodeRequest]) throws -> [NodeReply] {
-    try onLink { try NodeLink.ask(all: requests, at: lanes[0].link.address, seconds: finder.seconds) }
+    try onLink {
+      try NodeRequestClient.ask(all: requests, at: lanes[0].link.address, seconds: finder.seconds)
+    }
   }
 
   /// Whether an error is about the cluster, so that the following keys would fare no better.
@@ -166,13 +170,13 @@ final class ImportTarget: KeyServer {
   // MARK: - Databases
 
   /// Returns the name of a database for SELECT. A cluster has only `count` numbers, but any number of names.
-  static func name(of database: UInt64, among count: Int = Databases.count) -> String {
+  static func name(of database: UInt64, among count: Int = NumberedDatabases.count) -> String {
     database < count ? "\(database)" : "db\(database)"
   }
 
   /// Returns the databases that mirror those of a source, if it tells how many it has.
   static func databases(_ count: UInt64?) -> Range<UInt64> {
-    0..<min(max(count ?? 0, UInt64(Databases.count)), 1_024)
+    0..<min(max(count ?? 0, UInt64(NumberedDatabases.count)), 1_024)
   }
 
   /// Returns those of ``databases(_:)`` and of the ones used so far that the user has the permission to.
@@ -268,7 +272,7 @@ final class ImportTarget: KeyServer {
     try drain()
   }
 
-  private func send(_ command: [Bytes], in database: UInt64, _ purpose: Purpose) throws {
+  private func send(_ command: [Bytes], in database: UInt64, _ purpose: ReplyOwner) throws {
     let lane = lanes[turn]
     if lane.database != database {
       lane.link.queue(selection(database))
@@ -294,7 +298,7 @@ final class ImportTarget: KeyServer {
       for lane in lanes where lane.waitingCount > 0 {
         try onLink { try lane.link.checkSilence(since: start) }
       }
-      RedisLink.wait(for: lanes.filter { $0.waitingCount > 0 }.map(\.link))
+      RedisConnection.wait(for: lanes.filter { $0.waitingCount > 0 }.map(\.link))
     }
   }
 
@@ -308,7 +312,7 @@ final class ImportTarget: KeyServer {
     try meanwhile()
   }
 
-  private func take(_ answer: Reply, of lane: Lane) throws(NodeError) {
+  private func take(_ answer: Reply, of lane: PipelinedConnection) throws(NodeError) {
     let purpose = lane.waiting[lane.answered]
     lane.answered += 1
     if case .result = purpose { kept.append(answer) }

@@ -8,7 +8,9 @@ package enum Environment {
 
   /// The value of a variable without the white space and quotes around it; nil if that leaves nothing.
   package static func text(of variable: String) -> String? {
-    value(of: variable).map { ArgumentText.unquoted(TextFile.trimmed($0)) }.flatMap { $0.isEmpty ? nil : $0 }
+    value(of: variable).map { ArgumentParsing.unquoted(TextFile.trimmed($0)) }.flatMap {
+      $0.isEmpty ? nil : $0
+    }
   }
 
   /// All variables.

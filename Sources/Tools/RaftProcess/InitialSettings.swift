@@ -28,7 +28,7 @@ package struct InitialSettings: Hashable, Sendable {
         try await replica.ready()
         var current = try await Self.settings(of: replica)
         if changes.contains(where: { !current.isSet($0.setting) }) {
-          _ = try await replica.propose(.by(.keyHolder, .run([ReservedCall.start(changes).call])))
+          _ = try await replica.propose(.by(.keyHolder, .run([InternalOperationCall.start(changes).call])))
           current = try await Self.settings(of: replica)
         }
         report(current, since: told, logger)
@@ -77,8 +77,8 @@ extension ClusterSetting {
   package func number(typed value: String) throws(UsageError) -> Int {
     let text =
       switch kind {
-      case .bytes: "\(try Quantity.bytes(value))"
-      case .milliseconds: "\(try Quantity.milliseconds(value))"
+      case .bytes: "\(try QuantityParser.bytes(value))"
+      case .milliseconds: "\(try QuantityParser.milliseconds(value))"
       case .count, .choice, .letters: value
       }
     do throws(CommandError) { return try number(of: Bytes(text.utf8)) } catch {

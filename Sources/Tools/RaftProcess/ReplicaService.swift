@@ -9,14 +9,14 @@ import RaftTransport
 package struct ReplicaService<Machine: StateMachine>: Sendable {
   private let replica: Replica<Machine>
   private let leavesOnStop: Bool
-  private let security: SecurityWatch?
+  private let security: CertificateFileWatcher?
   private let logger: Logger
 
   /// - Parameters:
   ///   - leavesOnStop: Whether the replica leaves its cluster when it is stopped.
   ///   - security: Reloads the certificates of the replica; nil if it has none.
   package init(
-    _ replica: Replica<Machine>, leavesOnStop: Bool, security: SecurityWatch?, _ logger: Logger
+    _ replica: Replica<Machine>, leavesOnStop: Bool, security: CertificateFileWatcher?, _ logger: Logger
   ) {
     (self.replica, self.leavesOnStop) = (replica, leavesOnStop)
     (self.security, self.logger) = (security, logger)
@@ -82,7 +82,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
   /// Logs events until the last one.
   private func follow() async -> ExitStatus {
     var status = ExitStatus.success
-    var log = EventLog()
+    var log = ReplicaEventLogger()
     for await event in replica.events {
       if let text = ServiceManagerNotifier.status(after: event) {
         ServiceManagerNotifier.tell([("STATUS", text)])

@@ -5,14 +5,14 @@ import RaftTransport
 /// The files that protect a node's connections, as named on the command line.
 package struct SecurityFiles: Hashable, Sendable {
   /// The files with which a node proves its identity.
-  enum Proof: Hashable, Sendable {
+  enum IdentityFiles: Hashable, Sendable {
     /// The key of the cluster, from which the node creates its own certificate.
     case key(String)
     /// A certificate issued elsewhere, its private key if that has its own file, and the authorities that the node trusts.
     case certificate(String, key: String?, authority: String)
   }
 
-  let proof: Proof
+  let proof: IdentityFiles
   /// The file of revoked certificates; nil if there is none.
   let revoked: String?
 
@@ -29,18 +29,18 @@ package struct SecurityFiles: Hashable, Sendable {
         throw UsageError("--revoked requires --key or --certificate")
       }
       return nil
-    case (let key?, nil, nil): proof = .key(try ArgumentText.path(key))
+    case (let key?, nil, nil): proof = .key(try ArgumentParsing.path(key))
     case (nil, let certificate?, let authority?):
       proof = .certificate(
-        try ArgumentText.path(certificate), key: try certificateKey.map(ArgumentText.path),
-        authority: try ArgumentText.path(authority))
+        try ArgumentParsing.path(certificate), key: try certificateKey.map(ArgumentParsing.path),
+        authority: try ArgumentParsing.path(authority))
     case (.some, _, _):
       throw UsageError(
         "--key replaces --certificate and --authority; use either --key or the other two. The private key of a "
           + "certificate belongs in --certificate-key")
     default: throw UsageError("--certificate and --authority belong together; use both, or --key")
     }
-    self.revoked = try revoked.map(ArgumentText.path)
+    self.revoked = try revoked.map(ArgumentParsing.path)
   }
 
   /// Returns the bytes of the files. Callers compare them to detect changes.

@@ -38,7 +38,7 @@ actor BootstrapRestore {
   }
 
   /// Restores if the replica's turn to bootstrap comes, and then stops it. Meanwhile, it answers probes.
-  func follow(_ replica: KeyValueReplica, _ bootstrap: BootstrapGuard) async {
+  func follow(_ replica: KeyValueReplica, _ bootstrap: EmptyBootstrapGuard) async {
     guard await replica.status().clusterID == nil else { return staging.discard() }
     var hasDraft = false
     while await replica.status().clusterID == nil {

@@ -24,7 +24,7 @@ struct ProvisionDifferences {
     return Finding(
       what:
         "its copy \(outcome.isHeld ? "is held back, because it may be stale. It " : "")differs from \(other) in "
-        + ProvisionSubject.text(of: outcome.differing),
+        + ProvisionDeclaration.text(of: outcome.differing),
       advice: Self.advice(on: outcome),
       isProblem: outcome.isHeld || now - (differingSince ?? now) >= Self.grace)
   }

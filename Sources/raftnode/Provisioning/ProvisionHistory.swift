@@ -3,7 +3,7 @@ import RaftKVSupport
 import RaftOperator
 
 /// The values that provision files have declared, and which member's copy has which. It is the content of the cluster's
-/// `ProvisionRecord`, and tells a change from a stale copy:
+/// `SharedProvisionState`, and tells a change from a stale copy:
 ///
 /// - A new value counts as soon as one member's copy changes to it.
 /// - An earlier value, or one that a new member brings along, counts only if all copies agree on it. Otherwise, the start of a
@@ -14,7 +14,7 @@ import RaftOperator
 /// Values are fingerprints, which never leave the replicated state.
 struct ProvisionHistory: ByteCodable, Equatable {
   /// One fingerprint for each subject, or for each of its passwords.
-  typealias Fingerprints = [ProvisionSubject: Set<UInt64>]
+  typealias Fingerprints = [ProvisionDeclaration: Set<UInt64>]
 
   /// The number of values that are remembered for each subject.
   static let valuesMax = 32
@@ -30,7 +30,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
     case outdated = 3
   }
 
-  private struct Copy: Equatable {
+  private struct MemberCopy: Equatable {
     /// The fingerprint; 0 if the line was dropped.
     var value: UInt64
     var origin: Origin
@@ -42,7 +42,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
     /// The values that have taken effect. The last one is current.
     var values: [UInt64] = []
     /// The copies that declare the subject or once did, by the address of their member.
-    var copies: [String: Copy] = [:]
+    var copies: [String: MemberCopy] = [:]
     /// The passwords of the current value.
     var passwords: [UInt64] = []
     /// The passwords that only earlier values had, in the order of their revocation.
@@ -56,7 +56,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
         return !copies.values.contains { $0.value == 0 ? $0.origin != .outdated : !isInEffect && isNew($0) }
       }
       // Outdated copies also agree once the only member with the new value has been removed, which is no rollback.
-      func allAgree(_ origin: (Copy) -> Origin?) -> Bool {
+      func allAgree(_ origin: (MemberCopy) -> Origin?) -> Bool {
         let origins = copies.values.map(origin)
         return !origins.contains(nil) && (isInEffect || origins.contains { $0 != .outdated })
       }
@@ -65,9 +65,9 @@ struct ProvisionHistory: ByteCodable, Equatable {
         && (isNew(own) || allAgree { $0.value == own.value ? $0.origin : nil })
     }
 
-    private func isNew(_ copy: Copy) -> Bool { copy.origin == .edited && !values.contains(copy.value) }
+    private func isNew(_ copy: MemberCopy) -> Bool { copy.origin == .edited && !values.contains(copy.value) }
 
-    mutating func makeCurrent(_ own: Copy) {
+    mutating func makeCurrent(_ own: MemberCopy) {
       guard values.last != own.value else { return }
       values = (values.filter { $0 != own.value } + [own.value]).suffix(ProvisionHistory.valuesMax)
       revoked = (revoked + passwords).filter { own.passwords[$0] == nil }.suffix(ProvisionHistory.valuesMax)
@@ -82,16 +82,16 @@ struct ProvisionHistory: ByteCodable, Equatable {
   }
 
   /// The salt of all fingerprints.
-  private(set) var salt = Digests.random(16)
+  private(set) var salt = PasswordDigests.random(16)
   private var cluster = ""
   /// The addresses of the members that have a file.
   private(set) var members: Set<String> = []
-  private var entries: [ProvisionSubject: Entry] = [:]
+  private var entries: [ProvisionDeclaration: Entry] = [:]
 
   init() {}
 
   /// Notes what a member's copy declares, and forgets the copies of former members.
-  mutating func note(_ copy: Fingerprints, of node: ProvisionedNode) {
+  mutating func note(_ copy: Fingerprints, of node: ProvisioningNodeRole) {
     // After a restore or recovery, the other addresses may have any files, and a password in the backup must not outlast them.
     keep(
       cluster == node.cluster
@@ -102,7 +102,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
       let (parts, former) = (copy[subject] ?? [], entries[subject]?.copies[node.address])
       let value = parts.isEmpty ? 0 : parts.reduce(0, &+) | 1
       guard former?.value ?? 0 != value else { continue }
-      var noted = Copy(value: value, origin: origin)
+      var noted = MemberCopy(value: value, origin: origin)
       for part in parts where subject.isPassword { noted.passwords[part] = former?.passwords[part] ?? origin }
       entries[subject, default: Entry()].copies[node.address] = noted
     }
@@ -123,16 +123,16 @@ struct ProvisionHistory: ByteCodable, Equatable {
   /// Returns whether the value that was noted for a member may become the current one.
   ///
   /// - Parameter isInEffect: Whether the cluster has that value already, for example by a command.
-  func admits(_ subject: ProvisionSubject, from address: String, isInEffect: Bool) -> Bool {
+  func admits(_ subject: ProvisionDeclaration, from address: String, isInEffect: Bool) -> Bool {
     entries[subject]?.admits(from: address, isInEffect: isInEffect) ?? true
   }
 
-  mutating func makeCurrent(_ subject: ProvisionSubject, from address: String) {
+  mutating func makeCurrent(_ subject: ProvisionDeclaration, from address: String) {
     if let own = entries[subject]?.copies[address] { entries[subject]?.makeCurrent(own) }
   }
 
   /// Returns the subjects for which other copies have the current value and a member's copy doesn't, with those members.
-  func newerCopies(than address: String) -> [ProvisionSubject: [String]] {
+  func newerCopies(than address: String) -> [ProvisionDeclaration: [String]] {
     entries.compactMapValues { entry in
       guard let current = entry.values.last, entry.copies[address]?.value != current else { return nil }
       let holders = entry.copies.filter { $0.value.value == current }.keys
@@ -141,7 +141,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
   }
 
   /// Returns the members whose copies have another value for a subject, or have dropped it.
-  func members(disagreeingWith address: String, on subject: ProvisionSubject) -> [String] {
+  func members(disagreeingWith address: String, on subject: ProvisionDeclaration) -> [String] {
     let copies = entries[subject]?.copies ?? [:]
     return Array(copies.filter { $0.value.value != copies[address]?.value }.keys)
   }
@@ -189,7 +189,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
     for _ in 0..<(try reader.readCount(elementBytes: 4)) { addresses.append(try reader.readString()) }
     members = Set(addresses)
     for _ in 0..<(try reader.readCount(elementBytes: 17)) {
-      let subject = try ProvisionSubject(from: &reader)
+      let subject = try ProvisionDeclaration(from: &reader)
       var entry = Entry(values: try Self.list(from: &reader))
       if subject.isPassword {
         entry.passwords = try Self.list(from: &reader)
@@ -201,7 +201,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
           throw MalformedBytes("an unknown member", offset: reader.offset)
         }
         let origin = try Self.origin(from: &reader)
-        var copy = Copy(value: try reader.readUInt64(), origin: origin)
+        var copy = MemberCopy(value: try reader.readUInt64(), origin: origin)
         for _ in 0..<(subject.isPassword ? try reader.readCount(elementBytes: 9) : 0) {
           let origin = try Self.origin(from: &reader)
           copy.passwords[try reader.readUInt64()] = origin

@@ -15,11 +15,11 @@ import RaftTransport
 actor ProvisionReconciler {
   struct Outcome {
     /// What the file has just changed; nil if no part of it was applied in this run.
-    var changed: Set<ProvisionSubject>?
+    var changed: Set<ProvisionDeclaration>?
     /// Whether the file, or all of it but the users, waits for the other copies to agree.
     var isHeld = false
     /// The subjects in which the file differs from the cluster, or from newer copies.
-    var differing: Set<ProvisionSubject> = []
+    var differing: Set<ProvisionDeclaration> = []
     /// The addresses of the members whose copies differ in those.
     var otherNodes: [String] = []
     /// Whether anonymous clients have all permissions.
@@ -34,7 +34,7 @@ actor ProvisionReconciler {
     var settings: [SettingChange] = []
     var namespaces: [NamespaceChange] = []
     var backups: [BackupChange] = []
-    var subjects: Set<ProvisionSubject> = []
+    var subjects: Set<ProvisionDeclaration> = []
     var isOpen = false
   }
 
@@ -42,20 +42,20 @@ actor ProvisionReconciler {
     var changes: Changes
     var outcome = Outcome()
     /// The history to store; nil if it is unchanged.
-    var record: ProvisionRecord?
+    var record: SharedProvisionState?
     var appliesUsers = false
     var appliesRest = false
 
     var applies: Bool { appliesUsers || appliesRest }
     var writes: Bool { applies || record != nil }
     /// The subjects that applying changes.
-    var applied: Set<ProvisionSubject> {
+    var applied: Set<ProvisionDeclaration> {
       changes.subjects.filter { $0.isOfUser ? appliesUsers : appliesRest }
     }
   }
 
   private var file: ProvisionFile
-  private let cluster: any ProvisionedCluster
+  private let cluster: any ProvisioningReplicaAccess
   /// The ID of the cluster that has got the file. In-memory nodes can bootstrap another one while this process runs.
   private var appliedTo: String?
   /// That of the cluster that has got the users, which don't wait for the rest.
@@ -69,8 +69,8 @@ actor ProvisionReconciler {
   private let emptyHistory = ProvisionHistory()
 
   init(
-    _ file: ProvisionFile, _ cluster: any ProvisionedCluster,
-    historyBytesMax: Int = ProvisionRecord.contentBytesMax
+    _ file: ProvisionFile, _ cluster: any ProvisioningReplicaAccess,
+    historyBytesMax: Int = SharedProvisionState.contentBytesMax
   ) {
     (self.file, self.cluster, self.historyBytesMax) = (file, cluster, historyBytesMax)
   }
@@ -84,7 +84,7 @@ actor ProvisionReconciler {
   /// - Parameter afterUsers: Runs once the users are applied, even if a setting then fails.
   /// - Returns: Nil if the node can't compare at the moment, and has nothing to apply.
   func run(afterUsers: @Sendable () async -> Void = {}) async throws -> Outcome? {
-    var changed: Set<ProvisionSubject>?
+    var changed: Set<ProvisionDeclaration>?
     while true {
       let node = await cluster.provisionedNode()
       // Nearly every run finds nothing to do, and shouldn't need the leader for that.
@@ -94,7 +94,9 @@ actor ProvisionReconciler {
       }
       var plan = try await plan(for: node, .linearizable)
       isHeld = plan.outcome.isHeld
-      if let record = plan.record, try await !cluster.make(.run([ReservedCall.storeProvision(record).call])) {
+      if let record = plan.record,
+        try await !cluster.make(.run([InternalOperationCall.storeProvision(record).call]))
+      {
         continue
       }
       guard plan.applies else {
@@ -116,7 +118,7 @@ actor ProvisionReconciler {
     }
   }
 
-  private func plan(for node: ProvisionedNode, _ consistency: ReadConsistency) async throws -> Plan {
+  private func plan(for node: ProvisioningNodeRole, _ consistency: ReadConsistency) async throws -> Plan {
     // A copy is recorded before it is applied, so the record is read last. Otherwise, this node could see another's new password
     // without its copy, and undo it.
     var plan = Plan(changes: try await changes(consistency))
@@ -125,8 +127,8 @@ actor ProvisionReconciler {
     let isWronglyOpen = file.restrictsDefault && plan.changes.isOpen
     plan.appliesUsers = usersAppliedTo != node.cluster || isWronglyOpen
     plan.appliesRest = appliedTo != node.cluster || isWronglyOpen
-    var others: [ProvisionSubject: [String]] = [:]
-    if node.level >= ProvisionRecord.level {
+    var others: [ProvisionDeclaration: [String]] = [:]
+    if node.level >= SharedProvisionState.level {
       let record = try await cluster.provisionRecord(consistency)
       let stored = try? ProvisionHistory(decoding: record.content)
       var history = stored ?? emptyHistory
@@ -156,9 +158,9 @@ actor ProvisionReconciler {
 
   /// Returns the record with a new history; nil if there is nothing to store.
   private func update(
-    _ record: ProvisionRecord, from stored: ProvisionHistory?, to history: ProvisionHistory,
+    _ record: SharedProvisionState, from stored: ProvisionHistory?, to history: ProvisionHistory,
     by address: String
-  ) -> ProvisionRecord? {
+  ) -> SharedProvisionState? {
     guard history != stored else { return nil }
     var record = record
     record.content = history.encoded()
@@ -178,11 +180,11 @@ actor ProvisionReconciler {
       let salt = salt + subject.encoded()
       for content in contents {
         let compute = { @Sendable in
-          Digests.fingerprint(of: content.bytes, salt: salt, isSecret: content.isSecret)
+          PasswordDigests.fingerprint(of: content.bytes, salt: salt, isSecret: content.isSecret)
         }
         var value = fingerprints[salt + content.bytes]
         if value == nil { value = content.isSecret ? try await BlockingWork.run(compute) : compute() }
-        guard let value else { throw CommandError(RuleError.noMemory.text) }
+        guard let value else { throw CommandError(ACLRuleError.noMemory.text) }
         copy[subject, default: []].insert(value)
         used[salt + content.bytes] = value
       }

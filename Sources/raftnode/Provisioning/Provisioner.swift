@@ -139,7 +139,7 @@ actor Provisioner {
 
   private func report(_ outcome: ProvisionReconciler.Outcome) async {
     if let changed = outcome.changed {
-      if !changed.isEmpty { logger.notice("--provision: changed \(ProvisionSubject.text(of: changed))") }
+      if !changed.isEmpty { logger.notice("--provision: changed \(ProvisionDeclaration.text(of: changed))") }
       if !outcome.isHeld { logger.info("the cluster matches \(file.path)") }
       // A misspelled `user remove default` is valid, and removes nobody.
       if !file.users.isEmpty, outcome.isOpen {

@@ -41,7 +41,7 @@ public struct ExplorationPlan: Sendable {
   /// The approximate maximum number of states to visit. Each takes 40 bytes.
   public var statesMax = 250_000_000
   /// The shortcuts that reduce the number of states to visit.
-  var shortcuts = Shortcut.all
+  var shortcuts = StateSpaceReduction.all
 
   /// Creates a plan with default values.
   public init() {}
@@ -170,9 +170,9 @@ public struct ExplorationPlan: Sendable {
 /// A way to visit fewer states without missing a broken rule. Each shortcut can be turned off, so that tests
 /// can compare the results.
 ///
-/// A shortcut makes assumptions about the cores. ``ShortcutAudit`` checks them afterwards against every core
+/// A shortcut makes assumptions about the cores. ``StateSpaceReductionAudit`` checks them afterwards against every core
 /// the search has met. If an assumption doesn't hold, the search starts again without the shortcut.
-enum Shortcut: CaseIterable {
+enum StateSpaceReduction: CaseIterable {
   /// A lost message is equivalent to one that is never delivered. The rules hold for a state whatever happens
   /// later, so removing the message reveals nothing new. A delivery without any effect also counts as such a
   /// loss.
@@ -182,7 +182,7 @@ enum Shortcut: CaseIterable {
   /// one that has the lowest id. The protocol uses ids to break ties only between pre-votes, which aren't
   /// explored (``ExploredNode/campaign(into:)``). Everything sent so far therefore treats these nodes alike.
   case symmetry
-  /// Packets that can no longer have any effect are removed (``SiteTable``).
+  /// Packets that can no longer have any effect are removed (``NodeTransitionTable``).
   case inertPackets
   /// If a node rejects a vote request in the candidate's own term, the answer isn't sent. It would only keep
   /// the candidate from leading, and a lost message can have the same effect.
@@ -207,9 +207,11 @@ enum Shortcut: CaseIterable {
   /// in another order. To make up for this, these answers may overtake all others.
   case earlySync
 
-  static var all: Set<Shortcut> { Set(allCases) }
+  static var all: Set<StateSpaceReduction> { Set(allCases) }
 
   /// The shortcuts that this one requires. Without them, a node would report state that isn't durable yet, in
   /// messages that those shortcuts leave out.
-  var prerequisites: Set<Shortcut> { self == .earlySync ? [.inertPackets, .refusals, .bareTerms] : [] }
+  var prerequisites: Set<StateSpaceReduction> {
+    self == .earlySync ? [.inertPackets, .refusals, .bareTerms] : []
+  }
 }

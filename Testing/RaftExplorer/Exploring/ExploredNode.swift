@@ -9,13 +9,14 @@ struct ExploredNode {
 
     static func == (one: Self, other: Self) -> Bool {
       one.hardState == other.hardState
-        && one.entries.lazy.map(EntryMark.init).elementsEqual(other.entries.lazy.map(EntryMark.init))
+        && one.entries.lazy.map(CompactLogEntry.init).elementsEqual(
+          other.entries.lazy.map(CompactLogEntry.init))
     }
   }
 
   /// The effects of a step on the outside world.
   struct Effects {
-    var packets: [Packet] = []
+    var packets: [ExploredMessage] = []
     var reads: [ReadOutcome] = []
     /// The reason why the node cannot continue.
     var failure: String?
@@ -72,7 +73,7 @@ struct ExploredNode {
   /// Delivers a packet. When a vote request arrives, enough time has passed that a follower hasn't heard from
   /// its leader for long, and a leader hasn't heard from a majority. A voter that had would ignore the
   /// request, which is equivalent to losing it.
-  mutating func deliver(_ packet: Packet, into effects: inout Effects) {
+  mutating func deliver(_ packet: ExploredMessage, into effects: inout Effects) {
     if case .requestVote(let request) = packet.message.body, request.campaignTerm > core.term, core.isLeader {
       loseQuorum(into: &effects)
     }
@@ -145,9 +146,9 @@ struct ExploredNode {
       // An append whose entries are gone isn't worth sending.
       if case .appendEntries(let request) = message.body, request.count > 0 {
         guard let entries = core.entries(for: message) else { continue }
-        effects.packets.append(Packet(message: message, entries: Array(entries)))
+        effects.packets.append(ExploredMessage(message: message, entries: Array(entries)))
       } else {
-        effects.packets.append(Packet(message: message, entries: []))
+        effects.packets.append(ExploredMessage(message: message, entries: []))
       }
     }
     effects.reads += outputs.reads
@@ -167,14 +168,14 @@ struct ExploredNode {
 
   /// A key that covers everything that determines the node's next steps and how they are judged.
   var key: [UInt8] {
-    var bytes = StateBytes()
+    var bytes = EncodedStateKey()
     bytes.add(core.id.rawValue)
     core.addProtocolState { bytes.add($0) }
     for entry in core.entries(after: .zero, through: core.lastEntry.index) ?? [] {
-      bytes.add(EntryMark(entry))
+      bytes.add(CompactLogEntry(entry))
     }
     bytes.add(disk.hardState)
-    for entry in disk.entries { bytes.add(EntryMark(entry)) }
+    for entry in disk.entries { bytes.add(CompactLogEntry(entry)) }
     bytes.add(written)
     bytes.add(UInt64(crashes))
     return bytes.bytes

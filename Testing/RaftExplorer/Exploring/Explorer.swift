@@ -51,7 +51,7 @@ public struct Explorer {
   /// - Parameter progress: Called after each depth with the results so far.
   /// - Throws: `ConfigurationError` or `RecoveryError` if the plan doesn't describe a valid cluster.
   public func run(progress: (Report) -> Void = { _ in }) throws -> Report {
-    var search = try Search(plan)
+    var search = try StateSpaceSearch(plan)
     return try search.run(progress)
   }
 }

@@ -37,12 +37,12 @@ package struct RequestExplorer {
   /// - Throws: An error of the core or the store if the cluster can't start.
   package func run() throws -> Report {
     var report = Report()
-    explore(plan.events[...], from: try DriverWorld(plan), into: &report)
+    explore(plan.events[...], from: try ExploredDriverCluster(plan), into: &report)
     return report
   }
 
   private func explore(
-    _ events: ArraySlice<RequestPlan.Event>, from start: DriverWorld, into report: inout Report
+    _ events: ArraySlice<RequestPlan.Event>, from start: ExploredDriverCluster, into report: inout Report
   ) {
     var world = start
     report.runs += 1

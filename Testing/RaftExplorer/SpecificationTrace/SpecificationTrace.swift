@@ -38,7 +38,7 @@ public struct SpecificationTrace {
   /// same seed produces the same trace in every process.
   public static func lines(of scenario: Scenario, seed: UInt64) -> [String] {
     do {
-      var world = try SpecificationWorld(voters: scenario.voters, seed: seed)
+      var world = try SpecificationTraceCluster(voters: scenario.voters, seed: seed)
       try world.play(scenario)
       return world.lines
     } catch {

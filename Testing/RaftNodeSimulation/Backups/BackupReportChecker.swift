@@ -7,7 +7,7 @@ final class BackupReportChecker {
 
   private let cluster: SimulatedCluster
   private let stage: BackupRunContext
-  private let person: BackupOperator
+  private let person: SimulatedBackupOperator
   private let restores: RestoreChecker
   /// The last report; nil if there was no answer.
   private(set) var report: JSONValue?
@@ -16,7 +16,7 @@ final class BackupReportChecker {
   /// The last true span, and the number of deletions until then. While neither changes, a second replay tells nothing.
   private var proven: (span: ClosedRange<UInt64>, deletions: [Int?])?
 
-  init(of cluster: SimulatedCluster, on stage: BackupRunContext, asking person: BackupOperator) {
+  init(of cluster: SimulatedCluster, on stage: BackupRunContext, asking person: SimulatedBackupOperator) {
     (self.cluster, self.stage, self.person, restores) = (cluster, stage, person, RestoreChecker(on: stage))
   }
 
@@ -42,7 +42,7 @@ final class BackupReportChecker {
     report = person.readReport()
     guard let span, span != proven?.span || deletions != proven?.deletions else { return nil }
     // The report was true if it was so at some time between the request and the reply.
-    let folders = zip(earlier, destination.folders).map { InMemoryObjects($0.merging($1.objects) { $1 }) }
+    let folders = zip(earlier, destination.folders).map { InMemoryObjectStore($0.merging($1.objects) { $1 }) }
     let obstacles = folders.compactMap { restores.obstacle(toRestoring: span, from: $0) }
     guard obstacles.count < folders.count else {
       return "a moment that is reported as restorable is not: \(span), but \(obstacles[0])"

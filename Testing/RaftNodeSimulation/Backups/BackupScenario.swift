@@ -37,7 +37,7 @@ package struct BackupScenario: Sendable, CustomStringConvertible {
   /// The interval and the lag of the first schedule, in seconds.
   package var every: UInt64 = 3_600
   package var lag: UInt32 = 2
-  package var bug: BackupBug?
+  package var bug: PlantedBackupBug?
 
   static let intervals: [UInt64] = [60, 3_600, 86_400]
   static let lags: [UInt32] = [1, 2, 2, 6]
@@ -60,7 +60,7 @@ package struct BackupScenario: Sendable, CustomStringConvertible {
 }
 
 /// Something that shows how much a run has checked.
-package enum BackupCount: String, CaseIterable, Sendable {
+package enum BackupCoverageCounter: String, CaseIterable, Sendable {
   case write = "written objects"
   case rotation = "deleted backups"
   case deletion = "other deleted objects"
@@ -70,8 +70,8 @@ package enum BackupCount: String, CaseIterable, Sendable {
 }
 
 /// The result of one run of backups.
-package struct BackupVerdict: Sendable {
+package struct BackupSimulationResult: Sendable {
   /// The rules that were broken. The run ends soon after the first.
   package let violations: [String]
-  package let counts: [BackupCount: Int]
+  package let counts: [BackupCoverageCounter: Int]
 }

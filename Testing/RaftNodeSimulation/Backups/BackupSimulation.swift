@@ -8,17 +8,17 @@ package final class BackupSimulation {
   private let plan: BackupScenario
   private let cluster: SimulatedCluster
   private let stage: BackupRunContext
-  private let person: BackupOperator
+  private let person: SimulatedBackupOperator
   private let judge: BackupReportChecker
 
   /// Runs a scenario.
   ///
   /// - Parameter log: Receives each request, event, report, and change of a destination.
-  package static func run(_ plan: BackupScenario, log: ((String) -> Void)? = nil) -> BackupVerdict {
+  package static func run(_ plan: BackupScenario, log: ((String) -> Void)? = nil) -> BackupSimulationResult {
     log?("\(plan)")
     let simulation = BackupSimulation(plan, log: log)
     simulation.live()
-    return BackupVerdict(violations: simulation.cluster.violations, counts: simulation.stage.counts)
+    return BackupSimulationResult(violations: simulation.cluster.violations, counts: simulation.stage.counts)
   }
 
   private init(_ plan: BackupScenario, log: ((String) -> Void)?) {
@@ -27,7 +27,7 @@ package final class BackupSimulation {
     stage = BackupRunContext(plan, on: cluster.timeline)
     var schedule = BackupState.Schedule(place: stage.buckets[0].place, seconds: plan.every, keep: 3)
     schedule.logSeconds = plan.lag
-    person = BackupOperator(of: cluster, on: stage, with: schedule)
+    person = SimulatedBackupOperator(of: cluster, on: stage, with: schedule)
     judge = BackupReportChecker(of: cluster, on: stage, asking: person)
     // A run lasts for minutes, in which heartbeats and statuses would take most of the processor's time.
     cluster.hosts.statusMilliseconds = 1_000
@@ -39,7 +39,7 @@ package final class BackupSimulation {
       }
     }
     cluster.hosts.equip = { [stage] replica, system in
-      let workers = SimulatedWorkers(host: system.host, on: stage)
+      let workers = SimulatedBackupThreads(host: system.host, on: stage)
       system.backups = workers
       replica.observeChanges { [record = stage.record] in record.add($0) }
       let runner = BackupRunner(of: replica) { line, _ in workers.note(line) }
@@ -182,7 +182,7 @@ package final class BackupSimulation {
   }
 
   /// Removes objects behind the cluster's back.
-  private func lose(_ choose: (InMemoryObjects) -> [String]) {
+  private func lose(_ choose: (InMemoryObjectStore) -> [String]) {
     recover()
     guard stage.isSound else { return }
     let destination = person.destination

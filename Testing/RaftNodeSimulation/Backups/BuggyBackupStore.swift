@@ -3,7 +3,7 @@ import RaftCore
 import RaftSystem
 
 /// A bug in retention or storing that the judge must find.
-package enum BackupBug: String, CaseIterable, Sendable {
+package enum PlantedBackupBug: String, CaseIterable, Sendable {
   /// The rotation counts backups, however close together they are.
   case rotatesByCount = "rotates-by-count"
   /// The rotation deletes one backup too many.
@@ -20,16 +20,16 @@ package enum BackupBug: String, CaseIterable, Sendable {
 
 /// Puts a bug between a node and its destination, so that the node's code needs no switch for it.
 final class BuggyBackupStore: WholeObjectStore {
-  private let bug: BackupBug
-  private let store: DestinationAccess
+  private let bug: PlantedBackupBug
+  private let store: DestinationConnection
   private let stage: BackupRunContext
 
-  init(_ bug: BackupBug, around store: DestinationAccess, on stage: BackupRunContext) {
+  init(_ bug: PlantedBackupBug, around store: DestinationConnection, on stage: BackupRunContext) {
     (self.bug, self.store, self.stage) = (bug, store, stage)
   }
 
-  private var remembered: InMemoryObjects {
-    InMemoryObjects(bug == .trustsMemory ? store.destination.lost : [:])
+  private var remembered: InMemoryObjectStore {
+    InMemoryObjectStore(bug == .trustsMemory ? store.destination.lost : [:])
   }
 
   func object(_ name: String) throws(BackupError) -> Bytes? {
@@ -42,7 +42,7 @@ final class BuggyBackupStore: WholeObjectStore {
 
   func write(_ content: Bytes, as name: String) throws(BackupError) {
     if bug == .forgetsRest, stage.isStopping { return }
-    let isSpoiled = bug == .emptyEntry && InMemoryObjects.entries(ofChunk: name) != nil
+    let isSpoiled = bug == .emptyEntry && InMemoryObjectStore.entries(ofChunk: name) != nil
     try store.write(isSpoiled ? Self.emptyingLastEntry(of: content) : content, as: name)
     guard bug == .rotatesByCount, BackupName(name) != nil, let keep = stage.promises.newest?.keep else {
       return
@@ -55,7 +55,7 @@ final class BuggyBackupStore: WholeObjectStore {
     guard BackupName(name) != nil, let oldest = store.folder.backups.first else { return }
     if bug == .extraBackup { try store.delete(oldest.name) }
     let next = store.folder.pieces.first {
-      InMemoryObjects.entries(ofChunk: $0)?.upperBound ?? 0 > oldest.last
+      InMemoryObjectStore.entries(ofChunk: $0)?.upperBound ?? 0 > oldest.last
     }
     if bug == .extraPiece, let next { try store.delete(next) }
   }

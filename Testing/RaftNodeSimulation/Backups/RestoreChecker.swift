@@ -15,10 +15,10 @@ struct RestoreChecker {
 
   init(on stage: BackupRunContext) { self.stage = stage }
 
-  private var record: StateRecord { stage.record }
+  private var record: ExpectedDataHistory { stage.record }
 
   /// Returns why some moment of a span can't be restored; nil if all can.
-  func obstacle(toRestoring span: ClosedRange<UInt64>, from folder: InMemoryObjects) -> String? {
+  func obstacle(toRestoring span: ClosedRange<UInt64>, from folder: InMemoryObjectStore) -> String? {
     stage.count(.span)
     do {
       // One replay passes all moments. The second one starts from a later backup, as a real restore would.
@@ -31,7 +31,7 @@ struct RestoreChecker {
   }
 
   /// Returns why the end of the log archive lacks the last write; nil if it has it.
-  func obstacleToRestoringAll(from folder: InMemoryObjects) -> String? {
+  func obstacleToRestoringAll(from folder: InMemoryObjectStore) -> String? {
     do {
       let reached = try restore(to: .latest, from: folder)
       return reached >= record.last.revision
@@ -42,7 +42,7 @@ struct RestoreChecker {
   }
 
   /// Restores to some moment of the run. That may be refused, but must not give other data.
-  func tryAnyMoment(in folder: InMemoryObjects) {
+  func tryAnyMoment(in folder: InMemoryObjectStore) {
     let change = stage.random.pick(record.changes)
     do {
       guard stage.random.oneIn(2) else { return try restore(at: change.time + 1, from: folder) }
@@ -54,12 +54,13 @@ struct RestoreChecker {
   }
 
   /// Restores to the end of the log. That may be refused, but must not stop before a time that was once stored.
-  func tryLatest(in folder: InMemoryObjects, storedThrough time: UInt64) {
+  func tryLatest(in folder: InMemoryObjectStore, storedThrough time: UInt64) {
     guard let reached = try? restore(to: .latest, from: folder) else { return stage.count(.refusal) }
     require(reached, includes: record.lastChange { $0.time < time }, andAtMost: record.last)
   }
 
-  private func restore(at time: UInt64, from folder: InMemoryObjects, startingBy start: UInt64? = nil) throws
+  private func restore(at time: UInt64, from folder: InMemoryObjectStore, startingBy start: UInt64? = nil)
+    throws
   {
     let reached = try restore(to: .at(milliseconds: time), from: folder, startingBy: start)
     // The log archive may end within that millisecond.
@@ -69,7 +70,7 @@ struct RestoreChecker {
   }
 
   private func require(
-    _ reached: UInt64, includes least: StateRecord.Change, andAtMost most: StateRecord.Change
+    _ reached: UInt64, includes least: ExpectedDataHistory.Change, andAtMost most: ExpectedDataHistory.Change
   ) {
     if reached < least.revision {
       stage.timeline.fail(
@@ -80,13 +81,15 @@ struct RestoreChecker {
   }
 
   /// Compares the data after each replayed command and at the end. Returns the revision that was reached.
-  private func restore(to point: RestorePoint, from folder: InMemoryObjects, startingBy start: UInt64? = nil)
+  private func restore(
+    to point: RestorePoint, from folder: InMemoryObjectStore, startingBy start: UInt64? = nil
+  )
     throws -> UInt64
   {
     let log = try LogArchive(in: folder)
-    let base = try start.map { try LogReplay(log, to: .at(milliseconds: $0)).base }
-    let replay = try LogReplay(log, from: base, to: point)
-    try WrittenFile(draft: path).append((folder.object(replay.base.name) ?? [])[...])
+    let base = try start.map { try PointInTimeReplay(log, to: .at(milliseconds: $0)).base }
+    let replay = try PointInTimeReplay(log, from: base, to: point)
+    try SequentialFileWriter(draft: path).append((folder.object(replay.base.name) ?? [])[...])
     defer { unlink(path) }
     var saved = try SavedSnapshot(file: path)
     saved.replay = replay
@@ -96,7 +99,7 @@ struct RestoreChecker {
   }
 
   private func compare(_ machine: KeyValueMachine, at revision: UInt64) -> Bool {
-    if StateRecord.data(in: machine) == record.lastChange(where: { $0.revision <= revision }).data {
+    if ExpectedDataHistory.data(in: machine) == record.lastChange(where: { $0.revision <= revision }).data {
       return true
     }
     stage.timeline.fail("a restore has the wrong data: at revision \(revision)")

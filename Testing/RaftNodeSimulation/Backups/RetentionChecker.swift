@@ -21,10 +21,10 @@ final class RetentionChecker {
   }
 
   /// Checks that the schedule allows a request to delete.
-  func checkDeletion(of name: String, in folder: InMemoryObjects, of destination: SimulatedDestination) {
+  func checkDeletion(of name: String, in folder: InMemoryObjectStore, of destination: SimulatedDestination) {
     // A node may not know yet what the destination has lost.
-    let whole = InMemoryObjects(folder.objects.merging(destination.lost) { $1 })
-    let last = InMemoryObjects.entries(ofChunk: name)?.upperBound
+    let whole = InMemoryObjectStore(folder.objects.merging(destination.lost) { $1 })
+    let last = InMemoryObjectStore.entries(ofChunk: name)?.upperBound
     guard folder.objects[name] != nil, last != nil || BackupName(name) != nil else { return }
     // A node needs a moment between reading the schedule and sending its request.
     let valid = schedules.filter {
@@ -41,19 +41,19 @@ final class RetentionChecker {
   }
 
   /// A schedule keeps its last backups, and every moment since the one that is `keep - 1` intervals old.
-  private func isSurplus(_ name: String, in folder: InMemoryObjects, under schedule: BackupState.Schedule)
+  private func isSurplus(_ name: String, in folder: InMemoryObjectStore, under schedule: BackupState.Schedule)
     -> Bool
   {
     let (backups, keep) = (folder.backups, Int(schedule.keep))
     guard let newest = backups.last else { return true }
     let base = backups.lastIndex { $0.time <= newest.time - (keep - 1) * Int(schedule.seconds) * 1_000 } ?? 0
-    if let entries = InMemoryObjects.entries(ofChunk: name) {
+    if let entries = InMemoryObjectStore.entries(ofChunk: name) {
       return entries.upperBound <= backups[base].last
     }
     guard let position = backups.dropLast(keep).firstIndex(where: { $0.name == name }) else { return false }
     if position < base { return true }
     // A backup within that time may go if no stored entry needs it.
-    let (own, pieces) = (backups[position].last, folder.pieces.compactMap(InMemoryObjects.entries))
+    let (own, pieces) = (backups[position].last, folder.pieces.compactMap(InMemoryObjectStore.entries))
     func isStored(after entry: UInt64) -> Bool { pieces.contains { $0.contains(entry + 1) } }
     return position > 0
       && (!isStored(after: own)

@@ -5,12 +5,12 @@ import RaftCore
 final class SimulatedDestination {
   let place: String
   /// One directory for all hosts, or one for each.
-  let folders: [InMemoryObjects]
+  let folders: [InMemoryObjectStore]
   /// The objects as they were before something other than a node removed or damaged them.
   var lost: [String: Bytes] = [:]
 
   init(_ place: String, folders count: Int = 1) {
-    (self.place, folders) = (place, (0..<count).map { _ in InMemoryObjects() })
+    (self.place, folders) = (place, (0..<count).map { _ in InMemoryObjectStore() })
   }
 }
 
@@ -26,13 +26,13 @@ enum DestinationFault: Equatable {
 }
 
 /// A destination as one process reaches it.
-final class DestinationAccess: WholeObjectStore {
+final class DestinationConnection: WholeObjectStore {
   let destination: SimulatedDestination
-  let folder: InMemoryObjects
-  private let workers: SimulatedWorkers
+  let folder: InMemoryObjectStore
+  private let workers: SimulatedBackupThreads
   private let stage: BackupRunContext
 
-  init(to destination: SimulatedDestination, by workers: SimulatedWorkers, on stage: BackupRunContext) {
+  init(to destination: SimulatedDestination, by workers: SimulatedBackupThreads, on stage: BackupRunContext) {
     (self.destination, self.workers, self.stage) = (destination, workers, stage)
     folder = destination.folders[workers.host % destination.folders.count]
   }
@@ -85,7 +85,7 @@ final class DestinationAccess: WholeObjectStore {
     }
   }
 
-  private func reply(to request: BackupCount) throws(BackupError) {
+  private func reply(to request: BackupCoverageCounter) throws(BackupError) {
     stage.count(request)
     if let ambush = stage.ambush, ambush.request == request, !workers.hasEnded {
       stage.ambush = nil

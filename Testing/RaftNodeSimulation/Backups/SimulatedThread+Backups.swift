@@ -1,5 +1,5 @@
 import RaftServer
 
 extension SimulatedThread: BackupEnvironment {
-  package var backups: (any BackupSystem)? { system.backups as? any BackupSystem }
+  package var backups: (any SimulatedBackupSystem)? { system.backups as? any SimulatedBackupSystem }
 }

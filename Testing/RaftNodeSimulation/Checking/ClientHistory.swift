@@ -2,7 +2,7 @@ import RaftCore
 import RaftSimulation
 
 /// The keys that clients use.
-enum Keys {
+enum WorkloadKeys {
   /// Keys without an expiry, and keys that expire within a run. JSON watches follow both, by their prefix.
   static let registers = ["r0", "r1", "r2"]
   static let fleeting = ["rt0", "rt1"]
@@ -44,7 +44,7 @@ final class SentValue {
 }
 
 /// The values that one subscription or watch has received.
-final class Feed {
+final class ReceivedNotifications {
   /// The keys or channel that it follows, and the time at which the node confirmed it.
   let keys: [String]
   let since: UInt64
@@ -56,8 +56,8 @@ final class Feed {
 
 /// Everything that clients have sent and received, and the rules that it must obey at the end.
 final class ClientHistory {
-  var operations: [ClientOperation<KeyModel.Input, Int>] = []
-  var feeds: [Feed] = []
+  var operations: [ClientOperation<ExpiringKeyModel.Input, Int>] = []
+  var feeds: [ReceivedNotifications] = []
   /// The number of requests that may have taken an element from the queue, without a reply.
   var unknownPops = 0
   private(set) var values: [SentValue] = []
@@ -97,14 +97,14 @@ final class ClientHistory {
 
   /// Checks a run whose clients have all their replies, and have emptied the queue.
   func judge() {
-    let verdict = LinearizabilityChecker(KeyModel()).check(operations)
+    let verdict = LinearizabilityChecker(ExpiringKeyModel()).check(operations)
     if verdict != .linearizable { timeline.fail("the history is not linearizable: \(verdict)") }
     judgeQueue()
     for feed in feeds { judge(feed) }
   }
 
   private func judgeQueue() {
-    let elements = values.filter { $0.key == Keys.queue }
+    let elements = values.filter { $0.key == WorkloadKeys.queue }
     let lost = elements.filter { $0.acknowledgedAt != nil && $0.taken == nil }
     if lost.count > unknownPops { timeline.fail("the queue has lost elements: \(lost.map(\.text))") }
     for element in elements {
@@ -116,7 +116,7 @@ final class ClientHistory {
     }
   }
 
-  private func judge(_ feed: Feed) {
+  private func judge(_ feed: ReceivedNotifications) {
     var (seen, latestSending) = (Set<Int>(), UInt64(0))
     for value in feed.values {
       if value.isRejected { return timeline.fail("a rejected write has run: \(value.number)") }

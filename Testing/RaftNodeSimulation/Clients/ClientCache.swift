@@ -32,13 +32,13 @@ final class ClientCache {
     exchange(values.keys.sorted().flatMap(read), on: link, then: next)
   }
 
-  private func track(on link: ClientLink, then next: @escaping () -> Void) {
+  private func track(on link: SimulatedClientConnection, then next: @escaping () -> Void) {
     options = client.random.pick([[], [], ["OPTIN"], ["OPTOUT"], ["BCAST", "PREFIX", "r", "PREFIX", "c"]])
     if client.random.oneIn(2) { options.append("NOLOOP") }
     link.version = 3
     link.takeInvalidation = { self.drop($0) }
     link.onEnd = { self.drop(.null) }
-    let hello = Request(form: .redis(["HELLO", "3"])) { !$0.isReply || $0.items != nil }
+    let hello = SimulatedRequest(form: .redis(["HELLO", "3"])) { !$0.isReply || $0.items != nil }
     link.send([hello, client.command(["CLIENT", "TRACKING", "ON"] + options)], then: next)
   }
 
@@ -54,14 +54,14 @@ final class ClientCache {
     }
   }
 
-  private func requests() -> [Request] {
+  private func requests() -> [SimulatedRequest] {
     guard client.random.oneIn(6) else {
-      let evictable = client.stage.plan.policy == nil ? [] : Keys.cache.prefix(6)
-      return read(client.random.pick(Keys.registers + Keys.fleeting + evictable))
+      let evictable = client.stage.plan.policy == nil ? [] : WorkloadKeys.cache.prefix(6)
+      return read(client.random.pick(WorkloadKeys.registers + WorkloadKeys.fleeting + evictable))
     }
-    let key = client.random.pick(Keys.registers)
+    let key = client.random.pick(WorkloadKeys.registers)
     let (write, value) = (client.set(key), client.history.values.count)
-    let request = Request(form: write.form) { [self] answer in
+    let request = SimulatedRequest(form: write.form) { [self] answer in
       // With NOLOOP, the client keeps its cache in step with its own writes.
       if options.contains("NOLOOP"), values[key] != nil { values[key] = answer.isReply ? value : nil }
       return write.take(answer)
@@ -69,11 +69,11 @@ final class ClientCache {
     return [request]
   }
 
-  private func read(_ key: String) -> [Request] {
+  private func read(_ key: String) -> [SimulatedRequest] {
     let get = client.get(key) { [self] value in
       // An expired key reads as absent before a tick removes and invalidates it. Its old value stays here, so that the
       // last comparison notices if that never happens.
-      if value == 0, Keys.fleeting.contains(key), values[key] != nil, !hasSettled { return true }
+      if value == 0, WorkloadKeys.fleeting.contains(key), values[key] != nil, !hasSettled { return true }
       guard let cached = values.updateValue(value, forKey: key) else { return true }
       client.timeline.count(.cachedValue)
       if cached != value { stale.insert(key) }
@@ -88,11 +88,13 @@ final class ClientCache {
   ///
   /// A node passes on changes before a reply unless its machine is busy, and a short read finds the machine free. So the
   /// invalidations come before the reply that follows such a read.
-  private func exchange(_ requests: [Request], on link: ClientLink, then next: @escaping () -> Void) {
+  private func exchange(
+    _ requests: [SimulatedRequest], on link: SimulatedClientConnection, then next: @escaping () -> Void
+  ) {
     link.send(requests) { [self] in
       guard !stale.isEmpty else { return next() }
       var hasRead = false
-      let read = Request(form: .redis(["EXISTS", "nothing"])) { answer in
+      let read = SimulatedRequest(form: .redis(["EXISTS", "nothing"])) { answer in
         hasRead = answer.isReply
         return true
       }

@@ -35,7 +35,7 @@ final class ExpiryProbe {
     send(after: 0) { [self, key = "e\(keyCount)"] client in
       let value = stage.history.makeValue(for: key, by: client.number)
       let write = client.set(value, lifetime: lifetime)
-      let followed = Request(form: write.form) { [self] answer in
+      let followed = SimulatedRequest(form: write.form) { [self] answer in
         if answer != .notExecuted { scheduleReads(of: value, lifetime: lifetime, reads: reads) }
         return write.take(answer)
       }
@@ -56,7 +56,7 @@ final class ExpiryProbe {
     send(after: delay) { [self] client in
       let read = random.oneIn(2) ? client.get(value.key) : client.lifetime(of: value)
       let isOverdue = value.expiry?.hasPassed(at: timeline.now) == true
-      let counted = Request(form: read.form) { [timeline] answer in
+      let counted = SimulatedRequest(form: read.form) { [timeline] answer in
         if isOverdue, answer.isReply { timeline.count(.overdueRead) }
         return read.take(answer)
       }
@@ -64,7 +64,7 @@ final class ExpiryProbe {
     }
   }
 
-  private func send(after delay: UInt64, _ makeRequests: @escaping (SimulatedClient) -> [Request]) {
+  private func send(after delay: UInt64, _ makeRequests: @escaping (SimulatedClient) -> [SimulatedRequest]) {
     pendingCount += 1
     timeline.after(delay) { [self] in
       guard !stage.isOver else { return }

@@ -6,7 +6,7 @@ import RaftSimulation
 
 /// The state that all clients of a run share.
 final class ClientRunContext {
-  let plan: NodePlan
+  let plan: NodeSimulationPlan
   let hosts: SimulatedHosts
   let timeline: Timeline
   let history: ClientHistory
@@ -22,7 +22,7 @@ final class ClientRunContext {
   var awaitedLists: [String] = []
   var blockedCount = 0
 
-  init(_ plan: NodePlan, hosts: SimulatedHosts) {
+  init(_ plan: NodeSimulationPlan, hosts: SimulatedHosts) {
     (self.plan, self.hosts, timeline) = (plan, hosts, hosts.network.timeline)
     history = ClientHistory(on: timeline)
     password = plan.hasPassword ? "secret" : nil
@@ -36,13 +36,13 @@ final class SimulatedClient {
   let isJSON: Bool
   let stage: ClientRunContext
   var random: RandomSource
-  private(set) var link: ClientLink?
+  private(set) var link: SimulatedClientConnection?
   /// Whether the client has work in progress.
   var isBusy = false
   /// The acknowledged writes of the current pipeline.
   var pipelineWrites: [SentValue] = []
   /// The counters in the databases 0 and 1 that no other client uses.
-  let ownCounters = [OwnCounter(), OwnCounter()]
+  let ownCounters = [SingleClientCounter(), SingleClientCounter()]
   private let user: String?
 
   var timeline: Timeline { stage.timeline }
@@ -53,17 +53,17 @@ final class SimulatedClient {
   }
 
   /// Calls `next` as soon as the client has a connection on which it is logged in.
-  func connect(to wanted: Int? = nil, then next: @escaping (ClientLink) -> Void) {
+  func connect(to wanted: Int? = nil, then next: @escaping (SimulatedClientConnection) -> Void) {
     if let link, !link.isOver { return next(link) }
     guard !stage.isOver else { return }
-    let link = ClientLink(
+    let link = SimulatedClientConnection(
       of: number, to: wanted ?? random.draw(0...stage.plan.hosts - 1), isJSON: isJSON, plan: stage.plan,
       hosts: stage.hosts, random: random.split())
     self.link = link
     link.readingDelay = random.oneIn(5) ? random.duration(milliseconds: 1...5) : 0
     var isAccepted = true
     let greeting = greeting(on: link).map { request in
-      Request(form: request.form) { answer in
+      SimulatedRequest(form: request.form) { answer in
         if answer == .unknown || answer == .notExecuted { isAccepted = false }
         return !isAccepted || request.take(answer)
       }
@@ -75,12 +75,12 @@ final class SimulatedClient {
     }
   }
 
-  private func greeting(on link: ClientLink) -> [Request] {
+  private func greeting(on link: SimulatedClientConnection) -> [SimulatedRequest] {
     var requests = [echo()]
     if !isJSON, random.oneIn(3) {
       link.version = 3
       requests.insert(
-        Request(form: .redis(["HELLO", "3"])) { $0.items?.contains(.integer(3)) == true }, at: 0)
+        SimulatedRequest(form: .redis(["HELLO", "3"])) { $0.items?.contains(.integer(3)) == true }, at: 0)
     }
     guard let user else { return requests }
     let password = user == "app" ? stage.password : nil
@@ -92,14 +92,16 @@ final class SimulatedClient {
     return requests + [right]
   }
 
-  private func login(_ user: String, _ password: String, _ take: @escaping (Answer) -> Bool) -> Request {
+  private func login(_ user: String, _ password: String, _ take: @escaping (SimulatedRequestResult) -> Bool)
+    -> SimulatedRequest
+  {
     let fields = #""user":"\#(user)","password":"\#(password)""#
-    return Request(
+    return SimulatedRequest(
       form: isJSON ? .json("login", fields: fields, Self.done) : .redis(["AUTH", user, password]), take: take)
   }
 
   /// Sends a pipeline, and calls `next` when all of its requests have ended.
-  func send(_ makeRequests: @escaping () -> [Request], then next: @escaping () -> Void) {
+  func send(_ makeRequests: @escaping () -> [SimulatedRequest], then next: @escaping () -> Void) {
     connect { [self] link in
       pipelineWrites = []
       link.send(makeRequests(), then: next)
@@ -107,12 +109,14 @@ final class SimulatedClient {
   }
 
   /// Sends a request again and again, until it gets a reply.
-  func insist(on makeRequest: @escaping () -> Request, at host: Int? = nil, then next: @escaping () -> Void) {
+  func insist(
+    on makeRequest: @escaping () -> SimulatedRequest, at host: Int? = nil, then next: @escaping () -> Void
+  ) {
     var isAnswered = false
     connect(to: host) { [self] link in
       pipelineWrites = []
       let request = makeRequest()
-      let watched = Request(form: request.form) { answer in
+      let watched = SimulatedRequest(form: request.form) { answer in
         if case .reply = answer { isAnswered = true }
         return request.take(answer)
       }
@@ -142,7 +146,7 @@ final class SimulatedClient {
   static func done(_ object: JSONValue) -> Reply? { object["data"]?.bool == true ? .ok : nil }
 }
 
-extension Answer {
+extension SimulatedRequestResult {
   var items: [Reply]? { if case .reply(.array(let items)) = self { items } else { nil } }
   var integer: Int? { if case .reply(.integer(let number)) = self { Int(number) } else { nil } }
   var isReply: Bool { if case .reply = self { true } else { false } }

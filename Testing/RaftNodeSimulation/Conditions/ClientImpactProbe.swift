@@ -5,12 +5,14 @@ import RaftServer
 /// Finds harm by acting as a client of every node, and by looking at the machines. It reads no list of problems.
 final class ClientImpactProbe {
   private let cluster: SimulatedCluster
-  private let plan: ConditionPlan
+  private let plan: OperationalFaultPlan
   private var lastNumber = 0
   /// The members that every read of the set `ledger` must have.
   private var acknowledged: [Reply] = []
 
-  init(_ plan: ConditionPlan, of cluster: SimulatedCluster) { (self.plan, self.cluster) = (plan, cluster) }
+  init(_ plan: OperationalFaultPlan, of cluster: SimulatedCluster) {
+    (self.plan, self.cluster) = (plan, cluster)
+  }
 
   /// Returns whether a node acknowledges a write in time.
   @discardableResult

@@ -4,7 +4,7 @@ import RaftSimulation
 
 /// Lets faults happen to a cluster, and leaves it as an operator would find it.
 struct OperationalFaultInjector {
-  let plan: ConditionPlan
+  let plan: OperationalFaultPlan
   let cluster: SimulatedCluster
   let probe: ClientImpactProbe
   var random: RandomSource

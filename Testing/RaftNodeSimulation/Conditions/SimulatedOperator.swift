@@ -5,7 +5,7 @@ import RaftServer
 
 /// A person who runs `raftnode status`, and does what its advice says, and nothing else.
 struct SimulatedOperator {
-  let plan: ConditionPlan
+  let plan: OperationalFaultPlan
   let cluster: SimulatedCluster
 
   // MARK: - Asking
@@ -14,7 +14,7 @@ struct SimulatedOperator {
   func problems(askingAt host: Int) -> [Problem]? {
     let address = cluster.address(of: host)
     guard let first = try? status(at: address).get() else { return nil }
-    var findings = [ClusterReport.Finding(address: address, result: .success(first))]
+    var findings = [ClusterReport.AddressResult(address: address, result: .success(first))]
     for _ in 0..<2 {
       findings += ClusterReport.unasked(after: findings).map { .init(address: $0, result: status(at: $0)) }
     }

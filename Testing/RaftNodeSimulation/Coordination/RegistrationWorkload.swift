@@ -7,7 +7,7 @@ struct RegistrationWorkload {
 
   func run() async throws {
     let store = try await cluster.connectWithRetries()
-    var registration = Registration("service", json: [0x31], lifetime: .seconds(10), in: store)
+    var registration = ServiceRegistration("service", json: [0x31], lifetime: .seconds(10), in: store)
     try await registration.set()
     var absences = 0
     await registration.keep {

@@ -61,11 +61,11 @@ final class WatchWorkload: @unchecked Sendable {
 
   private func follow() async throws {
     let store = try await cluster.connectWithRetries()
-    var follower = PrefixFollower(of: "k/", in: store) { try self.take($0) }
+    var follower = KeyPrefixWatcher(of: "k/", in: store) { try self.take($0) }
     try await follower.run(withCurrentValues: true)
   }
 
-  private func take(_ change: PrefixFollower.Change?) throws {
+  private func take(_ change: KeyPrefixWatcher.Change?) throws {
     guard let change else {
       hasBegun = true
       hasEnded = reported.values[Self.lastKey] != nil

@@ -14,7 +14,7 @@ final class SimulatedOrchestrator {
   var whenGoing: (Int) -> Void = { _ in }
   private let cluster: SimulatedCluster
 
-  init(_ plan: MemberPlan, of cluster: SimulatedCluster) {
+  init(_ plan: MembershipIncidentPlan, of cluster: SimulatedCluster) {
     self.cluster = cluster
     replicas = plan.replicas
     let permanent = Self.permanentHosts.map(cluster.address)
@@ -26,7 +26,7 @@ final class SimulatedOrchestrator {
         // No run lasts this long, so a node that waits in vain fails it.
         options.automation.safeStopMilliseconds = plan.omission == .safeStop ? nil : 3_600_000
         options.automation.bootstrapMilliseconds =
-          plan.omission == .bootstrapWait ? 0 : MemberAutomation.redialMilliseconds
+          plan.omission == .bootstrapWait ? 0 : AutomaticMembershipPolicy.redialMilliseconds
         options.removeAbsentMilliseconds = UInt64(Self.removalMilliseconds)
         options.settleMilliseconds = 1_000
         guard plan.seed.isMultiple(of: 2) else { return }

@@ -46,7 +46,7 @@ final class LoadClient {
   private let makeRequests: () -> [Request]
   private var random: RandomSource
   private var socket: SimulatedSocket?
-  private var reader = ReplyReader()
+  private var reader = StrictReplyReader()
   private var output: (bytes: Bytes, sent: Int) = ([], 0)
   private var isSelecting = false
   private var counts = (begun: 0, ended: 0)
@@ -71,7 +71,7 @@ final class LoadClient {
   /// Closes the connection, and abandons its requests.
   func disconnect() {
     socket.take()?.close()
-    (reader, output, counts.ended) = (ReplyReader(), ([], 0), counts.begun)
+    (reader, output, counts.ended) = (StrictReplyReader(), ([], 0), counts.begun)
   }
 
   /// Disconnects in the middle of whatever it does, and goes on with a new connection.
@@ -135,7 +135,7 @@ final class LoadClient {
     if wasBusy, !isBusy { later(errors.count > errorCount ? pause + 200 : pause) { $0.sendNext() } }
   }
 
-  private func nextReply() throws(ReplyReader.Malformed) -> Reply? {
+  private func nextReply() throws(StrictReplyReader.Malformed) -> Reply? {
     guard isJSON else { return try reader.nextReply(version: 2) }
     guard let object = try reader.nextObject() else { return nil }
     if let error = object["error"] { return .error(error["message"]?.string ?? "") }
@@ -144,7 +144,7 @@ final class LoadClient {
 
   private func take(_ reply: Reply) {
     guard !exchange(&isSelecting, with: false) else { return }
-    cluster.timeline.note("\(name) gets \(ClientLink.show(reply))")
+    cluster.timeline.note("\(name) gets \(SimulatedClientConnection.show(reply))")
     counts.ended = min(counts.ended + 1, counts.begun)
     if case .error(let text) = reply { return errors.append(text) }
     successCount += 1

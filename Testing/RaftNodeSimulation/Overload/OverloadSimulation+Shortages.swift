@@ -110,7 +110,7 @@ extension OverloadSimulation {
     if attempts > 10 {
       fail("a snapshot fails again and again without backoff: \(attempts) times in a minute")
     }
-    let problems = cluster.status(of: leader).map { ClusterVerdict($0).problems } ?? []
+    let problems = cluster.status(of: leader).map { ClusterHealthVerdict($0).problems } ?? []
     cluster.timeline.note("\(attempts) attempts; \(problems)")
     guard let problem = problems.first(where: { $0.code == "snapshot_failing" }),
       !problems.contains(where: { [.behind, .newIncarnation, .noAnswer].contains($0.kind) }),

@@ -49,7 +49,7 @@ package final class OverloadSimulation {
   }
 
   /// Lowers the limits, so that megabytes reach them.
-  private func shrink(_ machine: HostMachine) {
+  private func shrink(_ machine: SimulatedHostConditions) {
     machine.socketBytes = 256 << 10
     if plan.shortage == .scarceMemory { machine.memoryBytes = 64 << 20 }
     if plan.shortage == .noRoomForSnapshot { machine.memoryBytes = 32 << 20 }
@@ -66,7 +66,7 @@ package final class OverloadSimulation {
   }
 
   /// Checks that the operator could see that requests have waited long, and why.
-  func requireReport(of reason: WaitReason) {
+  func requireReport(of reason: AdmissionWaitReason) {
     let figures = cluster.hosts.processes[host].waitFigures
     cluster.timeline.note("\(figures)")
     if figures.first(where: { $0.reason == reason })?.milliseconds ?? 0 < 1_000 || !hasNamedWaits {

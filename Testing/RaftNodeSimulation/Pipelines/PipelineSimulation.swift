@@ -19,7 +19,7 @@ package struct PipelineSimulation {
   private static let roundTripsMax = 4
   private static let repetitions = 100
 
-  private let plan: NodePlan
+  private let plan: NodeSimulationPlan
   private let timeline = Timeline()
   private let hosts: SimulatedHosts
   private var random: RandomSource
@@ -47,7 +47,7 @@ package struct PipelineSimulation {
 
   private init(seed: UInt64) {
     var random = RandomSource(seed: RandomSource.mix(seed))
-    plan = NodePlan(seed: seed, distance: Self.roundTrip / 2)
+    plan = NodeSimulationPlan(seed: seed, distance: Self.roundTrip / 2)
     hosts = SimulatedHosts(plan, on: timeline, random: random.split())
     self.random = random
   }
@@ -57,8 +57,8 @@ package struct PipelineSimulation {
     guard hosts.isWhole, let host = hosts.processes.firstIndex(where: { $0.status?.role == role }) else {
       return timeline.fail("the cluster doesn't form")
     }
-    let writer = PipelineWriter(kind, prefix: "p\(client)", random: random.split())
-    let link = ClientLink(
+    let writer = PipelineRequestGenerator(kind, prefix: "p\(client)", random: random.split())
+    let link = SimulatedClientConnection(
       of: client, to: host, isJSON: kind.isJSON, plan: plan, hosts: hosts, random: random.split())
     defer { link.close() }
     if writer.isTracking { (link.version, link.takeInvalidation) = (3, { _ in }) }
@@ -74,7 +74,7 @@ package struct PipelineSimulation {
     if kind.onlyReads, report.entries > 0 { timeline.fail("reads write \(report.entries) entries") }
   }
 
-  private func send(_ requests: [Request], on link: ClientLink) {
+  private func send(_ requests: [SimulatedRequest], on link: SimulatedClientConnection) {
     var hasEnded = false
     link.send(requests) { hasEnded = true }
     timeline.run(until: timeline.now + 1_000 * Self.roundTrip) { hasEnded }

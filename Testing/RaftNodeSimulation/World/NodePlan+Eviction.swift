@@ -1,6 +1,6 @@
 import RaftKVMachine
 
-extension NodePlan {
+extension NodeSimulationPlan {
   /// The policy that an operator switches on and off; nil if the data has no limit.
   package var policy: EvictionPolicy? {
     policyIndex.map { [.volatileLRU, .volatileRandom, .volatileTTL, .allKeysLRU, .allKeysRandom][$0] }

@@ -17,7 +17,7 @@ package final class SimulatedCluster {
   {
     random = RandomSource(seed: RandomSource.mix(seed))
     timeline.log = log
-    let plan = NodePlan(seed: seed, hosts: count, hasDisks: hasDisks)
+    let plan = NodeSimulationPlan(seed: seed, hosts: count, hasDisks: hasDisks)
     hosts = SimulatedHosts(plan, on: timeline, random: random.split())
   }
 
@@ -29,7 +29,7 @@ package final class SimulatedCluster {
     timeline.end()
   }
 
-  package var machines: [HostMachine] { hosts.network.machines }
+  package var machines: [SimulatedHostConditions] { hosts.network.machines }
   /// The failures of stores and starts, and the rules that a judge has found broken.
   package var violations: [String] { timeline.report.violations }
   package var elections: Int { timeline.report.counts[.election] ?? 0 }
@@ -144,9 +144,11 @@ package final class SimulatedCluster {
   /// Sends a command of Redis on a new connection. Returns nil if no reply arrives in time.
   @discardableResult
   package func call(_ words: String..., at host: Int, within milliseconds: Int = 15_000) -> Reply? {
-    let request = Request(form: .redis(words)) { _ in true }
+    let request = SimulatedRequest(form: .redis(words)) { _ in true }
     let reply = send(request.bytes, to: host, within: milliseconds) { try $0.nextReply(version: 2) }
-    timeline.note("node \(host) answers \(request.summary) with \(reply.map(ClientLink.show) ?? "nothing")")
+    timeline.note(
+      "node \(host) answers \(request.summary) with \(reply.map(SimulatedClientConnection.show) ?? "nothing")"
+    )
     return reply
   }
 
@@ -157,7 +159,7 @@ package final class SimulatedCluster {
   }
 
   private func send<Value>(
-    _ bytes: Bytes, to host: Int, within milliseconds: Int, read: (inout ReplyReader) throws -> Value?
+    _ bytes: Bytes, to host: Int, within milliseconds: Int, read: (inout StrictReplyReader) throws -> Value?
   ) -> Value? {
     let connection = connect(to: host)
     defer { connection.close() }

@@ -6,7 +6,7 @@ import RaftSimulation
 package final class SimulatedConnection {
   private let socket: SimulatedSocket
   private let timeline: Timeline
-  private var reader = ReplyReader()
+  private var reader = StrictReplyReader()
 
   init(_ socket: SimulatedSocket, on timeline: Timeline) { (self.socket, self.timeline) = (socket, timeline) }
 
@@ -18,7 +18,7 @@ package final class SimulatedConnection {
     send(lines.flatMap { "\($0)\r\n".utf8 }, within: 15_000) { try $0.nextReply(version: 2) }
   }
 
-  func send<Value>(_ bytes: Bytes, within milliseconds: Int, read: (inout ReplyReader) throws -> Value?)
+  func send<Value>(_ bytes: Bytes, within milliseconds: Int, read: (inout StrictReplyReader) throws -> Value?)
     -> Value?
   {
     let end = timeline.now + .milliseconds(milliseconds)

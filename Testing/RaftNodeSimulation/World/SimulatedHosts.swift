@@ -11,15 +11,17 @@ final class SimulatedHosts {
   /// Adds parts to a node at each start.
   var equip: SimulatedProcess.Equip?
   private let timeline: Timeline
-  private let plan: NodePlan
-  private let audit: NodeAudit?
+  private let plan: NodeSimulationPlan
+  private let audit: NodeActionChecker?
   private var random: RandomSource
   private var hasFaults = false
   private var isOver = false
 
-  init(_ plan: NodePlan, on timeline: Timeline, random: RandomSource) {
+  init(_ plan: NodeSimulationPlan, on timeline: Timeline, random: RandomSource) {
     (self.plan, self.timeline, self.random) = (plan, timeline, random)
-    (network, audit) = (SocketNetwork(plan, on: timeline), plan.hasOneHistory ? NodeAudit(on: timeline) : nil)
+    (network, audit) = (
+      SocketNetwork(plan, on: timeline), plan.hasOneHistory ? NodeActionChecker(on: timeline) : nil
+    )
     for host in 0..<plan.hosts {
       network.machines[host].disk = makeDisk()
       processes.append(start(host))

@@ -22,7 +22,7 @@ final class SimulatedProcess: @unchecked Sendable {
   private(set) var status: NodeStatus?
   private let timeline: Timeline
   private var disk: SimulatedDisk?
-  private let audit: NodeAudit?
+  private let audit: NodeActionChecker?
   private let equip: Equip
   private var loop: EventLoop?
   private var whenSafe: (() -> Void)?
@@ -31,7 +31,8 @@ final class SimulatedProcess: @unchecked Sendable {
   /// The size from which a command travels in parts.
   static let commandBytesMax = 8 << 10
 
-  init(_ system: SimulatedSystem, plan: NodePlan, audit: NodeAudit?, equip: @escaping Equip) {
+  init(_ system: SimulatedSystem, plan: NodeSimulationPlan, audit: NodeActionChecker?, equip: @escaping Equip)
+  {
     (self.system, timeline, self.audit, self.equip) = (system, system.network.timeline, audit, equip)
     let loop = SimulatedThread.makeLoop(in: system)
     self.loop = loop
@@ -41,7 +42,7 @@ final class SimulatedProcess: @unchecked Sendable {
   }
 
   /// Returns limits so low that a few seconds reach them, unless the plan is calm.
-  private static func options(_ plan: NodePlan) -> ReplicaOptions {
+  private static func options(_ plan: NodeSimulationPlan) -> ReplicaOptions {
     var options = ReplicaOptions()
     options.foundsWithLeaseReads = plan.usesLeases
     if plan.isUncongested { return options }
@@ -53,7 +54,7 @@ final class SimulatedProcess: @unchecked Sendable {
     return options
   }
 
-  private func start(_ plan: NodePlan, on loop: EventLoop) throws {
+  private func start(_ plan: NodeSimulationPlan, on loop: EventLoop) throws {
     var (json, resp) = (JSONProtocolOptions(), RESPOptions())
     (json.outputBytesMax, resp.outputBytesMax) = (4 * plan.socketBytes, 4 * plan.socketBytes)
     let memory = system.machine.memoryBytes.map(SimulatedMemory.init)
@@ -102,7 +103,7 @@ final class SimulatedProcess: @unchecked Sendable {
 
   /// Whether no request waits for its turn, and every grant has been returned.
   var isAdmissionIdle: Bool { node?.replica.admission.isIdle ?? true }
-  var waitFigures: [WaitTotals] { node?.replica.admission.figures ?? [] }
+  var waitFigures: [AdmissionWaitTotals] { node?.replica.admission.figures ?? [] }
 
   func askForStatus() { loop?.async { [self] in status = node?.replica.currentStatus } }
 

@@ -56,7 +56,7 @@ struct KeyHistory<Model: SequentialModel> {
   }
 
   /// Searches the history up to an answer. Operations still under way at that point count as unknown.
-  private func outcome(answerCount: Int) -> LinearizabilityCompilation<Model>.Outcome {
+  private func outcome(answerCount: Int) -> LinearizabilityEncoding<Model>.Outcome {
     let times = answers.prefix(answerCount).map(\.time)
     func firstEvent(_ position: Int) -> Int {
       let invocation = history[position].invocation
@@ -78,7 +78,7 @@ struct KeyHistory<Model: SequentialModel> {
       .map { event($0, nil) }
       .filter { $0.firstEvent < answerCount }
       .sorted { ($0.firstEvent, $0.position) < ($1.firstEvent, $1.position) }
-    return LinearizabilityCompilation(model)
+    return LinearizabilityEncoding(model)
       .outcome(answered: answered, unknown: open, statesMax: statesMax)
   }
 

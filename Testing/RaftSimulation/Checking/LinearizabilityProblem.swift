@@ -31,7 +31,7 @@ struct LinearizabilityProblem {
 
   /// The operations of one kind with an unknown outcome. None of them ever ends, so it doesn't matter which
   /// one takes effect. If any of them can, the one invoked first can.
-  struct Maybe {
+  struct IndeterminateOperations {
     var kind: Int
     /// The first event of each operation, ascending.
     var firstEvents: [Int] = []
@@ -41,7 +41,7 @@ struct LinearizabilityProblem {
 
   var kinds: [Kind] = []
   var calls: [Call] = []
-  var maybes: [Maybe] = []
+  var maybes: [IndeterminateOperations] = []
   /// The calls under way at each event, in order of their answers.
   private var underWay: [Int] = []
   private var underWayStart: [Int] = [0]
@@ -76,7 +76,7 @@ struct LinearizabilityProblem {
   /// - Parameters:
   ///   - kinds: The effects. They refer only to states below `stateCount`.
   ///   - calls: The calls, in order of their answers.
-  init(kinds: [Kind], calls: [Call], maybes: [Maybe], stateCount: Int) {
+  init(kinds: [Kind], calls: [Call], maybes: [IndeterminateOperations], stateCount: Int) {
     self.kinds = kinds
     self.calls = calls
     self.maybes = maybes

@@ -152,7 +152,7 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
     guard let pending = pendingReads[read] else { return }
     forget(read: read)
     guard let fitting = pending.answers.first(where: { $0.answer == answer }) else {
-      if let difference = CodedDifference.closest(to: answer, among: pending.answers.map(\.answer)) {
+      if let difference = CodableStateDiff.closest(to: answer, among: pending.answers.map(\.answer)) {
         return report("a read, asked at entry \(pending.answers[0].since), got a wrong answer; \(difference)")
       }
       let expected = pending.answers.map { excerpt(of: $0.answer) }.joined(separator: " or ")

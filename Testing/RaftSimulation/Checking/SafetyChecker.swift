@@ -14,7 +14,7 @@ struct SafetyChecker {
   /// The predecessor's term and the content of each entry that any node has written (log matching).
   private var written: [EntryID: (before: Term, content: UInt32)] = [:]
   /// The last observed state of each life of a node.
-  private var seen: [UInt64: Seen] = [:]
+  private var seen: [UInt64: LastObservedState] = [:]
   /// The fingerprints of all snapshots.
   private var snapshots: [SnapshotIdentity: UInt64] = [:]
 
@@ -25,7 +25,7 @@ struct SafetyChecker {
   }
 
   /// The state of one life of a node when it was last inspected.
-  private struct Seen: Equatable {
+  private struct LastObservedState: Equatable {
     var term = Term.zero
     var commit = LogIndex.zero
     var isLeader = false
@@ -42,10 +42,10 @@ struct SafetyChecker {
 
   /// Checks one node.
   mutating func inspect(_ node: borrowing RaftNode<Bytes>, life: UInt64) {
-    let now = Seen(
+    let now = LastObservedState(
       term: node.term, commit: node.commitIndex, isLeader: node.isLeader, last: node.lastEntry,
       applied: node.appliedIndex)
-    let before = seen[life] ?? Seen()
+    let before = seen[life] ?? LastObservedState()
     guard now != before else { return }
     seen[life] = now
     if now.isLeader { inspectLeader(node, before: before) }
@@ -61,7 +61,7 @@ struct SafetyChecker {
     }
   }
 
-  private mutating func inspectLeader(_ node: borrowing RaftNode<Bytes>, before: Seen) {
+  private mutating func inspectLeader(_ node: borrowing RaftNode<Bytes>, before: LastObservedState) {
     let term = node.term.rawValue
     if let known = leaders[term] {
       if known != node.id { report("election safety", "\(known) and \(node.id) lead term \(node.term)") }

@@ -139,7 +139,7 @@ private final class ConformanceMachines<Machine: DurableStateMachine> {
   }
 
   private func crash(after call: String) throws {
-    let copy = try ScratchDirectory(try DirectoryImage(of: tested.folder.path), in: parent)
+    let copy = try ScratchDirectory(try DirectoryCrashImage(of: tested.folder.path), in: parent)
     let found = try withExtendedLifetime(copy) { try contents(of: open(copy.path)) }
     try demand(
       found == committed || unsynced.contains(found),

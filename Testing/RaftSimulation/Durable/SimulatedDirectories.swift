@@ -5,11 +5,11 @@ import RaftStore
 final class ScratchDirectory: GenerationDirectory {
   let path: String
 
-  init(_ image: DirectoryImage = DirectoryImage(), in parent: String) throws(StoreError) {
+  init(_ image: DirectoryCrashImage = DirectoryCrashImage(), in parent: String) throws(StoreError) {
     path = try image.write(in: parent)
   }
 
-  deinit { try? DirectoryImage.remove(path) }
+  deinit { try? DirectoryCrashImage.remove(path) }
 
   func willChange() {}
 
@@ -30,10 +30,12 @@ final class SimulatedDirectories: StateHome, @unchecked Sendable {
     unowned let home: SimulatedDirectories
     let folder: ScratchDirectory
     /// The files at the last sync, and at some later moment.
-    var synced: DirectoryImage
-    var later: DirectoryImage?
+    var synced: DirectoryCrashImage
+    var later: DirectoryCrashImage?
 
-    init(_ found: DirectoryImage, synced: DirectoryImage, in home: SimulatedDirectories) throws(StoreError) {
+    init(_ found: DirectoryCrashImage, synced: DirectoryCrashImage, in home: SimulatedDirectories)
+      throws(StoreError)
+    {
       folder = try ScratchDirectory(found, in: home.parent)
       (self.home, self.synced) = (home, synced)
     }
@@ -41,20 +43,20 @@ final class SimulatedDirectories: StateHome, @unchecked Sendable {
     var path: String { folder.path }
 
     func willChange() throws(StoreError) {
-      if Int.random(in: 0..<16, using: &home.random) == 0 { later = try DirectoryImage(of: path) }
+      if Int.random(in: 0..<16, using: &home.random) == 0 { later = try DirectoryCrashImage(of: path) }
       try home.device.begin(true)
     }
 
     func didSync() throws(StoreError) {
       try home.device.beginSync()
-      (synced, later) = (try DirectoryImage(of: path), nil)
+      (synced, later) = (try DirectoryCrashImage(of: path), nil)
     }
 
     /// Returns the files that the next process finds.
     func crashed() throws(StoreError) -> Place {
       let choice = Int.random(in: 0..<4, using: &home.random)
       // If only the process has ended, its commits are there, but a later power failure may still take them.
-      if choice == 0 { return try Place(try DirectoryImage(of: path), synced: synced, in: home) }
+      if choice == 0 { return try Place(try DirectoryCrashImage(of: path), synced: synced, in: home) }
       let image = choice == 1 ? synced : later ?? synced
       return try Place(image, synced: image, in: home)
     }
@@ -67,7 +69,8 @@ final class SimulatedDirectories: StateHome, @unchecked Sendable {
   /// Opens a generation. A process does that once, so one that exists has been through a crash.
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
     let left = try places.first { $0.generation == generation }?.place.crashed()
-    let place = if let left { left } else { try Place(DirectoryImage(), synced: DirectoryImage(), in: self) }
+    let place =
+      if let left { left } else { try Place(DirectoryCrashImage(), synced: DirectoryCrashImage(), in: self) }
     places.removeAll { $0.generation == generation }
     places.append((generation, place))
     return MachineDirectory(place)

@@ -53,7 +53,7 @@ extension Simulation {
   static func refusal(of plan: SimulationPlan, _ reason: String) -> (SimulationReport, RunRecording) {
     (
       SimulationReport(seed: plan.seed, violations: [reason], checker: "machine"),
-      Recorder(keeping: 0, nodes: [], clients: []).recording(of: plan, violations: [reason])
+      EventRecorder(keeping: 0, nodes: [], clients: []).recording(of: plan, violations: [reason])
     )
   }
 }

@@ -7,7 +7,7 @@ import RaftStore
 /// `@unchecked Sendable` because a simulation runs on one thread.
 final class SimulatedDevice: @unchecked Sendable {
   /// An ordered store.
-  final class Area: @unchecked Sendable {
+  final class OrderedArea: @unchecked Sendable {
     /// The data that the running process sees.
     fileprivate(set) var live = MemoryBackend()
     /// The data that is certain to survive a crash.
@@ -16,8 +16,8 @@ final class SimulatedDevice: @unchecked Sendable {
     fileprivate var unsynced: [WriteBatch] = []
 
     /// Returns an area with the durable data of this one.
-    func copy() -> Area {
-      let copy = Area()
+    func copy() -> OrderedArea {
+      let copy = OrderedArea()
       (copy.live, copy.synced) = (synced, synced)
       return copy
     }
@@ -53,9 +53,9 @@ final class SimulatedDevice: @unchecked Sendable {
   }
 
   private(set) lazy var volume = SimulatedVolume(on: self, seed: volumeRandom.next())
-  private(set) var data = Area()
+  private(set) var data = OrderedArea()
   /// The stored states of the state machine, by generation.
-  var states: [(generation: UInt64, area: Area)] = []
+  var states: [(generation: UInt64, area: OrderedArea)] = []
   /// The states of a machine that lives in its own files; nil for any other.
   var folders: SimulatedDirectories?
   /// Whether the host's state machine keeps its state on the device.
@@ -104,14 +104,14 @@ final class SimulatedDevice: @unchecked Sendable {
     throw .failed("the sync failed")
   }
 
-  func write(_ batch: WriteBatch, to area: Area, isSynced: Bool) throws(StoreError) {
+  func write(_ batch: WriteBatch, to area: OrderedArea, isSynced: Bool) throws(StoreError) {
     try begin(batch.operations.contains { if case .put = $0 { true } else { false } })
     area.live.apply(batch)
     area.unsynced.append(batch)
     if isSynced { try sync(area) }
   }
 
-  func sync(_ area: Area) throws(StoreError) {
+  func sync(_ area: OrderedArea) throws(StoreError) {
     try beginSync()
     area.synced = area.live
     area.unsynced.removeAll(keepingCapacity: true)
@@ -162,7 +162,7 @@ final class SimulatedDevice: @unchecked Sendable {
   /// Removes everything, as if the disk had been replaced.
   func erase() {
     volume = SimulatedVolume(on: self, seed: volumeRandom.next())
-    data = Area()
+    data = OrderedArea()
     states = []
     folders?.erase()
     rotten = []

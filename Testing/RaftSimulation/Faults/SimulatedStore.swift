@@ -14,7 +14,7 @@ extension SimulatedDevice {
     let log = try volume.open()
     let consensus = SimulatedStore(self, log: log)
     try volume.ledger.didOpen(consensus)
-    let databases: (any StateHome)? = keepsState ? SimulatedStates(self) : nil
+    let databases: (any StateHome)? = keepsState ? SimulatedStateStorage(self) : nil
     var store = DurableStore(
       consensus: consensus, data: SimulatedStore(self), states: folders ?? databases,
       isSynced: isSynced, synced: volume)
@@ -70,7 +70,7 @@ struct SimulatedStore: OrderedStore {
 }
 
 /// The states on a device. Creating and removing a state is durable at once.
-private final class SimulatedStates: StateHome, @unchecked Sendable {
+private final class SimulatedStateStorage: StateHome, @unchecked Sendable {
   private let device: SimulatedDevice
 
   init(_ device: SimulatedDevice) { self.device = device }
@@ -79,7 +79,7 @@ private final class SimulatedStates: StateHome, @unchecked Sendable {
     if let known = device.states.first(where: { $0.generation == generation }) {
       return SimulatedDatabase(device, known.area)
     }
-    let area = SimulatedDevice.Area()
+    let area = SimulatedDevice.OrderedArea()
     device.states.append((generation, area))
     return SimulatedDatabase(device, area)
   }
@@ -88,12 +88,12 @@ private final class SimulatedStates: StateHome, @unchecked Sendable {
 }
 
 /// An area in the place of a RocksDB database, for a state or for a log of format 1.
-final class SimulatedDatabase: CachingDevice, LogDatabase, @unchecked Sendable {
+final class SimulatedDatabase: CacheableStateDevice, LogDatabase, @unchecked Sendable {
   private let device: SimulatedDevice
-  private let area: SimulatedDevice.Area
+  private let area: SimulatedDevice.OrderedArea
   private var loads = 0
 
-  init(_ device: SimulatedDevice, _ area: SimulatedDevice.Area) {
+  init(_ device: SimulatedDevice, _ area: SimulatedDevice.OrderedArea) {
     self.device = device
     self.area = area
   }
@@ -127,7 +127,7 @@ final class SimulatedDatabase: CachingDevice, LogDatabase, @unchecked Sendable {
     return true
   }
 
-  func source(of read: () -> Void) -> ReadSource {
+  func source(of read: () -> Void) -> ReadStorageTier {
     read()
     return .slowFile
   }

@@ -6,7 +6,7 @@ import RaftStoreConformance
 /// writes, and a directory for the segments. An area of the device stands for the database of format 1.
 ///
 /// `@unchecked Sendable` because a simulation runs on one thread.
-final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
+final class SimulatedVolume: LogVolume, SyncedWriteCount, @unchecked Sendable {
   /// A fault that waits for the move into segments, which is too short to be hit by chance.
   enum MoveFault {
     /// The power fails after this many steps of the move.
@@ -23,8 +23,8 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
   let segmentBytes: Int
   private(set) var format = VolumeDirectory.Format.database
   private(set) var value: UInt64 = 0
-  private(set) var database = SimulatedDevice.Area()
-  var ledger = LogLedger()
+  private(set) var database = SimulatedDevice.OrderedArea()
+  var ledger = ExpectedLogContents()
   var moveFault: MoveFault?
   /// Whether the log was damaged since a process last started from it.
   var isDamaged = false
@@ -121,8 +121,10 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
 
   func note(_ value: UInt64) { self.value = value }
 
-  func checkDatabase(against synced: any SyncedCount) throws(StoreError) {
-    if Self.databaseFiles.contains(where: { folder.files[$0] == nil }) { database = SimulatedDevice.Area() }
+  func checkDatabase(against synced: any SyncedWriteCount) throws(StoreError) {
+    if Self.databaseFiles.contains(where: { folder.files[$0] == nil }) {
+      database = SimulatedDevice.OrderedArea()
+    }
     try synced.expectAll(in: database.live, "the database")
   }
 

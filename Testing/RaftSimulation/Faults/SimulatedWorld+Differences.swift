@@ -8,7 +8,7 @@ import RaftStore
 /// The files of a host's checks.
 ///
 /// It is `@unchecked Sendable` because a world runs on one thread.
-private final class SimulatedCheckStorage: CheckStorage, @unchecked Sendable {
+private final class SimulatedConsistencyStorage: ConsistencyCheckStorage, @unchecked Sendable {
   var record: Bytes?
 
   func keep(_ record: Bytes) { self.record = record }
@@ -16,9 +16,9 @@ private final class SimulatedCheckStorage: CheckStorage, @unchecked Sendable {
 }
 
 /// The world's record of planted differences.
-struct SimulatedDifferences {
+struct PlantedDivergences {
   fileprivate var random: RandomSource
-  fileprivate var shelves: [(node: NodeID, cluster: ClusterID?, shelf: SimulatedCheckStorage)] = []
+  fileprivate var shelves: [(node: NodeID, cluster: ClusterID?, shelf: SimulatedConsistencyStorage)] = []
   fileprivate(set) var planted = 0
   /// The number of times that a node was outvoted.
   fileprivate(set) var outvoted = 0
@@ -41,7 +41,7 @@ extension SimulatedWorld {
     guard plan.checksStates else { return }
     let node = nodes[slot]
     let known = differences.shelves.first { $0.node == node.id && $0.cluster == node.cluster }?.shelf
-    let shelf = known ?? SimulatedCheckStorage()
+    let shelf = known ?? SimulatedConsistencyStorage()
     if known == nil { differences.shelves.append((node.id, node.cluster, shelf)) }
     node.process?.driver.resumeChecks(from: shelf.record, on: shelf)
   }

@@ -155,7 +155,7 @@ extension SimulatedWorld {
     case .diskLoss where node.kind == .memory:
       crash(slot)
       // Only the member file remains, and it is empty.
-      if node.kind == .memory { node.file = Cluster.Record(note: nil, isDamaged: true) }
+      if node.kind == .memory { node.file = ClusterMembership.MemberFileState(note: nil, isDamaged: true) }
     case .diskLoss:
       guard canLose(slot) else { return false }
       crash(slot)

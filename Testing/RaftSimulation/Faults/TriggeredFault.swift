@@ -4,7 +4,7 @@ import RaftCore
 /// ever does.
 struct TriggeredFault {
   /// The event that triggers the ambush.
-  enum Occasion: Equatable {
+  enum Trigger: Equatable {
     /// A host sends a message of this kind, given as the tag of its encoding.
     case sending(UInt8)
     /// A host receives a message of this kind.
@@ -17,7 +17,7 @@ struct TriggeredFault {
 
   /// The fault that follows. The actor is the host that triggered the ambush, and a message's two ends are
   /// its sender and its receiver.
-  enum NotableAction: CaseIterable {
+  enum Action: CaseIterable {
     /// The actor soon crashes, loses everything not yet synced, and restarts at once.
     case crash
     /// The other end soon crashes, and restarts at once.
@@ -48,12 +48,12 @@ struct TriggeredFault {
   }
 
   /// The faults that don't need a message.
-  private static let notableActionsWithoutMessage: [NotableAction] = [
+  private static let actionsWithoutMessage: [Action] = [
     .crash, .isolate, .cut, .cutHalves, .cutHalves, .mend, .pause, .lossBurst, .crashAndRecall, .recall,
   ]
 
-  var occasion: Occasion
-  var notableAction: NotableAction
+  var occasion: Trigger
+  var action: Action
   /// The host that can trigger the ambush; nil for any host.
   var slot: Int?
   var until: UInt64
@@ -75,9 +75,9 @@ struct TriggeredFault {
     case 8: occasion = .joint
     default: occasion = .elected
     }
-    let notableActions =
-      occasion == .joint || occasion == .elected ? Self.notableActionsWithoutMessage : NotableAction.allCases
-    notableAction = notableActions[Int.random(in: notableActions.indices, using: &random)]
+    let actions =
+      occasion == .joint || occasion == .elected ? Self.actionsWithoutMessage : Action.allCases
+    action = actions[Int.random(in: actions.indices, using: &random)]
     slot = Bool.random(using: &random) ? Int.random(in: 0..<count, using: &random) : nil
     until = now + UInt64.random(in: 50...600, using: &random)
     self.random = RandomSource(seed: random.next())

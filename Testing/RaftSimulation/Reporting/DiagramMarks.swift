@@ -47,7 +47,7 @@ struct DiagramMarks {
       operations.follow(event, at: height)
       groups.append(
         "<g class=\"e \(mark.classes)\" id=\"e\(index)\"\(data(event, timeline.causes[index]))>"
-          + "<title>\(Markup.escaped("tick \(event.tick)  \(text)"))</title>\(mark.shapes)</g>")
+          + "<title>\(HTMLMarkup.escaped("tick \(event.tick)  \(text)"))</title>\(mark.shapes)</g>")
     }
     return groups + operations.open.map { unanswered($0) }
   }
@@ -59,7 +59,7 @@ struct DiagramMarks {
   private func data(_ event: RunEvent, _ cause: Int?) -> String {
     var text = ""
     if event.isOfHost { text += " data-n=\"\(columns.line(of: event.node))\"" }
-    if let client = event.client { text += " data-k=\"\(Markup.number(columns.x(client: client)))\"" }
+    if let client = event.client { text += " data-k=\"\(HTMLMarkup.number(columns.x(client: client)))\"" }
     if let cause { text += " data-c=\"\(cause)\"" }
     return text
   }
@@ -104,13 +104,14 @@ struct DiagramMarks {
   }
 
   private func drawViolation(_ text: String, _ height: Double) -> String {
-    let begin = Markup.number(DiagramColumns.left - 10)
-    let end = Markup.number(columns.width - 8)
-    let y = Markup.number(height)
-    let words = PlainText.clipped(PlainText.line(text), to: Int((columns.width - DiagramColumns.left) / 7))
+    let begin = HTMLMarkup.number(DiagramColumns.left - 10)
+    let end = HTMLMarkup.number(columns.width - 8)
+    let y = HTMLMarkup.number(height)
+    let words = DisplayText.clipped(
+      DisplayText.line(text), to: Int((columns.width - DiagramColumns.left) / 7))
     return
-      "<path class=\"rule\" d=\"M\(begin) \(y)H\(end)\"/><text x=\"\(Markup.number(DiagramColumns.left))\" "
-      + "y=\"\(Markup.number(height - 4))\">\(Markup.escaped(words))</text>"
+      "<path class=\"rule\" d=\"M\(begin) \(y)H\(end)\"/><text x=\"\(HTMLMarkup.number(DiagramColumns.left))\" "
+      + "y=\"\(HTMLMarkup.number(height - 4))\">\(HTMLMarkup.escaped(words))</text>"
   }
 
   // MARK: - Messages
@@ -129,7 +130,7 @@ struct DiagramMarks {
     var shapes = DiagramShapes.circle(at, 2.2)
     if !ended.contains(message) {
       let end = DiagramPoint(x: at.x + 0.3 * (columns.x(node: to) - at.x), y: at.y + DiagramTimeline.step)
-      shapes += "<path class=\"open\" d=\"\(Markup.path([[at, end]]))\"/>"
+      shapes += "<path class=\"open\" d=\"\(HTMLMarkup.path([[at, end]]))\"/>"
     }
     return ("sent \(Self.classes(text, term))", shapes)
   }
@@ -151,7 +152,7 @@ struct DiagramMarks {
     }
     let begin = DiagramPoint(x: columns.x(node: sending.from), y: timeline.heights[cause])
     let end = DiagramPoint(x: begin.x + 0.62 * (columns.x(node: sending.to) - begin.x), y: at.y)
-    let way = Markup.path([[begin, end]])
+    let way = HTMLMarkup.path([[begin, end]])
     return (
       "message lost \(Self.classes(sending.text, sending.term))",
       "<path class=\"hit\" d=\"\(way)\"/><path d=\"\(way)\"/>" + DiagramShapes.cross(end, 4)
@@ -166,8 +167,8 @@ struct DiagramMarks {
     let across = DiagramPoint(x: -along.y, y: along.x)
     let tip = end - along * 4
     let head = [tip - along * 7 + across * 3.5, tip, tip - along * 7 - across * 3.5]
-    return "<path class=\"hit\" d=\"\(Markup.path([[begin, end]]))\"/>"
-      + "<path d=\"\(Markup.path([[begin, tip], head]))\"/>"
+    return "<path class=\"hit\" d=\"\(HTMLMarkup.path([[begin, end]]))\"/>"
+      + "<path d=\"\(HTMLMarkup.path([[begin, tip], head]))\"/>"
   }
 
   // MARK: - Clients
@@ -175,9 +176,9 @@ struct DiagramMarks {
   private func drawAsked(_ client: Int, _ operation: UInt64, _ text: String, _ at: DiagramPoint) -> Mark {
     let begin = DiagramPoint(x: columns.x(client: client), y: at.y)
     var shapes = DiagramShapes.polygon(at, [(10, -4), (3, 0), (10, 4)]) + wire(at, begin)
-    shapes += "<path d=\"\(Markup.path([[begin + .init(x: 6, y: 0), begin]]))\"/>"
+    shapes += "<path d=\"\(HTMLMarkup.path([[begin + .init(x: 6, y: 0), begin]]))\"/>"
     if columns.hasClientWords, operations.begin(client, operation) == nil {
-      shapes += label(PlainText.withoutTypeNames(text), begin, "minor")
+      shapes += label(DisplayText.withoutTypeNames(text), begin, "minor")
     }
     return ("client asked", shapes)
   }
@@ -186,22 +187,22 @@ struct DiagramMarks {
     let end = DiagramPoint(x: columns.x(client: client), y: at.y)
     let begin = DiagramPoint(x: end.x, y: operations.begin(client, operation) ?? 0)
     var shapes = DiagramShapes.polygon(at, [(3, -4), (10, 0), (3, 4)]) + wire(at, end)
-    shapes += "<path d=\"\(Markup.path([[begin, end, end + .init(x: 6, y: 0)]]))\"/>"
+    shapes += "<path d=\"\(HTMLMarkup.path([[begin, end, end + .init(x: 6, y: 0)]]))\"/>"
     if columns.hasClientWords {
-      shapes += label(PlainText.withoutTypeNames(text), end, "minor")
+      shapes += label(DisplayText.withoutTypeNames(text), end, "minor")
     }
     return ("client", shapes)
   }
 
   private func wire(_ at: DiagramPoint, _ client: DiagramPoint) -> String {
-    "<path class=\"wire\" d=\"\(Markup.path([[at, client]]))\"/>"
+    "<path class=\"wire\" d=\"\(HTMLMarkup.path([[at, client]]))\"/>"
   }
 
   /// Draws an operation that is still unanswered at the end of the diagram. It isn't an event.
   private func unanswered(_ operation: DiagramOperations.Operation) -> String {
     let begin = DiagramPoint(x: columns.x(client: operation.client), y: operation.begin)
     let end = DiagramPoint(x: begin.x, y: timeline.bottom + DiagramTimeline.step)
-    return "<path class=\"client unanswered\" d=\"\(Markup.path([[begin, end]]))\"/>"
+    return "<path class=\"client unanswered\" d=\"\(HTMLMarkup.path([[begin, end]]))\"/>"
   }
 
   // MARK: - Shapes
@@ -212,9 +213,9 @@ struct DiagramMarks {
   private func label(_ text: String, _ at: DiagramPoint, _ kind: String = "") -> String {
     let isClient = at.x > columns.border
     let room = (isClient ? columns.clientWidth : columns.nodeWidth) - 20
-    let words = PlainText.clipped(PlainText.line(text), to: Int(room / 6))
+    let words = DisplayText.clipped(DisplayText.line(text), to: Int(room / 6))
     let classes = kind.isEmpty ? "" : " class=\"\(kind)\""
-    return "<text\(classes) x=\"\(Markup.number(at.x + 10))\" y=\"\(Markup.number(at.y + 3.5))\">"
-      + "\(Markup.escaped(words))</text>"
+    return "<text\(classes) x=\"\(HTMLMarkup.number(at.x + 10))\" y=\"\(HTMLMarkup.number(at.y + 3.5))\">"
+      + "\(HTMLMarkup.escaped(words))</text>"
   }
 }

@@ -6,14 +6,14 @@ enum DiagramShapes {
   ]
 
   static func circle(_ at: DiagramPoint, _ radius: Double) -> String {
-    "<circle cx=\"\(Markup.number(at.x))\" cy=\"\(Markup.number(at.y))\" r=\"\(Markup.number(radius))\"/>"
+    "<circle cx=\"\(HTMLMarkup.number(at.x))\" cy=\"\(HTMLMarkup.number(at.y))\" r=\"\(HTMLMarkup.number(radius))\"/>"
   }
 
   static func cross(_ at: DiagramPoint, _ size: Double) -> String {
     let corner = DiagramPoint(x: size, y: size)
     let other = DiagramPoint(x: size, y: -size)
     return
-      "<path class=\"cross\" d=\"\(Markup.path([[at - corner, at + corner], [at - other, at + other]]))\"/>"
+      "<path class=\"cross\" d=\"\(HTMLMarkup.path([[at - corner, at + corner], [at - other, at + other]]))\"/>"
   }
 
   /// Returns a square to the left of the line, where all disk events are drawn.
@@ -22,6 +22,6 @@ enum DiagramShapes {
   }
 
   static func polygon(_ at: DiagramPoint, _ corners: [(x: Double, y: Double)]) -> String {
-    "<path d=\"\(Markup.path([corners.map { at + DiagramPoint(x: $0.x, y: $0.y) }]))Z\"/>"
+    "<path d=\"\(HTMLMarkup.path([corners.map { at + DiagramPoint(x: $0.x, y: $0.y) }]))Z\"/>"
   }
 }

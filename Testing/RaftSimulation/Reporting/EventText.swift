@@ -7,8 +7,8 @@ struct EventText {
   private var messages: [UInt64: (to: Int, text: String)] = [:]
 
   init(nodes: [String], clients: [String]) {
-    self.nodes = nodes.map(PlainText.line)
-    self.clients = clients.map(PlainText.line)
+    self.nodes = nodes.map(DisplayText.line)
+    self.clients = clients.map(DisplayText.line)
   }
 
   /// Returns the name of a host, even if the recording doesn't name it.
@@ -26,9 +26,9 @@ struct EventText {
     case .started(let life): return "starts, life \(life)"
     case .crashed: return "crashes"
     case .paused(let until): return "stands still until \(until)"
-    case .role(let name, let term): return "is \(PlainText.line(name)) in term \(term)"
+    case .role(let name, let term): return "is \(DisplayText.line(name)) in term \(term)"
     case .sent(let message, let to, let text, let term):
-      let text = PlainText.line(PlainText.withoutTypeNames(text))
+      let text = DisplayText.line(DisplayText.withoutTypeNames(text))
       messages[message] = (to, text)
       return "-> \(node(to))  #\(message) \(text), term \(term)"
     case .arrived(let message, let from): return "<- \(node(from))  #\(message) \(told(message, isWhole))"
@@ -37,21 +37,23 @@ struct EventText {
       return "lost\(target)  #\(message) \(told(message, isWhole))"
     case .committed(let index): return "commits through \(index)"
     case .applied(let index): return "applies through \(index)"
-    case .wrote(let text): return "writes \(PlainText.line(text))"
-    case .synced(let text): return "has on disk \(PlainText.line(text))"
-    case .snapshot(let text): return "snapshot \(PlainText.line(text))"
-    case .configuration(let text): return "configuration \(PlainText.line(text))"
+    case .wrote(let text): return "writes \(DisplayText.line(text))"
+    case .synced(let text): return "has on disk \(DisplayText.line(text))"
+    case .snapshot(let text): return "snapshot \(DisplayText.line(text))"
+    case .configuration(let text): return "configuration \(DisplayText.line(text))"
     case .asked(let client, let operation, let text):
-      return "\(self.client(client)) asks  [\(operation)] \(PlainText.line(PlainText.withoutTypeNames(text)))"
+      return
+        "\(self.client(client)) asks  [\(operation)] \(DisplayText.line(DisplayText.withoutTypeNames(text)))"
     case .answered(let client, let operation, let text):
-      return "\(self.client(client)) gets  [\(operation)] \(PlainText.line(PlainText.withoutTypeNames(text)))"
-    case .fault(let text): return "! \(PlainText.line(text))"
-    case .violation(let text): return "VIOLATED \(PlainText.line(text))"
+      return
+        "\(self.client(client)) gets  [\(operation)] \(DisplayText.line(DisplayText.withoutTypeNames(text)))"
+    case .fault(let text): return "! \(DisplayText.line(text))"
+    case .violation(let text): return "VIOLATED \(DisplayText.line(text))"
     }
   }
 
   private func told(_ message: UInt64, _ isWhole: Bool) -> String {
     guard let text = messages[message]?.text else { return "sent before this recording" }
-    return isWhole ? text : PlainText.kind(text)
+    return isWhole ? text : DisplayText.kind(text)
   }
 }

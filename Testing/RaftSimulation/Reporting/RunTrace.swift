@@ -12,17 +12,17 @@ public enum RunTrace {
     let ticks = max(4, recording.events.reduce(0) { max($0, String($1.tick).count) })
     let names = recording.nodes.indices.reduce(4) { max($0, words.node($1).count) }
     let nodes = min(nameMax, names)
-    var lines = [PlainText.line(recording.title)]
+    var lines = [DisplayText.line(recording.title)]
     if recording.eventsDropped > 0 { lines.append("\(recording.eventsDropped) earlier events are missing") }
     lines.append("\(column("tick", ticks, isNumber: true))  \(column("node", nodes))  what")
     for event in recording.events {
       // A violation concerns the whole cluster, so the host that noticed it says little.
-      let name = isViolation(event) ? "" : PlainText.clipped(words.node(event.node), to: nameMax)
+      let name = isViolation(event) ? "" : DisplayText.clipped(words.node(event.node), to: nameMax)
       let tick = column(String(event.tick), ticks, isNumber: true)
       lines.append("\(tick)  \(column(name, nodes))  \(words.text(of: event, isWhole: false))")
     }
-    lines += recording.violations.map { "violated: \(PlainText.line($0))" }
-    lines.append("again: \(PlainText.line(recording.command))")
+    lines += recording.violations.map { "violated: \(DisplayText.line($0))" }
+    lines.append("again: \(DisplayText.line(recording.command))")
     return lines
   }
 

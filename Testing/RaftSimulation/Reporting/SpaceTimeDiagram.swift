@@ -17,10 +17,10 @@ public enum SpaceTimeDiagram {
     shown.events = Array(recording.events[hidden...])
     shown.eventsDropped += hidden
     var lines = head(recording.title)
-    lines += ["<header>", "<h1>\(Markup.escaped(recording.title))</h1>"]
+    lines += ["<header>", "<h1>\(HTMLMarkup.escaped(recording.title))</h1>"]
     lines += violations(shown)
     lines.append(
-      "<p>See it again: <code>\(Markup.escaped(recording.command))</code></p>"
+      "<p>See it again: <code>\(HTMLMarkup.escaped(recording.command))</code></p>"
         + "<p>\(count(shown)) Time runs downwards, in ticks; where nothing happens it is compressed.</p>")
     lines += DiagramLegend.html(terms: drawing.terms)
     lines += controls
@@ -29,7 +29,7 @@ public enum SpaceTimeDiagram {
     ]
     lines += drawing.svg(title: recording.title)
     lines += ["</div>", details, "</main>", "<details><summary>The same as text</summary><pre>"]
-    lines += RunTrace.text(of: shown).map(Markup.escapedLine)
+    lines += RunTrace.text(of: shown).map(HTMLMarkup.escapedLine)
     lines += ["</pre></details>", "<script>", script, "</script>", "</body>", "</html>", ""]
     return lines.joined(separator: "\n")
   }
@@ -40,7 +40,7 @@ public enum SpaceTimeDiagram {
       "<meta http-equiv=\"Content-Security-Policy\" "
         + "content=\"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'\"/>",
       "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"/>",
-      "<title>\(Markup.escaped(title))</title>", "<style>", style, "</style>", "</head>", "<body>",
+      "<title>\(HTMLMarkup.escaped(title))</title>", "<style>", style, "</style>", "</head>", "<body>",
     ]
   }
 
@@ -51,10 +51,10 @@ public enum SpaceTimeDiagram {
     for (index, event) in recording.events.enumerated() {
       guard case .violation(let text) = event.kind else { continue }
       told.insert(text)
-      items.append("<li><a href=\"#e\(index)\">tick \(event.tick)</a> \(Markup.escaped(text))</li>")
+      items.append("<li><a href=\"#e\(index)\">tick \(event.tick)</a> \(HTMLMarkup.escaped(text))</li>")
     }
     for text in recording.violations where !told.contains(text) {
-      items.append("<li>\(Markup.escaped(text))</li>")
+      items.append("<li>\(HTMLMarkup.escaped(text))</li>")
     }
     guard !items.isEmpty else { return ["<p>No rule was broken.</p>"] }
     return ["<section class=\"broken\"><h2>Violated</h2><ul>"] + items + ["</ul></section>"]
@@ -91,7 +91,7 @@ extension SpaceTimeDiagram {
     private let recording: RunRecording
     private let columns: DiagramColumns
     private let timeline: DiagramTimeline
-    private let lives: DiagramLives
+    private let lives: DiagramLifelines
     private var marks: DiagramMarks
     /// The terms that occur, in ascending order.
     let terms: [UInt64]
@@ -103,7 +103,7 @@ extension SpaceTimeDiagram {
       let before = recording.events[..<earlier]
       let shown = recording.events[earlier...]
       timeline = DiagramTimeline(of: shown, columns: columns)
-      lives = DiagramLives(
+      lives = DiagramLifelines(
         earlier: before, shown: shown, isCut: recording.eventsDropped > 0, timeline: timeline,
         columns: columns)
       marks = DiagramMarks(earlier: before, shown: shown, timeline: timeline, columns: columns)
@@ -112,15 +112,15 @@ extension SpaceTimeDiagram {
 
     func svg(title: String) -> [String] {
       var marks = marks
-      let width = Markup.number(columns.width)
-      let height = Markup.number(timeline.bottom + 2 * DiagramTimeline.step)
+      let width = HTMLMarkup.number(columns.width)
+      let height = HTMLMarkup.number(timeline.bottom + 2 * DiagramTimeline.step)
       return [
         "<svg id=\"names\" width=\"\(width)\" height=\"30\" viewBox=\"0 0 \(width) 30\" aria-hidden=\"true\">"
       ] + names + [
         "</svg>",
         "<svg id=\"run\" width=\"\(width)\" height=\"\(height)\" viewBox=\"0 0 \(width) \(height)\" "
           + "role=\"group\" aria-labelledby=\"run-title run-desc\">",
-        "<title id=\"run-title\">Space-time diagram: \(Markup.escaped(title))</title>",
+        "<title id=\"run-title\">Space-time diagram: \(HTMLMarkup.escaped(title))</title>",
         "<desc id=\"run-desc\">Time runs downwards. Each host is a line, each message an arrow from its sender to its "
           + "receiver. The same events follow as text below.</desc>",
         "<defs><pattern id=\"hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" "
@@ -138,9 +138,9 @@ extension SpaceTimeDiagram {
       let tick = "<text x=\"8\" y=\"20\">tick</text>"
       return [tick]
         + (nodes + clients).map { x, width, name in
-          let words = PlainText.name(name, within: Int(width / 8.5))
-          return "<text x=\"\(Markup.number(x - 6))\" y=\"20\"><title>\(Markup.escaped(name))</title>"
-            + "\(Markup.escaped(words))</text>"
+          let words = DisplayText.name(name, within: Int(width / 8.5))
+          return "<text x=\"\(HTMLMarkup.number(x - 6))\" y=\"20\"><title>\(HTMLMarkup.escaped(name))</title>"
+            + "\(HTMLMarkup.escaped(words))</text>"
         }
     }
 
@@ -148,12 +148,12 @@ extension SpaceTimeDiagram {
     private var axis: [String] {
       var lines: [String] = []
       var last = -100.0
-      let right = Markup.number(columns.border)
+      let right = HTMLMarkup.number(columns.border)
       for (tick, height) in timeline.ticks where height >= last + 26 {
         last = height
-        let y = Markup.number(height)
-        lines.append("<path class=\"grid\" d=\"M\(Markup.number(DiagramColumns.left)) \(y)H\(right)\"/>")
-        lines.append("<text class=\"tick\" x=\"8\" y=\"\(Markup.number(height + 3.5))\">\(tick)</text>")
+        let y = HTMLMarkup.number(height)
+        lines.append("<path class=\"grid\" d=\"M\(HTMLMarkup.number(DiagramColumns.left)) \(y)H\(right)\"/>")
+        lines.append("<text class=\"tick\" x=\"8\" y=\"\(HTMLMarkup.number(height + 3.5))\">\(tick)</text>")
       }
       return lines
     }
@@ -161,20 +161,20 @@ extension SpaceTimeDiagram {
     /// The lines of the hosts, with their pauses on top.
     private var lines: [String] {
       let parts = lives.parts.map { part in
-        let x = Markup.number(columns.x(line: part.line))
-        let way = "M\(x) \(Markup.number(part.top))V\(Markup.number(part.bottom))"
+        let x = HTMLMarkup.number(columns.x(line: part.line))
+        let way = "M\(x) \(HTMLMarkup.number(part.top))V\(HTMLMarkup.number(part.bottom))"
         return "<path class=\"\(part.classes)\" d=\"\(way)\"/>"
       }
       let pauses = lives.pauses.map { pause in
-        "<rect class=\"still\" x=\"\(Markup.number(columns.x(line: pause.line) - 6))\" "
-          + "y=\"\(Markup.number(pause.top))\" width=\"12\" height=\"\(Markup.number(pause.bottom - pause.top))\"/>"
+        "<rect class=\"still\" x=\"\(HTMLMarkup.number(columns.x(line: pause.line) - 6))\" "
+          + "y=\"\(HTMLMarkup.number(pause.top))\" width=\"12\" height=\"\(HTMLMarkup.number(pause.bottom - pause.top))\"/>"
       }
       return parts + pauses
     }
   }
 }
 
-extension DiagramLives {
+extension DiagramLifelines {
   /// The terms of all lines, in ascending order.
   fileprivate var terms: [UInt64] {
     let all = parts.compactMap { part -> UInt64? in
@@ -185,7 +185,7 @@ extension DiagramLives {
   }
 }
 
-extension DiagramLives.Part {
+extension DiagramLifelines.Part {
   fileprivate var classes: String {
     guard case .up(let term, let role) = life else { return "line down" }
     let part = ["leader", "candidate"].contains(role) ? " \(role)" : ""

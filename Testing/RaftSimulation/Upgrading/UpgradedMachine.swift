@@ -23,19 +23,19 @@ struct UpgradedMachine<Old: StateMachine, New: StateMachine>: StateMachine, Cust
   var dataBytes: Int { old?.dataBytes ?? new.dataBytes }
   var description: String { old.map { "\($0)" } ?? "\(new)" }
 
-  mutating func apply(_ command: New.Command, at context: ApplyContext) -> Translated<New.Outcome> {
+  mutating func apply(_ command: New.Command, at context: ApplyContext) -> UpgradedOutcome<New.Outcome> {
     revision = context.revision
-    guard old != nil else { return Translated(new.apply(command, at: context)) }
+    guard old != nil else { return UpgradedOutcome(new.apply(command, at: context)) }
     guard let command = try? Old.Command(decoding: command.encoded()),
       let outcome = old?.apply(command, at: context)
-    else { return Translated(nil) }
-    return Translated(try? New.Outcome(decoding: outcome.encoded()))
+    else { return UpgradedOutcome(nil) }
+    return UpgradedOutcome(try? New.Outcome(decoding: outcome.encoded()))
   }
 
   /// Answers a query. Queries have no encoding, so the new code answers them from a snapshot of the old state.
-  func read(_ query: New.Query) -> Translated<New.Answer> {
-    guard let old else { return Translated(new.read(query)) }
-    return Translated((try? new.restored(from: old, after: revision))?.read(query))
+  func read(_ query: New.Query) -> UpgradedOutcome<New.Answer> {
+    guard let old else { return UpgradedOutcome(new.read(query)) }
+    return UpgradedOutcome((try? new.restored(from: old, after: revision))?.read(query))
   }
 
   mutating func resume(after revision: UInt64) {
@@ -63,7 +63,7 @@ extension UpgradedMachine: StoredStateMachine where Old: StoredStateMachine, New
 }
 
 /// An outcome or answer in the terms of the new code.
-struct Translated<Value: Sendable>: Sendable, CustomStringConvertible {
+struct UpgradedOutcome<Value: Sendable>: Sendable, CustomStringConvertible {
   /// The value; nil if one version couldn't read the bytes of the other.
   let value: Value?
 
@@ -72,9 +72,9 @@ struct Translated<Value: Sendable>: Sendable, CustomStringConvertible {
   var description: String { value.map { "\($0)" } ?? "bytes that the other version can't read" }
 }
 
-extension Translated: Equatable where Value: Equatable {}
+extension UpgradedOutcome: Equatable where Value: Equatable {}
 
-extension Translated: ByteCodable where Value: ByteCodable {
+extension UpgradedOutcome: ByteCodable where Value: ByteCodable {
   func encode(into writer: inout ByteWriter) { value.encode(into: &writer) }
   init(from reader: inout ByteReader) throws(MalformedBytes) { value = try Value?(from: &reader) }
 }

@@ -12,9 +12,9 @@ enum SimulatedEvent {
   case mend(cut: Int)
   /// A node learns of a change to a connection.
   case link(LinkChange, of: Int, peer: NodeID, TrafficClass, life: UInt64)
-  /// A host completes a task for its `Cluster`.
+  /// A host completes a task for its `ClusterMembership`.
   case clusterTask(ClusterTask, of: Int, life: UInt64)
-  /// A host's `Cluster` checks the clock.
+  /// A host's `ClusterMembership` checks the clock.
   case look(Int, life: UInt64)
   /// A node dials another one.
   case dial(from: Int, to: Int)
@@ -42,12 +42,12 @@ enum LinkChange {
   case inboundDown
 }
 
-/// A slow task that a host performs for its `Cluster`.
+/// A slow task that a host performs for its `ClusterMembership`.
 enum ClusterTask {
   /// Writes the member file.
   case write(SavedMembership?)
   /// Stores the initial state in a cluster.
-  case enter(Cluster.Beginning)
+  case enter(ClusterMembership.InitialState)
 }
 
 /// The connections between hosts. Each is an ordered stream that can break. Protocol messages can also be

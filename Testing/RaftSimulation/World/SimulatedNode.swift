@@ -18,7 +18,7 @@ final class SimulatedNode<Machine: StateMachine> {
   /// The driver of a running process. It's a class, so that reading it copies nothing.
   final class Process {
     var driver: Driver
-    var watch = ProcessWatch()
+    var watch = ProcessCheckState()
     /// The job that has the state machine, and the tick at which it ends.
     var slowJob: (job: ApplyJob, end: UInt64)?
     /// The queries of the reads that haven't ended, by ticket.
@@ -37,18 +37,18 @@ final class SimulatedNode<Machine: StateMachine> {
 
   /// A running process, whether or not it belongs to a cluster.
   final class Shell {
-    var cluster: Cluster
+    var cluster: ClusterMembership
     /// The initial state machine, in case the process enters a cluster.
     var applier: Applier<Machine>
     let boot: UInt64
-    /// The tick at which its `Cluster` checks the clock again.
+    /// The tick at which its `ClusterMembership` checks the clock again.
     var wakeAt = UInt64.max
     /// Whether it keeps asking to be removed.
     var isLeaving = false
     /// The content being written to the member file.
     var draft: SavedMembership??
 
-    init(_ cluster: Cluster, _ applier: Applier<Machine>, boot: UInt64) {
+    init(_ cluster: ClusterMembership, _ applier: Applier<Machine>, boot: UInt64) {
       self.cluster = cluster
       self.applier = applier
       self.boot = boot
@@ -58,7 +58,7 @@ final class SimulatedNode<Machine: StateMachine> {
   var address: String
   /// The kind of store for the log. A log in memory is lost when the process ends.
   var kind: StoreKind {
-    didSet { file = kind == .memory ? Cluster.Record(note: nil, isDamaged: false) : nil }
+    didSet { file = kind == .memory ? ClusterMembership.MemberFileState(note: nil, isDamaged: false) : nil }
   }
   let device: SimulatedDevice
   /// The store that the last process opened.
@@ -78,10 +78,10 @@ final class SimulatedNode<Machine: StateMachine> {
   /// The addresses to which the process wants connections.
   var dials: [String] = []
   /// The member file; nil if the node doesn't need one.
-  var file: Cluster.Record?
+  var file: ClusterMembership.MemberFileState?
   /// Whether the process stays stopped because the node has left the cluster.
   var isOff = false
-  /// Whether the log may contain news for the process's `Cluster`.
+  /// Whether the log may contain news for the process's `ClusterMembership`.
   var hasNews = false
   /// A number for the current life, unique in the simulation. Every restart begins a new life.
   var life: UInt64 = 0
@@ -137,7 +137,7 @@ final class SimulatedNode<Machine: StateMachine> {
 
   init(id: NodeID, address: String, kind: StoreKind, configuration: Configuration, keepsState: Bool) {
     self.kind = kind
-    if kind == .memory { file = Cluster.Record(note: nil, isDamaged: false) }
+    if kind == .memory { file = ClusterMembership.MemberFileState(note: nil, isDamaged: false) }
     device = SimulatedDevice(
       keepsState: keepsState && Machine.self is any StoredStateMachine.Type, seed: id.rawValue)
     self.id = id
@@ -164,9 +164,9 @@ final class SimulatedNode<Machine: StateMachine> {
     return (min(ticks.rawValue - offset, 1 << 40) * 1000 + rate - 1) / rate
   }
 
-  func moment(at now: UInt64) -> Moment {
+  func moment(at now: UInt64) -> MonotonicAndWallTime {
     let wall = Int64(100_000_000 + now * 10) + wallError
-    return Moment(ticks: ticks(at: now), wallMilliseconds: UInt64(max(0, wall)))
+    return MonotonicAndWallTime(ticks: ticks(at: now), wallMilliseconds: UInt64(max(0, wall)))
   }
 
   /// The member that this node is or would become.

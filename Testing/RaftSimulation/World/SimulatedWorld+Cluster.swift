@@ -3,12 +3,12 @@ import RaftReplica
 import RaftStore
 import RaftTransport
 
-// Membership. On each host, the shipped `Cluster` makes the decisions, and the world carries them out.
+// Membership. On each host, the shipped `ClusterMembership` makes the decisions, and the world carries them out.
 
 extension SimulatedWorld {
-  /// Passes an input to a host's `Cluster`, after the current time and the state of the log. Then carries out
+  /// Passes an input to a host's `ClusterMembership`, after the current time and the state of the log. Then carries out
   /// the resulting actions.
-  func tell(_ slot: Int, _ input: (inout Cluster) -> Void = { _ in }) {
+  func tell(_ slot: Int, _ input: (inout ClusterMembership) -> Void = { _ in }) {
     let node = nodes[slot]
     guard let shell = node.shell else { return }
     let standing = node.process?.driver.standing
@@ -23,7 +23,7 @@ extension SimulatedWorld {
     wheel.schedule(.look(slot, life: node.life), at: tick)
   }
 
-  private func carryOut(_ action: Cluster.Action, at slot: Int) {
+  private func carryOut(_ action: ClusterMembership.Action, at slot: Int) {
     let node = nodes[slot]
     switch action {
     case .connect(let addresses): connect(slot, to: addresses)
@@ -59,7 +59,7 @@ extension SimulatedWorld {
     let node = nodes[slot]
     switch clusterTask {
     case .write(let note):
-      node.file = Cluster.Record(note: note, isDamaged: false)
+      node.file = ClusterMembership.MemberFileState(note: note, isDamaged: false)
       node.shell?.draft = nil
       tell(slot) { $0.didWrite(isFailure: false) }
     case .enter(let beginning):
@@ -175,7 +175,7 @@ extension SimulatedWorld {
       // This includes nodes that had left, because the others may have been started with their addresses.
       invite(slot)
       crash(slot)
-      if needsHelp { nodes[slot].file = Cluster.Record(note: nil, isDamaged: false) }
+      if needsHelp { nodes[slot].file = ClusterMembership.MemberFileState(note: nil, isDamaged: false) }
     }
   }
 }

@@ -109,7 +109,7 @@ extension SimulatedWorld {
     guard node.isRunning else { return }
     // A file that was being written is either complete or unchanged.
     if let draft = node.shell?.draft, Bool.random(using: &clusterRandom) {
-      node.file = Cluster.Record(note: draft, isDamaged: false)
+      node.file = ClusterMembership.MemberFileState(note: draft, isDamaged: false)
     }
     node.shell = nil
     node.process = nil
@@ -156,7 +156,7 @@ extension SimulatedWorld {
         let tick = now + UInt64.random(in: 50...600, using: &diskRandom)
         wheel.schedule(.end(slot, life: node.life), at: tick)
       }
-      let cluster = Cluster(
+      let cluster = ClusterMembership(
         identity, boot: nodeRandom.next(), store: node.kind, isMember: found != nil, peers: peers(of: node),
         file: node.file, options: options(isUpgraded: node.isUpgraded), seed: nodeRandom.next())
       node.shell = .init(cluster, applier, boot: cluster.identity.boot)

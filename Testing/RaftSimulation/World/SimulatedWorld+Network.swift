@@ -121,7 +121,7 @@ extension SimulatedWorld {
       coverage.count(.clientWriteForwarded)
     }
     // After the handshake, both sides know each other's identity.
-    guard !Cluster.takes(frame.header.kind) else {
+    guard !ClusterMembership.takes(frame.header.kind) else {
       return tell(to) { $0.receive(frame, from: frame.header.sender) }
     }
     guard nodes[to].shell?.cluster.isFellow(frame.header.sender) == true else { return }

@@ -26,7 +26,7 @@ extension SimulatedWorld {
   /// - Returns: The fate of a message that is being sent: the number of ticks after which it arrives late,
   ///   and whether it arrives only then. Nil if the message isn't affected.
   @discardableResult
-  func waylay(_ occasion: TriggeredFault.Occasion, of actor: Int, other: Int?) -> (
+  func waylay(_ occasion: TriggeredFault.Trigger, of actor: Int, other: Int?) -> (
     late: UInt64, isOnlyLate: Bool
   )? {
     guard !isFinale,
@@ -36,8 +36,8 @@ extension SimulatedWorld {
     else { return nil }
     var ambush = ambushes.remove(at: position)
     hash.add(UInt64(position) << 8 | UInt64(actor))
-    recorder.note(now, actor, .fault(text: "ambush: \(ambush.notableAction)"))
-    switch ambush.notableAction {
+    recorder.note(now, actor, .fault(text: "ambush: \(ambush.action)"))
+    switch ambush.action {
     case .crash: crashSoon(actor, &ambush.random)
     case .crashOther: crashSoon(other ?? actor, &ambush.random)
     case .crashBoth:

@@ -73,9 +73,9 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   var reference: ReferenceChecker<Machine>
   var coverage = Coverage()
   var hash = TraceHash()
-  var recorder: Recorder
+  var recorder: EventRecorder
   var brokenInvariant: BrokenInvariant?
-  var differences: SimulatedDifferences
+  var differences: PlantedDivergences
   /// The number of attempts that were refused because some member ran the old code.
   var heldBack = 0
   /// The number of acknowledged commands that only the new code knows.
@@ -99,14 +99,14 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     var readRandom = RandomSource(seed: plan.seed ^ 0x7265_6164)
     hasSlowReads = Int.random(in: 0..<3, using: &readRandom) == 0 || plan.applyTicksMax > 0
     self.readRandom = readRandom
-    differences = SimulatedDifferences(seed: plan.seed)
+    differences = PlantedDivergences(seed: plan.seed)
     schedule = Self.schedule(of: plan, upgradesMachine: program.former != nil)
     allowsLeases = Bool.random(using: &random)
     options = Self.drawOptions(&random, for: plan)
     reference = ReferenceChecker(program, options: options, seed: plan.seed)
     network = SimulatedNetwork(count: plan.nodes, profile: plan.profile)
     keepsMessages = plan.profile[.ambush] > 0
-    recorder = Recorder(
+    recorder = EventRecorder(
       keeping: eventsKept, nodes: (1...plan.nodes).map { "10.0.0.\($0)" },
       clients: (0..<plan.clients).map { "client \($0 + 1)" })
     found()

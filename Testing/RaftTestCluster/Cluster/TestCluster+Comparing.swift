@@ -32,7 +32,7 @@ extension TestCluster {
     for (node, probe) in probes {
       guard let index = probe.index(), let bytes = probe.bytes() else { continue }
       if let other = seen.first(where: { $0.index == index }), probe.differs(other.bytes, bytes) {
-        let difference = CodedDifference(expected: other.bytes, actual: bytes)?.description
+        let difference = CodableStateDiff(expected: other.bytes, actual: bytes)?.description
         throw testRun.error(
           "nodes \(other.node) and \(node) have applied the same commands, but \(difference ?? "their snapshots differ"). "
             + "apply must not use a clock, random numbers, or the order of a Set or Dictionary")

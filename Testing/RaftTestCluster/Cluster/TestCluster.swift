@@ -10,7 +10,7 @@ import Synchronization
 ///
 /// `Node` is what your application holds on each server: a `Replica` or a `KeyValueStore`. Nodes are numbered from 0.
 public final class TestCluster<Node: Sendable>: @unchecked Sendable {
-  package typealias Boot = @Sendable (TestSite) throws -> TestProcess<Node>
+  package typealias Boot = @Sendable (TestProcessLocation) throws -> TestProcess<Node>
   private typealias Service = @Sendable (Node, Int) async throws -> Void
 
   private struct Host {
@@ -47,7 +47,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     balancer = Mutex(RandomSource(seed: RandomSource.mix(run.seed ^ (1 << 63))))
     // The last host is that of the clients.
     network = SocketNetwork(
-      NodePlan(seed: run.seed, hosts: count + 1, hasDisks: true), on: run.scheduler.timeline)
+      NodeSimulationPlan(seed: run.seed, hosts: count + 1, hasDisks: true), on: run.scheduler.timeline)
     network.scheduler = run.scheduler
     for machine in network.machines { machine.peers = Array(indices) }
   }
@@ -244,7 +244,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
 
   private func start(_ index: Int) throws {
     let system = makeSystem(on: index)
-    let process = try boot(TestSite(system: system, run: testRun))
+    let process = try boot(TestProcessLocation(system: system, run: testRun))
     let former = index..<min(index + 1, hosts.count)
     hosts.replaceSubrange(former, with: [Host(system: system)])
     processes.withLock { $0.replaceSubrange(former, with: [process]) }

@@ -43,7 +43,7 @@ package struct TestProcess<Node: Sendable>: Sendable {
 /// The place at which a ``TestProcess`` starts.
 ///
 /// `@unchecked Sendable` because it is confined to the scheduler's thread.
-package struct TestSite: @unchecked Sendable {
+package struct TestProcessLocation: @unchecked Sendable {
   package let system: SimulatedSystem
   let run: TestRun
 

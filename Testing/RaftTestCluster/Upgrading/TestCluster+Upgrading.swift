@@ -57,7 +57,7 @@ extension TestCluster {
   }
 }
 
-extension TestSite {
+extension TestProcessLocation {
   /// Starts a node of an upgrade. If `check` rejects a command that it has applied, the run ends.
   fileprivate func process<Machine: StateMachine, Node>(
     _ machine: @escaping @Sendable () -> Machine, _ options: ReplicaOptions,

@@ -106,7 +106,7 @@ final class UpgradeHistory<Old: CodableStateMachine, New: CodableStateMachine>: 
     let actual = reference.new.snapshotBytes()
     guard StateProbe.differs(expected, from: actual, blank: blank) else { return }
     let difference =
-      CodedDifference(expected: expected, actual: actual)?.description ?? "the snapshots differ"
+      CodableStateDiff(expected: expected, actual: actual)?.description ?? "the snapshots differ"
     throw Finding(
       description:
         "the new code gets another state from the log than from a snapshot of the old code: after \(run.command), "

@@ -5,11 +5,11 @@ import RaftTransport
 
 /// The hosts that sockets connect. Those of nodes have the first numbers, and each client has a further one.
 package final class SocketNetwork {
-  package let timeline: Timeline
-  package let plan: NodePlan
+  package let timeline: SimulationTimeline
+  package let plan: NodeSimulationPlan
   /// The listening socket of each node.
   package var listeners: [SimulatedSocket?]
-  package let machines: [HostMachine]
+  package let machines: [SimulatedHostConditions]
   /// The way from each node to each other one.
   package var routes: [[SimulatedRoute]]
   /// The directions in which nothing arrives.
@@ -19,11 +19,11 @@ package final class SocketNetwork {
   /// The longest lease of a lock so far.
   var longestLease = Duration.zero
 
-  package init(_ plan: NodePlan, on timeline: Timeline) {
+  package init(_ plan: NodeSimulationPlan, on timeline: SimulationTimeline) {
     (self.plan, self.timeline) = (plan, timeline)
     let hosts = Array(0..<plan.hosts)
     listeners = hosts.map { _ in nil }
-    machines = hosts.map { _ in HostMachine(peers: hosts) }
+    machines = hosts.map { _ in SimulatedHostConditions(peers: hosts) }
     routes = hosts.map { _ in hosts.map { _ in SimulatedRoute(latency: plan.distance) } }
   }
 
@@ -82,7 +82,7 @@ package final class SimulatedSocket {
     transmit(.opening)
   }
 
-  package func send(_ bytes: UnsafeRawBufferPointer) -> SocketOutcome {
+  package func send(_ bytes: UnsafeRawBufferPointer) -> SocketCallResult {
     guard error == 0 else { return .failed(error) }
     let count = min(bytes.count, capacity - unread)
     if count < bytes.count { network.timeline.count(.backPressure) }
@@ -109,7 +109,7 @@ package final class SimulatedSocket {
     return bytes
   }
 
-  package func receive(into buffer: UnsafeMutableRawBufferPointer) -> SocketOutcome {
+  package func receive(into buffer: UnsafeMutableRawBufferPointer) -> SocketCallResult {
     guard error == 0 else { return .failed(error) }
     guard !input.isEmpty else { return hasInputEnded ? .ended : .wouldBlock }
     let bytes = take(atMost: buffer.count)

@@ -9,9 +9,9 @@ import RaftTransport
 /// `@unchecked Sendable` because calls from other threads go through the ``TaskScheduler``.
 package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
   package let system: SimulatedSystem
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   /// The feature that its turns count as, if it is a thread for long work.
-  private let feature: NodeFeature?
+  private let feature: NodeSimulationFeature?
   private weak var loop: EventLoop?
   private var watched: [(socket: SimulatedSocket, interest: SocketInterest, mark: UInt64)] = []
   private var nextTurn = UInt64.max
@@ -25,11 +25,13 @@ package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
   /// The time until which an inline job keeps the loop from its next turn.
   private var blockedUntil: UInt64 = 0
 
-  private init(_ system: SimulatedSystem, _ feature: NodeFeature?) {
+  private init(_ system: SimulatedSystem, _ feature: NodeSimulationFeature?) {
     (self.system, timeline, self.feature) = (system, system.network.timeline, feature)
   }
 
-  package static func makeLoop(in system: SimulatedSystem, for feature: NodeFeature? = nil) -> EventLoop {
+  package static func makeLoop(in system: SimulatedSystem, for feature: NodeSimulationFeature? = nil)
+    -> EventLoop
+  {
     let thread = SimulatedThread(system, feature)
     let loop = EventLoop(in: thread)
     thread.loop = loop
@@ -108,7 +110,9 @@ package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
   // MARK: - Other threads
 
   package func makeLoop(label: String) -> EventLoop {
-    let features: [String: NodeFeature] = ["raftnode.json": .largeJSON, "raftnode.check": .checkThread]
+    let features: [String: NodeSimulationFeature] = [
+      "raftnode.json": .largeJSON, "raftnode.check": .checkThread,
+    ]
     return Self.makeLoop(in: system, for: features[label] ?? .longRead)
   }
 
@@ -191,19 +195,19 @@ package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
     watched.removeAll { $0.socket === socket }
   }
 
-  package func wait(nanoseconds: UInt64, _ tell: (Readiness) -> Void) {
+  package func wait(nanoseconds: UInt64, _ tell: (SocketReadiness) -> Void) {
     for ready in watched.compactMap(readiness) { tell(ready) }
   }
 
   /// Returns the events of a socket. Like epoll, it reports a broken one even if nothing was asked for.
   private func readiness(of watch: (socket: SimulatedSocket, interest: SocketInterest, mark: UInt64))
-    -> Readiness?
+    -> SocketReadiness?
   {
     let isBroken = watch.socket.error != 0
     let isReadable = isBroken || watch.socket.isReadable && watch.interest.contains(.reading)
     let isWritable = isBroken || watch.interest.contains(.writing) && watch.socket.isWritable
     return isReadable || isWritable
-      ? Readiness(mark: watch.mark, isReadable: isReadable, isWritable: isWritable) : nil
+      ? SocketReadiness(mark: watch.mark, isReadable: isReadable, isWritable: isWritable) : nil
   }
 
   // MARK: - Sockets
@@ -240,11 +244,11 @@ package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
 
   package func pendingError(_ descriptor: Int32) -> Int32 { system[descriptor].error }
 
-  package func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32) -> SocketOutcome {
+  package func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32) -> SocketCallResult {
     system[descriptor].send(bytes)
   }
 
-  package func receive(into buffer: UnsafeMutableRawBufferPointer, on descriptor: Int32) -> SocketOutcome {
+  package func receive(into buffer: UnsafeMutableRawBufferPointer, on descriptor: Int32) -> SocketCallResult {
     system[descriptor].receive(into: buffer)
   }
 
@@ -271,7 +275,7 @@ package final class SimulatedSystem {
   package private(set) var hasPower = true
   /// Whether the threads have ended.
   package var isGone = false
-  /// The `BackupSystem`, in a simulation with backups.
+  /// The `SimulatedBackupSystem`, in a simulation with backups.
   package var backups: AnyObject?
   /// Called when a loop begins to write on its own thread, with the time at which the write will end.
   package var whenWritingInline: ((UInt64) -> Void)?
@@ -286,7 +290,7 @@ package final class SimulatedSystem {
     (self.host, self.network, self.random) = (host, network, random)
   }
 
-  package var machine: HostMachine { network.machines[host] }
+  package var machine: SimulatedHostConditions { network.machines[host] }
 
   /// Runs a job whose time has already passed. Until it syncs, the clock shows its beginning, so the node can time it.
   package func run(_ job: () -> Void, afterSyncOf nanoseconds: UInt64) {

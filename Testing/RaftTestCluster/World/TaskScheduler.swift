@@ -12,7 +12,7 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
     var isAbandoned = false
   }
 
-  let timeline = Timeline()
+  let timeline = SimulationTimeline()
   /// Receives the reason why the run can't go on. Time passes by itself for as long as this is set.
   var whenBroken: ((String) -> Void)?
   /// Receives the duration of a sleep on a real clock that has outlasted its time in the simulation.

@@ -23,17 +23,17 @@ final class HonestClient: @unchecked Sendable {
 
   /// Runs until the given time on the monotonic clock.
   func run(until end: Double) {
-    var due = Monotonic.milliseconds
+    var due = MonotonicClock.milliseconds
     var number = 0
-    while max(due, Monotonic.milliseconds - Self.lateMax) < end {
-      Monotonic.sleep(until: due)
+    while max(due, MonotonicClock.milliseconds - Self.lateMax) < end {
+      MonotonicClock.sleep(until: due)
       let node = number % nodes.count
       let key = "honest\(number % 20)"
       let error = ask(
         node, RedisRequest.bytes(number / nodes.count % 2 == 0 ? "SET \(key) \(number)" : "GET \(key)"))
       // Measure from the time the request was due. While one request hangs, those behind it would have hung
       // as well.
-      latencies.append(Monotonic.milliseconds - due)
+      latencies.append(MonotonicClock.milliseconds - due)
       if let error { errors[error, default: 0] += 1 }
       due += Self.period
       number += 1

@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 import RaftTwin
 
-/// A client that sends pipelines of requests from ``CommandMaker`` or ``RequestMaker`` to a node.
+/// A client that sends pipelines of requests from ``CommandGenerator`` or ``JSONRequestGenerator`` to a node.
 ///
 /// `@unchecked Sendable` because one thread runs it, and others read it only after that thread has ended.
 final class HostileClient: @unchecked Sendable {
@@ -23,10 +23,10 @@ final class HostileClient: @unchecked Sendable {
   /// Runs until the given time on the monotonic clock, or until `isOver` returns true.
   func run(until end: Double, _ isOver: () -> Bool) {
     var socket: NodeSocket?
-    while Monotonic.milliseconds < end, !isOver() {
+    while MonotonicClock.milliseconds < end, !isOver() {
       socket = socket ?? NodeSocket(node, patienceSeconds: 5)
       guard let current = socket else {
-        Monotonic.sleep(until: Monotonic.milliseconds + 200)
+        MonotonicClock.sleep(until: MonotonicClock.milliseconds + 200)
         continue
       }
       let (batch, mark) = speaksJSON ? requests() : commands()
@@ -34,7 +34,7 @@ final class HostileClient: @unchecked Sendable {
       if last.count > 3 { last.removeFirst() }
       // Some requests end the connection or turn off replies.
       if !current.send(batch) || current.receive(through: mark) == nil { socket = nil }
-      Monotonic.sleep(until: Monotonic.milliseconds + Double(random.below(40)))
+      MonotonicClock.sleep(until: MonotonicClock.milliseconds + Double(random.below(40)))
     }
   }
 
@@ -42,10 +42,10 @@ final class HostileClient: @unchecked Sendable {
     let isTransaction = random.isOne(in: 3)
     let count = 1 + random.below(random.isOne(in: 20) ? 500 : 10)
     var batch = isTransaction ? RedisRequest.bytes("MULTI") : []
-    let repeated = random.isOne(in: 10) ? CommandMaker.command(CommandMaker.data, &random) : nil
+    let repeated = random.isOne(in: 10) ? CommandGenerator.command(CommandGenerator.data, &random) : nil
     for _ in 0..<count {
-      let infos = random.isOne(in: 20) ? CommandMaker.all : CommandMaker.data
-      batch += RedisRequest.bytes(repeated ?? CommandMaker.command(infos, &random))
+      let infos = random.isOne(in: 20) ? CommandGenerator.all : CommandGenerator.data
+      batch += RedisRequest.bytes(repeated ?? CommandGenerator.command(infos, &random))
     }
     if isTransaction { batch += RedisRequest.bytes("EXEC") }
     sent += count
@@ -56,7 +56,7 @@ final class HostileClient: @unchecked Sendable {
   private func requests() -> (Bytes, mark: Bytes) {
     let count = 1 + random.below(10)
     var batch: Bytes = []
-    for _ in 0..<count { batch += RequestMaker.request(&random) + [0x0A] }
+    for _ in 0..<count { batch += JSONRequestGenerator.request(&random) + [0x0A] }
     sent += count
     let mark = "mark-\(random.next())"
     return (batch + Bytes("{\"type\":\"ping\",\"id\":\"\(mark)\"}\n".utf8), Bytes(mark.utf8))

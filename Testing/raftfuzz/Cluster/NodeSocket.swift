@@ -68,7 +68,7 @@ final class NodeSocket {
 }
 
 /// The monotonic clock, in milliseconds.
-enum Monotonic {
+enum MonotonicClock {
   static var milliseconds: Double {
     var time = timespec()
     clock_gettime(CLOCK_MONOTONIC, &time)

@@ -47,7 +47,7 @@ struct CommandFuzz: ParsableCommand {
     let seed = seed ?? UInt64(UInt32.random(in: 0 ... .max))
     if let nodes {
       let endpoints = try nodes.split(separator: ",").map { try Endpoint(String($0)) }
-      let isWell = ClusterRun(endpoints, seed: seed, isPatient: patient).run(seconds: seconds)
+      let isWell = ClusterFuzzRun(endpoints, seed: seed, isPatient: patient).run(seconds: seconds)
       guard isWell else { throw ExitCode(1) }
       return
     }
@@ -55,10 +55,10 @@ struct CommandFuzz: ParsableCommand {
   }
 
   private func runTwins(from seed: UInt64) throws {
-    LastWords.prepare()
+    CrashInputReporter.prepare()
     var slowest = (milliseconds: 0.0, text: "")
     func watch(_ description: String, _ work: () -> Void) {
-      LastWords.note(description)
+      CrashInputReporter.note(description)
       let start = ProcessorTime.milliseconds
       // The limit ends a hang. Until the next entry, it also covers the other replica and the comparisons.
       ProcessorTime.limit(milliseconds: 10_000 + 10 * milliseconds)
@@ -66,7 +66,7 @@ struct CommandFuzz: ParsableCommand {
       let spent = ProcessorTime.milliseconds - start
       if spent > slowest.milliseconds { slowest = (spent, description) }
     }
-    var missing = CommandMaker.data.map(\.name)
+    var missing = CommandGenerator.data.map(\.name)
     for number in 0..<((count + TwinRun.steps - 1) / TwinRun.steps) {
       do throws(FuzzFailure) {
         var run = try TwinRun(seed: seed &+ UInt64(number), isAlone: alone, watch: watch)
@@ -81,7 +81,7 @@ struct CommandFuzz: ParsableCommand {
       }
     }
     print(
-      "\(CommandMaker.data.count - missing.count) of \(CommandMaker.data.count) commands succeeded at least once"
+      "\(CommandGenerator.data.count - missing.count) of \(CommandGenerator.data.count) commands succeeded at least once"
     )
     // A shorter run may miss a command by chance.
     guard missing.isEmpty || count < 50_000 else {
@@ -89,6 +89,8 @@ struct CommandFuzz: ParsableCommand {
       throw ExitCode(1)
     }
     print("the slowest entry took \(Int(slowest.milliseconds)) ms: \(slowest.text)")
-    print("commands: seed \(seed), \(count) entries, peak \(Memory.peak >> 20) MiB, no crash, no hang")
+    print(
+      "commands: seed \(seed), \(count) entries, peak \(ProcessMemoryUsage.peak >> 20) MiB, no crash, no hang"
+    )
   }
 }

@@ -36,7 +36,7 @@ struct CoordinationTests {
     try await TestCluster<KeyValueStore>.run { cluster in
       let store = try await cluster.connect()
       for key in ["abandoned", "overwritten"] {
-        var registration = Registration(key, json: [0x31], lifetime: .seconds(10), in: store)
+        var registration = ServiceRegistration(key, json: [0x31], lifetime: .seconds(10), in: store)
         try await registration.set()
       }
       try await store.put(1, for: "overwritten", expiringIn: .seconds(10))

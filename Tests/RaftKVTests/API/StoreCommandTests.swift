@@ -91,7 +91,7 @@ struct StoreCommandTests {
     let replies = items + [.array(items)]
     let bytes = replies.flatMap { RESPWriter.encoded($0, version: 3) }
     for size in [1, 2, 7, bytes.count] {
-      var (parser, found) = (ReplyParser(.node), [Reply]())
+      var (parser, found) = (RESPReplyParser(.node), [Reply]())
       for start in stride(from: 0, to: bytes.count, by: size) {
         parser.append(Bytes(bytes[start...].prefix(size)))
         while let reply = try parser.next() { found.append(reply) }
@@ -101,15 +101,15 @@ struct StoreCommandTests {
     for text in [
       "\n", "?\r\n", "$-5\r\n", "%9223372036854775807\r\n", String(repeating: "*1\r\n", count: 3_000),
     ] {
-      var parser = ReplyParser(.node)
+      var parser = RESPReplyParser(.node)
       parser.append(Bytes(text.utf8))
-      #expect(throws: ReplyParser.Unreadable.self) { try parser.next() }
+      #expect(throws: RESPReplyParser.Unreadable.self) { try parser.next() }
     }
   }
 
   @Test("the offset of an import counts only whole replies, lines and raw bytes")
   func offsets() throws {
-    var parser = ReplyParser(.importing)
+    var parser = RESPReplyParser(.importing)
     parser.append(Bytes("\nraw*3\r\n$1\r\na\r\n$-".utf8))
     #expect(try parser.line() == "")
     #expect(parser.take(upTo: 3) == ArraySlice("raw".utf8))
@@ -119,6 +119,6 @@ struct StoreCommandTests {
     parser.append(Bytes("1\r\n*-1\r\n#t\r\n".utf8))
     #expect(try parser.next() == .array([.bulk("a"), .null, .null]))
     #expect(parser.takenBytes == 25)
-    #expect(throws: ReplyParser.Unreadable.self) { try parser.next() }
+    #expect(throws: RESPReplyParser.Unreadable.self) { try parser.next() }
   }
 }

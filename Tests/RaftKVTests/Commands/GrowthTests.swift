@@ -45,7 +45,7 @@ struct GrowthTests {
     func run(_ line: String) { if case .error(let text) = bench.run(line) { Issue.record("\(text)") } }
     for group in ["g", "other"] { run("XGROUP CREATE stream \(group) 0 MKSTREAM") }
     // A thousand short elements would still be packed, and both sizes must have the same form.
-    run("RPUSH list " + String(repeating: "x", count: PackedMembers.listBytesMax))
+    run("RPUSH list " + String(repeating: "x", count: PackedSmallCollection.listBytesMax))
     for first in stride(from: 1, through: size, by: 500) {
       func each(_ words: (Int) -> String) -> String {
         (first..<first + 500).map(words).joined(separator: " ")

@@ -78,7 +78,7 @@ struct HiddenWorkTests {
     #expect(bench.run("ZADD z 600 a") == .integer(1))
     let forgetful = CommandBench()
     forgetful.keyspace = bench.keyspace
-    forgetful.keyspace.blocks = BlockFinder()
+    forgetful.keyspace.blocks = LegacyBlockFinder()
     #expect(bench.run("ZADD z 601 b") == forgetful.run("ZADD z 601 b"))
     #expect(bench.keyspace.meter == forgetful.keyspace.meter)
     _ = bench.run("ZADD z" + (516...768).map { " \($0) \($0)\($0 > 747 ? long : "")" }.joined())
@@ -101,7 +101,8 @@ struct HiddenWorkTests {
     let comment = "--" + String(repeating: "x", count: 50_000)
     _ = run("SCRIPT", "LOAD", comment)
     _ = run(
-      "SCRIPT", "EXISTS", String(decoding: CompiledScripts.digest(of: Bytes(comment.utf8)), as: UTF8.self))
+      "SCRIPT", "EXISTS", String(decoding: CompiledScriptCache.digest(of: Bytes(comment.utf8)), as: UTF8.self)
+    )
     #expect(units > 50_000)
     _ = run("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)" + comment)
     _ = run("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\n")

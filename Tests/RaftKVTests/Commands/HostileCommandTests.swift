@@ -57,7 +57,7 @@ struct HostileCommandTests {
   func repeatedValues() {
     let bench = CommandBench()
     _ = bench.run("HSET h f " + times(10_000, "x"))
-    #expect(bench.run("HRANDFIELD h -4000 WITHVALUES") == .error(AnswerLimit.tooLong.text))
+    #expect(bench.run("HRANDFIELD h -4000 WITHVALUES") == .error(ReplySizeLimit.tooLong.text))
   }
 
   @Test("A scan that takes too much work stops the commands after it")
@@ -93,7 +93,7 @@ struct HostileCommandTests {
     let members = split("a aaaaaaaa aaaaaaaab aaaaaaab baaaaaaa aaaaaaaaaaaaaaaaa")
     for one in members {
       for other in members {
-        #expect(MemberOrder.precedes(one, other) == one.lexicographicallyPrecedes(other))
+        #expect(LexicographicMemberOrder.precedes(one, other) == one.lexicographicallyPrecedes(other))
       }
     }
   }
@@ -191,7 +191,7 @@ struct HostileCommandTests {
 
   @Test("Deleting a stream wakes only the readers of its groups")
   func deletedStream() {
-    let clients = WaitingClients()
+    let clients = BlockedClients()
     var woken: [Bool] = []
     for isForGroup in [false, true] {
       let keys = AwaitedKeys(
@@ -221,7 +221,7 @@ struct HostileCommandTests {
   @Test("Patterns can be removed in any order")
   func removedPatterns() {
     let connection = started("PSUBSCRIBE a b c\r\nPUNSUBSCRIBE a c x\r\n")
-    let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: Channel($0)) }
+    let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: PubSubChannel($0)) }
     #expect(counts == [0, 1, 0])
     #expect(connection.state.subscriptions.bytes == 292)
   }
@@ -266,7 +266,7 @@ struct HostileCommandTests {
     for kind in [StoredValue.Kind.json, .list] {
       let size = kind == .json ? 10 : 3 << 19
       _ = bench.run([Bytes("RPUSH".utf8), [108], Bytes(repeating: 0, count: size)])
-      #expect(JSONView.value(of: [108], in: bench.namespace, &bench.keyspace)?.kind == kind)
+      #expect(ValueJSONRenderer.value(of: [108], in: bench.namespace, &bench.keyspace)?.kind == kind)
     }
   }
 

@@ -27,7 +27,7 @@ struct NewerCommandTests {
     bench.keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: level))
     for line in script.split(whereSeparator: { $0 == ";" || $0 == "\n" }) {
       let parts = line.split(separator: " => ")
-      let reply = bench.run(InlineWords.split(Bytes(parts[0].utf8)[...]) ?? []).flat
+      let reply = bench.run(InlineCommandParser.split(Bytes(parts[0].utf8)[...]) ?? []).flat
       let isRight = parts.count == 1 ? !reply.hasPrefix("ERR") : " \(reply) ".contains(" \(parts[1]) ")
       #expect(isRight, "\(line): \(reply)")
       bench.wait(1)

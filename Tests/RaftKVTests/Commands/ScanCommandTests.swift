@@ -79,7 +79,7 @@ struct ScanCommandTests {
       else { return nil }
       return (next, keys)
     }
-    bench.context = CommandContext(bookmarks: ScanBookmarks())
+    bench.context = CommandContext(bookmarks: SavedScanCursors())
     var (cursor, found) = (Bytes("00".utf8), [Reply]())
     while cursor != [0x30], found.count < 4_000, let (next, keys) = page(cursor) {
       (cursor, found) = (next, found + keys)

@@ -128,7 +128,7 @@ struct BulkTests {
         try BucketEditor.put(key, .empty, in: &set, &store).isStored
       }
     }
-    #expect(stored.count == 24 && set.buckets.count == BucketSpan.depthMax + 1)
+    #expect(stored.count == 24 && set.buckets.count == BucketHashRange.depthMax + 1)
     for key in keys {
       let size = try key.borrow { key throws(CommandError) in try BucketEditor.remove(key, from: &set, &store)
       }
@@ -165,7 +165,7 @@ struct BulkTests {
     whole.run("ZADD k " + (0..<600).map { "\($0) member:\($0)" }.joined(separator: " "))
     let (set, keys) = (try #require(whole.collection("k")), whole.machine.keyspace.backend)
     var (numbers, random, errors) = ([Bytes](), RandomSource(seed: 1), 0)
-    keys.scan(from: set.stored(page: BucketSpan.all.number), to: StoredTable.members.end) { key, _ in
+    keys.scan(from: set.stored(page: BucketHashRange.all.number), to: StoredTable.members.end) { key, _ in
       numbers.append(key)
       return true
     }
@@ -218,7 +218,7 @@ struct BulkTests {
 
   @Test("a join keeps each member once while it reads many sets, and gives the scores of all")
   func manyInputs() throws {
-    var (batch, log) = (MemberBatch(), MachineLog())
+    var (batch, log) = (CollectionMemberBatch(), MachineLog())
     for _ in 0..<50 { batch.add(Bytes(repeating: 1, count: 1_000), score: 2) }
     batch.joinScores(by: +, keepingAdded: 50)
     batch.compact()

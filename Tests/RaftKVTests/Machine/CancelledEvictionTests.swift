@@ -18,7 +18,8 @@ struct CancelledEvictionTests {
   }
 
   private func choice(in log: MachineLog) -> KeyValueCommand? {
-    guard case .replies(let replies) = log.machine.read(.run([ReservedCall.victims(bytesMax: 1).call])),
+    guard
+      case .replies(let replies) = log.machine.read(.run([InternalOperationCall.victims(bytesMax: 1).call])),
       case .bulk(let word) = replies[0]
     else { return nil }
     return .run([KeyValueCall(namespace: [], arguments: [word])])

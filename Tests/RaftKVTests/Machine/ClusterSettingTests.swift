@@ -12,7 +12,7 @@ struct ClusterSettingTests {
   func firstValues() {
     var log = MachineLog()
     let first = [SettingChange(.dataLimit, to: 5 << 20), SettingChange(.evictionPolicy, to: 1)]
-    let command = KeyValueCommand.run([ReservedCall.start(first).call])
+    let command = KeyValueCommand.run([InternalOperationCall.start(first).call])
     #expect(KeyValueMachine.level(of: command) == 7)
     log.level = 6
     log.apply(command)
@@ -49,7 +49,7 @@ struct ClusterSettingTests {
     var log = MachineLog()
     log.set(.workLimit, 1)
     log.run("FLUSHALL")
-    let change = ReservedCall.set([SettingChange(.dataLimit, to: 7)]).call
+    let change = InternalOperationCall.set([SettingChange(.dataLimit, to: 7)]).call
     log.apply(.run([change, MachineLog.call("EVAL while_true_do_end 0")], marks: .transaction))
     #expect(!log.machine.settings.isSet(.dataLimit))
     log.apply(.run([change], marks: .transaction))
@@ -78,7 +78,7 @@ struct ClusterSettingTests {
     log.set(.workLimit, 1)
     #expect(log.machine.settings == ClusterSettings())
     let eviction = Eviction(revision: log.revision, bytes: 1, victims: [])
-    #expect(log.apply(.run([ReservedCall.evict(eviction).call])) == .done)
+    #expect(log.apply(.run([InternalOperationCall.evict(eviction).call])) == .done)
   }
 
   @Test("the default allows a hundred times the work of version 0.3")
@@ -213,7 +213,7 @@ struct ClusterSettingTests {
 
   @Test("the head of a long value is remembered until it changes")
   func longValueHeads() {
-    let (heads, long) = (LongValueHeads(), Bytes(repeating: 7, count: 1 << 20))
+    let (heads, long) = (LargeValuePrefixCache(), Bytes(repeating: 7, count: 1 << 20))
     heads.note(written: long, for: [1])
     #expect(heads.part(0..<64, of: [1]) == ValuePart(0..<64, of: long))
     #expect(heads.part(0..<2_000, of: [1]) == nil)

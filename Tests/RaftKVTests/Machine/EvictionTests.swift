@@ -7,9 +7,9 @@ import Testing
 extension MachineLog {
   /// Returns the command that a node would propose to get below a size.
   func eviction(below bytes: Int) -> KeyValueCommand? {
-    var answer = KeyValueAnswer.replies([ReservedCall.undecided])
-    while case .replies([ReservedCall.undecided]) = answer {
-      answer = machine.read(.run([ReservedCall.victims(bytesMax: bytes).call]))
+    var answer = KeyValueAnswer.replies([InternalOperationCall.undecided])
+    while case .replies([InternalOperationCall.undecided]) = answer {
+      answer = machine.read(.run([InternalOperationCall.victims(bytesMax: bytes).call]))
     }
     guard case .replies(let replies) = answer, case .bulk(let word) = replies[0] else { return nil }
     return .run([KeyValueCall(namespace: [], arguments: [word])])
@@ -21,7 +21,7 @@ extension MachineLog {
 
   fileprivate mutating func read(_ keys: [String]) {
     let digests = keys.map { KeyRecency.digest(namespace: Self.namespace, key: Bytes($0.utf8)) }
-    apply(.run([ReservedCall.used(digests).call]))
+    apply(.run([InternalOperationCall.used(digests).call]))
   }
 
   /// Creates a cache with the keys k0 to k99, in that order. The odd ones expire, later ones sooner.
@@ -107,7 +107,7 @@ struct EvictionTests {
       return WatchedKey(namespace: MachineLog.namespace, key: Bytes(key.utf8), version: log.revision)
     }
     let eviction = Eviction(revision: log.revision, bytes: 4_400, victims: victims)
-    log.apply(.run([ReservedCall.evict(eviction).call]))
+    log.apply(.run([InternalOperationCall.evict(eviction).call]))
     #expect(log.run("DBSIZE") == .integer(Int64(20 - evicted)))
   }
 

@@ -12,7 +12,7 @@ import Testing
 @testable import RaftServer
 
 /// A device that remembers which keys were read.
-private final class ColdDevice: CachingDevice {
+private final class ColdDevice: CacheableStateDevice {
   private let content = MemoryDevice()
   let cached = Mutex(Set<Bytes>())
   /// The keys that were read from the disk.
@@ -41,7 +41,7 @@ private final class ColdDevice: CachingDevice {
     return true
   }
 
-  func source(of read: () -> Void) -> ReadSource {
+  func source(of read: () -> Void) -> ReadStorageTier {
     let before = misses.withLock { $0.count }
     read()
     guard misses.withLock({ $0.count }) > before else { return .memory }
@@ -138,7 +138,7 @@ struct FetchingTests {
 
   @Test("a client's reads start in order, whichever fetch ends first")
   func order() {
-    let held = DeferredReads()
+    let held = DiskBoundReadQueue()
     var started: [Int] = []
     let releases = (0..<3).map { number in held.add { started.append(number) } }
     releases[1]()
@@ -192,13 +192,13 @@ struct FetchingTests {
       gate.wait()
       gate.signal()
     }
-    let (state, wanted) = (MachineState(device, generation: 1), records(FetchPool.recordsMax + 1))
-    let (cache, pool) = (try #require(state.cache), FetchPool(beside: EventLoop()))
+    let (state, wanted) = (MachineState(device, generation: 1), records(PrefetchThreadPool.recordsMax + 1))
+    let (cache, pool) = (try #require(state.cache), PrefetchThreadPool(beside: EventLoop()))
     state.put([1], for: wanted[0].key)
     state.spill()
     #expect(pool.add(wanted, to: cache))
     #expect(!pool.add(wanted, to: cache))
-    for await _ in loads.stream.prefix(FetchPool.threadsMax) {}
+    for await _ in loads.stream.prefix(PrefetchThreadPool.threadsMax) {}
     state.put([2], for: wanted[0].key)
     state.spill()
 
@@ -208,7 +208,7 @@ struct FetchingTests {
       gate.signal()
     }
     let (isStopped, loaded) = (pool.stop {}, device.cached.withLock { $0.count })
-    #expect(isStopped && loaded == FetchPool.threadsMax)
+    #expect(isStopped && loaded == PrefetchThreadPool.threadsMax)
     #expect(state.get(wanted[0].key) == [2])
   }
 }

@@ -123,19 +123,20 @@ struct GeneratedInputTests {
   @Test("the check of replies is strict")
   func strictCheck() {
     for text in ["%1\r\n+a\r\n,-1.5e+3\r\n", "=5\r\ntxt:a\r\n", "_\r\n", "~1\r\n#t\r\n"] {
-      #expect(ReplyCheck.accepts(Bytes(text.utf8), version: 3))
-      #expect(!ReplyCheck.accepts(Bytes(text.utf8), version: 2))
+      #expect(RESPReplyValidator.accepts(Bytes(text.utf8), version: 3))
+      #expect(!RESPReplyValidator.accepts(Bytes(text.utf8), version: 2))
     }
     for text in [
       "=8\r\nmd:text\r\n", "=7\r\nmd:text\r\n", "$1\r\nab\r\n", "*2\r\n:1\r\n", ":1\r\n:1\r\n", "+a\nb\r\n",
       ":01\r\n", ",1.\r\n", "$-1\r\n", "",
     ] {
-      #expect(!ReplyCheck.accepts(Bytes(text.utf8), version: 3), "\(text.debugDescription)")
+      #expect(!RESPReplyValidator.accepts(Bytes(text.utf8), version: 3), "\(text.debugDescription)")
     }
   }
 
   @Test("generated scripts know the functions of the libraries")
   func functions() {
-    #expect(Set(ScriptMaker.functions).isSuperset(of: ["_G.pcall", "redis.acl_check_cmd", "struct.size"]))
+    #expect(
+      Set(ScriptGenerator.functions).isSuperset(of: ["_G.pcall", "redis.acl_check_cmd", "struct.size"]))
   }
 }

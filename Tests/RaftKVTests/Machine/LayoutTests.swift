@@ -80,7 +80,7 @@ struct LayoutPair {
     // A restored machine learns its level only from its next entry.
     var store = new.machine.keyspace
     store.rules = Rules(ApplyContext(revision: 0, time: 0, level: new.level))
-    return ConversionCursor.position(in: store) != nil
+    return LayoutMigrationCursor.position(in: store) != nil
   }
 
   /// Runs commands in a transaction that exceeds a limit at its end.
@@ -181,7 +181,7 @@ struct LayoutTests {
       log.run(["HSET new f " + String(repeating: "x", count: 5_000), "RENAME new a"])
       log.apply(.tick)
     }
-    #expect(ConversionCursor.position(in: log.machine.keyspace) == nil)
+    #expect(LayoutMigrationCursor.position(in: log.machine.keyspace) == nil)
   }
 
   @Test("a hash from before level 7 leaves no records when it is converted and then packed")

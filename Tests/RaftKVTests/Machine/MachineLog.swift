@@ -29,7 +29,7 @@ struct MachineLog {
   }
 
   @discardableResult
-  mutating func run(_ lines: [String], marks: RunFlags = []) -> [Reply] {
+  mutating func run(_ lines: [String], marks: CallListFlags = []) -> [Reply] {
     if case .replies(let replies) = apply(.run(lines.map(Self.call), marks: marks)) { replies } else { [] }
   }
 
@@ -58,7 +58,7 @@ struct MachineLog {
 
   /// Evicts until no namespace that can is beyond its own limit.
   mutating func evictFromNamespaces() {
-    while case .replies(let replies) = machine.read(.run([ReservedCall.namespaceVictims.call])),
+    while case .replies(let replies) = machine.read(.run([InternalOperationCall.namespaceVictims.call])),
       replies != [.null]
     {
       if case .bulk(let word) = replies[0] { apply(.run([KeyValueCall(namespace: [], arguments: [word])])) }

@@ -11,7 +11,7 @@ extension MachineLog {
   fileprivate init(inDatabase: Bool) {
     self.init()
     if inDatabase { machine.keep(in: MachineState(MemoryDevice(), generation: 1)) }
-    machine.victims = VictimChooser(visits: 64...64)
+    machine.victims = EvictionKeyChooser(visits: 64...64)
     for number in 0..<200 {
       run((1...3).map { "@\($0) SET k\(number) v" + (number % 2 == 1 ? " EX \(1_000 - number)" : "") })
     }
@@ -74,7 +74,7 @@ struct NamespaceEvictionTests {
     arguments: ["maxmemory-policy=noeviction", "maxmemory-policy=", "maxmemory=1gb", "maxmemory="])
   func lateChoice(change: String) throws {
     var log = MachineLog(inDatabase: false)
-    log.machine.victims = VictimChooser()
+    log.machine.victims = EvictionKeyChooser()
     log.configure("2", "maxmemory=100 maxmemory-policy=allkeys-lru")
     guard case .bulk(let word) = log.machine.namespaceEviction() else {
       Issue.record("no victims")

@@ -149,7 +149,7 @@ struct NamespaceLimitTests {
     arguments: [
       KeyValueCommand.configure([NamespaceChange(.dataLimit, of: [0x31], to: 1)]),
       .set([SettingChange(.databases, to: 64)]), .set([SettingChange(.evictionPolicy, to: 6)]),
-      .run([ReservedCall.start([SettingChange(.databases, to: 64)]).call]),
+      .run([InternalOperationCall.start([SettingChange(.databases, to: 64)]).call]),
     ])
   func levels(command: KeyValueCommand) {
     var log = MachineLog(level: 9)

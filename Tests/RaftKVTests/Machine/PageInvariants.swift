@@ -69,7 +69,7 @@ struct PageInvariants {
 
   private mutating func visit(_ page: Bytes, height: Int, count: Int, from lower: Bytes, isRoot: Bool) throws
   {
-    let draft = try PageDraft(PageCopy(number: 0, count: count, bytes: page), isLeaf: height == 0)
+    let draft = try MutableTreePage(PageCopy(number: 0, count: count, bytes: page), isLeaf: height == 0)
     let isAlone = isRoot && height == 0
     try Self.require(isAlone ? page.count <= TreeRoot.pageBytesMax : !draft.isOverfull, "a page is overfull")
     try Self.require(isAlone || draft.rows.count > (isRoot ? 1 : 0), "a page has too few rows")
@@ -92,11 +92,12 @@ struct PageInvariants {
   private mutating func visitBuckets() throws {
     var (start, count, keys) = (UInt64(0), 0, [Bytes]())
     while collection.buckets.count > 0, start < StoredCollection.placesEnd {
-      let page = try load(BucketSpan(around: start, depth: BucketSpan.depthMax).number)
-      let span = BucketSpan(around: start, depth: Int(page[0]))
+      let page = try load(BucketHashRange(around: start, depth: BucketHashRange.depthMax).number)
+      let span = BucketHashRange(around: start, depth: Int(page[0]))
       try Self.require(span.start == start, "a bucket overlaps the one before it")
       try Self.require(
-        page.count <= BucketTable.bucketBytesMax || span.depth == BucketSpan.depthMax, "a bucket is overfull")
+        page.count <= BucketTable.bucketBytesMax || span.depth == BucketHashRange.depthMax,
+        "a bucket is overfull")
       for entry in entries(of: page, from: 1) {
         let place = entry.key.lend { StoredCollection.place(of: $0.part(from: StoredCollection.hashBytes)) }
         try Self.require((start..<span.end).contains(place), "a member is in the wrong bucket")

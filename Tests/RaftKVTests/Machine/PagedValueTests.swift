@@ -89,7 +89,7 @@ struct PagedValueTests {
     let steps = (0..<100).map { step in (0...step % 4).map { _ in Self.line(&random) } }
     let end = ["DEL f"] + start + ["BF.MADD f a b", "BF.ADD f c", "SETBIT k0 200000 1", "APPEND k0 x"]
     for lines in [start] + steps + [end] {
-      let marks: RunFlags = lines.count > 2 ? .transaction : []
+      let marks: CallListFlags = lines.count > 2 ? .transaction : []
       // The comparisons aren't in the macros, which would print the values.
       let isSame = log.run(lines, marks: marks) == model.run(lines, marks: marks)
       try #require(isSame, "\(lines.map { $0.prefix(60) })")
@@ -223,7 +223,7 @@ struct PagedValueTests {
     var log = MachineLog()
     log.run(["SETRANGE k 20000 x", "APPEND k y"])
     log.machine.keyspace.meter.leave(30_000)
-    let value = JSONView.value(of: Bytes("k".utf8), in: MachineLog.namespace, &log.machine.keyspace)
+    let value = ValueJSONRenderer.value(of: Bytes("k".utf8), in: MachineLog.namespace, &log.machine.keyspace)
     #expect(value?.payload.count == 20_002 && log.machine.keyspace.meter.hasRefused)
   }
 

@@ -19,13 +19,14 @@ struct PermissionLevelTests {
   @Test(
     "a stored user gets a new verdict only at level 8, both from the log and from its connection",
     arguments: [
-      ("+@all %W~q", "LPUSH q a", Denial.key([0x71])), ("+@all %R~q", "BITFIELD q GET u8 0", .key([0x71])),
+      ("+@all %W~q", "LPUSH q a", PermissionDenial.key([0x71])),
+      ("+@all %R~q", "BITFIELD q GET u8 0", .key([0x71])),
       ("+@all %W~q", "LLEN q", .key([0x71])), ("+@stream", "XINFO HELP", .command("xinfo")),
     ])
-  func verdicts(rules: String, line: String, former: Denial) throws {
+  func verdicts(rules: String, line: String, former: PermissionDenial) throws {
     var log = MachineLog(level: 7)
     log.apply(try adding(rules))
-    let (call, gate) = (MachineLog.call(line), AccessGate(statistics: ClientStatistics()))
+    let (call, gate) = (MachineLog.call(line), ConnectionAuthorizer(statistics: ClientStatistics()))
     let info = try #require(call.info)
     (gate.users, gate.login, gate.level) = (log.machine.users, login, 7)
     #expect(log.apply(.by(login, .run([call]))) == .replies([.error(former.text)]))

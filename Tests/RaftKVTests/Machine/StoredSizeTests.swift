@@ -13,7 +13,7 @@ struct StoredSizeTests {
   private func storedBytes(_ machine: KeyValueMachine) -> Int {
     var bytes = 0
     machine.keyspace.backend.scan(from: [], to: nil) { key, value in
-      if !Self.uncounted.contains(StoredTable(of: key)), key != StaleExpiries.key {
+      if !Self.uncounted.contains(StoredTable(of: key)), key != ExpiryIndexCleanupCursor.key {
         bytes += key.count + value.count
       }
       return true

@@ -13,7 +13,7 @@ struct TransactionMarkTests {
     lines.map { line in Int(line).map { .transaction(of: $0) } ?? MachineLog.call(line) }
   }
 
-  private func run(_ lines: [String], marks: RunFlags = [], on log: inout MachineLog) -> [Reply] {
+  private func run(_ lines: [String], marks: CallListFlags = [], on log: inout MachineLog) -> [Reply] {
     if case .replies(let replies) = log.apply(.run(Self.calls(lines), marks: marks)) { replies } else { [] }
   }
 
@@ -77,7 +77,7 @@ struct TransactionMarkTests {
   func fullEntry() throws {
     var machine = KeyValueMachine()
     var revision: UInt64 = 1
-    func count(_ lines: [String], marks: RunFlags = .resumable, continuesEntry: Bool = true) -> Int? {
+    func count(_ lines: [String], marks: CallListFlags = .resumable, continuesEntry: Bool = true) -> Int? {
       revision += 1
       var context = ApplyContext(revision: revision, time: 1_000)
       context.continuesEntry = continuesEntry

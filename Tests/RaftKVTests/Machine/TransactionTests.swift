@@ -227,8 +227,8 @@ struct TransactionTests {
     var plain = NodeBackend()
     for _ in 0..<16 { plain.put([0], for: key()) }
     var undoable = plain
-    undoable.undoLog.open(in: UndoLog.VoterLatencies())
-    var marks = [(undoable.undoLog.mark(in: UndoLog.VoterLatencies()), pairs(plain))]
+    undoable.undoLog.open(in: UndoLog.InMemoryState())
+    var marks = [(undoable.undoLog.mark(in: UndoLog.InMemoryState()), pairs(plain))]
     for step in 1...30 as ClosedRange<UInt8> {
       let (one, other) = (key(), key())
       let (lower, upper) = ([min(one[0], other[0])], [max(one[0], other[0]) + 1])
@@ -244,7 +244,7 @@ struct TransactionTests {
       change(&undoable)
       #expect(pairs(undoable, from: lower, to: upper) == pairs(plain, from: lower, to: upper))
       #expect(undoable.get(other) == plain.get(other))
-      marks.append((undoable.undoLog.mark(in: UndoLog.VoterLatencies()), pairs(plain)))
+      marks.append((undoable.undoLog.mark(in: UndoLog.InMemoryState()), pairs(plain)))
     }
     var kept = undoable
     kept.keepChanges()

@@ -12,7 +12,7 @@ extension MachineLog {
   fileprivate init(cache policy: EvictionPolicy, inDatabase: Bool = false, patience: Int = 64) {
     self.init()
     if inDatabase { machine.keep(in: MachineState(MemoryDevice(), generation: 1)) }
-    machine.victims = VictimChooser(visits: 64...64, patience: patience)
+    machine.victims = EvictionKeyChooser(visits: 64...64, patience: patience)
     set(.evictionPolicy, policy.rawValue)
   }
 
@@ -37,7 +37,7 @@ struct VictimChoiceTests {
       for name in [prefix, "old"] { nodes[node].run((0..<300).map { "SET \(name):\($0) v" }) }
     }
     nodes[0].ask((0..<300).map { "GET \(prefix):\($0)" })
-    nodes[1].apply(.run([ReservedCall.used(nodes[0].machine.use.takeReads {}).call]))
+    nodes[1].apply(.run([InternalOperationCall.used(nodes[0].machine.use.takeReads {}).call]))
     let evicted = nodes.indices.map { nodes[$0].evictedPrefixes(percent: 30) }
     #expect(evicted == [["old"], ["old"]])
   }
@@ -56,7 +56,7 @@ struct VictimChoiceTests {
         log.machine.keyspace.counts.count(restored: stored, record)
       }
     }
-    log.machine.victims = VictimChooser()
+    log.machine.victims = EvictionKeyChooser()
     log.revision = 100
     log.apply(.tick)
     let evicted = log.evictedPrefixes(percent: 20)
@@ -74,7 +74,7 @@ struct VictimChoiceTests {
     var log = MachineLog()
     let state = MachineState(database, generation: 1)
     log.machine.keep(in: state)
-    log.machine.victims = VictimChooser(visits: 64...64, sampledFrom: 1)
+    log.machine.victims = EvictionKeyChooser(visits: 64...64, sampledFrom: 1)
     log.set(.evictionPolicy, policy.rawValue)
     // No key of the sample has an expiry.
     log.run((1...600).map { "SET old:\(1_000 + $0) v" + ($0 % 17 == 0 ? "" : " EX 9") })
@@ -87,11 +87,11 @@ struct VictimChoiceTests {
   @Test("in a large database, victims of a similar age go in the order of their keys")
   func neighbours() {
     var log = MachineLog(cache: .allKeysLRU, inDatabase: true)
-    log.machine.victims = VictimChooser(sampledFrom: 1)
+    log.machine.victims = EvictionKeyChooser(sampledFrom: 1)
     for number in (100..<400).reversed() { log.run(["SET \(number) v"]) }
     let machine = log.machine
     let choice = machine.victims.choose(
-      freeing: 1 << 20, below: 1, by: VictimRanking(.allKeysLRU, KeyRecency()), in: machine.keyspace)
+      freeing: 1 << 20, below: 1, by: EvictionRanking(.allKeysLRU, KeyRecency()), in: machine.keyspace)
     guard case .victims(let victims) = choice else {
       Issue.record("no victims")
       return
@@ -105,7 +105,7 @@ struct VictimChoiceTests {
     arguments: [EvictionPolicy.allKeysLRU, .volatileLRU])
   func laps(policy: EvictionPolicy) throws {
     var log = MachineLog(cache: policy, inDatabase: true)
-    var (sweep, ranking) = (VictimSweep(policy), VictimRanking(policy, KeyRecency()))
+    var (sweep, ranking) = (EvictionCandidateScan(policy), EvictionRanking(policy, KeyRecency()))
     if policy.isVolatile { log.run((0..<300).map { "SET lasting:\($0) v" }) }
     var (visits, oldest) = (Int.max, 0)
     for number in 0..<200 { log.run(["SET \(number) v EX 9999"]) }
@@ -122,7 +122,7 @@ struct VictimChoiceTests {
   @Test("in a large database, a random policy spreads even a small eviction")
   func spread() {
     var log = MachineLog(cache: .allKeysRandom, inDatabase: true)
-    log.machine.victims = VictimChooser(sampledFrom: 1)
+    log.machine.victims = EvictionKeyChooser(sampledFrom: 1)
     for name in ["a", "b", "c"] { log.run((0..<300).map { "SET \(name):\($0) v" }) }
     let evicted = log.evictedPrefixes(percent: 10)
     #expect(evicted == ["a", "b", "c"])
@@ -138,7 +138,7 @@ struct VictimChoiceTests {
     let state = MachineState(database, generation: 1)
     log.machine.keep(in: state)
     log.set(.evictionPolicy, EvictionPolicy.allKeysLRU.rawValue)
-    log.machine.victims = VictimChooser(sampledFrom: sampledFrom)
+    log.machine.victims = EvictionKeyChooser(sampledFrom: sampledFrom)
     let noise: Bytes = (0..<8_000).map { _ in random.next() }.withUnsafeBytes { Bytes($0) }
     for half in UInt8(0)...1 {
       for byte in UInt8(0)..<100 {
@@ -232,7 +232,7 @@ struct VictimChoiceTests {
     log.run(["EXPIRE h:7 1000"])
     log.evict(below: 1)
     replies.append(log.run("DBSIZE"))
-    #expect(replies == [ReservedCall.undecided, .null, .integer(99)])
+    #expect(replies == [InternalOperationCall.undecided, .null, .integer(99)])
   }
 
   @Test("a long search settles for the best keys nearby only if writes outrun it", arguments: [0, 50])
@@ -242,7 +242,7 @@ struct VictimChoiceTests {
     let limit = log.machine.dataBytes / 2
     _ = log.machine.eviction(below: limit)
     log.run((0..<written).map { "SET young:\($0) v" })
-    let goesOn = log.machine.eviction(below: limit) == ReservedCall.undecided
+    let goesOn = log.machine.eviction(below: limit) == InternalOperationCall.undecided
     #expect(goesOn == (written == 0))
   }
 
@@ -252,7 +252,7 @@ struct VictimChoiceTests {
     log.run((0..<30).flatMap { ["HSET h:\($0) a 1", "HEXPIRE h:\($0) 100 FIELDS 1 a"] })
     let isDecided = (0..<100).contains { _ in
       log.run("SET hot v EX 1000")
-      return log.machine.eviction(below: log.machine.dataBytes - 1) != ReservedCall.undecided
+      return log.machine.eviction(below: log.machine.dataBytes - 1) != InternalOperationCall.undecided
     }
     #expect(isDecided)
   }

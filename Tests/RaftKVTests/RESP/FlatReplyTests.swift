@@ -17,7 +17,7 @@ private func isFlat(_ reply: Reply) -> Bool {
 
 extension KeyValueMachine {
   fileprivate mutating func write(_ lines: [String]) {
-    let calls = lines.map { KeyValueCall(namespace: Databases.first, arguments: words($0)) }
+    let calls = lines.map { KeyValueCall(namespace: NumberedDatabases.first, arguments: words($0)) }
     _ = apply(.run(calls), at: ApplyContext(revision: keyspace.revision + 1, time: 1_000))
   }
 
@@ -47,7 +47,8 @@ struct FlatReplyTests {
     }
     for read in Self.reads.map(words) {
       let both = machine.replies([
-        .ofConnection(read, in: Databases.first), KeyValueCall(namespace: Databases.first, arguments: read),
+        .ofConnection(read, in: NumberedDatabases.first),
+        KeyValueCall(namespace: NumberedDatabases.first, arguments: read),
       ])
       #expect(both.map(isFlat) == [lengthMax < 100, false])
       let areEqual = [2, 3].allSatisfy {
@@ -65,7 +66,7 @@ struct FlatReplyTests {
       "return#redis.call('lrange','l',0,-1)", "return{verbatim_string={format='flat\\32map',string='x'}}",
     ]
     let replies = machine.replies(
-      scripts.map { .ofConnection(words("EVAL_RO \($0) 0"), in: Databases.first) })
+      scripts.map { .ofConnection(words("EVAL_RO \($0) 0"), in: NumberedDatabases.first) })
     #expect(replies == [.integer(2), .verbatim(format: "fla", text: [0x78])])
   }
 
@@ -78,7 +79,8 @@ struct FlatReplyTests {
     let lines = keys.prefix(300).flatMap { ["STRLEN \($0)", "STRLEN \($0)?", "DBSIZE"] }
     let expected: [Reply] = (0..<300).flatMap { _ -> [Reply] in [.integer(900), .integer(0), .integer(1_200)]
     }
-    let areEqual = machine.replies(lines.map { .ofConnection(words($0), in: Databases.first) }) == expected
+    let areEqual =
+      machine.replies(lines.map { .ofConnection(words($0), in: NumberedDatabases.first) }) == expected
     #expect(areEqual)
   }
 }

@@ -175,7 +175,7 @@ struct PipelineTests {
   }
 }
 
-extension RESPOperation {
+extension RESPReplicaOperation {
   fileprivate var isLogged: Bool {
     switch self {
     case .write, .transaction: true

@@ -18,7 +18,7 @@ struct RESPConnectionTests {
     var index: UInt64 = 0
     /// The time in milliseconds.
     var now: UInt64 = 1_000
-    var steps: [RESPOperation] = []
+    var steps: [RESPReplicaOperation] = []
     var facts = ServerInfo()
     /// The largest number of bytes sent at once.
     var largestChunk = 0
@@ -58,7 +58,7 @@ struct RESPConnectionTests {
       }
     }
 
-    private mutating func answer(_ step: RESPOperation) {
+    private mutating func answer(_ step: RESPReplicaOperation) {
       index += 1
       let context = ApplyContext(revision: index, time: 1_000)
       let login = connection.state.session.login
@@ -92,7 +92,7 @@ struct RESPConnectionTests {
     }
 
     /// Logs in without checking passwords. Those of existing users are always accepted.
-    private mutating func carryOut(_ step: AccessOperation, at context: ApplyContext) -> AccessAnswer {
+    private mutating func carryOut(_ step: UserTableOperation, at context: ApplyContext) -> UserTableResult {
       let login = connection.state.session.login
       switch step {
       case .confirm: return knowsUsers ? .confirmed : .unconfirmed
@@ -259,11 +259,11 @@ struct RESPConnectionTests {
     #expect(answer.utf8.count == 40 * (value.count + 10))
     #expect(client.steps.count == 10)
     // A chunk is never larger than one step's reads plus the reply that exceeds the limit.
-    #expect(client.largestChunk <= AnswerLimit.readBytes + value.count + 1_000)
+    #expect(client.largestChunk <= ReplySizeLimit.readBytes + value.count + 1_000)
     // The same holds for replies from the connection itself.
     let words = String(repeating: "x", count: 1_000)
     #expect(client.send(String(repeating: "ECHO \(words)\n", count: 4_000)).utf8.count == 4_000 * 1_007)
-    #expect(client.largestChunk <= AnswerLimit.readBytes + value.count + 1_000)
+    #expect(client.largestChunk <= ReplySizeLimit.readBytes + value.count + 1_000)
   }
 
   @Test("the replies of a transaction are limited, and beyond the limit nothing runs")
@@ -475,7 +475,7 @@ struct RESPConnectionTests {
     var client = Client()
     let answer = client.send(
       "MULTI\n" + String(repeating: "COMMAND\n", count: 1_000) + "SELECT 1\nEXEC\nSET k 1\nNAMESPACES\n")
-    #expect(answer.utf8.count < 2 * AnswerLimit.entryBytes)
+    #expect(answer.utf8.count < 2 * ReplySizeLimit.entryBytes)
     #expect(answer.contains("-" + CommandError.answersTooLong.text))
     #expect(answer.hasSuffix("+OK|*1|$1|1|"))
     let words = String(repeating: "$3\nget\n", count: 250_000)

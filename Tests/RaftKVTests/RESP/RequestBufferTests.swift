@@ -39,7 +39,7 @@ struct RequestBufferTests {
         bytes.removeSubrange(place..<Int.random(in: place...bytes.count, using: &random))
       }
       let words: Words? = bytes.withUnsafeBytes {
-        var scanner = WordScanner($0, wordBytesMax: 1_000)
+        var scanner = RESPArgumentScanner($0, wordBytesMax: 1_000)
         let size = scanner.measureRequest()
         var count: Int?
         let copy = Bytes(upTo: 100) { count = scanner.copyRequest(to: &$0) }
@@ -86,7 +86,7 @@ struct RequestBufferTests {
     "a key that two clients of a step name is always noticed, also among thousands",
     arguments: [10, 400, 5_000])
   func claims(count: Int) {
-    var (claims, falseAlarms) = (KeyClaims(), 0)
+    var (claims, falseAlarms) = (KeyConflictDetector(), 0)
     for step in 0..<3 {
       claims.beginClient(isFirst: true)
       for number in 0..<count { Bytes("key:\(step):\(number)".utf8).withUnsafeBytes { claims.claim($0) } }

@@ -172,7 +172,7 @@ struct SharedStepTests {
     #expect(stage.ask(4, "AUTH stranger guess").hasPrefix("-TRYAGAIN"))
     #expect(stage.ask(4, "ACL LOG").contains("stranger"))
     stage.replica.loop.run {
-      let access = AccessControl()
+      let access = ClientAuthenticator()
       access.attach(to: stage.replica)
       var isCurrent: Bool?
       access.confirm { isCurrent = $0 }

@@ -13,7 +13,7 @@ struct TopologyTests {
   private static let addresses = ["a:1", "[::1]:2", "c:3"]
 
   /// Returns the view of a member. The third one is unreachable.
-  private func view(of own: UInt64, leader: String? = "[::1]:2") -> Topology {
+  private func view(of own: UInt64, leader: String? = "[::1]:2") -> RedisClusterTopology {
     var status = NodeStatus()
     status.id = NodeID(own)
     status.members = Self.addresses.enumerated().map { place, address in
@@ -22,7 +22,7 @@ struct TopologyTests {
       (member.isVoter, member.isReachable) = (true, place < 2)
       return member
     }
-    return Topology(status, leader: leader, masterName: "shop")
+    return RedisClusterTopology(status, leader: leader, masterName: "shop")
   }
 
   private func id(_ number: Int) -> String { "000000000000000\(number)" + String(repeating: "0", count: 24) }
@@ -141,7 +141,7 @@ struct TopologyTests {
 
   @Test("monitors are limited, and get one printable line of limited length")
   func monitors() throws {
-    var monitors = Monitors()
+    var monitors = MonitorClients()
     #expect((0...16).count { monitors.add($0) } == 16)
     let long = Bytes(repeating: 0x61, count: 1 << 20)
     let requests = [

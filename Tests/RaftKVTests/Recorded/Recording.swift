@@ -153,7 +153,7 @@ struct Recording: Sendable, CustomTestStringConvertible {
     return .outcome(
       .replies(
         pairs.flatMap { call, reply in
-          CallBundle(call).map { CallBundle.replies(in: reply, count: $0.count) } ?? [reply]
+          PackedCallBatch(call).map { PackedCallBatch.replies(in: reply, count: $0.count) } ?? [reply]
         }))
   }
 

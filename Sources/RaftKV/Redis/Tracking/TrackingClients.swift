@@ -7,7 +7,7 @@ import RaftTransport
 /// `@unchecked Sendable`: confined to the node's loop.
 final class TrackingClients: ChangeFollower, @unchecked Sendable {
   private(set) var table: TrackingTable
-  weak var clients: RedisClients?
+  weak var clients: SharedRedisClientState?
   /// The feed runs ahead of that of waiting clients, which must not see a change before the replies that precede it.
   private let feed = ChangeFeed()
   /// The clients whose output has new invalidations.

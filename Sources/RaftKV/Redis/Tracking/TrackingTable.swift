@@ -95,7 +95,7 @@ struct TrackingTable {
     for call in calls {
       workLeft -= 1
       guard workLeft > 0 else { return }
-      if let bundle = CallBundle(call) { add(bundle.calls, to: client, &workLeft) }
+      if let bundle = PackedCallBatch(call) { add(bundle.calls, to: client, &workLeft) }
       guard let info = call.info?.part(for: call.arguments), info.isScript || info.flags.contains("readonly")
       else { continue }
       for position in info.keyIndices(of: call.arguments) {

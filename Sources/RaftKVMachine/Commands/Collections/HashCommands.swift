@@ -18,21 +18,24 @@ enum HashCommands {
     CommandInfo("hdel", -3, "write fast @hash", keys: .one, run: deleteFields),
     CommandInfo(
       "hlen", 2, "readonly fast @hash", keys: .one,
-      run: { call, store throws(CommandError) in .integer(try MemberCommands.count(.hash, call, &store)) }),
+      run: { call, store throws(CommandError) in
+        .integer(try CommonCollectionCommands.count(.hash, call, &store))
+      }),
     CommandInfo("hstrlen", 3, "readonly fast @hash", keys: .one, run: fieldLength),
     CommandInfo("hexists", 3, "readonly fast @hash", keys: .one, run: hasField),
     CommandInfo(
       "hkeys", 2, "readonly @hash", keys: .one,
-      run: { call, store throws(CommandError) in try MemberCommands.list(.array, for: call, &store) }),
+      run: { call, store throws(CommandError) in try CommonCollectionCommands.list(.array, for: call, &store)
+      }),
     CommandInfo(
       "hvals", 2, "readonly @hash", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.list(.array, members: false, values: true, for: call, &store)
+        try CommonCollectionCommands.list(.array, members: false, values: true, for: call, &store)
       }),
     CommandInfo(
       "hgetall", 2, "readonly @hash", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.list(.map, values: true, for: call, &store)
+        try CommonCollectionCommands.list(.map, values: true, for: call, &store)
       }),
     CommandInfo("hincrby", 4, "write denyoom fast @hash", keys: .one, run: addToField),
     CommandInfo("hincrbyfloat", 4, "write denyoom fast @hash", keys: .one, run: addNumberToField),
@@ -40,7 +43,7 @@ enum HashCommands {
     CommandInfo(
       "hscan", -3, "readonly @hash", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.scanMembers(.hash, call, &store)
+        try CommonCollectionCommands.scanMembers(.hash, call, &store)
       }),
   ]
 
@@ -58,7 +61,7 @@ enum HashCommands {
 
   private static func getFields(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let hash = try hash(call, &store)
-    var reply = LimitedList(store.meter)
+    var reply = SizeLimitedReplyList(store.meter)
     for index in 2..<call.count {
       try reply.append(try hash?.value(of: call.arguments.slice(index), &store).map { .bulk($0) } ?? .null)
     }
@@ -152,6 +155,6 @@ enum HashCommands {
   {
     let hasValues = call.count == 4 && call.option(3) == "WITHVALUES"
     guard call.count <= 3 || hasValues else { throw .syntax }
-    return try MemberCommands.randomMembers(.hash, call, &store) { hasValues ? .bulk($0) : nil }
+    return try CommonCollectionCommands.randomMembers(.hash, call, &store) { hasValues ? .bulk($0) : nil }
   }
 }

@@ -13,7 +13,9 @@ enum ListCommands {
       run: { call, store throws(CommandError) in try pop(call, .right, &store) }),
     CommandInfo(
       "llen", 2, "readonly fast @list", keys: .one,
-      run: { call, store throws(CommandError) in .integer(try MemberCommands.count(.list, call, &store)) }),
+      run: { call, store throws(CommandError) in
+        .integer(try CommonCollectionCommands.count(.list, call, &store))
+      }),
     CommandInfo("lindex", 3, "readonly @list", keys: .one, run: elementAtIndex),
     CommandInfo("lrange", 4, "readonly @list", keys: .one, run: elementRange),
     CommandInfo("lset", 4, "write denyoom @list", keys: .one, run: setElement),
@@ -119,7 +121,7 @@ enum ListCommands {
   {
     let (start, stop) = (try call.integer(2), try call.integer(3))
     guard let list = try list(call.key, call, &store) else { return .array([]) }
-    var reply = ReplyList(.array, mayBeFlat: call.mayReplyFlat)
+    var reply = ReplyListBuilder(.array, mayBeFlat: call.mayReplyFlat)
     let range = Range(from: start, through: stop, count: list.count)
     reply.expect(items: range.count, bytes: 96 * min(range.count, 64))
     try list.read(range, into: &reply, &store)

@@ -13,11 +13,13 @@ enum SetCommands {
       run: { call, store throws(CommandError) in .array(try areMembers(call, &store)) }),
     CommandInfo(
       "scard", 2, "readonly fast @set", keys: .one,
-      run: { call, store throws(CommandError) in .integer(try MemberCommands.count(.set, call, &store)) }),
+      run: { call, store throws(CommandError) in
+        .integer(try CommonCollectionCommands.count(.set, call, &store))
+      }),
     CommandInfo(
       "smembers", 2, "readonly @set", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.list(.set, for: call, &store)
+        try CommonCollectionCommands.list(.set, for: call, &store)
       }),
     CommandInfo("smove", 4, "write fast @set", keys: .two, run: moveMember),
     CommandInfo("spop", -2, "write fast @set", keys: .one, run: popMembers),
@@ -25,7 +27,7 @@ enum SetCommands {
     CommandInfo(
       "sscan", -3, "readonly @set", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.scanMembers(.set, call, &store)
+        try CommonCollectionCommands.scanMembers(.set, call, &store)
       }),
     CommandInfo(
       "sunion", -2, "readonly @set", keys: .all,
@@ -128,8 +130,10 @@ enum SetCommands {
     guard call.count <= 3 else { throw .syntax }
     let count = call.count == 3 ? try call.count(2) : 1
     guard var set = try set(call.key, call, &store) else { return call.count == 3 ? .set([]) : .null }
-    let chosen = try MemberTable(set.record).chosen(min(count, set.count), walk: call.context.walk, &store)
-      .map(\.field)
+    let chosen = try CollectionMemberTable(set.record).chosen(
+      min(count, set.count), walk: call.context.walk, &store
+    )
+    .map(\.field)
     guard !chosen.isEmpty else { return call.count == 3 ? .set([]) : .null }
     if chosen.count == set.count {
       // Removing the key avoids touching each member.
@@ -144,7 +148,7 @@ enum SetCommands {
   private static func randomOfSet(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     guard call.count <= 3 else { throw .syntax }
-    return try MemberCommands.randomMembers(.set, call, &store) { _ in nil }
+    return try CommonCollectionCommands.randomMembers(.set, call, &store) { _ in nil }
   }
 
   // MARK: - Set operations
@@ -232,7 +236,7 @@ enum SetCommands {
     }
     var set = try StoredSet.create(call.key, in: call.namespace, &store)
     if CollectionBuilder.takes(members.count, of: .set, by: call.rules) {
-      var batch = MemberBatch()
+      var batch = CollectionMemberBatch()
       for member in members { batch.add(member) }
       set = StoredSet(try CollectionBuilder.build(set.record, from: batch, &store))
     } else {
@@ -250,7 +254,7 @@ enum SetCommands {
     if limit > 0 ? call.rules.stopsCountingAtLimit : call.rules.worksByPages {
       var sets: [StoredCollection?] = []
       for key in keys { sets.append(try set(key, call, &store)?.record) }
-      return .integer(Int64(try MemberTable.countCommon(in: sets, upTo: limit, &store)))
+      return .integer(Int64(try CollectionMemberTable.countCommon(in: sets, upTo: limit, &store)))
     }
     let count = try intersection(keys, call, &store).count
     return .integer(Int64(limit == 0 ? count : min(count, limit)))

@@ -9,10 +9,10 @@ enum SortCommands {
 
   /// The options of SORT.
   private struct SortRequest {
-    var by: ReferencePattern?
+    var by: ByOrGetPattern?
     /// Whether the members keep their original order.
     var isUnsorted = false
-    var shown: [ReferencePattern] = []
+    var shown: [ByOrGetPattern] = []
     var (offset, limit) = (Int64(0), Int64(-1))
     var (isAlphabetic, isDescending) = (false, false)
     var target: Bytes?
@@ -32,11 +32,11 @@ enum SortCommands {
           target = call[index + 1]
           index += 1
         case "BY" where left >= 1:
-          by = ReferencePattern(call[index + 1])
+          by = ByOrGetPattern(call[index + 1])
           isUnsorted = by?.star == nil
           index += 1
         case "GET" where left >= 1:
-          shown.append(ReferencePattern(call[index + 1]))
+          shown.append(ByOrGetPattern(call[index + 1]))
           index += 1
         default: throw .syntax
         }
@@ -47,7 +47,7 @@ enum SortCommands {
 
   /// The pattern for a value that belongs to a member. It names a key or a field of a hash, where the member
   /// replaces the star.
-  private struct ReferencePattern {
+  private struct ByOrGetPattern {
     let text: Bytes
     /// The position of the star; nil if there is none.
     let star: Int?
@@ -93,7 +93,7 @@ enum SortCommands {
     // Patterns without a star look nothing up. Reading a member pays for only a few of them.
     let plain: Int = request.shown.count { $0.star == nil }
     try store.meter.charge(count * max(plain - 4, 0) * 2 * WorkMeter.wordUnits)
-    var items = LimitedList(store.meter)
+    var items = SizeLimitedReplyList(store.meter)
     for member in members[first..<first + count] {
       guard !request.shown.isEmpty else {
         try items.append(.bulk(member))
@@ -129,8 +129,8 @@ enum SortCommands {
     default:
       let members = try StoredSet(collection).members(&store)
       guard request.isUnsorted else { return members }
-      for member in members { try store.meter.charge(MemberOrder.units(toSort: member)) }
-      return members.sorted(by: MemberOrder.precedes)
+      for member in members { try store.meter.charge(LexicographicMemberOrder.units(toSort: member)) }
+      return members.sorted(by: LexicographicMemberOrder.precedes)
     }
   }
 

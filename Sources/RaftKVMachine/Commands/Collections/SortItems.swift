@@ -1,7 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
-import struct RaftSystem.ByteFiller
 
 /// What SORT compares. The texts share one array, so sorting counts no references.
 struct SortItems {

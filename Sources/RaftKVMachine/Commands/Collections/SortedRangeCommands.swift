@@ -19,7 +19,8 @@ enum SortedRangeCommands {
     removeCommand("zremrangebylex", .texts),
   ]
 
-  private static func rangeCommand(_ name: String, _ kind: SortedRange.Kind, isReversed: Bool) -> CommandInfo
+  private static func rangeCommand(_ name: String, _ kind: SortedSetRange.Kind, isReversed: Bool)
+    -> CommandInfo
   {
     CommandInfo(
       name, -4, "readonly @sortedset", keys: .one,
@@ -28,21 +29,21 @@ enum SortedRangeCommands {
       })
   }
 
-  private static func countCommand(_ name: String, _ kind: SortedRange.Kind) -> CommandInfo {
+  private static func countCommand(_ name: String, _ kind: SortedSetRange.Kind) -> CommandInfo {
     CommandInfo(
       name, 4, "readonly fast @sortedset", keys: .one,
       run: { call, store throws(CommandError) in
-        let range = try SortedRange(kind, 2, 3, of: call)
+        let range = try SortedSetRange(kind, 2, 3, of: call)
         guard let set = try SortedSetCommands.sortedSet(call, &store) else { return .integer(0) }
         return .integer(Int64(try set.ranks(range, &store).count))
       })
   }
 
-  private static func removeCommand(_ name: String, _ kind: SortedRange.Kind) -> CommandInfo {
+  private static func removeCommand(_ name: String, _ kind: SortedSetRange.Kind) -> CommandInfo {
     CommandInfo(
       name, 4, "write @sortedset", keys: .one,
       run: { call, store throws(CommandError) in
-        let range = try SortedRange(kind, 2, 3, of: call)
+        let range = try SortedSetRange(kind, 2, 3, of: call)
         guard let set = try SortedSetCommands.sortedSet(call, &store) else { return .integer(0) }
         return .integer(Int64(try set.remove(range, &store)))
       })
@@ -50,7 +51,7 @@ enum SortedRangeCommands {
 
   /// The options of a command with a range.
   private struct RangeRequest {
-    var range: SortedRange
+    var range: SortedSetRange
     var isReversed: Bool
     var hasScores = false
     var offset: Int64 = 0
@@ -58,7 +59,7 @@ enum SortedRangeCommands {
 
     /// Parses the arguments of ZRANGE and ZRANGESTORE. The key is at position `key`.
     init(_ call: borrowing CommandCall, from key: Int) throws(CommandError) {
-      var kind = SortedRange.Kind.ranks
+      var kind = SortedSetRange.Kind.ranks
       isReversed = false
       var hasLimit = false
       var index = key + 3
@@ -85,11 +86,11 @@ enum SortedRangeCommands {
         throw CommandError("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
       }
       let isSwapped = isReversed && kind != .ranks
-      range = try SortedRange(kind, isSwapped ? key + 2 : key + 1, isSwapped ? key + 1 : key + 2, of: call)
+      range = try SortedSetRange(kind, isSwapped ? key + 2 : key + 1, isSwapped ? key + 1 : key + 2, of: call)
     }
 
     /// Parses the arguments of the older commands, each of which supports one kind of range.
-    init(_ call: borrowing CommandCall, _ kind: SortedRange.Kind, isReversed: Bool) throws(CommandError) {
+    init(_ call: borrowing CommandCall, _ kind: SortedSetRange.Kind, isReversed: Bool) throws(CommandError) {
       self.isReversed = isReversed
       let isSwapped = isReversed && kind != .ranks
       var index = 4
@@ -103,11 +104,11 @@ enum SortedRangeCommands {
         }
         index += 1
       }
-      range = try SortedRange(kind, isSwapped ? 3 : 2, isSwapped ? 2 : 3, of: call)
+      range = try SortedSetRange(kind, isSwapped ? 3 : 2, isSwapped ? 2 : 3, of: call)
     }
   }
 
-  private static func members<List: ScoredList>(
+  private static func members<List: ScoredMemberList>(
     _ request: RangeRequest, in set: StoredSortedSet, _ store: inout Keyspace
   ) throws(CommandError) -> List {
     guard request.offset >= 0 else { return List() }
@@ -120,7 +121,7 @@ enum SortedRangeCommands {
     _ call: CommandCall, _ request: RangeRequest, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     guard let set = try SortedSetCommands.sortedSet(call, &store) else { return .array([]) }
-    let found: ShownMembers = try members(request, in: set, &store)
+    let found: ScoredMemberReply = try members(request, in: set, &store)
     return try found.reply(
       hasScores: request.hasScores, mayBeFlat: call.mayReplyFlat, by: call.rules, &store.meter)
   }
@@ -131,7 +132,7 @@ enum SortedRangeCommands {
     let found: [ScoredMember] =
       try source.map { set throws(CommandError) in try members(request, in: set, &store) } ?? []
     // Redis knows the size of the result in advance only for ranks.
-    let isInBulk = request.range.isOfRanks && found.count > PackedMembers.membersMax
+    let isInBulk = request.range.isOfRanks && found.count > PackedSmallCollection.membersMax
     return try replace(call.key, with: found, isInBulk: isInBulk, call, &store)
   }
 
@@ -144,9 +145,9 @@ enum SortedRangeCommands {
       return try insert(members, into: key, isInBulk: isInBulk, call, &store)
     }
     // Redis fills a packed set first, which has no -0.
-    let packed = members.prefix(isInBulk ? 0 : PackedMembers.membersMax)
-    let unsigned = packed.prefix { $0.member.count <= PackedMembers.itemBytesMax }.count
-    var batch = MemberBatch()
+    let packed = members.prefix(isInBulk ? 0 : PackedSmallCollection.membersMax)
+    let unsigned = packed.prefix { $0.member.count <= PackedSmallCollection.itemBytesMax }.count
+    var batch = CollectionMemberBatch()
     for (index, each) in members.enumerated() {
       batch.add(each.member, score: index < unsigned && each.score == 0 ? 0 : each.score)
     }
@@ -155,7 +156,7 @@ enum SortedRangeCommands {
 
   /// Does the same with distinct members in any order.
   static func replace(
-    _ key: some ByteString, with batch: MemberBatch, _ call: CommandCall, _ store: inout Keyspace
+    _ key: some ByteString, with batch: CollectionMemberBatch, _ call: CommandCall, _ store: inout Keyspace
   )
     throws(CommandError) -> Reply
   {
@@ -187,7 +188,7 @@ enum SortedRangeCommands {
   }
 }
 
-extension SortedRange {
+extension SortedSetRange {
   /// Parses two arguments, which are the lower and the upper bound.
   init(_ kind: Kind, _ lower: Int, _ upper: Int, of call: borrowing CommandCall) throws(CommandError) {
     let (low, high) = (call.arguments.slice(lower), call.arguments.slice(upper))

@@ -8,7 +8,8 @@ enum SortedSetCommands {
     CommandInfo("zrem", -3, "write fast @sortedset", keys: .one, run: removeScored),
     CommandInfo(
       "zcard", 2, "readonly fast @sortedset", keys: .one,
-      run: { call, store throws(CommandError) in .integer(try MemberCommands.count(.sortedSet, call, &store))
+      run: { call, store throws(CommandError) in
+        .integer(try CommonCollectionCommands.count(.sortedSet, call, &store))
       }),
     CommandInfo(
       "zscore", 3, "readonly fast @sortedset", keys: .one,
@@ -32,7 +33,7 @@ enum SortedSetCommands {
     CommandInfo(
       "zscan", -3, "readonly @sortedset", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.scanMembers(.sortedSet, call, &store)
+        try CommonCollectionCommands.scanMembers(.sortedSet, call, &store)
       }),
   ]
 
@@ -105,7 +106,7 @@ enum SortedSetCommands {
       return options.increases ? .null : .integer(0)
     }
     var (added, changed, last) = (0, 0, Double?.none)
-    let isInBulk = laterScores.count >= PackedMembers.membersMax
+    let isInBulk = laterScores.count >= PackedSmallCollection.membersMax
     for position in 0...laterScores.count {
       let member = call.arguments.slice(options.first + 2 * position + 1)
       var score = position == 0 ? firstScore : laterScores[position - 1]
@@ -203,7 +204,7 @@ enum SortedSetCommands {
   {
     let hasScores = call.count == 4 && call.option(3) == "WITHSCORES"
     guard call.count <= 3 || hasScores else { throw .syntax }
-    return try MemberCommands.randomMembers(.sortedSet, call, &store) {
+    return try CommonCollectionCommands.randomMembers(.sortedSet, call, &store) {
       hasScores ? ScoreText.reply(StoredSortedSet.score($0), by: call.rules) : nil
     }
   }

@@ -24,11 +24,11 @@ enum SortedUnionCommands {
     CommandInfo("zintercard", -3, "readonly @sortedset", keys: .countedFirst, run: countCommonScored),
   ]
 
-  private enum Joining {
+  private enum SetOperation {
     case union, intersection, difference
   }
 
-  private enum ScoreRule {
+  private enum ScoreAggregate {
     case sum, least, greatest
 
     func joined(_ one: Double, _ other: Double, by rules: Rules) -> Double {
@@ -45,7 +45,7 @@ enum SortedUnionCommands {
   private struct JoinRequest {
     var keys: [Bytes] = []
     var weights: [Double] = []
-    var rule = ScoreRule.sum
+    var rule = ScoreAggregate.sum
     var hasScores = false
 
     init(_ keys: [Bytes]) {
@@ -53,7 +53,8 @@ enum SortedUnionCommands {
       weights = Array(repeating: 1, count: keys.count)
     }
 
-    init(_ keys: [Bytes], _ call: CommandCall, from first: Int, _ joining: Joining) throws(CommandError) {
+    init(_ keys: [Bytes], _ call: CommandCall, from first: Int, _ joining: SetOperation) throws(CommandError)
+    {
       self.init(keys)
       var index = first + 1 + keys.count
       while index < call.count {
@@ -85,7 +86,7 @@ enum SortedUnionCommands {
   /// Parses the arguments. If they are invalid, a key with a value of the wrong kind takes precedence, as in
   /// Redis.
   private static func request(
-    _ call: CommandCall, from first: Int, _ joining: Joining, _ store: inout Keyspace
+    _ call: CommandCall, from first: Int, _ joining: SetOperation, _ store: inout Keyspace
   ) throws(CommandError) -> JoinRequest {
     let keys = try call.keysToJoin(first)
     do throws(CommandError) { return try JoinRequest(keys, call, from: first, joining) } catch {
@@ -116,10 +117,10 @@ enum SortedUnionCommands {
       ScoredMember(member, set.kind == .set ? 1 : StoredSortedSet.score(value))
     }
     if candidates == nil, set.kind == .sortedSet, set.hasTree { return try StoredSortedSet(set).all(&store) }
-    guard let candidates else { return try MemberTable(set).all(&store).map(scored) }
+    guard let candidates else { return try CollectionMemberTable(set).all(&store).map(scored) }
     var found: [ScoredMember] = []
     for member in candidates.map(\.member) {
-      if let value = try MemberTable.value(of: member, in: set, &store) {
+      if let value = try CollectionMemberTable.value(of: member, in: set, &store) {
         found.append(scored(member, value))
       }
     }
@@ -128,8 +129,8 @@ enum SortedUnionCommands {
 
   /// Returns the result in the order of hashes.
   private static func joined(
-    _ joining: Joining, _ request: JoinRequest, _ call: CommandCall, _ store: inout Keyspace
-  ) throws(CommandError) -> MemberBatch {
+    _ joining: SetOperation, _ request: JoinRequest, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> CollectionMemberBatch {
     var sets: [StoredCollection?] = []
     for key in request.keys { sets.append(try input(key, call, &store)) }
     // The result is a part of this set, so looking up its members can replace reading a larger one.
@@ -139,10 +140,10 @@ enum SortedUnionCommands {
       case .intersection: sets.min { $0?.count ?? 0 < $1?.count ?? 0 } ?? nil
       case .difference: sets[0]
       }
-    guard joining == .union || superset != nil else { return MemberBatch() }
+    guard joining == .union || superset != nil else { return CollectionMemberBatch() }
     let candidates = try scoredMembers(of: superset, &store)
     let lookupUnits: Int = candidates.reduce(0) { $0 + WorkMeter.lookupUnits + $1.member.count }
-    var (result, joinedSize) = (MemberBatch(), 0)
+    var (result, joinedSize) = (CollectionMemberBatch(), 0)
     var inputs: [(set: StoredCollection?, weight: Double)] = zip(sets, request.weights).map { ($0, $1) }
     if joining != .difference, call.rules.joinsSmallestFirst {
       inputs.sort { ($0.set?.count ?? 0) < ($1.set?.count ?? 0) }
@@ -155,7 +156,7 @@ enum SortedUnionCommands {
         try set?.key == superset?.key
         ? candidates : scoredMembers(of: set, among: prefersLookups ? candidates : nil, &store)
       for member in members {
-        try store.meter.charge(WorkMeter.visitUnits + MemberOrder.units(toSort: member.member))
+        try store.meter.charge(WorkMeter.visitUnits + LexicographicMemberOrder.units(toSort: member.member))
         let weighted = member.score * weight
         // A member that is subtracted counts twice, so that only those of the first set alone count once.
         let times = joining == .difference && number > 0 ? 2 : 1
@@ -175,7 +176,7 @@ enum SortedUnionCommands {
   }
 
   private static func join(
-    _ joining: Joining, _ call: CommandCall, _ store: inout Keyspace
+    _ joining: SetOperation, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let request = try request(call, from: 1, joining, &store)
     var result = try joined(joining, request, call, &store)
@@ -187,7 +188,7 @@ enum SortedUnionCommands {
   }
 
   private static func storeJoined(
-    _ joining: Joining, _ call: CommandCall, _ store: inout Keyspace
+    _ joining: SetOperation, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let members = try joined(joining, try request(call, from: 2, joining, &store), call, &store)
     return try SortedRangeCommands.replace(call.key, with: members, call, &store)
@@ -203,7 +204,7 @@ enum SortedUnionCommands {
     {
       var sets: [StoredCollection?] = []
       for key in keys { sets.append(try input(key, call, &store)) }
-      return .integer(Int64(try MemberTable.countCommon(in: sets, upTo: limit, &store)))
+      return .integer(Int64(try CollectionMemberTable.countCommon(in: sets, upTo: limit, &store)))
     }
     let members = try joined(.intersection, JoinRequest(keys), call, &store)
     let (limit, count) = (try call.limit(keys.count + 2), members.count)

@@ -26,7 +26,7 @@ enum GeoCommands {
   }
 
   private static func searching(
-    _ name: String, _ arity: Int, _ flags: String, _ form: GeoRequest.Form, keys: KeyPositions = .one
+    _ name: String, _ arity: Int, _ flags: String, _ form: GeoRequest.AreaSyntax, keys: KeyPositions = .one
   ) -> CommandInfo {
     CommandInfo(
       name, arity, flags + " @geo", keys: keys,
@@ -77,14 +77,14 @@ enum GeoCommands {
   }
 
   private static func reply(_ point: GeoPoint) -> Reply {
-    .array([point.longitude, point.latitude].map { .double(ExtendedNumber($0).text) })
+    .array([point.longitude, point.latitude].map { .double(ExtendedPrecisionFloat($0).text) })
   }
 
   // MARK: - Searching
 
   private typealias Found = (place: ScoredMember, meters: Double)
 
-  private static func search(_ call: CommandCall, _ form: GeoRequest.Form, _ store: inout Keyspace)
+  private static func search(_ call: CommandCall, _ form: GeoRequest.AreaSyntax, _ store: inout Keyspace)
     throws(CommandError) -> Reply
   {
     let source = call[call.info.keys == .two ? 2 : 1]

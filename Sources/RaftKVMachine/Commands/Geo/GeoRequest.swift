@@ -3,7 +3,7 @@ import RaftCore
 /// The arguments of GEOSEARCH, GEORADIUS and their variants.
 struct GeoRequest {
   /// The way in which a command gives its area.
-  enum Form {
+  enum AreaSyntax {
     case aroundPoint
     case aroundMember
     /// By options, such as FROMMEMBER and BYBOX.
@@ -35,7 +35,7 @@ struct GeoRequest {
   /// The area; nil if its center is a member of a key that is absent.
   var area: GeoArea? { center.flatMap { center in shape.map { GeoArea(center: center, shape: $0) } } }
 
-  init(_ call: CommandCall, _ form: Form, in set: StoredSortedSet?, _ store: inout Keyspace)
+  init(_ call: CommandCall, _ form: AreaSyntax, in set: StoredSortedSet?, _ store: inout Keyspace)
     throws(CommandError)
   {
     (self.call, self.set) = (call, set)
@@ -89,7 +89,7 @@ struct GeoRequest {
   }
 
   /// Reads an option about the result, and returns its number of words.
-  private mutating func readOption(at index: Int, _ form: Form) throws(CommandError) -> Int {
+  private mutating func readOption(at index: Int, _ form: AreaSyntax) throws(CommandError) -> Int {
     let (option, hasValue) = (call.option(index), index + 1 < call.count)
     switch option {
     case "WITHDIST": showsDistance = true
@@ -112,7 +112,7 @@ struct GeoRequest {
     return 1
   }
 
-  private func check(_ form: Form) throws(CommandError) {
+  private func check(_ form: AreaSyntax) throws(CommandError) {
     guard target == nil || !hasDetails else {
       let subject = form == .named ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS"
       throw CommandError("ERR \(subject) is not compatible with WITHDIST, WITHHASH and WITHCOORD options")
@@ -183,7 +183,7 @@ extension Double {
     let zeros = String(repeating: "0", count: decimals)
     let scale = (0..<decimals).reduce(1) { scale, _ in scale * 10 }
     guard let scaled = Int(exactly: (magnitude * Double(scale)).rounded(.toNearestOrEven)) else {
-      return ExtendedNumber(rounded()).text + "." + zeros
+      return ExtendedPrecisionFloat(rounded()).text + "." + zeros
     }
     return "\(sign)\(scaled / scale).\("\(scale + scaled % scale)".dropFirst())"
   }

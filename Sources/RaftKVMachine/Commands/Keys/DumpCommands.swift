@@ -51,7 +51,7 @@ package enum DumpCommands {
     case .list: try StoredList(collection).elements(0..<collection.count, &store)
     case .set: try StoredSet(collection).members(&store)
     case .stream: try parts(ofStream: collection, &store)
-    default: try MemberTable(collection).all(&store).flatMap { [$0.field, $0.value] }
+    default: try CollectionMemberTable(collection).all(&store).flatMap { [$0.field, $0.value] }
     }
   }
 
@@ -201,7 +201,7 @@ package enum DumpCommands {
       }
       guard section == .order else {
         if section == .pending {
-          let group = StreamGroup(Bytes(key.dropFirst(8).dropLast(17)), [])
+          let group = StreamConsumerGroup(Bytes(key.dropFirst(8).dropLast(17)), [])
           guard key == group.prefix + StreamID(Bytes(key.suffix(17))).place else { throw damaged }
         }
         try store.setMember(stream.record.stored(section, key), to: value)

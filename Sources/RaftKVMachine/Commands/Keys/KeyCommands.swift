@@ -128,7 +128,7 @@ enum KeyCommands {
     guard Int32(exactly: number) != nil else {
       throw CommandError("ERR value is out of range, value must between -2147483648 and 2147483647")
     }
-    guard let namespace = Databases.namespace(of: Int(number), among: count) else {
+    guard let namespace = NumberedDatabases.namespace(of: Int(number), among: count) else {
       throw CommandError("ERR DB index is out of range")
     }
     return namespace

@@ -8,12 +8,12 @@ enum RedisDump {
   static func of(_ value: StoredValue, _ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
     -> Bytes?
   {
-    guard let kind = RedisEncoder.kind(of: value) else { return nil }
+    guard let kind = RDBValueEncoder.kind(of: value) else { return nil }
     let writer = RDBWriter()
     writer.begin(kind, key: nil)
     let record = StoredCollection(value, namespace: call.namespace, key: call.key)
     if let record, record.isPacked { try store.meter.charge(record.packed.units(copying: record.count)) }
-    try RedisEncoder.write(value, in: call.namespace, at: store.time, store.timeOffset, to: writer) {
+    try RDBValueEncoder.write(value, in: call.namespace, at: store.time, store.timeOffset, to: writer) {
       prefix, visit throws(CommandError) in
       guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1])
       else { return }
@@ -33,14 +33,14 @@ enum RedisDump {
       }
       try store.meter.charge(units)
     }
-    return writer.finishDump(mark: value.kind == .json ? RedisEncoder.jsonMark : nil)
+    return writer.finishDump(mark: value.kind == .json ? RDBValueEncoder.jsonMark : nil)
   }
 
   /// Stores the value of a dump under the key of the call.
   static func restore(_ dump: RDBDump, expiry: UInt64?, _ call: CommandCall, _ store: inout Keyspace)
     throws(CommandError)
   {
-    var value = RestoredValue(try emptyCollection(dump.kind, call, &store), by: store.rules)
+    var value = RestoreValueBuilder(try emptyCollection(dump.kind, call, &store), by: store.rules)
     var (mark, failure) = (UInt8?.none, CommandError?.none)
     do {
       mark = try dump.read { try value.take($0, &store) }
@@ -62,7 +62,7 @@ enum RedisDump {
       try store.updateFieldExpiry(of: &record)
       return try store.save(record)
     }
-    let isJSON = mark == RedisEncoder.jsonMark
+    let isJSON = mark == RDBValueEncoder.jsonMark
     let string = StoredValue(kind: isJSON ? .json : .string, payload: value.string, expiry: expiry)
     if isJSON { try store.meter.charge(8 * value.string.count) }
     guard !isJSON || StoredValue.isReadable(string.encoded) else { throw badFormat }

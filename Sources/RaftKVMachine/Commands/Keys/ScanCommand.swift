@@ -40,7 +40,7 @@ enum ScanCommand {
     guard let number = scanCursor(call[1]) else { throw CommandError("ERR invalid cursor") }
     let options = try ScanOptions(call)
     guard store.rules.scansAlongPaths else {
-      let page = try PrefixCursor(number: number).page(options, in: call.namespace, &store)
+      let page = try LegacyScanCursor(number: number).page(options, in: call.namespace, &store)
       return reply(page.next?.number ?? 0, page.keys[...])
     }
     let landmarks = ScanKeyRange(namespace: call.namespace, prefix: options.pattern?.prefix ?? [])

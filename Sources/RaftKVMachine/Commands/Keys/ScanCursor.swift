@@ -19,7 +19,7 @@ struct ScanKeyRange: Equatable {
   }
 }
 
-/// The position of a scan as a number. Except for ``ScanBookmarks``, the nodes keep no state for a
+/// The position of a scan as a number. Except for ``SavedScanCursors``, the nodes keep no state for a
 /// scan, so any node can continue it.
 ///
 /// Keys are scanned in order, and the next key can be much longer than a number. So the number describes a
@@ -45,7 +45,7 @@ struct ScanCursor: Hashable {
   /// The number of hash bits in a bookmark. All bits above them are set, which no path starts with.
   private static let bookmarkBits: UInt64 = 37
 
-  /// Creates a cursor that only ``ScanBookmarks`` can follow.
+  /// Creates a cursor that only ``SavedScanCursors`` can follow.
   init(bookmarking key: Bytes) {
     number = Self.end - 1 - ByteHash.hash(key, seed: 0) >> (64 - Self.bookmarkBits)
   }
@@ -70,7 +70,7 @@ struct ScanCursor: Hashable {
 
   /// Returns the first key that may come next, or a position before it.
   func place(
-    among landmarks: ScanKeyRange, _ bookmarks: ScanBookmarks?, _ store: inout Keyspace
+    among landmarks: ScanKeyRange, _ bookmarks: SavedScanCursors?, _ store: inout Keyspace
   ) throws(CommandError) -> Bytes {
     if isBookmark {
       // Commands in the log have no bookmarks. Starting over would never end, so they are rejected.
@@ -78,7 +78,7 @@ struct ScanCursor: Hashable {
       return bookmarks?.key(of: self, among: landmarks) ?? landmarks.prefix
     }
     guard number >> Self.checkBits > 1 else { return landmarks.prefix }
-    var bits = Bits(number >> Self.checkBits)
+    var bits = BitReader(number >> Self.checkBits)
     var place = landmarks.prefix
     while !bits.isEmpty {
       guard let distance = bits.takeDistance(), let byte = bits.take(8) else { return landmarks.prefix }
@@ -109,7 +109,7 @@ struct ScanCursor: Hashable {
   }
 
   /// A reader for the bits after the highest set bit.
-  private struct Bits {
+  private struct BitReader {
     private let value: UInt64
     private var left: Int
 

@@ -19,7 +19,7 @@ package final class UserPermissions: Sendable {
   package static let beforeLogin = UserPermissions(User(name: []), former: nil, needsLogin: true)
 
   /// The things that a command can reach besides the keys at its positions, in its own database.
-  enum Reach {
+  enum ImplicitAccess {
     case nothing
     /// The old value, with an option of SET.
     case oldValue
@@ -48,7 +48,7 @@ package final class UserPermissions: Sendable {
   private let limitsArguments: Bool
   /// Whether that may be because of keys or databases.
   private let limitsData: Bool
-  private let commands: CommandSet
+  private let commands: AllowedCommandSet
   private let keys: [(access: User.KeyAccess, text: Bytes, pattern: GlobPattern)]
   private let allowsAllKeys: Bool
   private let channels: [(text: Bytes, pattern: GlobPattern)]
@@ -64,7 +64,7 @@ package final class UserPermissions: Sendable {
 
   private init(_ user: User, former: UserPermissions?, needsLogin: Bool = false) {
     (self.needsLogin, self.former, isFormer) = (needsLogin, former, former == nil)
-    commands = former?.commands ?? CommandSet(rules: user.commands)
+    commands = former?.commands ?? AllowedCommandSet(rules: user.commands)
     keys = former?.keys ?? user.keys.map { ($0.access, $0.pattern, GlobPattern($0.pattern)) }
     allowsAllKeys = user.keys == User.untouchedDefault.keys
     channels = former?.channels ?? user.channels.map { ($0, GlobPattern($0)) }
@@ -91,7 +91,7 @@ package final class UserPermissions: Sendable {
   /// Whether the user may use a namespace, or all of them if it's nil.
   package func allows(namespace: Bytes?) -> Bool { (try? checkDatabase(namespace)) != nil }
 
-  func checkDatabase(_ name: Bytes?) throws(Denial) {
+  func checkDatabase(_ name: Bytes?) throws(PermissionDenial) {
     guard let databases else { return }
     guard let name, databases.contains(name) else { throw .database }
   }
@@ -101,11 +101,12 @@ package final class UserPermissions: Sendable {
 
   func checkKey(
     _ key: Bytes, _ access: User.KeyAccess, _ meter: inout WorkMeter
-  ) throws(Denial) {
+  ) throws(PermissionDenial) {
     if !allowsAllKeys, let denial = key.lend({ denial(ofKey: $0, access, &meter) }) { throw denial }
   }
 
-  private func denial(ofKey key: BorrowedBytes, _ access: User.KeyAccess, _ meter: inout WorkMeter) -> Denial?
+  private func denial(ofKey key: BorrowedBytes, _ access: User.KeyAccess, _ meter: inout WorkMeter)
+    -> PermissionDenial?
   {
     for rule in keys.indices where keys[rule].access.isSuperset(of: access) {
       do throws(CommandError) {
@@ -120,7 +121,7 @@ package final class UserPermissions: Sendable {
 
   /// Checks that a single pattern covers all keys from `lower` up to `upper`. Only a prefix followed by a
   /// star can do that.
-  func checkRange(from lower: Bytes, to upper: Bytes?) throws(Denial) {
+  func checkRange(from lower: Bytes, to upper: Bytes?) throws(PermissionDenial) {
     guard !allowsAllKeys else { return }
     let isCovered = keys.contains { rule in
       let prefix = rule.pattern.prefix
@@ -140,7 +141,7 @@ package final class UserPermissions: Sendable {
   ///   - meter: The budget for comparing keys.
   package func check(
     _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
-  ) throws(Denial) {
+  ) throws(PermissionDenial) {
     let part = info.subcommands.isEmpty ? info : subcommand(of: info, in: request)
     if !commands.contains(part) { try checkFirstArgument(request, part) }
     guard limitsArguments else { return }
@@ -157,7 +158,7 @@ package final class UserPermissions: Sendable {
 
   /// Checks a command that the rules don't allow as a whole.
   @inline(never)
-  private func checkFirstArgument(_ request: Words, _ part: CommandInfo) throws(Denial) {
+  private func checkFirstArgument(_ request: Words, _ part: CommandInfo) throws(PermissionDenial) {
     try checkLogin()
     guard commands.allowsFirstArgument(of: request, part) else { throw .command(part.name) }
   }
@@ -171,8 +172,8 @@ package final class UserPermissions: Sendable {
   }
 
   /// Returns the reason why a request isn't allowed, or nil if it is. This is for checks outside the log.
-  package func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> Denial? {
-    do throws(Denial) {
+  package func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> PermissionDenial? {
+    do throws(PermissionDenial) {
       var meter = WorkMeter.forPermissions
       try check(request, info, in: namespace, &meter)
       return nil
@@ -181,16 +182,17 @@ package final class UserPermissions: Sendable {
     }
   }
 
-  func checkLogin() throws(Denial) { if needsLogin { throw .loginRequired } }
+  func checkLogin() throws(PermissionDenial) { if needsLogin { throw .loginRequired } }
 
-  /// Checks the arguments of a command that reaches ``Reach/more``.
+  /// Checks the arguments of a command that reaches ``ImplicitAccess/more``.
   @inline(never)
   private func checkWideRequest(
     _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
-  ) throws(Denial) {
+  ) throws(PermissionDenial) {
     if databases != nil {
       // Outside the log, the command itself rejects a number that the cluster lacks.
-      let count = meter.settings?[.databases] ?? (isFormer ? Databases.count : Databases.countMax)
+      let count =
+        meter.settings?[.databases] ?? (isFormer ? NumberedDatabases.count : NumberedDatabases.countMax)
       for name in Self.databases(of: request, info, in: namespace, among: count) { try checkDatabase(name) }
     }
     if !allowsAllChannels { try checkChannels(request, info, &meter) }
@@ -201,7 +203,9 @@ package final class UserPermissions: Sendable {
     if info.name == "sort" || info.name == "sort_ro" { try checkSortOptions(request, &meter) }
   }
 
-  private func checkKeys(_ request: Words, _ part: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
+  private func checkKeys(_ request: Words, _ part: CommandInfo, _ meter: inout WorkMeter)
+    throws(PermissionDenial)
+  {
     let needed = isFormer ? part.formerAccess : part.access
     var access = needed.first
     if part.reach == .oldValue {
@@ -217,7 +221,9 @@ package final class UserPermissions: Sendable {
     }
   }
 
-  private func checkChannels(_ request: Words, _ info: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
+  private func checkChannels(_ request: Words, _ info: CommandInfo, _ meter: inout WorkMeter)
+    throws(PermissionDenial)
+  {
     let isPattern = info.name == "psubscribe"
     if info.name == "monitor" { return try checkChannel([UInt8(ascii: "*")], isPattern: true, &meter) }
     let isPublishing = info.name == "publish" || info.name == "spublish"
@@ -228,7 +234,8 @@ package final class UserPermissions: Sendable {
   }
 
   /// Checks a channel. A pattern must be the same as one in the rules, as in Redis.
-  package func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(Denial) {
+  package func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(PermissionDenial)
+  {
     guard !allowsAllChannels else { return }
     for rule in channels {
       do throws(CommandError) {
@@ -245,7 +252,7 @@ package final class UserPermissions: Sendable {
   /// Whether the user may learn that a key has changed, or that a database was emptied.
   package func maySee(_ event: KeyEvent) -> Bool {
     var meter = WorkMeter.forPermissions
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       if let namespace = event.namespace { try checkDatabase(namespace) }
       if event.content != .cleared { try checkKey(event.key, [], &meter) }
       return true
@@ -255,7 +262,7 @@ package final class UserPermissions: Sendable {
   }
 
   /// Checks the keys in the options of SORT. A pattern can lead to any key, so all of them must be readable.
-  private func checkSortOptions(_ request: Words, _ meter: inout WorkMeter) throws(Denial) {
+  private func checkSortOptions(_ request: Words, _ meter: inout WorkMeter) throws(PermissionDenial) {
     let star = UInt8(ascii: "*")
     let readsAll = keys.contains { $0.access.contains(.read) && $0.text == [star] }
     var index = 2
@@ -277,14 +284,17 @@ package final class UserPermissions: Sendable {
     of request: Words, _ info: CommandInfo, in namespace: Bytes, among count: Int
   ) -> [Bytes?] {
     switch info.name {
-    case "select": return [request.count > 1 ? Databases.namespace(named: request[1], among: count) : nil]
+    case "select":
+      return [request.count > 1 ? NumberedDatabases.namespace(named: request[1], among: count) : nil]
     case "flushall", "namespaces", "monitor": return [nil]
     case "copy":
       let target = request.indices.dropFirst(3).last { request.has("DB", at: $0) }
       guard let target, target + 1 < request.count else { return [namespace] }
-      return [namespace, Databases.namespace(named: request[target + 1], among: count)]
+      return [namespace, NumberedDatabases.namespace(named: request[target + 1], among: count)]
     case "move":
-      return [namespace, request.count > 2 ? Databases.namespace(named: request[2], among: count) : nil]
+      return [
+        namespace, request.count > 2 ? NumberedDatabases.namespace(named: request[2], among: count) : nil,
+      ]
     case "watch": return [namespace]
     default: return info.isConnection ? [] : [namespace]
     }

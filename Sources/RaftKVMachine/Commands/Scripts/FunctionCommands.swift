@@ -2,7 +2,7 @@ import RaftCore
 import RaftScript
 import RaftStore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// A function registered by a library.
 struct ScriptFunction {
@@ -47,7 +47,8 @@ struct FunctionLibrary {
     if line.starts(with: usualStart), isName(rest) { return rest }
     guard
       let words = isLenient
-        ? InlineWords.split(line) : line.split(whereSeparator: { $0 == 0x20 || $0 == 0x0D }).map(\.array)
+        ? InlineCommandParser.split(line)
+        : line.split(whereSeparator: { $0 == 0x20 || $0 == 0x0D }).map(\.array)
     else { throw CommandError("ERR Invalid library metadata") }
     func folded(_ word: Bytes) -> Bytes { isLenient ? word.inLowercase : word }
     guard let engine = words.first, folded(engine).elementsEqual("lua".utf8) else {

@@ -86,7 +86,7 @@ enum ScriptCommands {
   ) throws(CommandError) -> CompiledScript {
     if let script = try compileFree(text, isKnown: isKnown, call, &store) { return script }
     try store.meter.memoryLimit.check(LuaScript.bytes(of: text))
-    let isPaid = text.count <= CompiledScripts.textBytesMax && store.meter.compiledScripts.contains(text)
+    let isPaid = text.count <= CompiledScriptCache.textBytesMax && store.meter.compiledScripts.contains(text)
     try store.meter.charge(isPaid ? WorkMeter.lookupUnits + 16 * text.count : LuaScript.units(of: text))
     do throws(LuaSyntaxError) {
       let script = try call.context.scripts.script(for: text, by: call.rules)
@@ -107,12 +107,14 @@ enum ScriptCommands {
   private static func compileFree(
     _ text: Bytes, isKnown: Bool, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> CompiledScript? {
-    guard store.rules.compilesKnownScriptsFree, text.count <= CompiledScripts.textBytesMax else { return nil }
+    guard store.rules.compilesKnownScriptsFree, text.count <= CompiledScriptCache.textBytesMax else {
+      return nil
+    }
     try store.meter.charge(WorkMeter.lookupUnits + 2 * text.count)
     guard let script = try? call.context.scripts.script(for: text, by: call.rules) else { return nil }
     guard store.meter.knownScripts[script.digest] == nil else { return script }
-    guard store.meter.knownScripts.count < CompiledScripts.countMax / 2,
-      store.meter.knownScriptBytes + text.count <= CompiledScripts.bytesMax / 2,
+    guard store.meter.knownScripts.count < CompiledScriptCache.countMax / 2,
+      store.meter.knownScriptBytes + text.count <= CompiledScriptCache.bytesMax / 2,
       isKnown || StoredScripts.contains(script.digest, store)
     else { return nil }
     store.meter.knownScripts.insert(script, for: script.digest)

@@ -122,7 +122,7 @@ final class ScriptHost: LuaMemoryHost {
   ) throws(CommandError) -> Reply {
     let spare = context.scripts.spareRun
     let run = spare.take(
-      ScriptLibrary.shared(by: keyspace.rules), units: keyspace.meter.unitsLeft,
+      RedisLuaAPI.shared(by: keyspace.rules), units: keyspace.meter.unitsLeft,
       seed: keyspace.nextScriptSeed(),
       host: self)
     defer { spare.keep(run) }
@@ -296,7 +296,7 @@ final class ScriptHost: LuaMemoryHost {
     guard let userPermissions = context.userPermissions else { return }
     // Older replicas check the permission for the command itself if they don't know the subcommand.
     let isKnown = keyspace.rules.letsScriptsCall(commandOf: info.part(for: words).level)
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       guard isKnown else {
         return try userPermissions.check(Words(words.prefix(1)), info, in: namespace, &keyspace.meter)
       }
@@ -313,11 +313,11 @@ final class ScriptHost: LuaMemoryHost {
       if words.count > 2, rules.followsRedis74 { return .error(CommandError.arity(name).text) }
       return words.count > 1 ? .bulk(words[1]) : .status("PONG")
     case "echo": return .bulk(words[1])
-    case "info" where keyspace.rules.runsThirdEdition: return ScriptLibrary.info(words)
+    case "info" where keyspace.rules.runsThirdEdition: return RedisLuaAPI.info(words)
     case "time":
       return .array([.bulk("\(keyspace.date / 1_000)"), .bulk("\(keyspace.date % 1_000 * 1_000)")])
     case "select":
-      guard let chosen = Databases.namespace(named: words[1], among: keyspace.databaseCount) else {
+      guard let chosen = NumberedDatabases.namespace(named: words[1], among: keyspace.databaseCount) else {
         return .error("ERR DB index is out of range")
       }
       namespace = chosen

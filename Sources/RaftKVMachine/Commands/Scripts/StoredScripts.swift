@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The scripts that clients can call by digest.
 ///
@@ -143,9 +143,12 @@ enum StoredScripts {
   /// Whether a pair of a snapshot is well-formed, and any script in it is stored under its own digest.
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
     if key == totalsKey { return value.count == 16 }
-    guard key.starts(with: tickets) else { return key == scriptKey(CompiledScripts.digest(of: value)).array }
+    guard key.starts(with: tickets) else {
+      return key == scriptKey(CompiledScriptCache.digest(of: value)).array
+    }
     if value.isEmpty { return key.count == tickets.count + 40 }
-    return value.count >= turnBytes && key == tickets + CompiledScripts.digest(of: Bytes(value[turnBytes...]))
+    return value.count >= turnBytes
+      && key == tickets + CompiledScriptCache.digest(of: Bytes(value[turnBytes...]))
   }
 
   /// Returns the stored key for a digest in lowercase.

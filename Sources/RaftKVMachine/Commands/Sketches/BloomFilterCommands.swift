@@ -26,7 +26,7 @@ enum BloomFilterCommands {
   ]
 
   /// The properties of the filter that is created when an element is added to a missing key.
-  private struct Shape {
+  private struct FilterParameters {
     var errorRate = 0.01
     var capacity: UInt64 = 100
     var expansion: UInt64? = BloomFilter.defaultExpansion
@@ -35,7 +35,7 @@ enum BloomFilterCommands {
     var bytes: Bytes? { BloomFilter(errorRate: errorRate, capacity: capacity, expansion: expansion)?.bytes }
   }
 
-  private static let usual = Shape().bytes
+  private static let usual = FilterParameters().bytes
   private static let expansions: ClosedRange<Int64> = 0...32_768
 
   /// Returns the filter of the command's key. An absent key gets the bytes of `new`, if there are any.
@@ -43,16 +43,16 @@ enum BloomFilterCommands {
     _ call: CommandCall, or new: @autoclosure () -> Bytes? = nil, _ store: inout Keyspace
   )
     throws(CommandError)
-    -> BloomChain<ValueDraft>?
+    -> ScalableBloomFilter<EditableStringValue>?
   {
-    let draft = try ValueDraft(call.key, in: call.namespace, &store)
+    let draft = try EditableStringValue(call.key, in: call.namespace, &store)
     if let header = draft.header {
       guard header.kind == .bloomFilter else { throw .wrongType }
     } else {
       guard let bytes = new() else { return nil }
       draft.write(bytes[...], at: 0)
     }
-    let filter = BloomChain(draft)
+    let filter = ScalableBloomFilter(draft)
     try draft.chargeForPages(&store)
     guard let filter else { throw damagedFilter }
     return filter
@@ -130,7 +130,7 @@ enum BloomFilterCommands {
   // MARK: - Adding
 
   private static func insert(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    var (shape, creates, grows, index) = (Shape(), true, true, 2)
+    var (shape, creates, grows, index) = (FilterParameters(), true, true, 2)
     while index < call.count, case let word = call.option(index), word != "ITEMS" {
       index += 1
       switch word {
@@ -152,7 +152,9 @@ enum BloomFilterCommands {
   }
 
   /// Reads the value of an option of BF.INSERT.
-  private static func read(_ option: String, at index: Int, of call: CommandCall, into shape: inout Shape)
+  private static func read(
+    _ option: String, at index: Int, of call: CommandCall, into shape: inout FilterParameters
+  )
     throws(CommandError)
   {
     switch option {
@@ -177,7 +179,8 @@ enum BloomFilterCommands {
 
   /// Adds the arguments from an index on, until one of them fails.
   private static func add(
-    _ call: CommandCall, from first: Int, to filter: inout BloomChain<ValueDraft>, _ store: inout Keyspace
+    _ call: CommandCall, from first: Int, to filter: inout ScalableBloomFilter<EditableStringValue>,
+    _ store: inout Keyspace
   ) throws(CommandError) -> [Reply] {
     var replies: [Reply] = []
     var isChanged = false

@@ -8,7 +8,9 @@ enum StreamCommands {
     CommandInfo("xdel", -3, "write fast @stream", keys: .one, run: deleteEntries),
     CommandInfo(
       "xlen", 2, "readonly fast @stream", keys: .one,
-      run: { call, store throws(CommandError) in .integer(try MemberCommands.count(.stream, call, &store)) }),
+      run: { call, store throws(CommandError) in
+        .integer(try CommonCollectionCommands.count(.stream, call, &store))
+      }),
     CommandInfo(
       "xrange", -4, "readonly @stream", keys: .one,
       run: { call, store throws(CommandError) in try entries(call, isReversed: false, &store) }),
@@ -171,7 +173,7 @@ enum StreamCommands {
   /// Returns the range of places between two IDs. Either of them may be open or exclusive.
   static func places(
     _ lower: ArraySlice<UInt8>, _ upper: ArraySlice<UInt8>
-  ) throws(CommandError) -> OrderRange {
+  ) throws(CommandError) -> SortedIndexRange {
     func bound(_ text: ArraySlice<UInt8>, isLower: Bool) throws(CommandError) -> StreamID {
       if text.elementsEqual("-".utf8) { return .zero }
       if text.elementsEqual("+".utf8) { return .last }
@@ -184,7 +186,7 @@ enum StreamCommands {
       return other
     }
     let (start, end) = (try bound(lower, isLower: true), try bound(upper, isLower: false))
-    return OrderRange(lower: start.place, upper: end.place + [0])
+    return SortedIndexRange(lower: start.place, upper: end.place + [0])
   }
 
   private static func entries(
@@ -236,7 +238,7 @@ enum StreamCommands {
       index += 2
     }
     guard var stream = try stream(call.key, call, &store) else { throw .noSuchKey }
-    let top = try stream.entries.lastRecords(at: OrderRange(), limit: 1, &store).first.map {
+    let top = try stream.entries.lastRecords(at: SortedIndexRange(), limit: 1, &store).first.map {
       StreamID($0.place)
     }
     guard top.map({ id >= $0 }) ?? true else {

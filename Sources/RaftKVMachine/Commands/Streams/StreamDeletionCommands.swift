@@ -59,7 +59,7 @@ enum StreamDeletionCommands {
     guard var stream = try StreamCommands.stream(call.key, call, &store) else {
       return .array(outcomes.map(\.reply))
     }
-    var own: StreamGroup?
+    var own: StreamConsumerGroup?
     if let name {
       own = try stream.group(name, &store)
       if own == nil { return .array(outcomes.map(\.reply)) }
@@ -90,9 +90,9 @@ enum StreamDeletionCommands {
 
   /// Removes entries from the pending list of a group, and returns those that were in it.
   private static func acknowledge(
-    _ targets: [Target], for group: StreamGroup, in stream: StoredStream, _ store: inout Keyspace
+    _ targets: [Target], for group: StreamConsumerGroup, in stream: StoredStream, _ store: inout Keyspace
   ) throws(CommandError) -> [Target] {
-    var (pending, found) = (PendingList(of: group, in: stream), [Target]())
+    var (pending, found) = (StreamPendingEntryList(of: group, in: stream), [Target]())
     for target in targets where try pending.remove(target.id, &store) { found.append(target) }
     if !found.isEmpty { try pending.save(&store) }
     return found
@@ -100,9 +100,9 @@ enum StreamDeletionCommands {
 
   /// Returns the entries that a group has both received and acknowledged.
   private static func finished(
-    _ targets: [Target], by group: StreamGroup, in stream: StoredStream, _ store: inout Keyspace
+    _ targets: [Target], by group: StreamConsumerGroup, in stream: StoredStream, _ store: inout Keyspace
   ) throws(CommandError) -> [Target] {
-    let pending = PendingList(of: group, in: stream)
+    let pending = StreamPendingEntryList(of: group, in: stream)
     var found: [Target] = []
     for target in targets where target.id <= group.last {
       if try pending.entry(target.id, &store) == nil { found.append(target) }

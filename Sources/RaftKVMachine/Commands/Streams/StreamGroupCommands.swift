@@ -25,7 +25,7 @@ enum StreamGroupCommands {
   /// - Throws: An error if the group doesn't exist.
   static func group(
     _ name: Bytes, _ key: Bytes, _ call: CommandCall, _ store: inout Keyspace
-  ) throws(CommandError) -> (stream: StoredStream, group: StreamGroup) {
+  ) throws(CommandError) -> (stream: StoredStream, group: StreamConsumerGroup) {
     guard let stream = try StreamCommands.stream(key, call, &store),
       let group = try stream.group(name, &store)
     else {
@@ -67,7 +67,7 @@ enum StreamGroupCommands {
       return .integer(try stream.see(call[4], of: group, isServed: false, &store) ? 1 : 0)
     case "DELCONSUMER":
       let consumer = call[4]
-      var pending = PendingList(of: group, in: stream)
+      var pending = StreamPendingEntryList(of: group, in: stream)
       let entries = try pending.entries(of: consumer, &store)
       for entry in entries { try pending.remove(entry.id, &store) }
       try pending.save(&store)
@@ -117,7 +117,7 @@ enum StreamGroupCommands {
     guard try stream.group(name, &store) == nil else {
       throw CommandError("BUSYGROUP Consumer Group name already exists")
     }
-    try stream.add(StreamGroup(name, last: position.last, read: position.read), &store)
+    try stream.add(StreamConsumerGroup(name, last: position.last, read: position.read), &store)
     stream.note(found == nil ? "xgroup|mkstream" : "xgroup-create", &store)
     if found == nil {
       stream.state = StreamState()
@@ -136,7 +136,7 @@ enum StreamGroupCommands {
     var ids: [StreamID] = []
     for index in 3..<call.count { ids.append(try StreamID(call.arguments.slice(index))) }
     var count: Int64 = 0
-    var pending = PendingList(of: group, in: stream)
+    var pending = StreamPendingEntryList(of: group, in: stream)
     for id in ids where try pending.remove(id, &store) { count += 1 }
     try pending.save(&store)
     return .integer(count)

@@ -41,11 +41,11 @@ enum StreamInfoCommands {
   }
 
   private static func consumers(
-    of group: StreamGroup, _ stream: StoredStream, at now: UInt64, _ store: inout Keyspace
+    of group: StreamConsumerGroup, _ stream: StoredStream, at now: UInt64, _ store: inout Keyspace
   )
     throws(CommandError) -> [Reply]
   {
-    let counts = try PendingList(of: group, in: stream).summary(&store).counts
+    let counts = try StreamPendingEntryList(of: group, in: stream).summary(&store).counts
     func age(_ time: UInt64?) -> Reply { .integer(time.map { Int64(clamping: now - min($0, now)) } ?? -1) }
     var replies: [Reply] = []
     for consumer in try stream.consumers(of: group, &store) {
@@ -69,7 +69,7 @@ enum StreamInfoCommands {
     var groups: [Reply] = []
     let offset = store.timeOffset
     for group in try stream.groups(&store) {
-      let pending = try PendingList(of: group, in: stream).summary(listing: limit, &store)
+      let pending = try StreamPendingEntryList(of: group, in: stream).summary(listing: limit, &store)
       var consumers: [Reply] = []
       for consumer in try stream.consumers(of: group, &store) {
         let own = pending.firstOwned[consumer.name] ?? []
@@ -98,7 +98,7 @@ enum StreamInfoCommands {
             .init(.bulk("consumers"), .array(consumers)),
           ]))
     }
-    let records = try stream.entries.records(at: OrderRange(), limit: limit, &store)
+    let records = try stream.entries.records(at: SortedIndexRange(), limit: limit, &store)
     let entries = try StreamEntry.replies(for: records, &store.meter)
     let left: [Reply] = [.bulk("groups"), .bulk("first-entry"), .bulk("last-entry")]
     return try facts(of: stream, &store).filter { !left.contains($0.key) } + [
@@ -110,8 +110,8 @@ enum StreamInfoCommands {
     .Pair]
   {
     let state = stream.state
-    let first = try stream.entries.records(at: OrderRange(), limit: 1, &store).first
-    let last = try stream.entries.lastRecords(at: OrderRange(), limit: 1, &store).first
+    let first = try stream.entries.records(at: SortedIndexRange(), limit: 1, &store).first
+    let last = try stream.entries.lastRecords(at: SortedIndexRange(), limit: 1, &store).first
     let ends = try StreamEntry.replies(for: [first, last].compactMap { $0 }, &store.meter)
     return [
       .init(.bulk("length"), .integer(Int64(stream.count))),
@@ -130,9 +130,9 @@ enum StreamInfoCommands {
   }
 
   private static func facts(
-    of group: StreamGroup, _ stream: StoredStream, _ store: inout Keyspace
+    of group: StreamConsumerGroup, _ stream: StoredStream, _ store: inout Keyspace
   ) throws(CommandError) -> [Reply.Pair] {
-    let (lag, pending) = (try stream.lag(of: group, &store), PendingList(of: group, in: stream))
+    let (lag, pending) = (try stream.lag(of: group, &store), StreamPendingEntryList(of: group, in: stream))
     return [
       .init(.bulk("name"), .bulk(group.name)),
       .init(.bulk("consumers"), .integer(Int64(try stream.consumers(of: group, &store).count))),
@@ -144,7 +144,7 @@ enum StreamInfoCommands {
   }
 }
 
-extension PendingEntry {
+extension StreamPendingEntry {
   fileprivate func reply(hasConsumer: Bool, _ offset: TimeOffset) -> Reply {
     .array(
       [.bulk(id.text)] + (hasConsumer ? [.bulk(consumer)] : [])

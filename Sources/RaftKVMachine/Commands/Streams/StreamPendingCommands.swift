@@ -24,7 +24,7 @@ enum StreamPendingCommands {
     let places = try StreamCommands.places(call.arguments.slice(index), call.arguments.slice(index + 1))
     let (stream, group) = try StreamGroupCommands.group(call[2], call[1], call, &store)
     let (now, consumer) = (store.currentTime, call.count - index == 4 ? call[index + 3] : nil)
-    let pending = PendingList(of: group, in: stream)
+    let pending = StreamPendingEntryList(of: group, in: stream)
     let entries = try pending.entries(of: consumer, at: places, limit: Int(max(limit, 0)), &store) { entry in
       Int64(clamping: now - min(entry.time, now)) >= idle
     }
@@ -39,7 +39,7 @@ enum StreamPendingCommands {
 
   private static func summary(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let (stream, group) = try StreamGroupCommands.group(call[2], call[1], call, &store)
-    let summary = try PendingList(of: group, in: stream).summary(withEnds: true, &store)
+    let summary = try StreamPendingEntryList(of: group, in: stream).summary(withEnds: true, &store)
     guard let (first, last) = summary.ends else {
       return .array([.integer(0), .null, .null, .nullArray])
     }
@@ -114,7 +114,7 @@ enum StreamPendingCommands {
       try stream.save(group, &store)
     }
     var replies: [Reply] = []
-    var pending = PendingList(of: group, in: stream)
+    var pending = StreamPendingEntryList(of: group, in: stream)
     for id in request.ids {
       let found = try pending.entry(id, &store)
       guard let entry = try stream.reply(for: id, &store) else {
@@ -124,7 +124,7 @@ enum StreamPendingCommands {
       }
       // An entry that FORCE creates has been delivered once, and is claimed whatever the least idle time is.
       let isCreated = found == nil && store.rules.followsRedis74
-      let forced = PendingEntry(id, consumer: [], time: 0, count: isCreated ? 1 : 0)
+      let forced = StreamPendingEntry(id, consumer: [], time: 0, count: isCreated ? 1 : 0)
       guard var claimed = found ?? (request.isForced ? forced : nil),
         isCreated || Int64(clamping: now - min(claimed.time, now)) >= idle
       else { continue }
@@ -163,7 +163,7 @@ enum StreamPendingCommands {
     let ((stream, group), now) = (try StreamGroupCommands.group(call[2], call[1], call, &store), store.time)
     // As in Redis, the search ends after ten entries for each one requested. The client continues from there.
     let examinedMax = min(10 * limit, 10_000)
-    var pending = PendingList(of: group, in: stream)
+    var pending = StreamPendingEntryList(of: group, in: stream)
     var rest = try pending.entries(at: start, limit: examinedMax + 1, &store)[...]
     var (replies, deleted) = ([Reply](), [Reply]())
     // The search ends early after long entries. Below feature level 6, that is when most of the budget is used.

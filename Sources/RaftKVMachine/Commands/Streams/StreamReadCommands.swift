@@ -88,7 +88,7 @@ enum StreamReadCommands {
       ids.append(id.text)
       guard let stream, id < last, let next = id.next else { continue }
       let records = try stream.entries.records(
-        at: OrderRange(lower: next.place), limit: request.limit, &store)
+        at: SortedIndexRange(lower: next.place), limit: request.limit, &store)
       if !records.isEmpty {
         found.append(.init(.bulk(key), .array(try StreamEntry.replies(for: records, &store.meter))))
       }
@@ -102,7 +102,7 @@ enum StreamReadCommands {
   {
     if word.elementsEqual("$".utf8) { return nil }
     guard word.elementsEqual("+".utf8), store.rules.readsLastEntry else { return try StreamID(word) }
-    let newest = try stream?.entries.lastRecords(at: OrderRange(), limit: 1, &store).first
+    let newest = try stream?.entries.lastRecords(at: SortedIndexRange(), limit: 1, &store).first
     return newest.flatMap { StreamID($0.place).previous }
   }
 
@@ -145,25 +145,27 @@ enum StreamReadCommands {
 
   /// The size at which a delivery ends, even if the client has asked for more. Counter-example to rejecting a larger
   /// one: consumers that read without COUNT fall behind once, and never get another entry.
-  private static let deliveryBytesMax = AnswerLimit.entryBytes / 4 * 3
+  private static let deliveryBytesMax = ReplySizeLimit.entryBytes / 4 * 3
   /// The bytes counted per entry in addition to its contents. This limits a delivery to about 14,000 entries.
   private static let deliveryOverheadBytes = 400
 
   /// Returns the entries that a group gets next. The first one of a delivery is included whatever its size.
   private static func nextEntries(
-    of group: StreamGroup, _ stream: StoredStream, _ request: StreamRequest, _ bytesLeft: inout Int,
+    of group: StreamConsumerGroup, _ stream: StoredStream, _ request: StreamRequest, _ bytesLeft: inout Int,
     _ store: inout Keyspace
-  ) throws(CommandError) -> (records: [OrderedRecord], hasEarlier: Bool?) {
+  ) throws(CommandError) -> (records: [SortedIndexRecord], hasEarlier: Bool?) {
     guard bytesLeft >= 0, let next = group.last.next else { return ([], nil) }
     let overhead = deliveryOverheadBytes + group.name.count + (request.group?.consumer.count ?? 0)
-    var records: [OrderedRecord] = []
+    var records: [SortedIndexRecord] = []
     var words = 0
     let hasEarlier = try stream.visitEntries(from: next, &store) { place, value in
       let count = StreamEntry.wordCount(value)
       words += count
       let isFirst = bytesLeft == deliveryBytesMax
       bytesLeft -= overhead + value.count + count * Reply.overheadBytes
-      if bytesLeft >= 0 || isFirst { records.append(OrderedRecord(place: place.array, value: value.array)) }
+      if bytesLeft >= 0 || isFirst {
+        records.append(SortedIndexRecord(place: place.array, value: value.array))
+      }
       return bytesLeft >= 0 && records.count < request.limit
     }
     try store.meter.charge(8 * words)
@@ -172,17 +174,17 @@ enum StreamReadCommands {
 
   /// Delivers the next entries of a group to a consumer.
   private static func give(
-    _ records: [OrderedRecord], hasEarlier: Bool?, to consumer: Bytes, of group: StreamGroup,
+    _ records: [SortedIndexRecord], hasEarlier: Bool?, to consumer: Bytes, of group: StreamConsumerGroup,
     _ stream: StoredStream,
     _ request: StreamRequest, _ store: inout Keyspace
   ) throws(CommandError) {
-    var (group, pending) = (group, PendingList(of: group, in: stream))
+    var (group, pending) = (group, StreamPendingEntryList(of: group, in: stream))
     let ids = records.map { StreamID($0.place) }
     try stream.advance(&group, past: ids, hasEarlier: hasEarlier, &store)
     try stream.save(group, &store)
     guard !request.isAcknowledged else { return }
     let now = store.time
-    try pending.deliver(ids.map { PendingEntry($0, consumer: consumer, time: now, count: 1) }, &store)
+    try pending.deliver(ids.map { StreamPendingEntry($0, consumer: consumer, time: now, count: 1) }, &store)
     try pending.save(&store)
   }
 
@@ -191,14 +193,14 @@ enum StreamReadCommands {
   /// Counter-example to only reading them: an entry crashes its consumer at each start, and never reaches the number of
   /// deliveries at which the application sets it aside.
   private static func history(
-    of consumer: Bytes, after start: StreamID, _ group: StreamGroup, _ stream: StoredStream,
+    of consumer: Bytes, after start: StreamID, _ group: StreamConsumerGroup, _ stream: StoredStream,
     _ request: StreamRequest, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     guard let next = start.next else { return .array([]) }
-    var pending = PendingList(of: group, in: stream)
+    var pending = StreamPendingEntryList(of: group, in: stream)
     try pending.save(&store)
     let entries = try pending.entries(
-      of: consumer, at: OrderRange(lower: next.place), limit: request.limit, &store)
+      of: consumer, at: SortedIndexRange(lower: next.place), limit: request.limit, &store)
     var replies: [Reply] = []
     for var entry in entries {
       let reply = try stream.reply(for: entry.id, &store)

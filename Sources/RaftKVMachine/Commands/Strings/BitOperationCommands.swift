@@ -96,7 +96,7 @@ enum BitOperationCommands {
       return Int64(bitPattern: value | UInt64.max << UInt64(width))
     }
 
-    func write(_ value: Int64, to bytes: ValueDraft) {
+    func write(_ value: Int64, to bytes: EditableStringValue) {
       for place in 0..<width {
         let (bit, mask) = (offset + place, 0x80 as UInt8 >> UInt8((offset + place) % 8))
         let isSet = value >> Int64(width - 1 - place) & 1 == 1

@@ -10,7 +10,7 @@ enum ValueCondition: String {
   /// Compares the string at a call's key with one of its arguments. An absent key equals nothing.
   func holds(for call: CommandCall, wordAt index: Int, _ store: inout Keyspace) throws(CommandError) -> Bool {
     // The reply tells about the value. A plain SET needs only the permission to write.
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       try call.context.userPermissions?.checkKey(call[1], .all, &store.meter)
     } catch {
       throw CommandError(error.text)

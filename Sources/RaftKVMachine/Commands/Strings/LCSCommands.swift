@@ -40,7 +40,7 @@ enum LCSCommands {
     let (cells, isTooMuch) = (texts[0].count + 1).multipliedReportingOverflow(by: texts[1].count + 1)
     try store.meter.charge(isTooMuch || cells > 1 << 50 ? .max : 16 * cells)
     try store.meter.memoryLimit.check(4 * cells)
-    let common = CommonSequence(texts[0], texts[1])
+    let common = LongestCommonSubsequence(texts[0], texts[1])
     if wantsLength { return .integer(Int64(common.length)) }
     guard wantsPlaces else { return .bulk(common.bytes) }
     let matches = common.matches.filter { $0.count >= shortest }.map { match -> Reply in
@@ -56,7 +56,7 @@ enum LCSCommands {
 }
 
 /// The longest common subsequence of two texts.
-private struct CommonSequence {
+private struct LongestCommonSubsequence {
   /// A run of consecutive bytes in both texts.
   struct Match {
     var one: Int

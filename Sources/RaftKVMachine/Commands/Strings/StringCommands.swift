@@ -284,15 +284,15 @@ enum StringCommands {
   /// Parses a floating-point number, or throws `fault`.
   static func float(
     _ text: Bytes, or fault: CommandError = .notFloat, _ store: inout Keyspace
-  ) throws(CommandError) -> ExtendedNumber {
+  ) throws(CommandError) -> ExtendedPrecisionFloat {
     // The cost of parsing grows with the number of digits, even if the text turns out to be invalid.
     let digits = text.prefix(longestFloat).count { (0x30...0x39).contains($0) }
     try store.meter.charge(40 * digits + digits * digits / 24)
-    guard let number = ExtendedNumber(text) else {
-      try store.meter.charge(ExtendedNumber.work(ofRejected: text.prefix(longestFloat)))
+    guard let number = ExtendedPrecisionFloat(text) else {
+      try store.meter.charge(ExtendedPrecisionFloat.work(ofRejected: text.prefix(longestFloat)))
       throw fault
     }
-    guard store.rules.acceptsNumbersBelowSmallest || !ExtendedNumber.isBelowSmallest(text) else {
+    guard store.rules.acceptsNumbersBelowSmallest || !ExtendedPrecisionFloat.isBelowSmallest(text) else {
       throw fault
     }
     try store.meter.charge(number.work)
@@ -301,9 +301,9 @@ enum StringCommands {
 
   /// Adds two floating-point numbers. Nil counts as 0.
   static func sum(
-    of number: ExtendedNumber?, and addend: ExtendedNumber, _ store: inout Keyspace
+    of number: ExtendedPrecisionFloat?, and addend: ExtendedPrecisionFloat, _ store: inout Keyspace
   ) throws(CommandError) -> Bytes {
-    if number == nil { try store.meter.charge(ExtendedNumber.zero.work) }
+    if number == nil { try store.meter.charge(ExtendedPrecisionFloat.zero.work) }
     let sum = (number ?? .zero) + addend
     guard !sum.isInfinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
     return Bytes(sum.text.utf8)

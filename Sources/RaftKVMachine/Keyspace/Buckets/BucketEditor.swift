@@ -1,7 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
-import struct RaftSystem.ByteFiller
 
 /// Adds and removes the entries in the buckets of a collection. The caller then saves the collection.
 enum BucketEditor {
@@ -16,7 +16,9 @@ enum BucketEditor {
     if collection.buckets.count <= 0 { try add([0] as Bytes, as: .all, to: &collection, &store) }
     var bucket = try BucketReader.bucket(for: key, in: collection, &store)
     let (range, entry) = (bucket.range(of: key), LeafEntry(key: key, value: value))
-    if range.isEmpty, bucket.isOverfull, bucket.span.depth == BucketSpan.depthMax { return (false, false) }
+    if range.isEmpty, bucket.isOverfull, bucket.span.depth == BucketHashRange.depthMax {
+      return (false, false)
+    }
     try store.meter.charge(WorkMeter.newMemberUnits)
     try store.splice(&bucket.page, of: &collection, range, size: entry.size) { entry.write(to: &$0) }
     store.tally.members += 1
@@ -44,7 +46,9 @@ enum BucketEditor {
   // MARK: - Many entries
 
   /// Removes the members of a sorted batch, with one change for each bucket. Returns the rows of those that no bucket has.
-  static func remove(_ batch: MemberBatch, from collection: inout StoredCollection, _ store: inout Keyspace)
+  static func remove(
+    _ batch: CollectionMemberBatch, from collection: inout StoredCollection, _ store: inout Keyspace
+  )
     throws(CommandError) -> [Int]
   {
     var (rest, absent) = (0..<batch.count, [Int]())
@@ -68,7 +72,9 @@ enum BucketEditor {
   }
 
   /// Writes the buckets of an empty table from a sorted batch. Returns the rows of the members that none takes.
-  static func fill(_ collection: inout StoredCollection, with batch: MemberBatch, _ store: inout Keyspace)
+  static func fill(
+    _ collection: inout StoredCollection, with batch: CollectionMemberBatch, _ store: inout Keyspace
+  )
     throws(CommandError) -> [Int]
   {
     var ends = [0]
@@ -77,10 +83,10 @@ enum BucketEditor {
       ends.append(ends[row] + (BucketTable.takes(key, value) ? LeafEntry(key: key, value: value).size : 0))
     }
     guard ends[batch.count] > 0 else { return Array(0..<batch.count) }
-    var (parts, page, loose) = ([(rows: 0..<batch.count, span: BucketSpan.all)], ByteBuffer(), [Int]())
+    var (parts, page, loose) = ([(rows: 0..<batch.count, span: BucketHashRange.all)], ByteBuffer(), [Int]())
     while let (rows, span) = parts.popLast() {
       if ends[rows.upperBound] - ends[rows.lowerBound] >= BucketTable.bucketBytesMax,
-        span.depth < BucketSpan.depthMax
+        span.depth < BucketHashRange.depthMax
       {
         let (lower, upper) = span.halves
         let middle = rows.partitionPoint { batch.place(at: $0) >= upper.start }
@@ -104,18 +110,20 @@ enum BucketEditor {
   // MARK: - Splitting and merging
 
   private static func add(
-    _ page: some ByteString, as span: BucketSpan, to collection: inout StoredCollection,
+    _ page: some ByteString, as span: BucketHashRange, to collection: inout StoredCollection,
     _ store: inout Keyspace
   ) throws(CommandError) {
     try store.addRecord(page, as: span.number, to: &collection)
     collection.buckets.count += 1
   }
 
-  private static func split(_ full: Bucket, in collection: inout StoredCollection, _ store: inout Keyspace)
+  private static func split(
+    _ full: HashBucket, in collection: inout StoredCollection, _ store: inout Keyspace
+  )
     throws(CommandError)
   {
     var bucket = full
-    while bucket.isOverfull, bucket.span.depth < BucketSpan.depthMax {
+    while bucket.isOverfull, bucket.span.depth < BucketHashRange.depthMax {
       let (lower, upper) = bucket.span.halves
       let middle = StoredCollection.bytes(ofPlace: upper.start).lend(bucket.range).lowerBound
       let moved: Bytes = [UInt8(upper.depth)] + bucket.page.bytes[middle...]
@@ -123,12 +131,14 @@ enum BucketEditor {
       try add(moved, as: upper, to: &collection, &store)
       try store.rewrite(&bucket.page, of: &collection, as: kept)
       let (span, bytes) = kept.count > moved.count ? (lower, kept) : (upper, moved)
-      bucket = Bucket(span: span, page: PageCopy(number: span.number, count: 0, bytes: bytes))
+      bucket = HashBucket(span: span, page: PageCopy(number: span.number, count: 0, bytes: bytes))
     }
   }
 
   /// Merges a bucket that has shrunk. The last one goes with the last entry, because an empty collection leaves no garbage mark.
-  private static func merge(_ shrunk: Bucket, in collection: inout StoredCollection, _ store: inout Keyspace)
+  private static func merge(
+    _ shrunk: HashBucket, in collection: inout StoredCollection, _ store: inout Keyspace
+  )
     throws(CommandError)
   {
     var bucket = shrunk
@@ -145,7 +155,7 @@ enum BucketEditor {
       try store.removeMember(collection.stored(page: upper.number))
       try store.rewrite(&lower, of: &collection, as: bytes)
       collection.buckets.count -= 1
-      bucket = Bucket(span: sibling.parent, page: lower)
+      bucket = HashBucket(span: sibling.parent, page: lower)
     }
     guard bucket.span.depth == 0, bucket.page.bytes.count == 1 else { return }
     try store.removeMember(collection.stored(page: bucket.page.number))

@@ -18,19 +18,19 @@ enum BucketReader {
 
   /// Returns the bucket that covers the hash at the start of a key.
   static func bucket(for key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource)
-    throws(CommandError) -> Bucket
+    throws(CommandError) -> HashBucket
   {
     try bucket(try search(for: key, in: collection, &source), in: collection, &source)
   }
 
   static func bucket(_ search: BucketSearch, in collection: StoredCollection, _ source: inout some PageSource)
-    throws(CommandError) -> Bucket
+    throws(CommandError) -> HashBucket
   {
     var bytes = exchange(&source.spareLeaf.bytes, with: [])
     bytes.removeAll(keepingCapacity: true)
     let span = try find(search, in: collection, &source) { bytes.append(contentsOf: $0.elements) }
     source.spareLeaf = PageCopy(number: span.number, count: 0, bytes: bytes)
-    return Bucket(span: span, page: source.spareLeaf)
+    return HashBucket(span: span, page: source.spareLeaf)
   }
 
   @inline(__always)
@@ -48,8 +48,8 @@ enum BucketReader {
   private static func find(
     _ start: BucketSearch, in collection: StoredCollection, _ source: inout some PageSource,
     _ read: (BorrowedBytes) -> Void
-  ) throws(CommandError) -> BucketSpan {
-    var (search, span) = (start, BucketSpan?.none)
+  ) throws(CommandError) -> BucketHashRange {
+    var (search, span) = (start, BucketHashRange?.none)
     while let number = search.number {
       let isStored = try source.lendIfStored(number, of: collection) {
         span = search.take($0.count <= TreeRoot.pageBytesMax ? $0 : .empty)

@@ -1,10 +1,10 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The hash table of a large hash or set, or of the scores of a sorted set, as the record of its key describes it.
 ///
-/// Short members share pages, the ``Bucket``s, so that a command for many of them touches few records. Unlike in a tree, a
+/// Short members share pages, the ``HashBucket``s, so that a command for many of them touches few records. Unlike in a tree, a
 /// command for one member writes a single short page. Every other member is *loose*: it has a record of its own.
 ///
 /// The limits here decide stored bytes, so changing one needs a feature level.
@@ -43,7 +43,7 @@ struct BucketTable: Hashable, Sendable {
     unconvertedPlace = bytes.littleEndian(at: 16)
   }
 
-  func write(to payload: inout ByteFiller) {
+  func write(to payload: inout ByteArrayBuilder) {
     // A damaged snapshot can have uncounted records, and removing them makes a count negative.
     payload.append(littleEndian: UInt64(max(count, 0)))
     payload.append(littleEndian: UInt64(max(looseCount, 0)))

@@ -1,9 +1,9 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// A place in a tree.
-enum TreeTarget {
+enum TreeSearchTarget {
   case rank(Int)
   /// The first entry whose stored key isn't less than this one.
   case key(BorrowedBytes)
@@ -73,7 +73,7 @@ struct BranchPage {
   }
 
   /// Returns the index of the child that leads to a place.
-  func child(at target: TreeTarget) -> Int {
+  func child(at target: TreeSearchTarget) -> Int {
     switch target {
     case .rank(let sought):
       if sought >= total - 1 { return count - 1 }
@@ -101,7 +101,7 @@ struct BranchPage {
 
   /// Writes the bytes that make another child the open one, if they replace those from offset 1 on. The count of the formerly
   /// open child becomes explicit, by moving the positions on its shorter side.
-  func write(opening index: Int, to page: inout ByteFiller) {
+  func write(opening index: Int, to page: inout ByteArrayBuilder) {
     let change = UInt32(truncatingIfNeeded: total) &- (position(count) &- position(0))
     page.append(UInt8(index))
     if open < count / 2 {

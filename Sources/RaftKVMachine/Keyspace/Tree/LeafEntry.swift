@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// An entry in a leaf, which is just a sequence of them. It borrows its bytes.
 ///
@@ -31,7 +31,7 @@ struct LeafEntry {
       + (valueRecord == 0 ? value.count : Self.numberBytes)
   }
 
-  func write(to page: inout ByteFiller) {
+  func write(to page: inout ByteArrayBuilder) {
     Self.write(length: keyField, to: &page)
     Self.write(length: valueField, to: &page)
     page.append(string: key)
@@ -40,7 +40,7 @@ struct LeafEntry {
     page.append(bigEndian: valueRecord, length: Self.numberBytes)
   }
 
-  private static func write(length: Int, to page: inout ByteFiller) {
+  private static func write(length: Int, to page: inout ByteArrayBuilder) {
     if length >= 0x80 { page.append(UInt8(0x80 | length >> 8)) }
     page.append(UInt8(truncatingIfNeeded: length))
   }

@@ -6,7 +6,7 @@ struct TreeBalancer {
   /// merge pages that are about to go.
   let isAtEnd: Bool
   /// The end of the tree at which an entry was added, if any.
-  var growth: PageDraft.End?
+  var growth: MutableTreePage.End?
   /// Whether the change has added many entries at the end, so that all new pages but the last should be full.
   var fillsPages = false
 
@@ -18,11 +18,11 @@ struct TreeBalancer {
   /// Edits a page so that the tree has `added` more entries, and balances it.
   func change(
     atDepth depth: Int, by added: Int, in collection: inout StoredCollection, _ store: inout Keyspace,
-    _ edit: (inout PageDraft) -> Void
+    _ edit: (inout MutableTreePage) -> Void
   ) throws(CommandError) {
     var path = try Self.openPath(toDepth: depth, in: collection, &store)
     var page = path.removeLast()
-    var draft = try PageDraft(page, isLeaf: depth == collection.tree.height)
+    var draft = try MutableTreePage(page, isLeaf: depth == collection.tree.height)
     edit(&draft)
     collection.tree.count += added
     for level in path.indices { path[level].count += added }
@@ -31,12 +31,12 @@ struct TreeBalancer {
       guard merges || draft.rows.isEmpty || draft.isOverfull else {
         return try store.rewrite(&page, of: &collection, as: draft.encoded(draft.rows.indices))
       }
-      var above = try PageDraft(parent, isLeaf: false)
+      var above = try MutableTreePage(parent, isLeaf: false)
       var (children, pages) = (above.open..<above.open + 1, [page])
       if merges, above.rows.count > 1 {
         let index = above.open > 0 ? above.open - 1 : 1
         let sibling = try Self.child(above.rows[index], in: collection, &store)
-        var other = try PageDraft(sibling, isLeaf: draft.isLeaf)
+        var other = try MutableTreePage(sibling, isLeaf: draft.isLeaf)
         if index < above.open { swap(&draft, &other) }
         pages.insert(sibling, at: index < above.open ? 0 : 1)
         children = min(index, above.open)..<max(index, above.open) + 1
@@ -54,11 +54,12 @@ struct TreeBalancer {
   {
     var path = [PageCopy(number: 0, count: collection.tree.count, bytes: collection.tree.page)]
     for depth in 0..<end {
-      let row = path[depth].bytes.lend { bytes -> PageDraft.Row? in
+      let row = path[depth].bytes.lend { bytes -> MutableTreePage.Row? in
         guard let branch = BranchPage(bytes, total: path[depth].count),
           let ranks = branch.ranks(ofChild: branch.open)
         else { return nil }
-        return PageDraft.Row(range: 0..<0, count: ranks.count, number: branch.number(ofChild: branch.open))
+        return MutableTreePage.Row(
+          range: 0..<0, count: ranks.count, number: branch.number(ofChild: branch.open))
       }
       guard let row else { throw .damagedCollection }
       path.append(try child(row, in: collection, &store))
@@ -66,7 +67,9 @@ struct TreeBalancer {
     return path
   }
 
-  private static func child(_ row: PageDraft.Row, in collection: StoredCollection, _ store: inout Keyspace)
+  private static func child(
+    _ row: MutableTreePage.Row, in collection: StoredCollection, _ store: inout Keyspace
+  )
     throws(CommandError) -> PageCopy
   {
     PageCopy(
@@ -75,7 +78,8 @@ struct TreeBalancer {
 
   /// Stores a draft in as many pages as it needs, which replace some children of a branch.
   private func write(
-    _ draft: PageDraft, over pages: [PageCopy], as children: Range<Int>, of branch: inout PageDraft,
+    _ draft: MutableTreePage, over pages: [PageCopy], as children: Range<Int>,
+    of branch: inout MutableTreePage,
     in collection: inout StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) {
     try store.meter.charge(WorkMeter.memberUnits)
@@ -100,13 +104,13 @@ struct TreeBalancer {
   }
 
   private func replace(
-    root: inout PageCopy, with changed: PageDraft, in collection: inout StoredCollection,
+    root: inout PageCopy, with changed: MutableTreePage, in collection: inout StoredCollection,
     _ store: inout Keyspace
   ) throws(CommandError) {
     var draft = changed
     while draft.isOverfull {
       guard collection.tree.height < TreeRoot.heightMax else { throw .damagedCollection }
-      var above = PageDraft()
+      var above = MutableTreePage()
       try write(draft, over: [], as: 0..<0, of: &above, in: &collection, &store)
       (draft, collection.tree.height) = (above, collection.tree.height + 1)
     }
@@ -114,7 +118,7 @@ struct TreeBalancer {
       let only = try Self.child(draft.rows[0], in: collection, &store)
       try store.removeMember(collection.stored(page: only.number))
       collection.tree.height -= 1
-      draft = try PageDraft(only, isLeaf: collection.tree.height == 0)
+      draft = try MutableTreePage(only, isLeaf: collection.tree.height == 0)
     }
     if draft.rows.isEmpty { collection.tree.height = 0 }
     let page = draft.encoded(draft.rows.indices)

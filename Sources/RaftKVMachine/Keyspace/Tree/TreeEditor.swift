@@ -1,6 +1,6 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// Adds, replaces and removes the entries in the tree of a collection. The caller then saves the collection.
 enum TreeEditor {
@@ -82,8 +82,8 @@ enum TreeEditor {
   @inline(__always)
   private static func isOverfull(rows: Int, bytes: Int, in collection: borrowing StoredCollection) -> Bool {
     isLeafAlone(in: collection)
-      ? PageDraft.isOverfullAlone(rows: rows, bytes: bytes)
-      : PageDraft.isOverfull(rows: rows, bytes: bytes, isLeaf: true)
+      ? MutableTreePage.isOverfullAlone(rows: rows, bytes: bytes)
+      : MutableTreePage.isOverfull(rows: rows, bytes: bytes, isLeaf: true)
   }
 
   /// Removes the entries with some ranks, as far as the tree has them.
@@ -129,7 +129,8 @@ enum TreeEditor {
     }
     let isUnderfull =
       rows == 0
-      || change < 0 && !balancer.isAtEnd && PageDraft.isUnderfull(rows: rows, bytes: bytes, isLeaf: true)
+      || change < 0 && !balancer.isAtEnd
+        && MutableTreePage.isUnderfull(rows: rows, bytes: bytes, isLeaf: true)
     let needsBalance =
       isOverfull(rows: rows, bytes: bytes, in: collection) || isUnderfull && !isLeafAlone(in: collection)
     if cursor.closedLevels > 0, change != 0 || needsBalance {

@@ -47,7 +47,7 @@ enum TreePruner {
     var (page, rank) = (PageCopy(number: 0, count: collection.tree.count, bytes: collection.tree.page), 0)
     for depth in 0..<collection.tree.height {
       if depth > 0 { page.bytes = try TreeReader.page(page.number, of: collection, &store) }
-      var rows = try PageDraft(page, isLeaf: false).rows[...]
+      var rows = try MutableTreePage(page, isLeaf: false).rows[...]
       while let row = rows.first, rank + row.count <= ranks.lowerBound { rank += rows.removeFirst().count }
       guard let child = rows.first else { throw .damagedCollection }
       var (end, count) = (rows.startIndex, 0)

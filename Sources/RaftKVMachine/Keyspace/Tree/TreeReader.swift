@@ -42,7 +42,7 @@ struct TreeCursor {
   var endRank: Int { firstRank + leaf.count }
 
   /// Goes down from the branch that it has reached. If that is damaged, the page number becomes 0.
-  mutating func descend(_ page: BorrowedBytes, atDepth depth: Int, to target: TreeTarget) {
+  mutating func descend(_ page: BorrowedBytes, atDepth depth: Int, to target: TreeSearchTarget) {
     leaf.number = 0
     guard let branch = BranchPage(page, total: leaf.count) else { return }
     var local = target
@@ -54,7 +54,7 @@ struct TreeCursor {
     firstRank += ranks.lowerBound
   }
 
-  fileprivate mutating func enter(_ page: BorrowedBytes, at target: TreeTarget) {
+  fileprivate mutating func enter(_ page: BorrowedBytes, at target: TreeSearchTarget) {
     var reader = LeafReader(bytes: page)
     switch target {
     case .rank(let rank):
@@ -83,7 +83,7 @@ enum TreeReader {
 
   /// Returns the cursor at a place.
   static func seek(
-    _ target: TreeTarget, in collection: StoredCollection, _ source: inout some PageSource
+    _ target: TreeSearchTarget, in collection: StoredCollection, _ source: inout some PageSource
   ) throws(CommandError) -> TreeCursor {
     var cursor = TreeCursor(leaf: PageCopy(number: 0, count: collection.tree.count, bytes: []))
     guard collection.tree.height > 0 else {

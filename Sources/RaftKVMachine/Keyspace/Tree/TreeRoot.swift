@@ -1,12 +1,12 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
+import struct RaftSystem.ByteArrayBuilder
 
 /// The top of a collection's B+ tree, which is in the record of its key. A tree of one leaf needs no other record.
 ///
 /// Entries are found by key or by rank. The entries of a list have empty keys.
 ///
-/// The limits here and in ``PageDraft`` decide stored bytes, so changing one needs a feature level.
+/// The limits here and in ``MutableTreePage`` decide stored bytes, so changing one needs a feature level.
 struct TreeRoot: Hashable, Sendable {
   /// The size of the stored fields before the page: the height (1 byte), the count and the last number (8 bytes each).
   static var fieldBytes: Int { 17 }
@@ -42,7 +42,7 @@ struct TreeRoot: Hashable, Sendable {
     (sameStart, sameEnd) = (Int32(page.count), Int32(page.count))
   }
 
-  func write(to payload: inout ByteFiller) {
+  func write(to payload: inout ByteArrayBuilder) {
     payload.append(UInt8(height))
     payload.append(littleEndian: UInt64(count))
     payload.append(littleEndian: lastNumber)
@@ -50,7 +50,7 @@ struct TreeRoot: Hashable, Sendable {
   }
 
   /// Replaces a part of the page with the `size` bytes that `fill` writes.
-  mutating func splice(_ range: Range<Int>, size: Int, _ fill: (inout ByteFiller) -> Void) {
+  mutating func splice(_ range: Range<Int>, size: Int, _ fill: (inout ByteArrayBuilder) -> Void) {
     sameStart = min(sameStart, Int32(clamping: range.lowerBound))
     sameEnd = min(sameEnd, Int32(clamping: page.count - range.upperBound))
     page.splice(range, size: size, fill)

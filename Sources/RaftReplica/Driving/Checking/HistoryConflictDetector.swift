@@ -4,35 +4,35 @@ import RaftCore
 /// votes or entries, as after a start from an old copy of its directory.
 struct HistoryConflictDetector: Sendable {
   /// A process with another history, or one that has stopped serving. Its messages are dropped.
-  struct Rival: Sendable {
+  struct ConflictingPeer: Sendable {
     let node: NodeID
     let boot: UInt64
     let index: LogIndex
     let isStopped: Bool
     let isVoter: Bool
-    /// See ``HistoryMessage/denied``.
+    /// See ``LogHistoryMessage/denied``.
     let denied: EntryID?
     /// The time from which it counts as absent.
     let until: Ticks
   }
 
-  var record = HistoryRecord()
+  var record = LogHistoryRecord()
   /// The place for the record; nil if there is none.
-  var shelf: (any CheckStorage)?
+  var shelf: (any ConsistencyCheckStorage)?
   /// The first index that the stored record may say too little about. Until that is compacted, the log has the facts.
   var unsavedFrom: LogIndex?
   /// The latest term whose leader was known when the peers got a note.
   var toldTerm = Term.zero
   var nextNote = Ticks.zero
-  private(set) var rivals: [Rival] = []
+  private(set) var rivals: [ConflictingPeer] = []
   /// The latest notes of nodes that aren't known to belong to the cluster yet.
-  var early: [(node: NodeID, boot: UInt64, note: HistoryMessage)] = []
+  var early: [(node: NodeID, boot: UInt64, note: LogHistoryMessage)] = []
   static let earlyMax = 64
 
   var isStopped: Bool { record.stoppedAt != nil }
   var isDivided: Bool { !rivals.isEmpty || record.stoppedAt != nil }
 
-  func rival(_ node: NodeID) -> Rival? { rivals.first { $0.node == node } }
+  func rival(_ node: NodeID) -> ConflictingPeer? { rivals.first { $0.node == node } }
 
   /// Returns whether a process must not influence this node.
   func shuns(_ node: NodeID, boot: UInt64) -> Bool { isStopped || rival(node)?.boot == boot }
@@ -48,7 +48,7 @@ struct HistoryConflictDetector: Sendable {
   ///
   /// - Parameter written: The end of this node's log, if it leads.
   mutating func compare(
-    _ note: HistoryMessage, from peer: NodeID, boot: UInt64, written: EntryID?, voters: Int, now: Ticks,
+    _ note: LogHistoryMessage, from peer: NodeID, boot: UInt64, written: EntryID?, voters: Int, now: Ticks,
     until: Ticks
   ) {
     rivals.removeAll { $0.node == peer }
@@ -62,7 +62,7 @@ struct HistoryConflictDetector: Sendable {
     guard let index = note.record.stoppedAt ?? conflict else { return }
     let hasStopped = note.record.stoppedAt != nil
     rivals.append(
-      Rival(
+      ConflictingPeer(
         node: peer, boot: boot, index: index, isStopped: hasStopped, isVoter: note.voters > 0, denied: denied,
         until: until))
     guard !isStopped, !hasStopped else { return }

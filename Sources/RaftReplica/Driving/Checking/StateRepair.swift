@@ -51,8 +51,8 @@ struct StateRepair: Sendable {
   /// The copy, while it is complete and waits to be installed.
   var completeCopy: Snapshot? { attempt?.stage == .copied ? attempt?.snapshot : nil }
 
-  mutating func begin(_ id: UInt64, from source: NodeID, lowest: LogIndex, in node: CheckInputs)
-    -> [CheckAction]
+  mutating func begin(_ id: UInt64, from source: NodeID, lowest: LogIndex, in node: ConsistencyCheckInputs)
+    -> [ConsistencyCheckAction]
   {
     let (name, deadline) = (node.configuration.name(of: source), node.deadline(in: Self.timeoutMilliseconds))
     attempt = Attempt(id: id, source: source, lowest: lowest, deadline: deadline)
@@ -62,7 +62,7 @@ struct StateRepair: Sendable {
   }
 
   /// Repeats a lost request, or gives up.
-  mutating func advance(in node: CheckInputs) -> [CheckAction] {
+  mutating func advance(in node: ConsistencyCheckInputs) -> [ConsistencyCheckAction] {
     guard let attempt, attempt.stage == .asking || attempt.stage == .copied else { return [] }
     let actions = attempt.stage == .asking && node.now >= attempt.askAgainAt ? ask(in: node) : []
     guard node.now >= attempt.deadline else { return actions }
@@ -73,7 +73,7 @@ struct StateRepair: Sendable {
     return actions + fail(reason)
   }
 
-  private mutating func ask(in node: CheckInputs) -> [CheckAction] {
+  private mutating func ask(in node: ConsistencyCheckInputs) -> [ConsistencyCheckAction] {
     guard let attempt else { return [] }
     self.attempt?.askAgainAt = node.deadline(in: 1_000)
     let body = RepairMessage.Body.ask(lowest: attempt.lowest, offset: attempt.storedBytes)
@@ -81,7 +81,9 @@ struct StateRepair: Sendable {
   }
 
   /// Handles an answer of the source.
-  mutating func receive(_ message: RepairMessage, from peer: NodeID, in node: CheckInputs) -> [CheckAction] {
+  mutating func receive(_ message: RepairMessage, from peer: NodeID, in node: ConsistencyCheckInputs)
+    -> [ConsistencyCheckAction]
+  {
     guard attempt?.id == message.id, attempt?.source == peer, attempt?.stage == .asking else { return [] }
     switch message.body {
     case .ask, .end: break
@@ -100,7 +102,9 @@ struct StateRepair: Sendable {
   }
 
   /// Handles a stored chunk. Returns nil if it doesn't belong to a repair.
-  mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: CheckInputs) -> [CheckAction]? {
+  mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: ConsistencyCheckInputs)
+    -> [ConsistencyCheckAction]?
+  {
     guard attempt?.stage == .storing, attempt?.snapshot?.fingerprint == piece.fingerprint else { return nil }
     guard isSound else { return fail("the snapshot arrived damaged") }
     attempt?.deadline = node.deadline(in: Self.timeoutMilliseconds)
@@ -113,7 +117,7 @@ struct StateRepair: Sendable {
   mutating func willInstall() { attempt?.stage = .installing }
 
   /// Handles a snapshot that has replaced the state, from this repair or from the leader.
-  mutating func didReplaceState(at index: LogIndex, aside: String?) -> [CheckAction] {
+  mutating func didReplaceState(at index: LogIndex, aside: String?) -> [ConsistencyCheckAction] {
     guard attempt?.stage == .installing else { return giveWay() }
     status?.index = index
     status?.aside = aside
@@ -121,17 +125,17 @@ struct StateRepair: Sendable {
   }
 
   /// Gives way to a leader's snapshot, because a store receives only one at a time.
-  mutating func giveWay() -> [CheckAction] { fail("the leader sent a snapshot in the meantime") }
+  mutating func giveWay() -> [ConsistencyCheckAction] { fail("the leader sent a snapshot in the meantime") }
 
   /// Ends a repair that hasn't changed the state, if there is one.
-  private mutating func fail(_ reason: String) -> [CheckAction] {
+  private mutating func fail(_ reason: String) -> [ConsistencyCheckAction] {
     guard let attempt, attempt.stage != .installing else { return [] }
     status?.failure = reason
-    let discard = attempt.snapshot.map { [CheckAction.discard($0)] } ?? []
+    let discard = attempt.snapshot.map { [ConsistencyCheckAction.discard($0)] } ?? []
     return discard + [.notify(.repairFailed, "the repair failed, and changed nothing: \(reason)")] + end()
   }
 
-  private mutating func end() -> [CheckAction] {
+  private mutating func end() -> [ConsistencyCheckAction] {
     guard let ended = attempt.take() else { return [] }
     status?.isRunning = false
     return [.send(RepairMessage(id: ended.id, body: .end), to: ended.source), .updateWithdrawal]

@@ -56,7 +56,7 @@ final class HTTPConnection {
   /// Asks a proxy to pass on all further bytes.
   private func tunnel(through proxy: HTTPProxy) throws(BackupError) {
     try write(Self.head("CONNECT", endpoint.hostAndPort, [("host", endpoint.hostAndPort)], for: proxy))
-    var parser = HTTPAnswerParser(isHeadRequest: true)
+    var parser = HTTPResponseParser(isHeadRequest: true)
     while !parser.isComplete {
       let bytes = try read()
       guard !bytes.isEmpty else {
@@ -92,8 +92,8 @@ final class HTTPConnection {
   ///   - take: Receives the body of the response chunk by chunk.
   func exchange(
     _ method: String, _ target: String, _ fields: [(String, String)], _ body: UnsafeRawBufferPointer,
-    _ take: (HTTPAnswerHead, Bytes) throws(BackupError) -> Void
-  ) throws(BackupError) -> HTTPAnswerHead {
+    _ take: (HTTPResponseHead, Bytes) throws(BackupError) -> Void
+  ) throws(BackupError) -> HTTPResponseHead {
     isUsable = false
     var failure: BackupError?
     do throws(BackupError) {
@@ -112,7 +112,7 @@ final class HTTPConnection {
       // A server that rejects a body sends its response before it closes the connection.
       failure = error
     }
-    var parser = HTTPAnswerParser(isHeadRequest: method == "HEAD")
+    var parser = HTTPResponseParser(isHeadRequest: method == "HEAD")
     while !parser.isComplete {
       let bytes: Bytes
       do throws(BackupError) { bytes = try read() } catch { throw failure ?? error }

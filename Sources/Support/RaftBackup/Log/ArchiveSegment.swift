@@ -37,12 +37,12 @@ package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
     for entry in entries { entry.encode(into: &writer) }
     writer.write(FastChecksum.crc32c(writer.bytes))
     try store.putOnce(writer.bytes, as: piece.description)
-    try store.putOnce(mark, as: LogEnd(folder: piece.folder, last: piece.last).description)
-    if isForOldReaders, try !store.alreadyHas(piece.folder + LogEnd.oldName) {
-      try store.putOnce(Bytes(piece.fileName.utf8), as: piece.folder + LogEnd.oldName)
+    try store.putOnce(mark, as: ArchiveEndMarker(folder: piece.folder, last: piece.last).description)
+    if isForOldReaders, try !store.alreadyHas(piece.folder + ArchiveEndMarker.oldName) {
+      try store.putOnce(Bytes(piece.fileName.utf8), as: piece.folder + ArchiveEndMarker.oldName)
     }
     // If this is refused, the rotation tries again, and reports it.
-    try? store.delete(LogEnd(folder: piece.folder, last: piece.first - 1).description)
+    try? store.delete(ArchiveEndMarker(folder: piece.folder, last: piece.first - 1).description)
   }
 
   /// Returns the entries in the segment's content; nil if anything is wrong with them.

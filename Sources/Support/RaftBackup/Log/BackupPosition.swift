@@ -44,7 +44,8 @@ package struct BackupPosition: Hashable, Sendable {
       _ = try reader.readRaw(20 + 8)
       var mark = try reader.readUInt8()
       if mark == 0 { (_, mark) = (try reader.readRaw(5), try reader.readUInt8()) }
-      let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.readUInt64() }
+      let head = try SnapshotContentHeader(mark: mark) { () throws(MalformedBytes) in try reader.readUInt64()
+      }
       guard head.last == last else {
         throw MalformedBytes("it names two last entries", offset: reader.offset)
       }

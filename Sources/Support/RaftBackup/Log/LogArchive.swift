@@ -17,7 +17,7 @@ package struct LogArchive {
   /// Lists a place.
   ///
   /// - Throws: ``BackupError`` unless it has backups of exactly one cluster.
-  package init(at place: BackupAddress) throws(BackupError) {
+  package init(at place: BackupLocation) throws(BackupError) {
     try self.init(in: try place.open(), at: "\(place)/")
   }
 
@@ -28,10 +28,10 @@ package struct LogArchive {
     let cluster = backups[0].name.split(separator: "/").dropLast().joined()
     let folder = cluster.isEmpty ? "" : cluster + "/"
     // The end comes from an earlier list than the segments, which could otherwise lack one that was stored in between.
-    let earlier = LogListing(names, in: folder)
-    let text = earlier.hasOldEnd ? try store.content(of: folder + LogEnd.oldName) : []
+    let earlier = ArchiveListing(names, in: folder)
+    let text = earlier.hasOldEnd ? try store.content(of: folder + ArchiveEndMarker.oldName) : []
     let oldEnd = ArchiveSegment(folder + String(decoding: text, as: UTF8.self), in: folder)?.last
-    let listing = LogListing(try store.names(below: cluster), in: folder)
+    let listing = ArchiveListing(try store.names(below: cluster), in: folder)
     end = [earlier.end, oldEnd].compactMap { $0 }.max() ?? listing.end
     pieces = listing.pieces
     (self.store, self.folder) = (store, folder)
@@ -91,7 +91,7 @@ package struct LogArchive {
       throw gap("the entries \(missing.first) to \(last) are missing (\(missing))")
     }
     if end == nil, let last = pieces.last?.last {
-      let marker = LogEnd(folder: folder, last: last)
+      let marker = ArchiveEndMarker(folder: folder, last: last)
       throw gap("the log archive's end marker \(marker) is missing, so later segments may be lost")
     }
     return []

@@ -7,7 +7,7 @@ import RaftSystem
 /// at once, and those of the others in turn.
 package final class RestorabilityScan {
   /// The things that the writers have reported.
-  package struct Claim: Sendable {
+  package struct ReportedContents: Sendable {
     /// The name of the last backup.
     let backup: String
     /// The last stored entry; nil if no log is stored.
@@ -44,7 +44,7 @@ package final class RestorabilityScan {
   private static var soundChecksum: UInt32 { 0x4867_4BC7 }
 
   private let cluster: String
-  private var listing: LogListing
+  private var listing: ArchiveListing
   private var positions: [String: BackupPosition] = [:]
   /// The objects that no restore can use, and those of them that are only in an archive storage class.
   private var damaged = Set<String>()
@@ -55,7 +55,7 @@ package final class RestorabilityScan {
 
   package init(of cluster: ClusterID) {
     self.cluster = cluster.description
-    listing = LogListing([], in: "\(cluster)/")
+    listing = ArchiveListing([], in: "\(cluster)/")
   }
 
   package var objectCount: Int { listing.count }
@@ -63,7 +63,9 @@ package final class RestorabilityScan {
   /// Compares a claim with the destination.
   ///
   /// - Parameter isFull: Whether to list the whole directory, and not only what follows the former check.
-  package func check(_ claim: Claim, in store: any BackupStore, isFull: Bool) throws(BackupError) -> Finding {
+  package func check(_ claim: ReportedContents, in store: any BackupStore, isFull: Bool) throws(BackupError)
+    -> Finding
+  {
     do throws(BackupError) {
       let finding = try look(at: claim, in: store, isFull: isFull)
       if finding.failure.isEmpty || finding.failure == claim.former.failure { return finding }
@@ -74,10 +76,12 @@ package final class RestorabilityScan {
     return try look(at: claim, in: store, isFull: true)
   }
 
-  private func look(at claim: Claim, in store: any BackupStore, isFull: Bool) throws(BackupError) -> Finding {
+  private func look(at claim: ReportedContents, in store: any BackupStore, isFull: Bool) throws(BackupError)
+    -> Finding
+  {
     if isFull {
       let names = try store.names(below: cluster)
-      (listing, positions) = (LogListing(names, in: listing.folder), [:])
+      (listing, positions) = (ArchiveListing(names, in: listing.folder), [:])
       damaged.formIntersection(names)
       cold.formIntersection(names)
       if names.contains(claim.former.damaged) { _ = try read(claim.former.damaged, in: store) }
@@ -91,7 +95,7 @@ package final class RestorabilityScan {
 
   // MARK: - Contents
 
-  private func readNewObjects(of claim: Claim, in store: any BackupStore) throws(BackupError) {
+  private func readNewObjects(of claim: ReportedContents, in store: any BackupStore) throws(BackupError) {
     if let name = listing.backups.last?.description, name != lastBackup {
       _ = try read(name, in: store)
       lastBackup = name
@@ -153,7 +157,7 @@ package final class RestorabilityScan {
 
   // MARK: - The chain
 
-  private func judge(_ claim: Claim, in store: any BackupStore) throws(BackupError) -> Finding {
+  private func judge(_ claim: ReportedContents, in store: any BackupStore) throws(BackupError) -> Finding {
     let backups = listing.backups.map(\.description)
     let start = claim.stored.map { listing.start(ofChainTo: $0, without: damaged) } ?? 0
     var finding = Finding()

@@ -76,7 +76,7 @@ package struct BackupName: Hashable, Sendable, CustomStringConvertible {
     let found = listed(in: names)
     guard !found.isEmpty else { throw BackupError("there is no backup") }
     guard found.allSatisfy({ $0.backup.cluster == found[0].backup.cluster }) else {
-      let lines = StoredCluster.listed(in: names).map { "\n  " + $0.line(at: prefix) }
+      let lines = BackedUpCluster.listed(in: names).map { "\n  " + $0.line(at: prefix) }
       throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
     }
     return found

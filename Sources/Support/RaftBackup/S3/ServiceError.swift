@@ -5,8 +5,8 @@ extension BackupError {
   ///
   /// A response with status 200 can contain an error, because the server starts to respond before it has
   /// combined the parts of an object.
-  package static func ofAnswer(_ head: HTTPAnswerHead, _ body: Bytes, to endpoint: String) -> BackupError? {
-    let xml = XMLText(body)
+  package static func ofAnswer(_ head: HTTPResponseHead, _ body: Bytes, to endpoint: String) -> BackupError? {
+    let xml = S3ResponseXML(body)
     let isError = xml.root == "Error"
     guard !(200...299).contains(head.status) || isError else { return nil }
     let code = isError ? xml["Code"] ?? "" : ""

@@ -3,7 +3,7 @@ import RaftDigest
 import RaftText
 
 /// Credentials for an object store. Their descriptions contain no secret.
-package struct Credentials: Hashable, Sendable, CustomStringConvertible, CustomDebugStringConvertible {
+package struct S3Credentials: Hashable, Sendable, CustomStringConvertible, CustomDebugStringConvertible {
   package var accessKey: String
   package var secretKey: String
   /// The session token, which is required with temporary credentials.
@@ -23,12 +23,12 @@ package struct Credentials: Hashable, Sendable, CustomStringConvertible, CustomD
 }
 
 /// Signs requests to an object store, using AWS Signature Version 4.
-package struct RequestSigner: Sendable {
-  package var credentials: Credentials
+package struct S3RequestSigner: Sendable {
+  package var credentials: S3Credentials
   package var region: String
   package var service = "s3"
 
-  package init(credentials: Credentials, region: String, service: String = "s3") {
+  package init(credentials: S3Credentials, region: String, service: String = "s3") {
     (self.credentials, self.region, self.service) = (credentials, region, service)
   }
 
@@ -91,7 +91,8 @@ package struct RequestSigner: Sendable {
     fields = (fields + request.fields).sorted { $0.0 < $1.0 }
     let names = fields.map(\.0).joined(separator: ";")
     let canonical = [
-      request.method, RequestSigner.Request.encoded(request.path, keepingSlashes: true), request.encodedQuery,
+      request.method, S3RequestSigner.Request.encoded(request.path, keepingSlashes: true),
+      request.encodedQuery,
       fields.map { "\($0.0):\($0.1)\n" }.joined(), names, request.bodyDigest,
     ].joined(separator: "\n")
     let scope = "\(time.compactDate)/\(region)/\(service)/aws4_request"

@@ -5,7 +5,7 @@ package protocol BackupStore: AnyObject {
   /// Writes a small object.
   func put(_ content: UnsafeRawBufferPointer, as name: String) throws(BackupError)
   /// Begins an object that is written in parts. It becomes visible once it is complete.
-  func begin(_ name: String) throws(BackupError) -> any ObjectDraft
+  func begin(_ name: String) throws(BackupError) -> any BackupObjectWriter
   /// Returns the size of an object in bytes, or nil if it does not exist.
   func length(of name: String) throws(BackupError) -> UInt64?
   /// Returns the names of all objects below a directory. If `folder` is empty, returns all names in the
@@ -60,7 +60,7 @@ extension BackupStore {
 }
 
 /// An object that is being written.
-package protocol ObjectDraft: AnyObject {
+package protocol BackupObjectWriter: AnyObject {
   /// Appends a part. All parts except the last have the same length of at least 5 MiB.
   func add(_ part: UnsafeRawBufferPointer) throws(BackupError)
   /// Makes the complete object visible.
@@ -69,7 +69,7 @@ package protocol ObjectDraft: AnyObject {
   func abandon()
 }
 
-extension BackupAddress {
+extension BackupLocation {
   /// Returns the backups in the location, oldest first, with their names relative to it.
   package func backups() throws(BackupError) -> [(name: String, backup: BackupName)] {
     BackupName.listed(in: try open().names(below: ""))
@@ -83,9 +83,9 @@ extension BackupAddress {
   /// Opens the location.
   ///
   /// - Throws: ``BackupError`` if settings are missing or invalid.
-  package func open(_ settings: StorageSettings = .ofProcess) throws(BackupError) -> any BackupStore {
+  package func open(_ settings: S3Settings = .ofProcess) throws(BackupError) -> any BackupStore {
     switch self {
-    case .bucket(let bucket, let prefix): try BucketStore(bucket, prefix: prefix, settings)
+    case .bucket(let bucket, let prefix): try S3BackupStore(bucket, prefix: prefix, settings)
     case .folder(let path): DirectoryBackupStore(path)
     }
   }

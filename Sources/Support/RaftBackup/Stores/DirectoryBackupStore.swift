@@ -40,7 +40,7 @@ final class DirectoryBackupStore: BackupStore {
     }
   }
 
-  func begin(_ name: String) throws(BackupError) -> any ObjectDraft {
+  func begin(_ name: String) throws(BackupError) -> any BackupObjectWriter {
     var folders = name.split(separator: "/").dropLast()[...]
     var current = path
     while let folder = folders.popFirst() {
@@ -50,8 +50,9 @@ final class DirectoryBackupStore: BackupStore {
     guard access(current, W_OK) == 0 else { throw Self.failure("written", current) }
     // Two nodes may write the same backup if one was wrongly believed to be down.
     let draft = file(name) + "." + String(UInt64.random(in: 0 ... .max), radix: 36) + Self.draftSuffix
-    return FileDraft(
-      try BackupError.wrapping { () throws(StoreError) in try WrittenFile(draft: draft) }, for: file(name))
+    return TemporaryFileWriter(
+      try BackupError.wrapping { () throws(StoreError) in try SequentialFileWriter(draft: draft) },
+      for: file(name))
   }
 
   func length(of name: String) throws(BackupError) -> UInt64? {
@@ -120,11 +121,11 @@ final class DirectoryBackupStore: BackupStore {
   }
 
   /// A file with a temporary name until it is complete.
-  private final class FileDraft: ObjectDraft {
-    private let draft: WrittenFile
+  private final class TemporaryFileWriter: BackupObjectWriter {
+    private let draft: SequentialFileWriter
     private let path: String
 
-    init(_ draft: WrittenFile, for path: String) { (self.draft, self.path) = (draft, path) }
+    init(_ draft: SequentialFileWriter, for path: String) { (self.draft, self.path) = (draft, path) }
 
     func add(_ part: UnsafeRawBufferPointer) throws(BackupError) {
       try BackupError.wrapping { () throws(StoreError) in try draft.append(part) }

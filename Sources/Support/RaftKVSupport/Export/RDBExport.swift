@@ -52,16 +52,17 @@ package struct RDBExport {
       guard let (namespace, key) = KeyLayout.split(StoredTable.values.prefix + rest),
         let value = try StoredValue(encoded: record)
           ?? PagedValue(record: record)?.value(in: namespace, scan: { try records.scan($0, $1) })
-      else { throw VolumeRefusal.unfit("the copy of the data has a damaged key") }
+      else { throw VolumeOperationError.unfit("the copy of the data has a damaged key") }
       guard value.expiry ?? .max > time, only ?? namespace == namespace else { return }
-      guard let database = only == nil ? Databases.number(of: namespace, among: databaseCount) : 0 else {
+      guard let database = only == nil ? NumberedDatabases.number(of: namespace, among: databaseCount) : 0
+      else {
         return count(in: namespace)
       }
-      guard let kind = RedisEncoder.kind(of: value) else {
+      guard let kind = RDBValueEncoder.kind(of: value) else {
         filters += 1
         return omit(RDBKey(key, in: UInt64(database)), "it is a Bloom filter")
       }
-      if RedisEncoder.losesExpiries(value) {
+      if RDBValueEncoder.losesExpiries(value) {
         expiringHashes += 1
         omit(RDBKey(key, in: UInt64(database)), "only the expiry times of its fields are missing")
       }
@@ -83,7 +84,7 @@ package struct RDBExport {
   }
 
   private static func databaseCount(in records: SnapshotRecords) throws -> Int {
-    var count = Databases.count
+    var count = NumberedDatabases.count
     try records.scan(StoredTable.settings.prefix + [ClusterSetting.databases.rawValue]) { _, value in
       count = Int(clamping: try UInt64(decoding: value))
     }
@@ -99,9 +100,9 @@ package struct RDBExport {
     _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset,
     from records: SnapshotRecords,
     to writer: RDBWriter
-  ) throws(VolumeRefusal) {
+  ) throws(VolumeOperationError) {
     do throws(CommandError) {
-      try RedisEncoder.export(value, in: namespace, at: time, offset, to: writer) {
+      try RDBValueEncoder.export(value, in: namespace, at: time, offset, to: writer) {
         prefix, visit throws(CommandError) in
         do { try records.scan(prefix, visit) } catch { throw CommandError("\(error)") }
       }

@@ -10,16 +10,16 @@ package final class SnapshotRecords {
   /// The starts of some runs of records, in order. A run is a section of a collection, a page, or another table.
   private var index: [(run: Bytes, offset: UInt64)] = []
   /// The cursor of the last visit, whose bytes often cover the next one.
-  private var latest: Cursor
+  private var latest: SnapshotRecordCursor
 
   private static let gapBytes: UInt64 = 8 << 10
 
   /// - Parameter next: Returns the next bytes of the snapshot, or none at the end.
   package init(next: (_ offset: UInt64) throws -> Bytes) throws {
     file = try ScratchFile()
-    latest = Cursor(file, at: 0, step: Int(Self.gapBytes))
+    latest = SnapshotRecordCursor(file, at: 0, step: Int(Self.gapBytes))
     while case let piece = try next(file.bytes), !piece.isEmpty { try file.append(piece[...]) }
-    var cursor = Cursor(file, at: 0, step: 1 << 20)
+    var cursor = SnapshotRecordCursor(file, at: 0, step: 1 << 20)
     try cursor.skipHead()
     var (start, last) = (cursor.offset, Bytes())
     while let (key, _) = try cursor.record() {
@@ -52,7 +52,7 @@ package final class SnapshotRecords {
 }
 
 /// A position in a snapshot, with the bytes around it.
-private struct Cursor {
+private struct SnapshotRecordCursor {
   private let file: ScratchFile
   private let step: Int
   private var buffer = Bytes()
@@ -68,19 +68,19 @@ private struct Cursor {
 
   /// Skips what the replica writes before the machine's records: the head, the sessions, the parts of large commands, and
   /// the idempotency keys.
-  mutating func skipHead() throws(VolumeRefusal) {
+  mutating func skipHead() throws(VolumeOperationError) {
     let mark = UInt8(try number(1))
-    guard mark != SnapshotLabel.mark else {
+    guard mark != SnapshotMachineHeader.mark else {
       throw .unfit(
         "the data belongs to a custom state machine, which has no keys; to copy it, use raftnode snapshot save"
       )
     }
-    let level = SnapshotHead.level(in: mark)
+    let level = SnapshotContentHeader.level(in: mark)
     guard level <= FeatureLevel.highest else {
       throw .unfit(
         "the data needs feature level \(level); use the version of raftnode that the nodes run")
     }
-    let head = try SnapshotHead(mark: mark) { () throws(VolumeRefusal) in try number(8) }
+    let head = try SnapshotContentHeader(mark: mark) { () throws(VolumeOperationError) in try number(8) }
     for _ in 0..<(try number(8)) {
       _ = try take(24)
       for _ in 0..<(try number(8)) { _ = (try take(8), try take(try number(4))) }
@@ -93,16 +93,16 @@ private struct Cursor {
   }
 
   /// Returns the next key and value; nil at the end.
-  mutating func record() throws(VolumeRefusal) -> (key: ArraySlice<UInt8>, value: ArraySlice<UInt8>)? {
+  mutating func record() throws(VolumeOperationError) -> (key: ArraySlice<UInt8>, value: ArraySlice<UInt8>)? {
     guard try number(1) != 0 else { return nil }
     return (try take(try number(4)), try take(try number(4)))
   }
 
-  private mutating func number(_ count: UInt64) throws(VolumeRefusal) -> UInt64 {
+  private mutating func number(_ count: UInt64) throws(VolumeOperationError) -> UInt64 {
     try take(count).reversed().reduce(0) { $0 << 8 | UInt64($1) }
   }
 
-  private mutating func take(_ count: UInt64) throws(VolumeRefusal) -> ArraySlice<UInt8> {
+  private mutating func take(_ count: UInt64) throws(VolumeOperationError) -> ArraySlice<UInt8> {
     if offset < start || offset + count > start + UInt64(buffer.count) {
       (start, buffer) = (
         offset, offset + count > file.bytes ? [] : try file.read(Int(count) + step, at: offset)

@@ -65,7 +65,7 @@ package struct DeclaredUser: Sendable {
     }
     if !digests.isEmpty { user?.flags.remove(.noPassword) }
     guard digests.count + (user?.passwords.count ?? 0) <= User.passwordsMax else {
-      throw CommandError(RuleError.tooManyPasswords.text)
+      throw CommandError(ACLRuleError.tooManyPasswords.text)
     }
   }
 
@@ -121,10 +121,10 @@ package struct DeclaredUser: Sendable {
     // An unchanged password keeps its salt. Otherwise, every restart of a node would change the user.
     let known = digests.map { current?.password(sha256: $0) }
     // A login takes one hash for each salt.
-    let salt = known.compactMap { $0?.salt }.first ?? Digests.random(PasswordHash.saltBytes)
+    let salt = known.compactMap { $0?.salt }.first ?? PasswordDigests.random(PasswordHash.saltBytes)
     for (digest, stored) in zip(digests, known) {
       guard let hash = stored ?? PasswordHash(sha256: digest, salt: salt) else {
-        throw CommandError(RuleError.noMemory.text)
+        throw CommandError(ACLRuleError.noMemory.text)
       }
       if wanted?.passwords.contains(hash) == false { wanted?.passwords.append(hash) }
     }

@@ -4,29 +4,30 @@ import RaftKVMachine
 import RaftText
 
 /// The reason why a rule is invalid, in the words of Redis.
-package struct RuleError: Error, Hashable {
+package struct ACLRuleError: Error, Hashable {
   package var text: String
 
-  static let syntax = RuleError(text: "Syntax error")
-  static let unknownCommand = RuleError(text: "Unknown command or category name in ACL")
-  static let allKeys = RuleError(
+  static let syntax = ACLRuleError(text: "Syntax error")
+  static let unknownCommand = ACLRuleError(text: "Unknown command or category name in ACL")
+  static let allKeys = ACLRuleError(
     text:
       "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. "
       + "Try 'resetkeys' to start with an empty list of patterns")
-  static let allChannels = RuleError(
+  static let allChannels = ACLRuleError(
     text:
       "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any "
       + "effect. Try 'resetchannels' to start with an empty list of channels")
-  static let badHash = RuleError(
+  static let badHash = ACLRuleError(
     text: "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters")
-  static let noSuchPassword = RuleError(
+  static let noSuchPassword = ACLRuleError(
     text: "The password you are trying to remove from the user does not exist")
-  static let tooManyPasswords = RuleError(text: "a user has at most \(User.passwordsMax) passwords")
-  static let tooManyRules = RuleError(text: "a user has at most \(User.commandRulesMax) rules for commands")
-  static let namedDatabase = RuleError(
+  static let tooManyPasswords = ACLRuleError(text: "a user has at most \(User.passwordsMax) passwords")
+  static let tooManyRules = ACLRuleError(
+    text: "a user has at most \(User.commandRulesMax) rules for commands")
+  static let namedDatabase = ACLRuleError(
     text: "select| must be followed by a database number; to allow a namespace, use db=NAME")
-  package static let noMemory = RuleError(text: "there is no memory to hash a password")
-  static let selector = RuleError(text: "selectors are not supported")
+  package static let noMemory = ACLRuleError(text: "there is no memory to hash a password")
+  static let selector = ACLRuleError(text: "selectors are not supported")
 }
 
 extension User {
@@ -43,7 +44,7 @@ extension User {
     var passwords = 0
     for rule in rules {
       if let mark = rule.first, "><#!".utf8.contains(mark) { passwords += 1 }
-      do throws(RuleError) {
+      do throws(ACLRuleError) {
         guard passwords <= 2 * Self.passwordsMax else { throw .tooManyPasswords }
         try apply(rule)
       } catch {
@@ -53,7 +54,7 @@ extension User {
     }
   }
 
-  private mutating func apply(_ rule: Bytes) throws(RuleError) {
+  private mutating func apply(_ rule: Bytes) throws(ACLRuleError) {
     let rest = Bytes(rule.dropFirst())
     switch rule.first {
     case UInt8(ascii: ">"): return try add(sha256: SHA256Digest.of(rest))
@@ -99,7 +100,7 @@ extension User {
 
   /// Reads the hexadecimal digits of a password. They are its SHA-256 digest, as in Redis, or the salt and
   /// digest, as in `ACL LIST`.
-  private static func read(hash: Bytes) throws(RuleError) -> Bytes {
+  private static func read(hash: Bytes) throws(ACLRuleError) -> Bytes {
     let digits = hash.allSatisfy { (0x30...0x39).contains($0) || (0x61...0x66).contains($0) }
     guard digits, [64, 96].contains(hash.count), let bytes = Bytes(hexadecimal: hash[...]) else {
       throw .badHash
@@ -107,7 +108,7 @@ extension User {
     return bytes
   }
 
-  private mutating func add(hash: Bytes) throws(RuleError) {
+  private mutating func add(hash: Bytes) throws(ACLRuleError) {
     let bytes = try Self.read(hash: hash)
     guard let password = PasswordHash(bytes) else { return try add(sha256: bytes) }
     try add(password)
@@ -115,27 +116,27 @@ extension User {
 
   /// Adds a password. All passwords of a user share a salt, so duplicates are detected, and a login needs
   /// only one digest.
-  private mutating func add(sha256: Bytes) throws(RuleError) {
-    let salt = passwords.last?.salt ?? Digests.random(PasswordHash.saltBytes)
+  private mutating func add(sha256: Bytes) throws(ACLRuleError) {
+    let salt = passwords.last?.salt ?? PasswordDigests.random(PasswordHash.saltBytes)
     guard let password = PasswordHash(sha256: sha256, salt: salt) else { throw .noMemory }
     try add(password)
   }
 
-  private mutating func add(_ password: PasswordHash) throws(RuleError) {
+  private mutating func add(_ password: PasswordHash) throws(ACLRuleError) {
     flags.remove(.noPassword)
     guard !passwords.contains(password) else { return }
     guard passwords.count < Self.passwordsMax else { throw .tooManyPasswords }
     passwords.append(password)
   }
 
-  private mutating func remove(hash: Bytes) throws(RuleError) {
+  private mutating func remove(hash: Bytes) throws(ACLRuleError) {
     let bytes = try Self.read(hash: hash)
     guard let password = PasswordHash(bytes) else { return try remove(sha256: bytes) }
     guard let position = passwords.firstIndex(of: password) else { throw .noSuchPassword }
     passwords.remove(at: position)
   }
 
-  private mutating func remove(sha256: Bytes) throws(RuleError) {
+  private mutating func remove(sha256: Bytes) throws(ACLRuleError) {
     guard let password = password(sha256: sha256) else { throw .noSuchPassword }
     passwords.removeAll { $0 == password }
   }
@@ -149,7 +150,9 @@ extension User {
         guard let hashed = PasswordHash(sha256: sha256, salt: password.salt) else { return nil }
         tried.append(hashed)
       }
-      if tried.contains(where: { $0.salt == password.salt && Digests.areEqual($0.digest, password.digest) }) {
+      if tried.contains(where: {
+        $0.salt == password.salt && PasswordDigests.areEqual($0.digest, password.digest)
+      }) {
         return password
       }
     }
@@ -160,13 +163,13 @@ extension User {
 
   private static let everything: Bytes = [UInt8(ascii: "*")]
 
-  private static func check(_ pattern: Bytes) throws(RuleError) {
+  private static func check(_ pattern: Bytes) throws(ACLRuleError) {
     guard !pattern.contains(where: { $0 == 0 || $0 == 0x20 || (0x09...0x0D).contains($0) }) else {
       throw .syntax
     }
   }
 
-  private mutating func add(_ pattern: Bytes, _ access: KeyAccess) throws(RuleError) {
+  private mutating func add(_ pattern: Bytes, _ access: KeyAccess) throws(ACLRuleError) {
     guard keys != Self.untouchedDefault.keys else {
       // A duplicate rule that allows everything is harmless.
       if pattern == Self.everything, access == .all { return }
@@ -184,7 +187,7 @@ extension User {
     }
   }
 
-  private mutating func addWithAccess(_ text: Bytes) throws(RuleError) {
+  private mutating func addWithAccess(_ text: Bytes) throws(ACLRuleError) {
     guard keys != Self.untouchedDefault.keys else { throw .allKeys }
     guard let mark = text.firstIndex(of: UInt8(ascii: "~")), mark > 0 else { throw .syntax }
     var access: KeyAccess = []
@@ -198,7 +201,7 @@ extension User {
     try add(Bytes(text[(mark + 1)...]), access)
   }
 
-  private mutating func add(channel pattern: Bytes) throws(RuleError) {
+  private mutating func add(channel pattern: Bytes) throws(ACLRuleError) {
     guard channels != Self.untouchedDefault.channels else {
       if pattern == Self.everything { return }
       throw .allChannels
@@ -211,10 +214,10 @@ extension User {
     if !channels.contains(pattern) { channels.append(pattern) }
   }
 
-  private mutating func add(databases names: ArraySlice<UInt8>) throws(RuleError) {
+  private mutating func add(databases names: ArraySlice<UInt8>) throws(ACLRuleError) {
     try Self.check(Bytes(names))
     let words = names.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false).map { Bytes($0) }
-    let named = words.compactMap { Databases.namespace(named: $0, among: Databases.countMax) }
+    let named = words.compactMap { NumberedDatabases.namespace(named: $0, among: NumberedDatabases.countMax) }
     guard named.count == words.count else { throw .syntax }
     flags.remove(.allDatabases)
     for name in named where !databases.contains(name) { databases.append(name) }
@@ -222,10 +225,10 @@ extension User {
 
   // MARK: - Commands
 
-  private mutating func change(commands rule: Bytes) throws(RuleError) {
+  private mutating func change(commands rule: Bytes) throws(ACLRuleError) {
     let word = rule.keyword.lowercased()
     let name = String(word.dropFirst())
-    guard let target = RuleTarget(rule: word) else { throw .unknownCommand }
+    guard let target = ACLRuleTarget(rule: word) else { throw .unknownCommand }
     // First arguments ignore case, so `+select|shop` would open the namespace SHOP too.
     if case .firstArgument(let argument, of: "select") = target, Int(argument) == nil { throw .namedDatabase }
     if name == "@all" {
@@ -234,7 +237,11 @@ extension User {
     }
     // A later rule replaces the earlier ones that it covers. If it then changes nothing, it's left out.
     commands.removeAll { $0.dropFirst() == name || $0.dropFirst().hasPrefix(name + "|") }
-    if case .commands = target, CommandSet(rules: commands) == CommandSet(rules: commands + [word]) { return }
+    if case .commands = target,
+      AllowedCommandSet(rules: commands) == AllowedCommandSet(rules: commands + [word])
+    {
+      return
+    }
     guard commands.count < Self.commandRulesMax else { throw .tooManyRules }
     commands.append(word)
   }

@@ -20,7 +20,7 @@ enum LuaJSON {
   }
 
   private static func depth(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> Int {
-    min(max(1, LuaNumber.int(try run.number(arguments, 0))), JSONSettings.depthMax)
+    min(max(1, LuaNumber.int(try run.number(arguments, 0))), LuaCJSONSettings.depthMax)
   }
 
   private static func setEncodingDepth(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue]
@@ -52,7 +52,7 @@ enum LuaJSON {
   private static func write(
     _ value: LuaValue, into text: inout Bytes, depth: Int, _ run: LuaRun
   ) throws(LuaError) {
-    try run.charge(Work.node + 32 * value.length + value.textUnits)
+    try run.charge(LuaExecutionCost.node + 32 * value.length + value.textUnits)
     try run.allocate(value.length)
     switch value {
     case .nil, .null: text += Bytes("null".utf8)
@@ -80,7 +80,7 @@ enum LuaJSON {
     _ table: LuaTable, into text: inout Bytes, depth: Int, _ run: LuaRun
   ) throws(LuaError) {
     let pairs = table.pairs
-    try run.charge(Work.item * table.placeCount)
+    try run.charge(LuaExecutionCost.item * table.placeCount)
     if let count = try arrayCount(pairs, run) {
       text.append(UInt8(ascii: "["))
       for place in 1...count {
@@ -96,7 +96,7 @@ enum LuaJSON {
       guard let key = pair.key.bytes else {
         throw run.failure("Cannot serialise table: table key must be a number or string")
       }
-      try run.charge(Work.node + 32 * key.count)
+      try run.charge(LuaExecutionCost.node + 32 * key.count)
       if case .number = pair.key { try run.charge(pair.key.textUnits) }
       write(key, into: &text)
       text.append(UInt8(ascii: ":"))
@@ -182,7 +182,7 @@ enum LuaJSON {
     mutating func read(depth: Int) throws(LuaError) -> LuaValue {
       let start = place
       skipSpace()
-      try run.charge(Work.node + place - start)
+      try run.charge(LuaExecutionCost.node + place - start)
       guard place < text.count else { throw failure("value") }
       switch text[place] {
       case UInt8(ascii: "{"), UInt8(ascii: "["):

@@ -2,11 +2,11 @@ import RaftCore
 
 /// The functions available to scripts by name. Many runs share them, because no script can change them.
 package final class LuaLibrary: @unchecked Sendable {
-  typealias Functions = [(name: String, body: LuaNative.Body)]
+  typealias Functions = [(name: String, body: LuaNativeFunction.Body)]
 
   /// The behavior of scripts. Logs hold scripts that ran in earlier editions, so their results and charges must never
   /// change.
-  package enum Edition: Int, CaseIterable, Sendable {
+  package enum BehaviorVersion: Int, CaseIterable, Sendable {
     case first
     /// It is closer to Redis: it rounds correctly, recurses deeper, and has more names and formats. It also
     /// charges less for instructions, calls, shared variables and joining strings.
@@ -15,7 +15,7 @@ package final class LuaLibrary: @unchecked Sendable {
     case third
   }
 
-  package let edition: Edition
+  package let edition: BehaviorVersion
   let globals = LuaTable()
   /// The metatable of strings.
   let stringMetatable = LuaTable()
@@ -27,15 +27,16 @@ package final class LuaLibrary: @unchecked Sendable {
   /// - Parameters:
   ///   - edition: The behavior of the runs that use it.
   ///   - additions: Tables with the host's functions, by name.
-  package init(_ edition: Edition = .second, adding additions: [(name: String, table: LuaTable)] = []) {
+  package init(_ edition: BehaviorVersion = .second, adding additions: [(name: String, table: LuaTable)] = [])
+  {
     self.edition = edition
     let strings = Self.table(LuaStrings.functions)
     self.strings = .table(strings)
-    Self.fill(globals, LuaBase.functions)
+    Self.fill(globals, LuaBaseLibrary.functions)
     globals["string"] = self.strings
     globals["table"] = .table(Self.table(LuaTables.functions))
     globals["math"] = .table(Self.table(LuaMath.functions))
-    globals["bit"] = .table(Self.table(LuaBits.functions))
+    globals["bit"] = .table(Self.table(LuaBitLibrary.functions))
     globals["struct"] = .table(Self.table(LuaStructs.functions))
     globals["cmsgpack"] = .table(Self.table(MessagePack.functions))
     let json = Self.table(LuaJSON.functions)
@@ -59,10 +60,10 @@ package final class LuaLibrary: @unchecked Sendable {
     func library(_ name: String) -> LuaTable {
       if case .table(let table) = globals[name] { table } else { LuaTable() }
     }
-    Self.fill(globals, LuaBase.laterFunctions)
+    Self.fill(globals, LuaBaseLibrary.laterFunctions)
     Self.fill(library("table"), LuaTables.laterFunctions)
-    Self.fill(library("math"), RoundedMath.functions)
-    Self.fill(library("cjson"), JSONSettings.laterFunctions)
+    Self.fill(library("math"), LuaRoundedMath.functions)
+    Self.fill(library("cjson"), LuaCJSONSettings.laterFunctions)
     library("math")["mod"] = library("math")["fmod"]
     library("string")["gfind"] = library("string")["gmatch"]
     for (name, version) in [("cjson", "2.1.0"), ("cmsgpack", "lua-cmsgpack 0.4.0")] {
@@ -72,14 +73,14 @@ package final class LuaLibrary: @unchecked Sendable {
   }
 
   /// Returns a table of functions.
-  package static func table(_ functions: [(name: String, body: LuaNative.Body)]) -> LuaTable {
+  package static func table(_ functions: [(name: String, body: LuaNativeFunction.Body)]) -> LuaTable {
     let table = LuaTable()
     fill(table, functions)
     return table
   }
 
   private static func fill(_ table: LuaTable, _ functions: Functions) {
-    for (name, body) in functions { table[name] = .function(LuaNative(name, body)) }
+    for (name, body) in functions { table[name] = .function(LuaNativeFunction(name, body)) }
   }
 }
 

@@ -20,7 +20,7 @@ package enum LuaMath {
       (
         name,
         { (run, arguments) throws(LuaError) in
-          try run.charge(Work.object)
+          try run.charge(LuaExecutionCost.object)
           return [.number(function(try run.number(arguments, 0)))]
         }
       )
@@ -109,7 +109,7 @@ package enum LuaMath {
 
   private static func arctangentOfTwo(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let (y, x) = (try run.number(arguments, 0), try run.number(arguments, 1))
-    try run.charge(Work.object)
+    try run.charge(LuaExecutionCost.object)
     if x == 0 { return [.number(y == 0 ? 0 : y > 0 ? .pi / 2 : -.pi / 2)] }
     let angle = arctangent(y / x)
     return [.number(x > 0 ? angle : angle + (y < 0 ? -.pi : .pi))]

@@ -66,7 +66,7 @@ struct LuaPattern {
     let capture = captures[place]
     if capture.isPlace { return .number(Double(capture.start + 1)) }
     guard let end = capture.end else { throw run.failure("unfinished capture") }
-    try run.charge(Work.node + end - capture.start)
+    try run.charge(LuaExecutionCost.node + end - capture.start)
     return .string(Bytes(text[capture.start..<end]))
   }
 
@@ -79,7 +79,7 @@ struct LuaPattern {
     defer { depth -= 1 }
     var (place, item) = (start, item)
     while item < pattern.count {
-      try run.charge(Work.item)
+      try run.charge(LuaExecutionCost.item)
       switch pattern[item] {
       case UInt8(ascii: "("): return try open(place, item)
       case UInt8(ascii: ")"): return try close(place, item)
@@ -119,11 +119,11 @@ struct LuaPattern {
   private mutating func longest(_ start: Int, _ item: Int, _ end: Int) throws(LuaError) -> Int? {
     var place = start
     while try matches(place, item, end) {
-      try run.charge(Work.item)
+      try run.charge(LuaExecutionCost.item)
       place += 1
     }
     while place >= start {
-      try run.charge(Work.item)
+      try run.charge(LuaExecutionCost.item)
       if let rest = try match(place, end + 1) { return rest }
       place -= 1
     }
@@ -134,7 +134,7 @@ struct LuaPattern {
   private mutating func shortest(_ start: Int, _ item: Int, _ end: Int) throws(LuaError) -> Int? {
     var place = start
     while true {
-      try run.charge(Work.item)
+      try run.charge(LuaExecutionCost.item)
       if let rest = try match(place, end + 1) { return rest }
       guard try matches(place, item, end) else { return nil }
       place += 1

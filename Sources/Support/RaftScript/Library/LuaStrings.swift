@@ -30,7 +30,7 @@ enum LuaStrings {
     let first = max(place(try run.integer(arguments, 1), in: text), 1)
     let last = min(place(try run.integer(arguments, 2, default: -1), in: text), text.count)
     guard first <= last else { return made([]) }
-    try run.charge(Work.object + last - first)
+    try run.charge(LuaExecutionCost.object + last - first)
     return made(Bytes(text[first - 1..<last]))
   }
 
@@ -46,13 +46,13 @@ enum LuaStrings {
     _ run: LuaRun, _ arguments: [LuaValue], _ change: (UInt8) -> UInt8
   ) throws(LuaError) -> [LuaValue] {
     let text = try run.string(arguments, 0)
-    try run.charge(Work.object + 4 * text.count)
+    try run.charge(LuaExecutionCost.object + 4 * text.count)
     return made(text.map(change))
   }
 
   private static func reverse(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let text = try run.string(arguments, 0)
-    try run.charge(Work.object + 4 * text.count)
+    try run.charge(LuaExecutionCost.object + 4 * text.count)
     return made(text.reversed())
   }
 
@@ -60,7 +60,7 @@ enum LuaStrings {
     let text = try run.string(arguments, 0)
     let count = max(try run.integer(arguments, 1), 0)
     let (bytes, isTooMuch) = text.count.multipliedReportingOverflow(by: count)
-    try run.charge(isTooMuch ? .max : Work.object)
+    try run.charge(isTooMuch ? .max : LuaExecutionCost.object)
     try run.charge(bytes)
     try run.allocate(bytes)
     guard bytes > 0 else { return made([]) }
@@ -80,7 +80,7 @@ enum LuaStrings {
     let last = min(place(try run.integer(arguments, 2, default: start), in: text), text.count)
     let first = max(start, 1)
     guard first <= last else { return [] }
-    try run.charge(Work.item * (last - first))
+    try run.charge(LuaExecutionCost.item * (last - first))
     try run.expectRoom(forValues: last - first + 1)
     return text[first - 1..<last].map { .number(Double($0)) }
   }
@@ -140,7 +140,7 @@ enum LuaStrings {
     let (text, pattern) = (try run.string(arguments, 0), try run.string(arguments, 1))
     try run.charge(16 * pattern.count)
     var place = 0
-    let next = LuaNative("gmatch") { (run, _) throws(LuaError) in
+    let next = LuaNativeFunction("gmatch") { (run, _) throws(LuaError) in
       try run.charge(16 * pattern.count)
       var search = LuaPattern(pattern, in: text, run)
       guard place <= text.count, let range = try search.find(from: place) else { return [.nil] }
@@ -159,11 +159,11 @@ enum LuaStrings {
     let isAnchored = pattern.first == UInt8(ascii: "^")
     var (result, place, count): (Bytes, Int, Int) = ([], 0, 0)
     while count < limit {
-      try run.charge(Work.item)
+      try run.charge(LuaExecutionCost.item)
       if let end = try search.match(at: place) {
         count += 1
         let bytes = try Self.replacement(replacement, for: place..<end, search, run)
-        try run.charge(Work.node + 2 * bytes.count)
+        try run.charge(LuaExecutionCost.node + 2 * bytes.count)
         try run.allocate(bytes.count)
         result += bytes
         if end > place {
@@ -178,7 +178,7 @@ enum LuaStrings {
       if isAnchored { break }
     }
     if place < text.count { result += text[place...] }
-    try run.charge(Work.object + text.count)
+    try run.charge(LuaExecutionCost.object + text.count)
     return [.string(result), .number(Double(count))]
   }
 
@@ -224,7 +224,7 @@ enum LuaStrings {
       }
       let isWhole = next == 0x30 || next == 0x31 && !search.hasCaptures
       let part = isWhole ? whole : try search.value(Int(next) - 0x31).bytes ?? []
-      try run.charge(Work.node + part.count)
+      try run.charge(LuaExecutionCost.node + part.count)
       try run.allocate(part.count)
       result += part
     }
@@ -254,12 +254,12 @@ enum LuaStrings {
       let conversion = template[place]
       place += 1
       if conversion == UInt8(ascii: "%"), options == "%" || run.isFirstEdition {
-        try run.charge(Work.item * (options.utf8.count - 1))
+        try run.charge(LuaExecutionCost.item * (options.utf8.count - 1))
         result.append(conversion)
         continue
       }
       let part = try formatted(conversion, options, arguments, next, run)
-      try run.charge(Work.object + 2 * part.count)
+      try run.charge(LuaExecutionCost.object + 2 * part.count)
       try run.allocate(part.count)
       result += part
       next += 1

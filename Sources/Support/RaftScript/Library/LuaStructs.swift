@@ -41,7 +41,7 @@ enum LuaStructs {
       items.append((item, isBigEndian))
     }
     while place < format.count {
-      try run.charge(Work.node)
+      try run.charge(LuaExecutionCost.node)
       let letter = String(UnicodeScalar(format[place]))
       place += 1
       switch letter {

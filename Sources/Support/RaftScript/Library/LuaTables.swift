@@ -45,7 +45,8 @@ enum LuaTables {
         let name = table[.number(Double(place))].typeName
         throw run.failure("invalid value (\(name)) at index \(place) in table for 'concat'")
       }
-      try run.charge(Work.node + 2 * (text.count + separator.count) + table[.number(Double(place))].textUnits)
+      try run.charge(
+        LuaExecutionCost.node + 2 * (text.count + separator.count) + table[.number(Double(place))].textUnits)
       try run.allocate(text.count + separator.count)
       result += text
       if place == last { break }
@@ -78,7 +79,7 @@ enum LuaTables {
       try run.set(table, .number(Double(place)), value)
       return []
     }
-    try run.charge(Work.entry + 8 * (end - place))
+    try run.charge(LuaExecutionCost.entry + 8 * (end - place))
     table.insert(value, at: place - 1)
     return []
   }
@@ -88,7 +89,7 @@ enum LuaTables {
     let place = try run.integer(arguments, 1, default: table.count)
     guard (1...max(table.count, 1)).contains(place), table.count > 0 else { return [] }
     if table.isReadOnly { throw run.failure("Attempt to modify a readonly table") }
-    try run.charge(Work.entry + 8 * (table.count - place))
+    try run.charge(LuaExecutionCost.entry + 8 * (table.count - place))
     return [table.remove(at: place - 1)]
   }
 
@@ -101,7 +102,7 @@ enum LuaTables {
     var values = table.array
     var length = 1
     while length < values.count {
-      try run.charge(Work.item * values.count)
+      try run.charge(LuaExecutionCost.item * values.count)
       var merged: [LuaValue] = []
       merged.reserveCapacity(values.count)
       for start in stride(from: 0, to: values.count, by: 2 * length) {
@@ -130,7 +131,7 @@ enum LuaTables {
     _ one: LuaValue, _ two: LuaValue, _ order: LuaValue, _ run: LuaRun
   ) throws(LuaError) -> Bool {
     if !order.isNil { return try run.call(order, [one, two]).first?.isTrue ?? false }
-    try run.charge(Work.node + min(one.length, two.length))
+    try run.charge(LuaExecutionCost.node + min(one.length, two.length))
     return try run.isLess(one, two)
   }
 }

@@ -21,7 +21,7 @@ enum MessagePack {
   private static func write(
     _ value: LuaValue, into bytes: inout Bytes, depth: Int, _ run: LuaRun
   ) throws(LuaError) {
-    try run.charge(Work.node + value.length)
+    try run.charge(LuaExecutionCost.node + value.length)
     try run.allocate(value.length)
     switch value {
     case .nil, .null, .function, .cell: bytes.append(0xC0)
@@ -33,7 +33,7 @@ enum MessagePack {
     case .table(let table):
       guard depth < depthMax else { return bytes.append(0xC0) }
       let pairs = table.pairs
-      try run.charge(Work.item * table.placeCount)
+      try run.charge(LuaExecutionCost.item * table.placeCount)
       let isArray = pairs.count == table.count && (run.isFirstEdition || !table.hasNames)
       if isArray {
         writeHeader(pairs.count, short: (0x90, 16), nil, 0xDC, 0xDD, into: &bytes)
@@ -149,7 +149,7 @@ enum MessagePack {
     }
 
     mutating func read(depth: Int) throws(LuaError) -> LuaValue {
-      try run.charge(Work.node)
+      try run.charge(LuaExecutionCost.node)
       let mark = UInt8(try number(1))
       switch mark {
       case 0x00...0x7F: return .number(Double(mark))

@@ -11,7 +11,7 @@ extension LuaRun {
     defer { top = place }
     stack.reserve(upTo: place + 1)
     stack.put(.function(closure), at: place)
-    try enter(Frame(closure), at: place, count: 0)
+    try enter(LuaCallFrame(closure), at: place, count: 0)
     return open.count > 0 ? stack.take(open.start) : .nil
   }
 
@@ -26,7 +26,7 @@ extension LuaRun {
     return stack.take(open.start..<open.start + open.count)
   }
 
-  @inline(__always) func call(_ instruction: InstructionPointer, _ frame: Frame, keepsAll: Bool)
+  @inline(__always) func call(_ instruction: InstructionPointer, _ frame: LuaCallFrame, keepsAll: Bool)
     throws(LuaError)
   {
     line = instruction.line
@@ -39,13 +39,15 @@ extension LuaRun {
   }
 
   @inline(__always)
-  private func call(at place: Int, count: Int, title: @autoclosure () -> Title?) throws(LuaError) {
+  private func call(at place: Int, count: Int, title: @autoclosure () -> LuaValueDescription?)
+    throws(LuaError)
+  {
     guard case .function = stack[place] else { return try callHandler(at: place, count: count, title()) }
     try callFunction(at: place, count: count)
   }
 
-  private func callHandler(at place: Int, count: Int, _ title: Title?) throws(LuaError) {
-    try charge(Work.call + Work.item * count)
+  private func callHandler(at place: Int, count: Int, _ title: LuaValueDescription?) throws(LuaError) {
+    try charge(LuaExecutionCost.call + LuaExecutionCost.item * count)
     let handler = metamethod(Metamethod.call, of: stack[place])
     guard case .function = handler else { throw failure("attempt to call \(describe(stack[place], title))") }
     stack.reserve(upTo: place + count + 2)
@@ -55,17 +57,18 @@ extension LuaRun {
   }
 
   private func callFunction(at place: Int, count: Int) throws(LuaError) {
-    guard let frame = Frame(stack[place]) else { return try callNative(at: place, count: count) }
-    try charge((isFirstEdition ? Work.call : Work.closureCall) + Work.item * count)
+    guard let frame = LuaCallFrame(stack[place]) else { return try callNative(at: place, count: count) }
+    try charge(
+      (isFirstEdition ? LuaExecutionCost.call : LuaExecutionCost.closureCall) + LuaExecutionCost.item * count)
     callers.append(line)
     defer { callers.removeLast() }
     try enter(frame, at: place, count: count)
   }
 
-  @inline(__always) private func enter(_ called: Frame, at place: Int, count: Int) throws(LuaError) {
+  @inline(__always) private func enter(_ called: LuaCallFrame, at place: Int, count: Int) throws(LuaError) {
     var frame = called
     let layout = frame.layout
-    try charge(Work.item * layout.slotCount)
+    try charge(LuaExecutionCost.item * layout.slotCount)
     frame.base = place + 1
     if layout.takesRest, count > layout.parameterCount {
       (frame.base, frame.restCount) = (place + 1 + count, count - layout.parameterCount)
@@ -95,9 +98,11 @@ extension LuaRun {
   }
 
   private func callNative(at place: Int, count: Int) throws(LuaError) {
-    try charge(Work.call + Work.item * count)
+    try charge(LuaExecutionCost.call + LuaExecutionCost.item * count)
     open = (place, 0)
-    guard case .function(let called) = stack.take(place), let native = called as? LuaNative else { return }
+    guard case .function(let called) = stack.take(place), let native = called as? LuaNativeFunction else {
+      return
+    }
     try expectRoom(forValues: count)
     heldArguments += count
     defer { heldArguments -= count }
@@ -128,7 +133,7 @@ extension LuaRun {
   // MARK: - Loops with an iterator
 
   /// Sets the variables of a loop, and returns whether the loop continues.
-  func iterate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) -> Bool {
+  func iterate(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) -> Bool {
     line = instruction.line
     let (first, place) = (frame.base + instruction.left, frame.base + instruction.free)
     stack.reserve(upTo: place + 3)
@@ -138,7 +143,7 @@ extension LuaRun {
     }
     guard open.count > 0, !stack[open.start].isNil else { return false }
     stack.put(stack[open.start], at: first + 2)
-    try charge(Work.item * instruction.detail)
+    try charge(LuaExecutionCost.item * instruction.detail)
     for offset in 0..<instruction.detail {
       let value = offset < open.count ? stack.take(open.start + offset) : .nil
       stack.put(value, instruction.right + offset, frame)
@@ -155,14 +160,14 @@ extension LuaRun {
     let pair: (key: LuaValue, value: LuaValue)?
     switch iteration {
     case .pairs:
-      try charge(Work.call + 2 * Work.item)
+      try charge(LuaExecutionCost.call + 2 * LuaExecutionCost.item)
       functionName = iteration.name
-      pair = try LuaBase.pair(after: stack[first + 2], in: table, self)
+      pair = try LuaBaseLibrary.pair(after: stack[first + 2], in: table, self)
     case .items:
       guard case .number(let number) = stack[first + 2] else { return false }
-      try charge(Work.call + 2 * Work.item)
+      try charge(LuaExecutionCost.call + 2 * LuaExecutionCost.item)
       functionName = iteration.name
-      pair = LuaBase.item(after: number, in: table)
+      pair = LuaBaseLibrary.item(after: number, in: table)
     }
     open = (place, 2)
     stack.put(pair?.key ?? .nil, at: place)

@@ -3,7 +3,7 @@ import RaftCore
 /// The register machine. The common case of an instruction is inlined into the loop, and all others are kept out of it.
 extension LuaRun {
   /// Runs a function whose arguments are in its registers. Its results become the open values.
-  func interpret(_ frame: Frame) throws(LuaError) {
+  func interpret(_ frame: LuaCallFrame) throws(LuaError) {
     var next = InstructionPointer(startOf: frame.layout)
     let shift = costShift
     while true {
@@ -65,13 +65,13 @@ extension LuaRun {
   }
 
   /// Prepares for an operation that may raise an error, or call a function.
-  func prepare(_ instruction: InstructionPointer, _ frame: Frame) {
+  func prepare(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     (line, top) = (instruction.line, frame.base + instruction.free)
   }
 
   // MARK: - Variables
 
-  private func move(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func move(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     if let number = stack.number(instruction.left, frame) {
       stack.put(.number(number), instruction.target, frame)
     } else {
@@ -79,37 +79,39 @@ extension LuaRun {
     }
   }
 
-  @inline(never) private func makeCell(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  @inline(never) private func makeCell(_ instruction: InstructionPointer, _ frame: LuaCallFrame)
+    throws(LuaError)
+  {
     stack.put(.cell(try makeCell(stack[instruction.left, frame])), instruction.target, frame)
   }
 
-  private func loadCell(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func loadCell(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     stack.put(stack[instruction.left, frame].cellValue, instruction.target, frame)
   }
 
-  @inline(never) private func storeCell(_ instruction: InstructionPointer, _ frame: Frame) {
+  @inline(never) private func storeCell(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     if case .cell(let cell) = stack[instruction.target, frame] { cell.value = stack[instruction.left, frame] }
   }
 
-  private func loadOuter(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func loadOuter(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     stack.put(frame.outer(instruction.detail), instruction.target, frame)
   }
 
-  @inline(never) private func storeOuter(_ instruction: InstructionPointer, _ frame: Frame) {
+  @inline(never) private func storeOuter(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     line = instruction.line
     frame.setOuter(instruction.detail, to: stack[instruction.left, frame])
   }
 
-  private func makeClosure(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func makeClosure(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     let code = frame.closure.code.functions[instruction.detail]
-    try chargeForSlowCase(Work.item)
+    try chargeForSlowCase(LuaExecutionCost.item)
     if !isFirstEdition { try allocate(128 + 8 * code.captures.count) }
-    let cells = code.captures.map { capture -> LuaCell in
+    let cells = code.captures.map { capture -> LuaUpvalueCell in
       switch capture {
       case .outer(let index): return frame.closure.upvalues[index]
       case .variable(let slot):
         if case .cell(let cell) = stack[slot, frame] { return cell }
-        return LuaCell(stack[slot, frame])
+        return LuaUpvalueCell(stack[slot, frame])
       }
     }
     stack.put(.function(makeClosure(code, cells)), instruction.target, frame)
@@ -118,7 +120,9 @@ extension LuaRun {
   // MARK: - Operators
 
   @inline(__always)
-  private func calculate(_ operation: ArithmeticOperation, _ instruction: InstructionPointer, _ frame: Frame)
+  private func calculate(
+    _ operation: ArithmeticOperation, _ instruction: InstructionPointer, _ frame: LuaCallFrame
+  )
     throws(LuaError)
   {
     guard let one = stack.number(instruction.left, frame), let two = stack.number(instruction.right, frame)
@@ -131,7 +135,7 @@ extension LuaRun {
 
   @inline(never)
   private func calculateOthers(
-    _ operation: ArithmeticOperation, _ instruction: InstructionPointer, _ frame: Frame
+    _ operation: ArithmeticOperation, _ instruction: InstructionPointer, _ frame: LuaCallFrame
   )
     throws(LuaError)
   {
@@ -143,7 +147,9 @@ extension LuaRun {
   }
 
   @inline(__always)
-  private func compare(_ holds: (Double, Double) -> Bool, _ instruction: InstructionPointer, _ frame: Frame)
+  private func compare(
+    _ holds: (Double, Double) -> Bool, _ instruction: InstructionPointer, _ frame: LuaCallFrame
+  )
     throws(LuaError)
     -> Bool
   {
@@ -155,7 +161,7 @@ extension LuaRun {
     return holds(one, two)
   }
 
-  private func compareOthers(_ instruction: InstructionPointer, _ frame: Frame)
+  private func compareOthers(_ instruction: InstructionPointer, _ frame: LuaCallFrame)
     throws(LuaError) -> Bool
   {
     prepare(instruction, frame)
@@ -170,12 +176,12 @@ extension LuaRun {
     return try isEqualByMetatable(stack[instruction.left, frame], stack[instruction.right, frame])
   }
 
-  private func invert(_ instruction: InstructionPointer, _ frame: Frame) {
+  private func invert(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     line = instruction.line
     stack.put(.boolean(!stack[instruction.left, frame].isTrue), instruction.target, frame)
   }
 
-  private func negate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func negate(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     prepare(instruction, frame)
     if let number = stack.number(instruction.left, frame) {
       return stack.put(.number(-number), instruction.target, frame)
@@ -184,7 +190,7 @@ extension LuaRun {
     stack.put(result, instruction.target, frame)
   }
 
-  private func measure(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func measure(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     line = instruction.line
     guard let count = stack[instruction.left, frame].count else {
       throw failure(
@@ -194,7 +200,7 @@ extension LuaRun {
   }
 
   /// Joins the parts from the right. Adjacent strings and numbers are joined at once.
-  private func concatenate(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func concatenate(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     prepare(instruction, frame)
     let first = frame.base + instruction.left
     var last = first + instruction.right - 1
@@ -222,7 +228,10 @@ extension LuaRun {
       if case .number(let number) = stack[place] { stack.put(.string(LuaNumber.text(number)), at: place) }
       count += stack[place].length
     }
-    let (whole, part) = isFirstEdition ? (Work.object, Work.node) : (Work.join, Work.joinedPart)
+    let (whole, part) =
+      isFirstEdition
+      ? (LuaExecutionCost.object, LuaExecutionCost.node)
+      : (LuaExecutionCost.join, LuaExecutionCost.joinedPart)
     try charge(whole + part * places.count + 2 * count)
     try allocate(count)
     var text: Bytes = []
@@ -233,7 +242,7 @@ extension LuaRun {
 
   // MARK: - Counting loops
 
-  private func convertBound(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func convertBound(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     guard let number = try number(stack[instruction.target, frame]) else {
       throw failure(
         "'for' \(["initial value", "limit", "step"][instruction.detail]) must be a number",
@@ -243,7 +252,7 @@ extension LuaRun {
   }
 
   /// Sets the variable of a loop, and returns whether the loop continues.
-  private func count(_ instruction: InstructionPointer, _ frame: Frame, advancing: Bool)
+  private func count(_ instruction: InstructionPointer, _ frame: LuaCallFrame, advancing: Bool)
     -> Bool
   {
     let first = frame.base &+ instruction.left
@@ -259,16 +268,18 @@ extension LuaRun {
 
   // MARK: - Open values
 
-  @inline(never) private func loadRest(_ instruction: InstructionPointer, _ frame: Frame) {
+  @inline(never) private func loadRest(_ instruction: InstructionPointer, _ frame: LuaCallFrame) {
     stack.put(frame.restCount > 0 ? stack[frame.base - frame.restCount] : .nil, instruction.target, frame)
   }
 
-  private func openRest(_ frame: Frame) throws(LuaError) {
+  private func openRest(_ frame: LuaCallFrame) throws(LuaError) {
     try charge(16 * frame.restCount)
     open = (frame.base - frame.restCount, frame.restCount)
   }
 
-  @inline(never) private func gather(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  @inline(never) private func gather(_ instruction: InstructionPointer, _ frame: LuaCallFrame)
+    throws(LuaError)
+  {
     if instruction.flag { try chargeForCopying(open.count) }
     let first = frame.base + instruction.left
     stack.copy(open.start..<open.start + open.count, to: first + instruction.right)

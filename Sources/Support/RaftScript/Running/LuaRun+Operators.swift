@@ -31,11 +31,11 @@ enum ArithmeticOperation: String {
     case .multiply: one * two
     case .divide: one / two
     case .modulo: one - (one / two).rounded(.down) * two
-    case .power: run.isFirstEdition ? LuaMath.power(one, two) : try RoundedMath.power(one, two, run)
+    case .power: run.isFirstEdition ? LuaMath.power(one, two) : try LuaRoundedMath.power(one, two, run)
     }
   }
 
-  var instruction: Instruction.Operation {
+  var instruction: LuaInstruction.Operation {
     switch self {
     case .add: .add
     case .subtract: .subtract
@@ -72,7 +72,8 @@ extension LuaRun {
 
   /// Performs an operation on values that are not both numbers.
   func calculate(
-    _ operation: ArithmeticOperation, _ one: LuaValue, _ two: LuaValue, _ titles: (Title?, Title?)
+    _ operation: ArithmeticOperation, _ one: LuaValue, _ two: LuaValue,
+    _ titles: (LuaValueDescription?, LuaValueDescription?)
   ) throws(LuaError) -> LuaValue {
     if let one = try number(one), let two = try number(two) { return .number(try operation(one, two, self)) }
     if let result = try callEither(operation.metamethod, one, two) { return result }
@@ -88,14 +89,14 @@ extension LuaRun {
     return handler.isNil ? nil : try call(handler, [one, two]).first ?? .nil
   }
 
-  func negate(_ value: LuaValue, _ title: Title?) throws(LuaError) -> LuaValue {
+  func negate(_ value: LuaValue, _ title: LuaValueDescription?) throws(LuaError) -> LuaValue {
     if let number = try number(value) { return .number(-number) }
     if let result = try callEither(Metamethod.minus, value, value) { return result }
     throw failure("attempt to perform arithmetic on \(describe(value, title))")
   }
 
   func concatenate(
-    _ one: LuaValue, _ two: LuaValue, _ titles: (Title?, Title?)
+    _ one: LuaValue, _ two: LuaValue, _ titles: (LuaValueDescription?, LuaValueDescription?)
   ) throws(LuaError) -> LuaValue {
     if let result = try callEither(Metamethod.concatenate, one, two) { return result }
     let (wrong, title) = one.bytes == nil ? (one, titles.0) : (two, titles.1)

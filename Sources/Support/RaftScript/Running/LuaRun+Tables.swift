@@ -4,10 +4,12 @@ import RaftCore
 extension LuaRun {
   private static let indirectionsMax = 100
 
-  func index(_ value: LuaValue, _ key: LuaValue, title: Title? = nil) throws(LuaError) -> LuaValue {
+  func index(_ value: LuaValue, _ key: LuaValue, title: LuaValueDescription? = nil) throws(LuaError)
+    -> LuaValue
+  {
     var object = value
     for _ in 0..<Self.indirectionsMax {
-      try charge(Work.lookup(key))
+      try charge(LuaExecutionCost.lookup(key))
       let handler: LuaValue
       switch object {
       case .table(let table):
@@ -24,14 +26,16 @@ extension LuaRun {
     throw failure("loop in gettable")
   }
 
-  private func setIndex(_ value: LuaValue, _ key: LuaValue, _ new: LuaValue, title: Title?) throws(LuaError) {
+  private func setIndex(_ value: LuaValue, _ key: LuaValue, _ new: LuaValue, title: LuaValueDescription?)
+    throws(LuaError)
+  {
     var object = value
     for _ in 0..<Self.indirectionsMax {
       guard case .table(let table) = object else {
         throw failure("attempt to index \(describe(object, title))")
       }
       guard let metatable = table.metatable, table[key].isNil else { return try set(table, key, new) }
-      try charge(Work.lookup(key))
+      try charge(LuaExecutionCost.lookup(key))
       let handler = metatable[Metamethod.newIndex]
       if handler.isNil { return try set(table, key, new) }
       if case .function = handler {
@@ -45,11 +49,11 @@ extension LuaRun {
 
   /// Sets a value in a table directly, ignoring its metatable.
   package func set(_ table: LuaTable, _ key: LuaValue, _ value: LuaValue) throws(LuaError) {
-    try charge(Work.store(key))
+    try charge(LuaExecutionCost.store(key))
     guard !table.isReadOnly else { throw failure("Attempt to modify a readonly table") }
     if key.isNil { throw failure("table index is nil") }
     if case .number(let number) = key, number.isNaN { throw failure("table index is NaN") }
-    try allocate(Work.pairBytes)
+    try allocate(LuaExecutionCost.pairBytes)
     table[key] = value
     guard table.rehashedBytes > 0 else { return }
     try charge(8 * table.rehashedBytes)
@@ -58,10 +62,10 @@ extension LuaRun {
 
   // MARK: - Instructions
 
-  func makeTable(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  func makeTable(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     line = instruction.line
     // The deposit of ``TableExpression``.
-    unitsLeft += (Work.item &>> costShift) * (instruction.right + instruction.detail)
+    unitsLeft += (LuaExecutionCost.item &>> costShift) * (instruction.right + instruction.detail)
     let (pairs, items) = (
       frame.base + instruction.left, frame.base + instruction.left + 2 * instruction.right
     )
@@ -75,8 +79,8 @@ extension LuaRun {
     stack.put(.table(table), instruction.target, frame)
   }
 
-  func loadGlobal(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
-    try chargeForSlowCase(Work.item)
+  func loadGlobal(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
+    try chargeForSlowCase(LuaExecutionCost.item)
     var value = global(stack[instruction.left, frame])
     if value.isNil {
       value = library.globals.value(at: guesses[instruction.guess], named: stack[instruction.left, frame])
@@ -96,25 +100,27 @@ extension LuaRun {
     return table.value(at: place, named: name)
   }
 
-  @inline(__always) func loadIndex(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  @inline(__always) func loadIndex(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
+  {
     guard let key = stack.number(instruction.right, frame),
       case .table(let table) = stack[instruction.left, frame]
     else {
       return try loadOthers(instruction, frame)
     }
-    try finishLoad(table.item(at: key), units: Work.node, instruction, frame)
+    try finishLoad(table.item(at: key), units: LuaExecutionCost.node, instruction, frame)
   }
 
-  @inline(__always) func loadField(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  @inline(__always) func loadField(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
+  {
     guard case .table(let table) = stack[instruction.left, frame] else {
       return try loadOthers(instruction, frame)
     }
     let value = table.value(at: guesses[instruction.guess], named: stack[instruction.right, frame])
-    try finishLoad(value, units: Work.lookup(stack[instruction.right, frame]), instruction, frame)
+    try finishLoad(value, units: LuaExecutionCost.lookup(stack[instruction.right, frame]), instruction, frame)
   }
 
   private func finishLoad(
-    _ value: consuming LuaValue, units: Int, _ instruction: InstructionPointer, _ frame: Frame
+    _ value: consuming LuaValue, units: Int, _ instruction: InstructionPointer, _ frame: LuaCallFrame
   )
     throws(LuaError)
   {
@@ -124,13 +130,15 @@ extension LuaRun {
     stack.put(value, instruction.target, frame)
   }
 
-  @inline(never) private func loadOthers(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  @inline(never) private func loadOthers(_ instruction: InstructionPointer, _ frame: LuaCallFrame)
+    throws(LuaError)
+  {
     prepare(instruction, frame)
     let (object, key) = (stack[instruction.left, frame], stack[instruction.right, frame])
     if instruction.operation == .loadField, case .table(let table) = object {
       let value = search(key, in: table, instruction)
       if !value.isNil || table.metatable == nil {
-        try charge(Work.lookup(key))
+        try charge(LuaExecutionCost.lookup(key))
         return stack.put(value, instruction.target, frame)
       }
     }
@@ -141,28 +149,29 @@ extension LuaRun {
   // The shortcuts of a table can't fail and run no metamethod. They may therefore precede their charge: if that
   // ends the run, nobody sees the table again.
 
-  @inline(__always) func storeIndex(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  @inline(__always) func storeIndex(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError)
+  {
     guard let key = stack.number(instruction.left, frame),
       case .table(let table) = stack[instruction.target, frame],
       table.storeItem(stack[instruction.right, frame], at: key)
     else { return try storeOthers(instruction, frame) }
     line = instruction.line
-    try charge(Work.entry)
-    try allocate(Work.pairBytes)
+    try charge(LuaExecutionCost.entry)
+    try allocate(LuaExecutionCost.pairBytes)
   }
 
-  func storeField(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  func storeField(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     guard case .table(let table) = stack[instruction.target, frame],
       table.replaceValue(
         at: guesses[instruction.guess], named: stack[instruction.left, frame],
         with: stack[instruction.right, frame])
     else { return try storeOthers(instruction, frame) }
     line = instruction.line
-    try charge(Work.store(stack[instruction.left, frame]))
-    try allocate(Work.pairBytes)
+    try charge(LuaExecutionCost.store(stack[instruction.left, frame]))
+    try allocate(LuaExecutionCost.pairBytes)
   }
 
-  private func storeOthers(_ instruction: InstructionPointer, _ frame: Frame) throws(LuaError) {
+  private func storeOthers(_ instruction: InstructionPointer, _ frame: LuaCallFrame) throws(LuaError) {
     prepare(instruction, frame)
     let (object, key) = (stack[instruction.target, frame], stack[instruction.left, frame])
     if instruction.operation == .storeField, case .table(let table) = object {

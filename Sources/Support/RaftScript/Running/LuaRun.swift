@@ -2,7 +2,7 @@ import RaftCore
 import RaftSystem
 
 /// The costs of running a script, in budget units. One unit is about half a nanosecond.
-enum Work {
+enum LuaExecutionCost {
   /// Evaluating part of the script.
   static let node = 512
   /// Creating a table, string or function.
@@ -25,9 +25,9 @@ enum Work {
   static let joinedPart = 256
   /// Creating the text of an error.
   static let failure = 32 << 10
-  /// Computing a function of ``RoundedMath``.
+  /// Computing a function of ``LuaRoundedMath``.
   static let rounded = 6_144
-  /// Continuing on a ``OverflowStack``.
+  /// Continuing on a ``DeepRecursionStack``.
   static let stack = 1 << 20
   /// The memory that setting a value in a table counts for, in bytes.
   static let pairBytes = 64
@@ -70,12 +70,12 @@ package final class LuaRun {
   /// The library function that is running, for messages.
   var functionName = "?"
   /// The script's settings for ``LuaJSON``.
-  var json = JSONSettings()
+  var json = LuaCJSONSettings()
   /// The state of the random numbers in ``LuaMath``.
   var random: UInt64
 
   package let library: LuaLibrary
-  /// Whether the run has the results and charges of ``LuaLibrary/Edition/first``.
+  /// Whether the run has the results and charges of ``LuaLibrary/BehaviorVersion/first``.
   package let isFirstEdition: Bool
   /// The power of 2 by which the costs of instructions are divided.
   let costShift: Int
@@ -83,10 +83,10 @@ package final class LuaRun {
   private var globals: [(name: Bytes, value: LuaValue)] = []
   /// The lines from which the running functions were called.
   var callers: [Int] = []
-  var stack = ValueStack()
+  var stack = LuaRegisterStack()
   /// The first place in the stack that a library function or a metamethod may use for a call.
   var top = 0
-  /// The places of the open values in the stack. See ``Instruction``.
+  /// The places of the open values in the stack. See ``LuaInstruction``.
   var open = (start: 0, count: 0)
   /// An empty list, whose memory the next call of a library function reuses.
   var spareArguments: [LuaValue] = []
@@ -100,7 +100,7 @@ package final class LuaRun {
   // All objects that may refer to themselves. They are taken apart when the run ends. Counter-example to
   // relying on reference counting: a local function that calls itself is never freed.
   private var tables: [LuaTable] = []
-  private var cells: [LuaCell] = []
+  private var cells: [LuaUpvalueCell] = []
   /// Empty tables from earlier runs.
   private var spareTables: [LuaTable] = []
   private static let spareTablesMax = 32
@@ -125,7 +125,7 @@ package final class LuaRun {
   ) {
     self.library = library
     isFirstEdition = library.edition == .first
-    costShift = isFirstEdition ? 0 : Work.instructionShift
+    costShift = isFirstEdition ? 0 : LuaExecutionCost.instructionShift
     unitsLeft = units
     random = seed
     self.host = host
@@ -161,7 +161,7 @@ package final class LuaRun {
     (unitsLeft, random, self.host) = (units, seed, host)
     (bytesLeft, limitsLists, countedPlaces) = (.max, false, Self.freePlaces)
     unannouncedBytesLeft = Self.announcedBytesMin
-    (line, functionName, json) = (1, "?", JSONSettings())
+    (line, functionName, json) = (1, "?", LuaCJSONSettings())
     (open, pairGuess, objectCount) = ((0, 0), 0, 0)
   }
 
@@ -186,7 +186,7 @@ package final class LuaRun {
 
   /// Charges for a slow case of an instruction, which only the full cost of the first edition covers. Counter-example:
   /// `"1" + "1"` parses two numbers, but its instruction costs the same as that of `1 + 1`.
-  func chargeForSlowCase(_ units: Int = Work.node) throws(LuaError) {
+  func chargeForSlowCase(_ units: Int = LuaExecutionCost.node) throws(LuaError) {
     if !isFirstEdition { try charge(units) }
   }
 
@@ -215,7 +215,7 @@ package final class LuaRun {
 
   /// Charges for copying results. The charge for their call covers a short list.
   func chargeForCopying(_ count: Int) throws(LuaError) {
-    if count > 256 { try charge(Work.item / 8 * count) }
+    if count > 256 { try charge(LuaExecutionCost.item / 8 * count) }
   }
 
   // MARK: - Objects of the script
@@ -239,7 +239,7 @@ package final class LuaRun {
   }
 
   private func makeEmptyTable(chargingFor count: Int) throws(LuaError) -> LuaTable {
-    try charge(Work.object + Work.item * count)
+    try charge(LuaExecutionCost.object + LuaExecutionCost.item * count)
     try allocate(256 + 32 * count)
     let table = spareTables.popLast() ?? LuaTable()
     objectCount += 1
@@ -248,15 +248,15 @@ package final class LuaRun {
     return table
   }
 
-  func makeCell(_ value: LuaValue) throws(LuaError) -> LuaCell {
-    try charge(isFirstEdition ? Work.entry : Work.cell)
+  func makeCell(_ value: LuaValue) throws(LuaError) -> LuaUpvalueCell {
+    try charge(isFirstEdition ? LuaExecutionCost.entry : LuaExecutionCost.cell)
     try allocate(64)
-    let cell = LuaCell(value)
+    let cell = LuaUpvalueCell(value)
     cells.append(cell)
     return cell
   }
 
-  func makeClosure(_ code: FunctionCode, _ cells: [LuaCell]) -> LuaClosure {
+  func makeClosure(_ code: LuaFunctionCode, _ cells: [LuaUpvalueCell]) -> LuaClosure {
     objectCount += 1
     return LuaClosure(code, cells, number: objectCount)
   }
@@ -266,12 +266,12 @@ package final class LuaRun {
   /// Creates an error with a text that includes the line.
   @inline(never) package func failure(_ text: String, at line: Int? = nil) -> LuaError {
     if let line { self.line = line }
-    unitsLeft -= min(unitsLeft, Work.failure)
-    return .thrown(.text("\(Lexer.chunkName):\(self.line): \(text)"))
+    unitsLeft -= min(unitsLeft, LuaExecutionCost.failure)
+    return .thrown(.text("\(LuaLexer.chunkName):\(self.line): \(text)"))
   }
 
   /// Returns a description of a value for messages.
-  func describe(_ value: LuaValue, _ title: Title?) -> String {
+  func describe(_ value: LuaValue, _ title: LuaValueDescription?) -> String {
     title.map { "\($0.text) (a \(value.typeName) value)" } ?? "a \(value.typeName) value"
   }
 
@@ -294,11 +294,11 @@ package final class LuaRun {
     _ count: Int, _ body: () throws(LuaError) -> Result
   ) throws(LuaError) -> Result {
     guard !isFirstEdition, levelsOfStack < Self.levelsMax else { throw failure("stack overflow") }
-    try charge(Work.stack)
+    try charge(LuaExecutionCost.stack)
     levelsOfStack += Self.levelsOfFurtherStack
     defer { levelsOfStack -= Self.levelsOfFurtherStack }
     var outcome = Swift.Result<Result, LuaError>.failure(.exhausted)
-    OverflowStack.run {
+    DeepRecursionStack.run {
       do throws(LuaError) { outcome = .success(try nested(count, body)) } catch { outcome = .failure(error) }
     }
     return try outcome.get()

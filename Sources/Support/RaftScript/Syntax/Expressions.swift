@@ -2,7 +2,7 @@ import RaftCore
 
 /// A part of a script that has a value, and writes the instructions that compute it. The base class is `nil`, and
 /// subclasses override what differs.
-class Expression {
+class LuaExpression {
   /// The line of the expression, for messages.
   let line: Int
   /// The nesting depth, which determines how much of the stack the compiler needs.
@@ -11,158 +11,162 @@ class Expression {
   init(line: Int) { self.line = line }
 
   /// Computes the value into a register. If that belongs to a variable, only the last instruction may change it.
-  final func write(to target: Int, _ code: CodeWriter) { code.scope { compute(target, code) } }
+  final func write(to target: Int, _ code: LuaBytecodeWriter) { code.scope { compute(target, code) } }
 
-  fileprivate func compute(_ target: Int, _ code: CodeWriter) { code.add(.move, target, code.constant(.nil)) }
+  fileprivate func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+    code.add(.move, target, code.constant(.nil))
+  }
 
   /// Returns an operand that holds the value until the current scope ends.
-  func operand(_ code: CodeWriter) -> Int {
+  func operand(_ code: LuaBytecodeWriter) -> Int {
     let register = code.reserve()
     write(to: register, code)
     return register
   }
 
   /// Computes all values as the open values. Returns false, and writes nothing, if there is always exactly one.
-  func writeOpen(_ code: CodeWriter) -> Bool { false }
+  func writeOpen(_ code: LuaBytecodeWriter) -> Bool { false }
 
   /// Returns jumps that are taken if the value's truth equals `truth`.
-  func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
+  func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
     code.scope { [code.add(.test, 0, operand(code), flag: truth)] }
   }
 
-  var title: Title? { nil }
+  var title: LuaValueDescription? { nil }
 }
 
-final class Constant: Expression {
+final class ConstantExpression: LuaExpression {
   let constant: LuaValue
   init(_ constant: LuaValue, line: Int) {
     self.constant = constant
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     code.add(.move, target, operand(code))
   }
-  override func operand(_ code: CodeWriter) -> Int { code.constant(constant) }
+  override func operand(_ code: LuaBytecodeWriter) -> Int { code.constant(constant) }
 }
 
 /// A local variable of the current function.
-final class LocalName: Expression {
+final class LocalVariableExpression: LuaExpression {
   let name: Bytes
-  let variable: Variable
-  init(_ name: Bytes, _ variable: Variable, line: Int) {
+  let variable: LuaLocalVariable
+  init(_ name: Bytes, _ variable: LuaLocalVariable, line: Int) {
     (self.name, self.variable) = (name, variable)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     code.add(variable.isShared ? .loadCell : .move, target, variable.slot)
   }
   /// Copies only a shared variable, because no other can change within an expression.
-  override func operand(_ code: CodeWriter) -> Int { variable.isShared ? super.operand(code) : variable.slot }
-  override var title: Title? { Title(kind: .local, name: name) }
+  override func operand(_ code: LuaBytecodeWriter) -> Int {
+    variable.isShared ? super.operand(code) : variable.slot
+  }
+  override var title: LuaValueDescription? { LuaValueDescription(kind: .local, name: name) }
 }
 
 /// A local variable of an enclosing function.
-final class OuterName: Expression {
+final class UpvalueExpression: LuaExpression {
   let name: Bytes
   let index: Int
   init(_ name: Bytes, _ index: Int, line: Int) {
     (self.name, self.index) = (name, index)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     code.add(.loadOuter, target, detail: index)
   }
-  override var title: Title? { Title(kind: .upvalue, name: name) }
+  override var title: LuaValueDescription? { LuaValueDescription(kind: .upvalue, name: name) }
 }
 
-final class GlobalName: Expression {
+final class GlobalVariableExpression: LuaExpression {
   let name: Bytes
   init(_ name: Bytes, line: Int) {
     self.name = name
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     let key = code.constant(.string(name))
-    code.charge(Work.node)
+    code.charge(LuaExecutionCost.node)
     code.add(.loadGlobal, target, key, guess: code.guess(for: key), line: line)
   }
-  override var title: Title? { Title(kind: .global, name: name) }
+  override var title: LuaValueDescription? { LuaValueDescription(kind: .global, name: name) }
 }
 
 /// `...`
-final class Rest: Expression {
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) { code.add(.loadRest, target) }
-  override func writeOpen(_ code: CodeWriter) -> Bool {
-    code.charge(Work.node)
+final class VarargExpression: LuaExpression {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) { code.add(.loadRest, target) }
+  override func writeOpen(_ code: LuaBytecodeWriter) -> Bool {
+    code.charge(LuaExecutionCost.node)
     code.add(.openRest)
     return true
   }
 }
 
 /// An expression in parentheses, which has exactly one value.
-final class Single: Expression {
-  let inner: Expression
-  init(_ inner: Expression) {
+final class ParenthesizedExpression: LuaExpression {
+  let inner: LuaExpression
+  init(_ inner: LuaExpression) {
     self.inner = inner
     super.init(line: inner.line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
-    code.charge(Work.item)
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+    code.charge(LuaExecutionCost.item)
     inner.write(to: target, code)
   }
-  override func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
-    code.charge(Work.item)
+  override func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
+    code.charge(LuaExecutionCost.item)
     return inner.jumps(if: truth, code)
   }
 }
 
-final class FunctionExpression: Expression {
-  let function: FunctionCode
-  init(_ function: FunctionCode, line: Int) {
+final class FunctionExpression: LuaExpression {
+  let function: LuaFunctionCode
+  init(_ function: LuaFunctionCode, line: Int) {
     self.function = function
     super.init(line: line)
     depth = 1 + function.layout.depth
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
-    code.charge(Work.object + Work.entry * function.captures.count)
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+    code.charge(LuaExecutionCost.object + LuaExecutionCost.entry * function.captures.count)
     code.add(.makeClosure, target, detail: code.function(function))
   }
 }
 
-final class Index: Expression {
-  let object: Expression
-  let key: Expression
-  init(_ object: Expression, _ key: Expression, line: Int) {
+final class IndexExpression: LuaExpression {
+  let object: LuaExpression
+  let key: LuaExpression
+  init(_ object: LuaExpression, _ key: LuaExpression, line: Int) {
     (self.object, self.key) = (object, key)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     let operand = object.operand(code)
     code.load(key.operand(code), of: operand, object, to: target, line: line)
   }
-  override var title: Title? {
-    guard let key = key as? Constant, case .string(let name) = key.constant else { return nil }
-    return Title(kind: .field, name: name)
+  override var title: LuaValueDescription? {
+    guard let key = key as? ConstantExpression, case .string(let name) = key.constant else { return nil }
+    return LuaValueDescription(kind: .field, name: name)
   }
 }
 
-final class Call: Expression {
-  let function: Expression
+final class CallExpression: LuaExpression {
+  let function: LuaExpression
   /// The method to call, if the function is an object.
   let method: Bytes?
-  let arguments: [Expression]
-  private let calledTitle: Title?
-  init(_ function: Expression, method: Bytes? = nil, _ arguments: [Expression], line: Int) {
+  let arguments: [LuaExpression]
+  private let calledTitle: LuaValueDescription?
+  init(_ function: LuaExpression, method: Bytes? = nil, _ arguments: [LuaExpression], line: Int) {
     (self.function, self.method, self.arguments) = (function, method, arguments)
-    calledTitle = method.map { Title(kind: .method, name: $0) } ?? function.title
+    calledTitle = method.map { LuaValueDescription(kind: .method, name: $0) } ?? function.title
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) { write(.call, target, code) }
-  override func writeOpen(_ code: CodeWriter) -> Bool {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) { write(.call, target, code) }
+  override func writeOpen(_ code: LuaBytecodeWriter) -> Bool {
     code.scope { write(.callOpen, 0, code) }
     return true
   }
-  private func write(_ operation: Instruction.Operation, _ target: Int, _ code: CodeWriter) {
+  private func write(_ operation: LuaInstruction.Operation, _ target: Int, _ code: LuaBytecodeWriter) {
     let called = code.reserve()
     if let method {
       let object = code.reserve()
@@ -176,34 +180,34 @@ final class Call: Expression {
       operation, target, called, code.free - called - 1, detail: code.titles([self]), flag: isOpen, line: line
     )
   }
-  override var title: Title? { calledTitle }
+  override var title: LuaValueDescription? { calledTitle }
 }
 
-final class Arithmetic: Expression {
+final class ArithmeticExpression: LuaExpression {
   let operation: ArithmeticOperation
-  let left: Expression
-  let right: Expression
-  init(_ operation: ArithmeticOperation, _ left: Expression, _ right: Expression, line: Int) {
+  let left: LuaExpression
+  let right: LuaExpression
+  init(_ operation: ArithmeticOperation, _ left: LuaExpression, _ right: LuaExpression, line: Int) {
     (self.operation, self.left, self.right) = (operation, left, right)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     let (one, two) = (left.operand(code), right.operand(code))
-    code.charge(Work.node)
+    code.charge(LuaExecutionCost.node)
     code.add(operation.instruction, target, one, two, detail: code.titles([left, right]), line: line)
   }
 }
 
-final class Comparison: Expression {
+final class ComparisonExpression: LuaExpression {
   enum Operator { case equal, unequal, less, lessOrEqual, greater, greaterOrEqual }
   let comparison: Operator
-  let left: Expression
-  let right: Expression
-  init(_ comparison: Operator, _ left: Expression, _ right: Expression, line: Int) {
+  let left: LuaExpression
+  let right: LuaExpression
+  init(_ comparison: Operator, _ left: LuaExpression, _ right: LuaExpression, line: Int) {
     (self.comparison, self.left, self.right) = (comparison, left, right)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     let holds = jumps(if: true, code)
     code.add(.move, target, code.constant(.boolean(false)))
     let end = code.add(.jump)
@@ -211,10 +215,10 @@ final class Comparison: Expression {
     code.add(.move, target, code.constant(.boolean(true)))
     code.direct([end])
   }
-  override func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
+  override func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
     code.scope {
       let (one, two) = (left.operand(code), right.operand(code))
-      code.charge(Work.node)
+      code.charge(LuaExecutionCost.node)
       switch comparison {
       case .equal: return [code.add(.equal, 0, one, two, flag: truth, line: line)]
       case .unequal: return [code.add(.equal, 0, one, two, flag: !truth, line: line)]
@@ -228,26 +232,26 @@ final class Comparison: Expression {
 }
 
 /// `and` and `or`. The right side is evaluated only if the left side does not decide the result.
-final class Choice: Expression {
-  let left: Expression
-  let right: Expression
+final class LogicalExpression: LuaExpression {
+  let left: LuaExpression
+  let right: LuaExpression
   let isAnd: Bool
-  init(_ left: Expression, _ right: Expression, isAnd: Bool, line: Int) {
+  init(_ left: LuaExpression, _ right: LuaExpression, isAnd: Bool, line: Int) {
     (self.left, self.right, self.isAnd) = (left, right, isAnd)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     // Counter-example to computing the left side into a variable: `a = b and a`.
     let result = target < code.slotCount ? code.reserve() : target
-    code.charge(Work.node)
+    code.charge(LuaExecutionCost.node)
     left.write(to: result, code)
     let decided = code.add(.test, 0, result, flag: !isAnd)
     right.write(to: result, code)
     code.direct([decided])
     if result != target { code.add(.move, target, result) }
   }
-  override func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
-    code.charge(Work.node)
+  override func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
+    code.charge(LuaExecutionCost.node)
     let decided = left.jumps(if: !isAnd, code)
     let others = right.jumps(if: truth, code)
     if truth != isAnd { return decided + others }
@@ -256,29 +260,29 @@ final class Choice: Expression {
   }
 }
 
-final class Unary: Expression {
+final class UnaryExpression: LuaExpression {
   /// `not`, `minus` or `length`.
-  let operation: Instruction.Operation
-  let inner: Expression
-  init(_ operation: Instruction.Operation, _ inner: Expression, line: Int) {
+  let operation: LuaInstruction.Operation
+  let inner: LuaExpression
+  init(_ operation: LuaInstruction.Operation, _ inner: LuaExpression, line: Int) {
     (self.operation, self.inner) = (operation, inner)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     let value = inner.operand(code)
-    code.charge(Work.node)
+    code.charge(LuaExecutionCost.node)
     code.add(operation, target, value, detail: code.titles([inner]), line: line)
   }
 }
 
 /// A sequence of `..` operators with all its parts.
-final class Concatenation: Expression {
-  let parts: [Expression]
-  init(_ parts: [Expression], line: Int) {
+final class ConcatenationExpression: LuaExpression {
+  let parts: [LuaExpression]
+  init(_ parts: [LuaExpression], line: Int) {
     self.parts = parts
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     let first = code.free
     for part in parts {
       let register = code.reserve()
@@ -290,16 +294,16 @@ final class Concatenation: Expression {
 }
 
 /// `{ … }`
-final class TableExpression: Expression {
+final class TableExpression: LuaExpression {
   /// The fields. Those without a key get the next number.
-  let fields: [(key: Expression?, value: Expression)]
-  init(_ fields: [(key: Expression?, value: Expression)], line: Int) {
+  let fields: [(key: LuaExpression?, value: LuaExpression)]
+  init(_ fields: [(key: LuaExpression?, value: LuaExpression)], line: Int) {
     self.fields = fields
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     // A deposit, because a field may raise an error, or recurse, before the table is charged.
-    code.charge(Work.item * fields.count)
+    code.charge(LuaExecutionCost.item * fields.count)
     let pairCount = fields.count { $0.key != nil }
     let first = code.reserve(2 * pairCount)
     let items = code.free

@@ -1,54 +1,55 @@
 /// A part of a script that performs an action, and writes the instructions for it. The base class does nothing, and
 /// subclasses override that.
-class Statement {
+class LuaStatement {
   let line: Int
   var depth = 1
 
   init(line: Int) { self.line = line }
 
-  func write(_ code: CodeWriter) {}
+  func write(_ code: LuaBytecodeWriter) {}
 }
 
 /// A sequence of statements.
-final class Block {
-  let statements: [Statement]
+final class LuaBlock {
+  let statements: [LuaStatement]
   let depth: Int
 
-  init(_ statements: [Statement]) {
+  init(_ statements: [LuaStatement]) {
     self.statements = statements
     depth = 1 + statements.reduce(0) { max($0, $1.depth) }
   }
 
-  func write(_ code: CodeWriter) {
+  func write(_ code: LuaBytecodeWriter) {
     for statement in statements {
-      code.charge(Work.node)
+      code.charge(LuaExecutionCost.node)
       code.scope { statement.write(code) }
     }
   }
 
   /// Writes the body of a loop whose variables are in their registers, and returns its label.
-  @discardableResult func writeInLoop(_ variables: [Variable] = [], _ code: CodeWriter) -> Int {
+  @discardableResult func writeInLoop(_ variables: [LuaLocalVariable] = [], _ code: LuaBytecodeWriter) -> Int
+  {
     let start = code.label()
     for variable in variables { code.declare(variable, from: variable.slot) }
-    code.charge(Work.node)
+    code.charge(LuaExecutionCost.node)
     write(code)
     return start
   }
 }
 
-final class LocalStatement: Statement {
-  let variables: [Variable]
-  let values: [Expression]
-  init(_ variables: [Variable], _ values: [Expression], line: Int) {
+final class LocalStatement: LuaStatement {
+  let variables: [LuaLocalVariable]
+  let values: [LuaExpression]
+  init(_ variables: [LuaLocalVariable], _ values: [LuaExpression], line: Int) {
     (self.variables, self.values) = (variables, values)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     if variables.count == 1, values.count == 1 {
       values[0].write(to: variables[0].slot, code)
       code.declare(variables[0], from: variables[0].slot)
     } else {
-      code.charge(Work.item * variables.count)
+      code.charge(LuaExecutionCost.item * variables.count)
       let first = code.write(values, count: variables.count)
       for (place, variable) in variables.enumerated() { code.declare(variable, from: first + place) }
     }
@@ -56,42 +57,42 @@ final class LocalStatement: Statement {
 }
 
 /// `local function`, which allows the function to refer to itself.
-final class LocalFunctionStatement: Statement {
-  let variable: Variable
+final class LocalFunctionStatement: LuaStatement {
+  let variable: LuaLocalVariable
   let function: FunctionExpression
-  init(_ variable: Variable, _ function: FunctionExpression, line: Int) {
+  init(_ variable: LuaLocalVariable, _ function: FunctionExpression, line: Int) {
     (self.variable, self.function) = (variable, function)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     guard variable.isShared else { return function.write(to: variable.slot, code) }
     code.declare(variable, from: code.constant(.nil))
     code.add(.storeCell, variable.slot, function.operand(code))
   }
 }
 
-final class Assignment: Statement {
+final class AssignmentStatement: LuaStatement {
   /// The operands for the object and the key of a target.
   private typealias Place = (object: Int, key: Int)
 
-  let targets: [Expression]
-  let values: [Expression]
-  init(_ targets: [Expression], _ values: [Expression], line: Int) {
+  let targets: [LuaExpression]
+  let values: [LuaExpression]
+  init(_ targets: [LuaExpression], _ values: [LuaExpression], line: Int) {
     (self.targets, self.values) = (targets, values)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     if targets.count == 1, values.count == 1 {
-      if let target = targets[0] as? LocalName, !target.variable.isShared {
+      if let target = targets[0] as? LocalVariableExpression, !target.variable.isShared {
         return values[0].write(to: target.variable.slot, code)
       }
-      let place = (targets[0] as? Index).map { ($0.object.operand(code), $0.key.operand(code)) }
+      let place = (targets[0] as? IndexExpression).map { ($0.object.operand(code), $0.key.operand(code)) }
       return assign(values[0].operand(code), to: targets[0], place ?? (0, 0), code)
     }
-    code.charge(Work.node * targets.count)
+    code.charge(LuaExecutionCost.node * targets.count)
     // All targets and values are copied before any of them change, as in `t[a], a = b, t[a]`.
     let places = targets.map { target -> Place in
-      guard let target = target as? Index else { return (0, 0) }
+      guard let target = target as? IndexExpression else { return (0, 0) }
       let object = code.reserve(2)
       target.object.write(to: object, code)
       target.key.write(to: object + 1, code)
@@ -99,17 +100,17 @@ final class Assignment: Statement {
     }
     let first = code.write(values, count: targets.count)
     for position in targets.indices.reversed() {
-      if targets[position] is LocalName { code.add(.mark, line: line) }
+      if targets[position] is LocalVariableExpression { code.add(.mark, line: line) }
       assign(first + position, to: targets[position], places[position], code)
     }
   }
 
-  private func assign(_ value: Int, to target: Expression, _ place: Place, _ code: CodeWriter) {
+  private func assign(_ value: Int, to target: LuaExpression, _ place: Place, _ code: LuaBytecodeWriter) {
     switch target {
-    case let target as LocalName:
+    case let target as LocalVariableExpression:
       code.add(target.variable.isShared ? .storeCell : .move, target.variable.slot, value)
-    case let target as OuterName: code.add(.storeOuter, 0, value, detail: target.index, line: line)
-    case let target as Index:
+    case let target as UpvalueExpression: code.add(.storeOuter, 0, value, detail: target.index, line: line)
+    case let target as IndexExpression:
       let guess = code.guess(for: place.key)
       code.add(
         guess == nil ? .storeIndex : .storeField, place.object, place.key, value,
@@ -119,35 +120,35 @@ final class Assignment: Statement {
   }
 }
 
-final class CallStatement: Statement {
-  let call: Call
-  init(_ call: Call) {
+final class CallStatement: LuaStatement {
+  let call: CallExpression
+  init(_ call: CallExpression) {
     self.call = call
     super.init(line: call.line)
   }
-  override func write(_ code: CodeWriter) { _ = call.writeOpen(code) }
+  override func write(_ code: LuaBytecodeWriter) { _ = call.writeOpen(code) }
 }
 
-final class BlockStatement: Statement {
-  let block: Block
-  init(_ block: Block, line: Int) {
+final class BlockStatement: LuaStatement {
+  let block: LuaBlock
+  init(_ block: LuaBlock, line: Int) {
     self.block = block
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) { block.write(code) }
+  override func write(_ code: LuaBytecodeWriter) { block.write(code) }
 }
 
-final class IfStatement: Statement {
-  let branches: [(condition: Expression, block: Block)]
-  let otherwise: Block?
-  init(_ branches: [(condition: Expression, block: Block)], _ otherwise: Block?, line: Int) {
+final class IfStatement: LuaStatement {
+  let branches: [(condition: LuaExpression, block: LuaBlock)]
+  let otherwise: LuaBlock?
+  init(_ branches: [(condition: LuaExpression, block: LuaBlock)], _ otherwise: LuaBlock?, line: Int) {
     (self.branches, self.otherwise) = (branches, otherwise)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     var ends: [Int] = []
     for (place, branch) in branches.enumerated() {
-      code.charge(Work.node)
+      code.charge(LuaExecutionCost.node)
       let skips = branch.condition.jumps(if: false, code)
       branch.block.write(code)
       if place < branches.count - 1 || otherwise != nil { ends.append(code.add(.jump)) }
@@ -158,14 +159,14 @@ final class IfStatement: Statement {
   }
 }
 
-final class WhileStatement: Statement {
-  let condition: Expression
-  let body: Block
-  init(_ condition: Expression, _ body: Block, line: Int) {
+final class WhileStatement: LuaStatement {
+  let condition: LuaExpression
+  let body: LuaBlock
+  init(_ condition: LuaExpression, _ body: LuaBlock, line: Int) {
     (self.condition, self.body) = (condition, body)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     code.breakable {
       let entry = code.add(.jump)
       let start = body.writeInLoop([], code)
@@ -175,14 +176,14 @@ final class WhileStatement: Statement {
   }
 }
 
-final class RepeatStatement: Statement {
-  let body: Block
-  let condition: Expression
-  init(_ body: Block, until condition: Expression, line: Int) {
+final class RepeatStatement: LuaStatement {
+  let body: LuaBlock
+  let condition: LuaExpression
+  init(_ body: LuaBlock, until condition: LuaExpression, line: Int) {
     (self.condition, self.body) = (condition, body)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     code.breakable {
       let start = body.writeInLoop([], code)
       code.direct(condition.jumps(if: false, code), to: start)
@@ -191,15 +192,15 @@ final class RepeatStatement: Statement {
 }
 
 /// `for i = 1, 10 do`
-final class CountStatement: Statement {
-  let variable: Variable
-  let bounds: [Expression]
-  let body: Block
-  init(_ variable: Variable, _ bounds: [Expression], _ body: Block, line: Int) {
+final class NumericForStatement: LuaStatement {
+  let variable: LuaLocalVariable
+  let bounds: [LuaExpression]
+  let body: LuaBlock
+  init(_ variable: LuaLocalVariable, _ bounds: [LuaExpression], _ body: LuaBlock, line: Int) {
     (self.variable, self.bounds, self.body) = (variable, bounds, body)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     code.breakable {
       let first = code.reserve(3)
       for (place, bound) in bounds.enumerated() {
@@ -216,15 +217,15 @@ final class CountStatement: Statement {
 }
 
 /// `for key, value in pairs(table) do`
-final class EachStatement: Statement {
-  let variables: [Variable]
-  let source: [Expression]
-  let body: Block
-  init(_ variables: [Variable], _ source: [Expression], _ body: Block, line: Int) {
+final class GenericForStatement: LuaStatement {
+  let variables: [LuaLocalVariable]
+  let source: [LuaExpression]
+  let body: LuaBlock
+  init(_ variables: [LuaLocalVariable], _ source: [LuaExpression], _ body: LuaBlock, line: Int) {
     (self.variables, self.source, self.body) = (variables, source, body)
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     code.breakable {
       let first = code.write(source, count: 3)
       let entry = code.add(.jump)
@@ -236,16 +237,16 @@ final class EachStatement: Statement {
   }
 }
 
-final class ReturnStatement: Statement {
-  let values: [Expression]
-  init(_ values: [Expression], line: Int) {
+final class ReturnStatement: LuaStatement {
+  let values: [LuaExpression]
+  init(_ values: [LuaExpression], line: Int) {
     self.values = values
     super.init(line: line)
   }
-  override func write(_ code: CodeWriter) {
+  override func write(_ code: LuaBytecodeWriter) {
     let first = code.free
-    if values.count == 1, let name = values[0] as? LocalName {
-      code.charge(Work.item)
+    if values.count == 1, let name = values[0] as? LocalVariableExpression {
+      code.charge(LuaExecutionCost.item)
       code.add(.finish, 0, name.operand(code), 1)
     } else {
       code.add(code.write(values) ? .finishOpen : .finish, 0, first, values.count)
@@ -253,6 +254,6 @@ final class ReturnStatement: Statement {
   }
 }
 
-final class BreakStatement: Statement {
-  override func write(_ code: CodeWriter) { code.addBreak() }
+final class BreakStatement: LuaStatement {
+  override func write(_ code: LuaBytecodeWriter) { code.addBreak() }
 }

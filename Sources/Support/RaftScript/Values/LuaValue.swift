@@ -14,7 +14,7 @@ package enum LuaValue: @unchecked Sendable {
   /// `cjson.null`. Unlike nil, a table can hold it.
   case null
   /// A local variable that inner functions share. Scripts never see it.
-  case cell(LuaCell)
+  case cell(LuaUpvalueCell)
 
   /// Creates a string value.
   package static func text(_ text: String) -> LuaValue { .string(Bytes(text.utf8)) }
@@ -113,7 +113,7 @@ package enum LuaValue: @unchecked Sendable {
 }
 
 /// A variable that several functions share.
-package final class LuaCell {
+package final class LuaUpvalueCell {
   var value: LuaValue
   init(_ value: LuaValue) { self.value = value }
 }
@@ -136,7 +136,7 @@ package class LuaFunction {
 }
 
 /// A function provided by a library.
-package final class LuaNative: LuaFunction {
+package final class LuaNativeFunction: LuaFunction {
   /// The implementation of the function.
   package typealias Body = (LuaRun, [LuaValue]) throws(LuaError) -> [LuaValue]
 
@@ -159,10 +159,10 @@ package final class LuaNative: LuaFunction {
 
 /// A function of the script, with the variables that it captures.
 final class LuaClosure: LuaFunction {
-  let code: FunctionCode
-  let upvalues: [LuaCell]
+  let code: LuaFunctionCode
+  let upvalues: [LuaUpvalueCell]
 
-  init(_ code: FunctionCode, _ upvalues: [LuaCell], number: Int) {
+  init(_ code: LuaFunctionCode, _ upvalues: [LuaUpvalueCell], number: Int) {
     self.code = code
     self.upvalues = upvalues
     super.init(number: number)

@@ -2,7 +2,7 @@
 import RaftCSystem
 
 /// Waits for sockets with a single epoll descriptor.
-final class EpollQueue: ReadinessQueue {
+final class EpollQueue: SocketEventQueue {
   private static let eventsMax = 512
   /// The mark of events that end a wait but do not come from a socket.
   private static let waking = UInt64.max
@@ -59,7 +59,7 @@ final class EpollQueue: ReadinessQueue {
     _ = write(waker, &one, MemoryLayout<UInt64>.size)
   }
 
-  func wait(nanoseconds: UInt64, _ tell: (Readiness) -> Void) {
+  func wait(nanoseconds: UInt64, _ tell: (SocketReadiness) -> Void) {
     guard canWait else { return rest(nanoseconds) }
     if nanoseconds % 1_000_000 != 0 { setTimer(nanoseconds) }
     let milliseconds = Int32(clamping: nanoseconds / 1_000_000 + (nanoseconds % 1_000_000 == 0 ? 0 : 1))
@@ -69,7 +69,7 @@ final class EpollQueue: ReadinessQueue {
       guard event.data.u64 != Self.waking else { continue }
       let isGone = event.events & (EPOLLHUP.rawValue | EPOLLERR.rawValue) != 0
       tell(
-        Readiness(
+        SocketReadiness(
           mark: event.data.u64, isReadable: isGone || event.events & EPOLLIN.rawValue != 0,
           isWritable: isGone || event.events & EPOLLOUT.rawValue != 0))
     }

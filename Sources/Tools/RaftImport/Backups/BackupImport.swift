@@ -9,7 +9,7 @@ import RaftText
 
 /// The part of `raftnode import` that takes keys from a snapshot file or a backup place.
 struct BackupImport: ParsableArguments {
-  @OptionGroup var moment: MomentOptions
+  @OptionGroup var moment: PointInTimeOptions
   @Option(
     help: ArgumentHelp(
       "Undo only the changes of these revisions: FIRST, FIRST-LAST or FIRST-latest; see raftnode history. "
@@ -18,11 +18,11 @@ struct BackupImport: ParsableArguments {
   var undo: ClosedRange<UInt64>?
   @Flag(help: "With --undo: exit with status 1 if a key is left alone, or only partly undone.") var strict =
     false
-  @OptionGroup var authors: AuthorFilter
+  @OptionGroup var authors: ChangeAuthorFilter
   @OptionGroup var keys: KeyFilterOptions
   @Flag(help: "Only say how many keys of a snapshot or backup would change, and show some.") var dryRun =
     false
-  @OptionGroup var confirmation: Confirmation
+  @OptionGroup var confirmation: ConfirmationPrompt
 
   private static func revisions(_ text: String) throws -> ClosedRange<UInt64> {
     let words = text.split { "-.: ".contains($0) }
@@ -65,7 +65,7 @@ struct BackupImport: ParsableArguments {
     )
   }
 
-  func perform(from source: String, into node: NodeOptions) throws {
+  func perform(from source: String, into node: NodeConnectionOptions) throws {
     // A wrong address or password should show before the download.
     let target = try ImportTarget(node)
     let clock = ClockSkew(of: node)
@@ -77,7 +77,7 @@ struct BackupImport: ParsableArguments {
         try plan.visitKeys($0.add, settle: $0.settleAll)
       }
     }
-    let past = try PastState(source, at: moment, beside: nil, awaiting: node, skew: clock)
+    let past = try PointInTimeState(source, at: moment, beside: nil, awaiting: node, skew: clock)
     defer { past.copy.remove() }
     try past.examine(observe: nil) { machine in
       past.tellMoment()

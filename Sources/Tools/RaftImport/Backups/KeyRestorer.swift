@@ -29,7 +29,7 @@ final class KeyRestorer {
 
   private let target: ImportTarget
   private let clock: ClockSkew
-  private let assembler: ValueAssembler
+  private let assembler: StagedValueWriter
   private let line = ProgressLine()
   private var tally: RestoreTally
   private var batch: [Item] = []
@@ -37,7 +37,7 @@ final class KeyRestorer {
 
   init(_ target: ImportTarget, _ tally: RestoreTally, clock: ClockSkew) {
     self.clock = clock
-    (self.target, self.tally, assembler) = (target, tally, ValueAssembler(target))
+    (self.target, self.tally, assembler) = (target, tally, StagedValueWriter(target))
     target.announce = { [line] in line.warn("connecting again, because \($0)") }
   }
 
@@ -80,7 +80,7 @@ final class KeyRestorer {
     while let namespace = batch.first?.key.namespace {
       try target.repeating {
         let items = batch.filter { !$0.isSettled && $0.key.namespace == namespace }
-        guard Databases.namespace(named: namespace, among: target.databaseCount) == namespace else {
+        guard NumberedDatabases.namespace(named: namespace, among: target.databaseCount) == namespace else {
           return try items.forEach(put)
         }
         if let reason = try target.ask([[Bytes("SELECT".utf8), namespace]])[0].failure {
@@ -204,7 +204,7 @@ final class KeyRestorer {
           guard !items[0].isSettled else { return Reply.null }
           return try commit([[Bytes("RENAME".utf8), draft, value.name]])
         }
-      } catch let refusal as ValueAssembler.Refusal {
+      } catch let refusal as StagedValueWriter.Refusal {
         return .error(refusal.reason)
       }
     }

@@ -17,7 +17,7 @@ struct RestoreTally {
   }
 
   private typealias Listed = (
-    namespace: Bytes, key: Bytes, change: OtherChange?, origin: ImportedKeyState.ID?,
+    namespace: Bytes, key: Bytes, change: PreservedWrite?, origin: ImportedKeyState.ID?,
     dependency: ImportedKeyState.ID?
   )
 

@@ -14,14 +14,14 @@ struct SourceAndTargetReader {
   }
 
   /// The treatment of a value that must be read in pages.
-  enum LargeValues: CaseIterable { case read, skipped, withoutEntries }
+  enum LargeValuePolicy: CaseIterable { case read, skipped, withoutEntries }
 
-  let source: SourceShards
+  let source: ImportSourceShards
   let target: ImportTarget
 
   /// Returns a finding for each key that isn't skipped.
-  func compare(_ keys: [RDBKey], large: LargeValues = .read) throws -> [Finding] {
-    let (start, margin) = (SystemClock.milliseconds, ValueDigest.Terms.margin)
+  func compare(_ keys: [RDBKey], large: LargeValuePolicy = .read) throws -> [Finding] {
+    let (start, margin) = (SystemClock.milliseconds, ValueDigest.ComparisonRules.margin)
     let findings = try read(keys, large: large, margin: margin)
     let duration = UInt64(SystemClock.milliseconds - start)
     guard duration > margin / 2 else { return findings }
@@ -36,18 +36,18 @@ struct SourceAndTargetReader {
     try target.run([(0, [Bytes](command: "INFO stats"))])[0].field("evicted_keys")
   }
 
-  private func read(_ keys: [RDBKey], large: LargeValues, margin: UInt64) throws -> [Finding] {
+  private func read(_ keys: [RDBKey], large: LargeValuePolicy, margin: UInt64) throws -> [Finding] {
     try Dictionary(grouping: keys, by: source.shard).flatMap { shard, own -> [Finding] in
       let probe = source.probes[shard]
       // Each change of the database ends a node's batch of reads.
       let sized = try measure(own.sorted { $0.database < $1.database }, on: probe)
-        .filter { large != .skipped || $0.size <= DigestReader.bytesMax }
+        .filter { large != .skipped || $0.size <= KeyDigestReader.bytesMax }
       let (keys, sizes) = (sized.map(\.key), sized.map(\.size))
-      let terms = ValueDigest.Terms(
+      let terms = ValueDigest.ComparisonRules(
         horizon: probe.now + margin, isExact: probe.isModern,
         readsEntries: large != .withoutEntries)
-      let originals = try DigestReader(server: probe, terms: terms).digests(of: keys, sizes: sizes)
-      let copies = try DigestReader(server: target, terms: terms).digests(of: keys, sizes: sizes)
+      let originals = try KeyDigestReader(server: probe, terms: terms).digests(of: keys, sizes: sizes)
+      let copies = try KeyDigestReader(server: target, terms: terms).digests(of: keys, sizes: sizes)
       let now = probe.now
       return keys.indices.map {
         let difference = originals[$0].difference(to: copies[$0], now: now)
@@ -57,9 +57,9 @@ struct SourceAndTargetReader {
     }
   }
 
-  private func measure(_ keys: [RDBKey], on probe: SourceProbe) throws -> [(key: RDBKey, size: Int)] {
+  private func measure(_ keys: [RDBKey], on probe: ImportSourceProbe) throws -> [(key: RDBKey, size: Int)] {
     var sizes = try probe.sizes(of: keys)
-    let unsure = keys.indices.filter { sizes[$0] == 0 || sizes[$0] == DigestReader.guessedBytes }
+    let unsure = keys.indices.filter { sizes[$0] == 0 || sizes[$0] == KeyDigestReader.guessedBytes }
     for (index, size) in zip(unsure, try target.sizes(of: unsure.map { keys[$0] })) {
       sizes[index] = max(sizes[index], size)
     }

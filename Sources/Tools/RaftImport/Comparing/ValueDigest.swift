@@ -6,7 +6,7 @@ import RaftRDB
 /// bits, and a random seed in each process.
 struct ValueDigest {
   /// The rules of one comparison.
-  struct Terms {
+  struct ComparisonRules {
     /// The allowance for the difference between clocks, and between the moments of reading, in milliseconds.
     static let margin: UInt64 = 1_000
 
@@ -45,14 +45,14 @@ struct ValueDigest {
   /// The arguments of XGROUP SETID, after the key, for each group of a stream.
   private(set) var positions = Set<[Bytes]>()
 
-  private let terms: Terms
+  private let terms: ComparisonRules
   private let expiry: UInt64?
   private var count: UInt64 = 0
   /// Sums of the hashes of items.
   private var (content, fieldExpiries, groups) = (0, 0, 0)
   private var (group, consumer) = (Bytes(), Bytes())
 
-  init(_ kind: RDBKind?, expiry: UInt64?, _ terms: Terms) {
+  init(_ kind: RDBKind?, expiry: UInt64?, _ terms: ComparisonRules) {
     (self.kind, self.expiry, self.terms) = (kind, expiry, terms)
   }
 
@@ -95,14 +95,14 @@ struct ValueDigest {
     guard kind == copy.kind else { return .type }
     guard content == copy.content else { return .value }
     let (own, other) = (expiry ?? .max, copy.expiry ?? .max)
-    guard max(own, other) - min(own, other) <= (terms.isExact ? 0 : Terms.margin),
+    guard max(own, other) - min(own, other) <= (terms.isExact ? 0 : ComparisonRules.margin),
       fieldExpiries == copy.fieldExpiries
     else { return .expiry }
     return groups != copy.groups ? .groups : positions != copy.positions ? .positions : nil
   }
 
   private func exists(at now: UInt64) -> Bool {
-    (count > 0 || failure != nil) && expiry ?? .max > now + Terms.margin
+    (count > 0 || failure != nil) && expiry ?? .max > now + ComparisonRules.margin
   }
 
   private mutating func add(_ words: [Bytes], _ number: UInt64 = 0) {

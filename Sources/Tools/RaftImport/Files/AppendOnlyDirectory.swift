@@ -25,7 +25,7 @@ enum AppendOnlyDirectory {
         let type = words[end...].drop(while: { $0 != "type" }).dropFirst().first,
         ["b", "i", "h"].contains(type)
       else { throw file.refusal("line \(index + 1) is not 'file NAME seq NUMBER type LETTER'") }
-      let part = folder + ArgumentText.unquoted(words[1..<end].joined(separator: " "))
+      let part = folder + ArgumentParsing.unquoted(words[1..<end].joined(separator: " "))
       if type == "b" { bases.append(part) } else if type == "i" { changes.append(part) }
     }
     let parts = bases + changes
@@ -41,7 +41,7 @@ enum AppendOnlyDirectory {
   }
 
   /// Returns nil if the path is no directory.
-  private static func manifest(in path: String) throws(VolumeRefusal) -> String? {
+  private static func manifest(in path: String) throws(VolumeOperationError) -> String? {
     guard path != "-", let all = try? VolumeDirectory.names(in: path) else { return nil }
     let names = all.filter { $0.hasSuffix(".manifest") && !$0.hasPrefix("temp-") && !$0.hasPrefix(".") }
     guard names.count == 1 else {

@@ -22,7 +22,7 @@ final class FrozenClockMachine {
   private lazy var dumpBytesMax = max(ImportMemory.valueBytesMax, 1 << 20)
 
   /// Runs a command, and returns its error. Throws if the memory is almost full.
-  func run(_ change: SourceChange) throws(RDBError) -> String? {
+  func run(_ change: ReplicatedRedisCommand) throws(RDBError) -> String? {
     // A short command, such as SETRANGE, can add much data.
     if abs(machine.dataBytes - checkedBytes) >= 1 << 20 {
       checkedBytes = machine.dataBytes
@@ -42,20 +42,20 @@ final class FrozenClockMachine {
     return apply(words, in: change.database).failure
   }
 
-  func libraries() throws -> [Library] {
-    Library.all(in: try apply(Library.listing, in: 0).granted("FUNCTION LIST"))
+  func libraries() throws -> [RedisFunctionLibrary] {
+    RedisFunctionLibrary.all(in: try apply(RedisFunctionLibrary.listing, in: 0).granted("FUNCTION LIST"))
   }
 
   /// Passes on the keys of a database, like those of a file.
   func read(_ database: UInt64, where isWanted: (RDBKey) -> Bool, _ take: (RDBEvent) throws -> Void) throws {
-    var (cursor, seen) = (CursorPage.start, Set<Int>())
+    var (cursor, seen) = (ScanReplyPage.start, Set<Int>())
     repeat {
-      let page = try CursorPage(ask(CursorPage.request(from: cursor), in: database))
+      let page = try ScanReplyPage(ask(ScanReplyPage.request(from: cursor), in: database))
       for key in page.keys(in: database) where isWanted(key) && seen.insert(key.hashValue).inserted {
         try read(key, take)
       }
       cursor = page.cursor
-    } while cursor != CursorPage.start
+    } while cursor != ScanReplyPage.start
   }
 
   private func read(_ key: RDBKey, _ take: (RDBEvent) throws -> Void) throws {
@@ -99,7 +99,7 @@ final class FrozenClockMachine {
   }
 
   private static func call(_ words: [Bytes], in database: UInt64) -> KeyValueCall {
-    let namespace = database == 0 ? Databases.first : Bytes(ImportTarget.name(of: database).utf8)
+    let namespace = database == 0 ? NumberedDatabases.first : Bytes(ImportTarget.name(of: database).utf8)
     return KeyValueCall(namespace: namespace, arguments: words)
   }
 }

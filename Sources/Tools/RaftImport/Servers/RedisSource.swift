@@ -19,7 +19,7 @@ struct RedisSource {
 
   /// Returns nil if the text has no scheme, and so names a file. Errors never quote the password.
   init?(_ text: String) throws(UsageError) {
-    let parts = ArgumentText.unquoted(TextFile.trimmed(text)).split(separator: ":", maxSplits: 1)
+    let parts = ArgumentParsing.unquoted(TextFile.trimmed(text)).split(separator: ":", maxSplits: 1)
     guard parts.count == 2, parts[1].hasPrefix("//") else { return nil }
     let scheme = parts[0].lowercased()
     guard ["redis", "rediss", "valkey", "valkeys"].contains(scheme) else {
@@ -45,7 +45,7 @@ struct RedisSource {
       throw UsageError("the address of the source must end after its port; an import copies all databases")
     }
     let hasPort = host.contains(":") && !host.hasSuffix("]")
-    guard let endpoint = try? ArgumentText.endpoint(hasPort ? String(host) : "\(host):6379") else {
+    guard let endpoint = try? ArgumentParsing.endpoint(hasPort ? String(host) : "\(host):6379") else {
       throw UsageError("the source has no valid HOST:PORT; write redis://[[USER]:PASSWORD@]HOST[:PORT]")
     }
     self.endpoint = endpoint
@@ -78,12 +78,12 @@ struct RedisSource {
   }
 
   /// Connects, and logs in.
-  func open(seconds: Int) throws -> RedisLink {
+  func open(seconds: Int) throws -> RedisConnection {
     let session = context.map { TLSSession($0, .visiting(host: endpoint.host)) }
     let login = password.map { [Bytes("AUTH".utf8)] + (user.map { [$0] } ?? []) + [$0] }
-    let (link, answer): (RedisLink, Reply)
+    let (link, answer): (RedisConnection, Reply)
     do throws(NodeError) {
-      link = try RedisLink(to: endpoint, session, seconds: seconds)
+      link = try RedisConnection(to: endpoint, session, seconds: seconds)
       answer = try link.ask(login ?? [Bytes](command: "PING"))
     } catch {
       guard case .unreachable(let address, let obstacle) = error else { throw error }
@@ -91,12 +91,12 @@ struct RedisSource {
       throw NodeError.unreachable("the source \(address)", .other("\(obstacle)\(advice(on: obstacle))"))
     }
     guard let failure = answer.failure else { return link }
-    try SourceRetrier.TransientProblem.check(failure, of: self)
+    try ImportSourceRetrier.TransientProblem.check(failure, of: self)
     let advice = login == nil ? ". If it has a password, set \(Self.passwordVariable)" : ""
     throw NodeError.notInTime("the source \(endpoint) refuses the connection: \(failure)\(advice)")
   }
 
-  private func advice(on obstacle: NodeError.Obstacle) -> String {
+  private func advice(on obstacle: NodeError.UnreachableReason) -> String {
     switch obstacle {
     case .notSecure: ". See --source-authority and --source-certificate"
     case .closed where !isEncrypted: ". If it uses TLS, write rediss://"

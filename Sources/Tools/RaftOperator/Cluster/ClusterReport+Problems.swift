@@ -199,7 +199,7 @@ extension ClusterReport {
 
   // MARK: - Nodes that don't answer as they should
 
-  private func problem(with finding: Finding) -> Problem? {
+  private func problem(with finding: AddressResult) -> Problem? {
     let address = finding.address
     guard let member = newest.member(at: address) ?? asked.member(at: address) else { return nil }
     switch finding.result {

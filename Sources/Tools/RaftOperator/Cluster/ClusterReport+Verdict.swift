@@ -4,13 +4,13 @@ import RaftServer
 
 extension ClusterReport {
   /// The verdict on the leader's status, corrected by what the members say about themselves.
-  package var verdict: ClusterVerdict {
+  package var verdict: ClusterHealthVerdict {
     var status = newest
     status.leaderAddress = leaderAddress
     status.checks = checks
     status.problems.merge(views.flatMap(\.problems).filter { $0.kind == .conflictingHistory })
     status.members = status.members.map(corrected)
-    return ClusterVerdict(status)
+    return ClusterHealthVerdict(status)
   }
 
   private func corrected(_ known: NodeStatus.MemberStatus) -> NodeStatus.MemberStatus {

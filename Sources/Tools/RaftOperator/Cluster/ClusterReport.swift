@@ -4,7 +4,7 @@ import RaftServer
 /// The state of a cluster, combined from the answers of its nodes.
 package struct ClusterReport {
   /// The result of querying one address.
-  package struct Finding {
+  package struct AddressResult {
     var address: String
     var result: Result<NodeStatus, NodeError>
     /// The address at which the node has answered, if that isn't its own.
@@ -24,7 +24,7 @@ package struct ClusterReport {
   let asked: NodeStatus
   /// The node that was queried first, if it isn't ``asked``.
   let outsider: NodeStatus?
-  let findings: [Finding]
+  let findings: [AddressResult]
   /// The answers from the nodes of that cluster, by address.
   let views: [NodeStatus]
   /// The address at which the first node was queried. It may differ from the node's own, for example if it is
@@ -33,7 +33,7 @@ package struct ClusterReport {
   /// The answers of the leader, and of the nodes that lacked entries, half a second later.
   let later: [NodeStatus]
   /// The schedule of backups and its results; nil if no node reports them.
-  var backup: BackupView?
+  var backup: BackupStatus?
 
   /// The silence after which the report considers a member lost to the leader.
   static let silenceMillisecondsMax: UInt64 = 2_000
@@ -41,7 +41,7 @@ package struct ClusterReport {
   static let behindMax = 10_000
 
   package init(
-    asked first: NodeStatus, at askedAt: String? = nil, findings: [Finding], later: [NodeStatus] = []
+    asked first: NodeStatus, at askedAt: String? = nil, findings: [AddressResult], later: [NodeStatus] = []
   ) {
     let guide = Self.guide(for: first, among: findings)
     let asked = guide?.view ?? first
@@ -56,7 +56,7 @@ package struct ClusterReport {
   }
 
   /// Returns the addresses that the answers name, and that haven't been queried. The first answer selects the cluster.
-  package static func unasked(after findings: [Finding]) -> [String] {
+  package static func unasked(after findings: [AddressResult]) -> [String] {
     guard let first = findings.first?.view else { return [] }
     let cluster = (guide(for: first, among: findings)?.view ?? first).clusterID
     let known = findings.compactMap(\.view).filter { $0.clusterID == cluster }

@@ -14,13 +14,13 @@ struct StatusCommand: OperatorCommand {
       node. Exits with status 1 if there is a problem, or 69 if no node answers.
       """)
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
 
   @Option(
     name: .shortAndLong, defaultAsFlag: 1, parsing: .next,
     help: ArgumentHelp(
       "Show leader, throughput, latency, disks and clocks until interrupted. Updates every second, or at the given interval, 1 to 3600.",
-      valueName: "seconds"), transform: Quantity.seconds)
+      valueName: "seconds"), transform: QuantityParser.seconds)
   var watch: Int?
 
   @Option(
@@ -46,7 +46,7 @@ struct StatusCommand: OperatorCommand {
       if !report.foundProblems.isEmpty { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
       return
     }
-    try ClusterWatch(node: node, seconds: watch).run()
+    try LiveStatusDisplay(node: node, seconds: watch).run()
   }
 
   private func answer(_ name: String, by report: ClusterReport) throws {
@@ -72,8 +72,8 @@ enum ClusterProbe {
     let request = NodeRequest("backup", [("consistency", "stale")])
     // An outvoted node tells nothing that depends on its data.
     let source = report.asked.checks?.isOutvoted == true ? report.newest.address : report.askedAt
-    report.backup = (try? NodeLink.askOnce(request, at: source, seconds: min(seconds, secondsMax)))
-      .flatMap { BackupView($0) }
+    report.backup = (try? NodeRequestClient.askOnce(request, at: source, seconds: min(seconds, secondsMax)))
+      .flatMap { BackupStatus($0) }
     return report
   }
 
@@ -81,7 +81,7 @@ enum ClusterProbe {
     askingAnyOf addresses: [String], seconds: Int
   ) throws(NodeError) -> ClusterReport {
     let (address, first) = try firstView(of: addresses, seconds: seconds)
-    var findings = [ClusterReport.Finding(address: address, result: .success(first))]
+    var findings = [ClusterReport.AddressResult(address: address, result: .success(first))]
     // The first node may be cut off, and know less than the members that it names. The second round queries
     // the nodes that those members name.
     for _ in 0..<2 {
@@ -107,15 +107,17 @@ enum ClusterProbe {
 
   /// Lists the first node under its own address, even if it was queried at another one, such as that of a
   /// tunnel.
-  private static func withOwnAddress(_ findings: [ClusterReport.Finding]) -> [ClusterReport.Finding] {
+  private static func withOwnAddress(_ findings: [ClusterReport.AddressResult]) -> [ClusterReport
+    .AddressResult]
+  {
     guard let first = findings.first, let view = first.view else { return findings }
     return [.init(address: view.address, result: first.result)] + findings.dropFirst()
   }
 
   /// Looks for the nodes whose names don't resolve at other addresses, such as the published ports of containers.
   private static func retrying(
-    _ findings: [ClusterReport.Finding], at others: some Sequence<String>, seconds: Int
-  ) -> [ClusterReport.Finding] {
+    _ findings: [ClusterReport.AddressResult], at others: some Sequence<String>, seconds: Int
+  ) -> [ClusterReport.AddressResult] {
     guard findings.contains(where: \.isUnresolved) else { return findings }
     let announced = findings.first?.view?.members.compactMap(\.clientAddress) ?? []
     let untried = Set(others).union(announced).subtracting(findings.map(\.address)).sorted().prefix(
@@ -161,18 +163,19 @@ enum ClusterProbe {
   static func view(of address: String, seconds: Int) throws(NodeError) -> NodeStatus {
     var request = NodeRequest.status
     do throws(NodeError) {
-      return try NodeStatus(try NodeLink.askOnce(request, at: address, seconds: seconds), of: address)
+      return try NodeStatus(
+        try NodeRequestClient.askOnce(request, at: address, seconds: seconds), of: address)
     } catch {
       // A node that has lost its data knows no users. It rejects the login, and answers without one.
       guard case .refused(let failure) = error, failure.code == "not_ready" else { throw error }
     }
     request.logsIn = false
-    return try NodeStatus(try NodeLink.askOnce(request, at: address, seconds: seconds), of: address)
+    return try NodeStatus(try NodeRequestClient.askOnce(request, at: address, seconds: seconds), of: address)
   }
 
   /// Returns the answers of several nodes. Each node is queried on its own thread, so the timeouts of silent
   /// nodes don't add up.
-  static func views(of addresses: [String], seconds: Int) -> [ClusterReport.Finding] {
+  static func views(of addresses: [String], seconds: Int) -> [ClusterReport.AddressResult] {
     let answers = Answers()
     let group = DispatchGroup()
     for address in addresses {
@@ -187,6 +190,6 @@ enum ClusterProbe {
   }
 
   private final class Answers: Sendable {
-    let findings = Mutex<[ClusterReport.Finding]>([])
+    let findings = Mutex<[ClusterReport.AddressResult]>([])
   }
 }

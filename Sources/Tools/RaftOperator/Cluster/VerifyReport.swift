@@ -6,10 +6,10 @@ import RaftServer
 /// The result of a check of all members' data.
 struct VerifyReport {
   /// Members with the same data, which differs from that of the largest group.
-  struct Group {
+  struct DivergentMembers {
     var addresses: [String]
     /// The first differences; nil if the keys weren't compared.
-    var keys: [KeyComparison.Difference]?
+    var keys: [NodeKeyDiff.Difference]?
     /// The reason why the keys couldn't be compared.
     var failure: String?
   }
@@ -18,7 +18,7 @@ struct VerifyReport {
   private let askedAt: String
   /// The addresses of the majority, or else of the largest group that agrees.
   private let agreeing: [String]
-  private var groups: [Group]
+  private var groups: [DivergentMembers]
 
   /// Reports on the latest check. If a member has missed it, an earlier difference still stands.
   init(_ checks: StateCheckStatus, askedAt: String) {
@@ -26,7 +26,7 @@ struct VerifyReport {
     self.askedAt = askedAt
     let all = check.groups
     agreeing = all.first ?? []
-    groups = all.dropFirst().map { Group(addresses: $0) }
+    groups = all.dropFirst().map { DivergentMembers(addresses: $0) }
   }
 
   private var missing: [String] { check.members.filter { $0.digest == nil }.map(\.address).sorted() }
@@ -34,9 +34,9 @@ struct VerifyReport {
   var status: ExitStatus { !groups.isEmpty ? .negative : missing.isEmpty ? .success : .refused }
 
   /// Finds the first keys in which each group differs.
-  mutating func compareKeys(limit: Int, through side: (String, LogIndex) -> KeyComparison.Side) {
+  mutating func compareKeys(limit: Int, through side: (String, LogIndex) -> NodeKeyDiff.NodeData) {
     for position in groups.indices {
-      let comparison = KeyComparison(
+      let comparison = NodeKeyDiff(
         one: side(groups[position].addresses[0], check.index), other: side(agreeing[0], check.index))
       do throws(NodeError) {
         groups[position].keys = try comparison.differences(limit: limit)
@@ -75,7 +75,7 @@ struct VerifyReport {
     return agreeing.contains(member.address) ? (agreeing.count > 1 ? "agrees" : "-") : "DIFFERS"
   }
 
-  private func lines(of group: Group) -> [String] {
+  private func lines(of group: DivergentMembers) -> [String] {
     let head =
       "! The data of \(Words.list(group.addresses)) differs from that of \(Words.list(agreeing)) at entry \(check.index)."
     if let failure = group.failure { return [head, "  The keys could not be compared: \(failure)."] }

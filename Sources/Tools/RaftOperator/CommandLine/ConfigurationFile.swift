@@ -80,13 +80,13 @@ struct ConfigurationFile {
     if let quote = value.first, "\"'".contains(quote), value.count(where: { $0 == quote }) % 2 == 1 {
       throw UsageError("\(place): the value of \(name) has no closing quote")
     }
-    return Entry(name: String(name), value: ArgumentText.unquoted(value), place: place)
+    return Entry(name: String(name), value: ArgumentParsing.unquoted(value), place: place)
   }
 
   /// Warns of stray text, or refuses it if it has become part of the name of a new directory. The node would start empty there.
   /// A directory that exists may hold its data.
   private mutating func object(_ remark: String, directory: String?) throws(UsageError) {
-    if let directory, access((try? ArgumentText.path(directory)) ?? directory, F_OK) != 0 {
+    if let directory, access((try? ArgumentParsing.path(directory)) ?? directory, F_OK) != 0 {
       throw UsageError(remark)
     }
     warnings.append(remark)

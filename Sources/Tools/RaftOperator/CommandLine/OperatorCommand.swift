@@ -7,7 +7,7 @@ import RaftSystem
 import RaftTransport
 
 /// The options of all commands that query a node.
-package struct NodeOptions: ParsableArguments {
+package struct NodeConnectionOptions: ParsableArguments {
   @Option(
     name: .customLong("ip"),
     help: ArgumentHelp(
@@ -20,7 +20,7 @@ package struct NodeOptions: ParsableArguments {
   @Flag(help: "Print the answer as a JSON object.")
   package var json = false
 
-  @Option("How long to wait for an answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
+  @Option("How long to wait for an answer; 1 to 86400.", valueName: "seconds", read: QuantityParser.seconds)
   package var patience = 15
 
   @OptionGroup var login: LoginOptions
@@ -35,14 +35,14 @@ package struct NodeOptions: ParsableArguments {
 
   package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
     try send(request) { () throws(NodeError) in
-      try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
+      try NodeRequestClient.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
     }
   }
 
   /// Sends a write of one key, which runs once even if a node fails meanwhile.
   func write(_ request: NodeRequest) throws(NodeError) -> NodeReply {
     try send(request) { () throws(NodeError) in
-      try SessionWrite(addresses: addresses, seconds: patience).send(request)
+      try ExactlyOnceWrite(addresses: addresses, seconds: patience).send(request)
     }
   }
 
@@ -69,7 +69,7 @@ package struct NodeOptions: ParsableArguments {
 struct SecurityOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
-      "The cluster's key file, if it has one. (default: \(NodeSecurity.variable) in the environment)",
+      "The cluster's key file, if it has one. (default: \(NodeTLSSettings.variable) in the environment)",
       valueName: "file"), completion: .file())
   var key: String?
 
@@ -93,7 +93,7 @@ struct SecurityOptions: ParsableArguments {
 
   func validate() throws {
     do {
-      try NodeSecurity.use(
+      try NodeTLSSettings.use(
         key: key, certificate: certificate, certificateKey: certificateKey, authority: authority)
     } catch {
       throw ValidationError("\(error)")
@@ -132,23 +132,23 @@ package enum NodeAddresses {
   }
 
   /// Returns the addresses in a list, each as nodes write it.
-  static func list(_ text: String) -> [String] { ArgumentText.list(text).map(member) }
+  static func list(_ text: String) -> [String] { ArgumentParsing.list(text).map(member) }
 
   /// Returns an address as nodes write it. Any other text, such as the id of a member, stays.
   static func member(_ text: String) -> String {
-    (try? ArgumentText.endpoint(text))?.description ?? TextFile.trimmed(text)
+    (try? ArgumentParsing.endpoint(text))?.description ?? TextFile.trimmed(text)
   }
 
   /// Parses one address.
   ///
   /// - Parameter option: The option that an error names.
   package static func endpoint(_ text: String, of option: String) throws(UsageError) -> Endpoint {
-    do { return try ArgumentText.endpoint(text) } catch { throw UsageError("\(option): \(error)") }
+    do { return try ArgumentParsing.endpoint(text) } catch { throw UsageError("\(option): \(error)") }
   }
 
   /// Parses a list of addresses, which may be empty.
   package static func endpoints(_ text: String, of option: String) throws(UsageError) -> [Endpoint] {
-    try ArgumentText.list(text).map { address throws(UsageError) in try endpoint(address, of: option) }
+    try ArgumentParsing.list(text).map { address throws(UsageError) in try endpoint(address, of: option) }
   }
 
   /// Returns the nodes that a command queries, from `--ip` or else from the environment.
@@ -187,7 +187,7 @@ extension OperatorCommand {
     } catch let error as KeyValueError {
       StandardError.write("raftnode: \(error.advice)")
       throw ArgumentParser.ExitCode(error.status.rawValue)
-    } catch let refusal as VolumeRefusal {
+    } catch let refusal as VolumeOperationError {
       StandardError.write("raftnode: \(refusal)")
       throw ArgumentParser.ExitCode(refusal.status.rawValue)
     } catch let status as ArgumentParser.ExitCode {
@@ -219,12 +219,12 @@ package struct TextTable {
   }
 }
 
-struct TransferCommand: OperatorCommand {
+struct TransferLeadershipCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "transfer", abstract: "Transfer leadership to another member.",
     discussion: "Without --json, the command waits up to five seconds, and names the new leader.")
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
   @Argument(
     help: "Address or id of the member. (default: the one with the most complete log)",
     transform: NodeAddresses.member)
@@ -257,7 +257,9 @@ struct TransferCommand: OperatorCommand {
 
   /// Returns the address of the leader; nil if it is unknown, which is no reason for a transfer to fail.
   private func leader() -> String? {
-    guard let reply = try? NodeLink.ask(.status, anyOf: node.addresses, seconds: 1) else { return nil }
+    guard let reply = try? NodeRequestClient.ask(.status, anyOf: node.addresses, seconds: 1) else {
+      return nil
+    }
     return reply["leader"]?.string
   }
 }

@@ -7,7 +7,7 @@ import RaftSystem
 /// file of `--config`. The result is one command line, so all values pass the same checks.
 package struct OptionSources {
   /// The value of an option, and where it comes from.
-  package struct Given: Hashable {
+  package struct ValueWithSource: Hashable {
     package let name: String
     /// The value; `true` or `false` for a flag.
     package let value: String
@@ -15,7 +15,7 @@ package struct OptionSources {
   }
 
   /// The options that are in force, in the order of their sources.
-  package private(set) var given: [Given] = []
+  package private(set) var given: [ValueWithSource] = []
   /// The command line with the options of the other sources.
   package private(set) var arguments: [String]
   /// Remarks on variables that have no effect.
@@ -45,7 +45,7 @@ package struct OptionSources {
     given = options(in: arguments)
     try add(options(in: environment))
     if let path = given.first(where: { $0.name == "config" })?.value {
-      let file = try ConfigurationFile(at: try ArgumentText.path(path))
+      let file = try ConfigurationFile(at: try ArgumentParsing.path(path))
       warnings += file.warnings
       try add(try options(in: file))
     }
@@ -66,11 +66,11 @@ package struct OptionSources {
   /// Returns the error for the Redis directives on the command line, after the parser has refused it; nil if there are none.
   package var refusalOfRedisOptions: String? {
     let options = arguments.filter { $0.hasPrefix("--") }.map { String($0.dropFirst(2).prefix { $0 != "=" }) }
-    return RedisDirective.refusal(ofAll: options.filter { !names.contains($0) })
+    return RedisConfDirectiveAdvice.refusal(ofAll: options.filter { !names.contains($0) })
   }
 
   /// Adds the options that no earlier source has decided.
-  private mutating func add(_ options: [Given]) throws(UsageError) {
+  private mutating func add(_ options: [ValueWithSource]) throws(UsageError) {
     let decided = given.flatMap { [$0.name] + ($0.value == "false" ? [] : Self.rivals[$0.name] ?? []) }
     for option in options where !decided.contains(option.name) {
       guard !option.value.isEmpty else {
@@ -85,38 +85,38 @@ package struct OptionSources {
         arguments.append("--\(option.name)=\(option.value)")
         continue
       }
-      guard let isOn = ArgumentText.isOn(option.value) else {
+      guard let isOn = ArgumentParsing.isOn(option.value) else {
         throw UsageError("\(option.origin): \(option.name) is '\(option.value)'; it must be true or false")
       }
-      given.append(Given(name: option.name, value: "\(isOn)", origin: option.origin))
+      given.append(ValueWithSource(name: option.name, value: "\(isOn)", origin: option.origin))
       if isOn { arguments.append("--\(option.name)") }
     }
   }
 
   /// Returns the options of a command line. The parser reports its faults.
-  private func options(in arguments: [String]) -> [Given] {
+  private func options(in arguments: [String]) -> [ValueWithSource] {
     arguments.indices.compactMap { position in
       let parts = arguments[position].split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-      let spelling = Invocation.shortNames[String(parts[0])] ?? String(parts[0])
+      let spelling = ParsedCommandLine.shortNames[String(parts[0])] ?? String(parts[0])
       let name = String(spelling.dropFirst(2))
       guard spelling.hasPrefix("--"), names.contains(name) else { return nil }
       let value = parts.count > 1 ? String(parts[1]) : arguments.dropFirst(position + 1).first
       return (flags.contains(name) ? "true" : value).map {
-        Given(name: name, value: $0, origin: Self.commandLine)
+        ValueWithSource(name: name, value: $0, origin: Self.commandLine)
       }
     }
   }
 
-  private mutating func options(in environment: [String: String]) -> [Given] {
+  private mutating func options(in environment: [String: String]) -> [ValueWithSource] {
     environment.sorted { $0.key < $1.key }.compactMap { variable, value in
       guard variable.hasPrefix(Self.prefix) else { return nil }
       if let name = names.first(where: { Self.variable(of: $0) == variable }) {
-        return Given(name: name, value: Self.content(of: value), origin: variable)
+        return ValueWithSource(name: name, value: Self.content(of: value), origin: variable)
       }
       if !Self.hasOtherUse(variable, value) {
         let directive = variable.dropFirst(Self.prefix.count).lowercased().replacing("_", with: "-")
         let advice =
-          RedisDirective.refusal(of: directive).map { "; \($0)" }
+          RedisConfDirectiveAdvice.refusal(of: directive).map { "; \($0)" }
           ?? similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
         warnings.append("\(variable) is not an option, and has no effect\(advice)")
       }
@@ -129,11 +129,11 @@ package struct OptionSources {
   /// A path that exists as written stays. Counter-example: version 0.4 stored a node's data in a directory whose name ends
   /// with the comment, and after an upgrade the node starts empty.
   private static func content(of value: String) -> String {
-    let whole = ArgumentText.unquoted(TextFile.trimmed(value))
+    let whole = ArgumentParsing.unquoted(TextFile.trimmed(value))
     guard whole.contains(where: \.isWhitespace), whole.contains("#"), access(whole, F_OK) != 0 else {
       return whole
     }
-    return ArgumentText.unquoted(ConfigurationFile.withoutComment(TextFile.trimmed(value)))
+    return ArgumentParsing.unquoted(ConfigurationFile.withoutComment(TextFile.trimmed(value)))
   }
 
   /// Whether a variable is for commands, the service or tests, or describes a service of Kubernetes.
@@ -146,12 +146,14 @@ package struct OptionSources {
       || (words.contains("PORT") && words.contains("TCP"))
   }
 
-  private func options(in file: ConfigurationFile) throws(UsageError) -> [Given] {
-    var options: [Given] = []
+  private func options(in file: ConfigurationFile) throws(UsageError) -> [ValueWithSource] {
+    var options: [ValueWithSource] = []
     for entry in file.entries {
       guard let name = names.first(where: { Self.letters($0) == Self.letters(entry.name) }), name != "config"
       else {
-        if RedisDirective.advice(for: entry.name) != nil, let refusal = refusalOfRedisDirectives(in: file) {
+        if RedisConfDirectiveAdvice.advice(for: entry.name) != nil,
+          let refusal = refusalOfRedisDirectives(in: file)
+        {
           throw UsageError("\(entry.place): \(refusal)")
         }
         let advice = similar(to: entry.name).map { "; did you mean \($0)?" } ?? ""
@@ -163,7 +165,7 @@ package struct OptionSources {
       guard let value = entry.value ?? (flags.contains(name) ? "true" : nil) else {
         throw UsageError("\(entry.place): \(name) has no value")
       }
-      options.append(Given(name: name, value: TextFile.trimmed(value), origin: entry.place))
+      options.append(ValueWithSource(name: name, value: TextFile.trimmed(value), origin: entry.place))
     }
     return options
   }
@@ -171,7 +173,7 @@ package struct OptionSources {
   /// In a `redis.conf`, `timeout` has Redis's meaning, although an option has that name too.
   private func refusalOfRedisDirectives(in file: ConfigurationFile) -> String? {
     let options = names.filter { $0 != "timeout" }.map(Self.letters)
-    return RedisDirective.refusal(
+    return RedisConfDirectiveAdvice.refusal(
       ofAll: file.entries.map(\.name).filter { !options.contains(Self.letters($0)) })
   }
 
@@ -198,7 +200,7 @@ extension OptionSources {
   ///
   /// - Parameter values: The values as the node understands them, by the name of the option. The others are
   ///   shown as given, or as the help of the program describes their defaults.
-  package func table(of program: any DescribedProgram.Type, values: [String: String]) -> String {
+  package func table(of program: any CommandLineDescription.Type, values: [String: String]) -> String {
     let help = ManualPage(of: program).root.shownArguments
     let rows = names.filter { $0 != "database" }.map { name in
       let option = given.first { $0.name == name || (name == "store" && $0.name == "database") }

@@ -23,11 +23,11 @@ struct BackupCommand: ParsableCommand {
   struct Show: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Show the schedule and its results.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
       let reply = try node.ask(NodeRequest("backup"))
-      guard let view = BackupView(reply) else { throw NodeError.unreadable(node.ip) }
+      guard let view = BackupStatus(reply) else { throw NodeError.unreadable(node.ip) }
       node.show(reply, view.text)
     }
   }
@@ -40,18 +40,18 @@ struct BackupCommand: ParsableCommand {
         schedule of a restored cluster.
         """)
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @Flag(help: "Do not wait for the backup to finish.") var noWait = false
 
     func perform() throws {
-      let before = BackupView(try node.ask(NodeRequest("backup")))
+      let before = BackupStatus(try node.ask(NodeRequest("backup")))
       let reply = try node.ask(NodeRequest("backup", [("action", "now")]))
       guard !noWait else { return node.show(reply, "the backup is starting; see raftnode backup") }
       let line = ProgressLine()
       defer { line.end() }
       while true {
         let reply = try node.ask(NodeRequest("backup"))
-        guard let view = BackupView(reply) else { throw NodeError.unreadable(node.ip) }
+        guard let view = BackupStatus(reply) else { throw NodeError.unreadable(node.ip) }
         if let last = view.last, last.name != before?.last?.name {
           line.end()
           return node.show(reply, "\(last.name) is complete, with \(last.bytes) bytes")
@@ -72,11 +72,11 @@ struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Stop keeping the backups from before the data shrank, and forget a schedule that is off.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
       let state = try node.ask(NodeRequest("backup"))
-      let view = BackupView(state)
+      let view = BackupStatus(state)
       let isOff = view?.place == nil && view?.options["to"]?.string != nil
       guard view?.kept.isEmpty == false || isOff else {
         return node.show(state, "no backup is being kept")
@@ -103,7 +103,7 @@ struct BackupCommand: ParsableCommand {
 
     func perform() throws {
       do throws(BackupError) {
-        let address = try BackupAddress(place)
+        let address = try BackupLocation(place)
         let (found, store) = (try address.backups(), try address.open())
         let (addresses, dates) = (found.map { "\(address)/\($0.name)" }, found.map(\.backup.time))
         // Scripts read one address from each line.
@@ -111,7 +111,7 @@ struct BackupCommand: ParsableCommand {
         let hasSizes = sizes || json || isTerminal
         var bytes: [UInt64] = []
         for backup in found where hasSizes { bytes.append(try store.length(of: backup.name) ?? 0) }
-        let clusters = json || isTerminal ? StoredCluster.listed(in: try store.names(below: "")) : []
+        let clusters = json || isTerminal ? BackedUpCluster.listed(in: try store.names(below: "")) : []
         let names = found.map { entry in clusters.first { $0.id == entry.backup.cluster }?.name ?? "" }
         guard !json else {
           return print(JSONLine.text(["backups": addresses, "times": dates, "bytes": bytes, "names": names]))
@@ -133,12 +133,12 @@ struct BackupCommand: ParsableCommand {
         "Check that every node can write, read and delete a small object, and that all share the destination.",
       discussion: "Exits with status 1 if one of them cannot.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @Argument(help: "The bucket or directory. (default: that of the schedule)") var place: String?
 
     func validate() throws {
       guard let place else { return }
-      do { _ = try BackupAddress(place) } catch { throw ValidationError("\(error)") }
+      do { _ = try BackupLocation(place) } catch { throw ValidationError("\(error)") }
     }
 
     func perform() throws {
@@ -159,7 +159,7 @@ struct BackupCommand: ParsableCommand {
       var writers: [String] = []
       let findings = addresses.map { address -> (address: String, problem: String?) in
         do throws(NodeError) {
-          let reply = try NodeLink.askOnce(request, at: address, seconds: max(node.patience, 120))
+          let reply = try NodeRequestClient.askOnce(request, at: address, seconds: max(node.patience, 120))
           // A node of version 0.5 ignores the token.
           guard let writer = reply["writer"]?.string else { return (address, nil) }
           if !writers.contains(writer) { writers.append(writer) }
@@ -175,7 +175,7 @@ struct BackupCommand: ParsableCommand {
       }
       request.add("clear", true)
       for address in addresses where writers.contains(address) {
-        _ = try? NodeLink.askOnce(request, at: address, seconds: node.patience)
+        _ = try? NodeRequestClient.askOnce(request, at: address, seconds: node.patience)
       }
       return findings
     }

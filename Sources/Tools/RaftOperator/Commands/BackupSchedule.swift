@@ -8,14 +8,14 @@ import RaftSystem
 
 extension BackupCommand {
   /// The arguments of a schedule.
-  struct Timetable: ParsableArguments {
+  struct ScheduleArguments: ParsableArguments {
     @Option(
       help: ArgumentHelp(
         "The time between two backups: 1m to 366d, in s, m, h or d. (default: 1h)", valueName: "time"))
     var every: String?
     @Option(
       help: ArgumentHelp("The number of backups to keep; 3 to 10000. (default: 48)", valueName: "count"),
-      transform: { try Quantity.count($0) })
+      transform: { try QuantityParser.count($0) })
     var keep: Int?
     @Option(
       help: ArgumentHelp(
@@ -26,8 +26,8 @@ extension BackupCommand {
     var place: String
 
     func validate() throws {
-      guard ArgumentText.word(place) != "off" else { return }
-      do { _ = try BackupAddress(place) } catch { throw ValidationError("\(error)") }
+      guard ArgumentParsing.word(place) != "off" else { return }
+      do { _ = try BackupLocation(place) } catch { throw ValidationError("\(error)") }
       _ = try lagSeconds()
       let allowed = BackupState.Schedule.keepAllowed
       if let keep, !allowed.contains(UInt64(clamping: keep)) {
@@ -42,8 +42,8 @@ extension BackupCommand {
 
     func lagSeconds() throws(UsageError) -> UInt64? {
       guard let logLag else { return nil }
-      if ArgumentText.word(logLag) == "off" { return 0 }
-      guard let time = try? Quantity.milliseconds(logLag, plain: nil), time >= 1_000,
+      if ArgumentParsing.word(logLag) == "off" { return 0 }
+      guard let time = try? QuantityParser.milliseconds(logLag, plain: nil), time >= 1_000,
         BackupState.Schedule.logSecondsAllowed.contains(UInt64(time / 1_000))
       else { throw UsageError("--log-lag is '\(logLag)'; it must be 1s to 1h, with a unit, or off") }
       return UInt64(time / 1_000)
@@ -51,7 +51,7 @@ extension BackupCommand {
 
     /// Reads a time with a unit. A plain number could mean seconds as well as minutes or hours.
     static func seconds(_ text: String) -> UInt64? {
-      let seconds = (try? Quantity.milliseconds(text, plain: nil)).map { UInt64($0 / 1_000) }
+      let seconds = (try? QuantityParser.milliseconds(text, plain: nil)).map { UInt64($0 / 1_000) }
       return seconds.flatMap { BackupState.Schedule.secondsAllowed.contains($0) ? $0 : nil }
     }
   }
@@ -66,22 +66,23 @@ extension BackupCommand {
         """,
       discussion: "An omitted option keeps its value. The defaults are those of a cluster's first schedule.")
 
-    @OptionGroup var node: NodeOptions
-    @OptionGroup var timetable: Timetable
+    @OptionGroup var node: NodeConnectionOptions
+    @OptionGroup var timetable: ScheduleArguments
 
     private var place: String { timetable.place }
 
     func perform() throws {
-      guard ArgumentText.word(place) != "off" else {
+      guard ArgumentParsing.word(place) != "off" else {
         let reply = try node.ask(NodeRequest("backup", [("action", "off")]))
         return node.show(reply, "backups are no longer scheduled; existing ones are kept")
       }
-      guard let view = BackupView(try node.ask(NodeRequest("backup"))) else {
+      guard let view = BackupStatus(try node.ask(NodeRequest("backup"))) else {
         throw NodeError.unreadable(node.ip)
       }
       warnOfUnusableDirectory()
       let seconds =
-        timetable.every.flatMap(Timetable.seconds) ?? view.options["every"]?.integer(UInt64.self) ?? 3_600
+        timetable.every.flatMap(ScheduleArguments.seconds) ?? view.options["every"]?.integer(UInt64.self)
+        ?? 3_600
       let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", seconds)
@@ -95,16 +96,16 @@ extension BackupCommand {
     }
 
     /// Returns the number of the last schedule, or more if an earlier one has left more backups in this place.
-    private func countThatDeletesNothing(_ view: BackupView) -> UInt64 {
+    private func countThatDeletesNothing(_ view: BackupStatus) -> UInt64 {
       let former = view.options["copies"]?.integer(UInt64.self)
       let count = former ?? 48
-      guard view.last != nil, view.options["to"]?.string != (try? BackupAddress(place))?.description else {
+      guard view.last != nil, view.options["to"]?.string != (try? BackupLocation(place))?.description else {
         return count
       }
       var request = NodeRequest("backup", [("action", "test"), ("to", place)])
       request.add("token", 0 as UInt64)
       request.add("clear", true)
-      let reply = try? NodeLink.ask(request, anyOf: node.addresses, seconds: node.patience)
+      let reply = try? NodeRequestClient.ask(request, anyOf: node.addresses, seconds: node.patience)
       let most = BackupState.Schedule.keepAllowed.upperBound
       guard let found = reply?.fields["backups"]?.integer(UInt64.self) else { return former ?? most }
       // The new schedule adds one at once.
@@ -113,10 +114,10 @@ extension BackupCommand {
 
     /// Tests a directory from one node. A failure doesn't prevent the schedule, because a drive may be mounted later.
     private func warnOfUnusableDirectory() {
-      guard case .folder? = try? BackupAddress(place) else { return }
+      guard case .folder? = try? BackupLocation(place) else { return }
       do throws(NodeError) {
         let request = NodeRequest("backup", [("action", "test"), ("to", place)])
-        _ = try NodeLink.ask(request, anyOf: node.addresses, seconds: min(node.patience, 3))
+        _ = try NodeRequestClient.ask(request, anyOf: node.addresses, seconds: min(node.patience, 3))
       } catch {
         guard case .refused(let failure) = error, failure.code == "bad_backup" else { return }
         StandardError.write("raftnode: warning: the test of the directory failed: \(failure.message)")

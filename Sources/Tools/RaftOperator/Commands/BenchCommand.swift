@@ -36,35 +36,36 @@ struct BenchCommand: OperatorCommand {
   @Option(help: ArgumentHelp("The command for reads, in the same form.", valueName: "words"))
   var readCommand = BenchPlan().readCommand
 
-  @Option("The number of connections.", read: Quantity.count)
+  @Option("The number of connections.", read: QuantityParser.count)
   var clients = 64
 
-  @Option("The number of requests that a connection sends at once.", read: Quantity.count)
+  @Option("The number of requests that a connection sends at once.", read: QuantityParser.count)
   var pipeline = 1
 
   @Option(
     help: ArgumentHelp("Requests per second, for all clients together. (default: no limit)"),
-    transform: { try Double($0) ?? Double(Quantity.count($0)) })
+    transform: { try Double($0) ?? Double(QuantityParser.count($0)) })
   var rate: Double?
 
   @Option(
     help: ArgumentHelp("How long to measure. (default: 10)", valueName: "seconds"),
-    transform: Quantity.fractionalSeconds)
+    transform: QuantityParser.fractionalSeconds)
   var duration = 10.0
 
   @Option(
     help: ArgumentHelp(
       "How long to run before measuring. Ignored with --requests. (default: 1)", valueName: "seconds"),
-    transform: Quantity.fractionalSeconds)
+    transform: QuantityParser.fractionalSeconds)
   var warmup = 1.0
 
-  @Option(help: "Stop after this number of requests, instead of after --duration.", transform: Quantity.count)
+  @Option(
+    help: "Stop after this number of requests, instead of after --duration.", transform: QuantityParser.count)
   var requests: Int?
 
-  @Option("The size of a value, in bytes.", read: Quantity.bytes)
+  @Option("The size of a value, in bytes.", read: QuantityParser.bytes)
   var valueBytes = 100
 
-  @Option("The number of different keys.", read: Quantity.count)
+  @Option("The number of different keys.", read: QuantityParser.count)
   var keys = 100_000
 
   @Option(help: "The distribution of keys: uniform, zipfian or sequential.")
@@ -77,12 +78,12 @@ struct BenchCommand: OperatorCommand {
     help: ArgumentHelp(
       "The order of reads and writes: random, alternating, or grouped, with the writes of a pipeline before its reads."
     ))
-  var order = BenchPlan.Order.random
+  var order = BenchPlan.ReadWriteOrder.random
 
   @Option(
     help: ArgumentHelp(
       "How long a client waits for an answer before it tries the next node. (default: 10)",
-      valueName: "seconds"), transform: Quantity.fractionalSeconds)
+      valueName: "seconds"), transform: QuantityParser.fractionalSeconds)
   var timeout = 10.0
 
   @Option(help: "The seed for choosing keys.")
@@ -108,7 +109,7 @@ struct BenchCommand: OperatorCommand {
     (plan.seconds, plan.warmUpSeconds, plan.requests) = (duration, warmup, requests)
     (plan.valueBytes, plan.keys, plan.distribution) = (valueBytes, keys, distribution)
     (plan.readShare, plan.order, plan.patienceSeconds, plan.seed) = (reads, order, timeout, seed)
-    (plan.security, plan.login) = (NodeSecurity.context, Password.login)
+    (plan.security, plan.login) = (NodeTLSSettings.context, Password.login)
     return plan
   }
 
@@ -136,13 +137,13 @@ struct BenchCommand: OperatorCommand {
 }
 
 extension BenchPlan.WireProtocol: ExpressibleByArgument {
-  public init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
+  public init?(argument: String) { self.init(rawValue: ArgumentParsing.word(argument)) }
 }
 
 extension BenchPlan.Distribution: ExpressibleByArgument {
-  public init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
+  public init?(argument: String) { self.init(rawValue: ArgumentParsing.word(argument)) }
 }
 
-extension BenchPlan.Order: ExpressibleByArgument {
-  public init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
+extension BenchPlan.ReadWriteOrder: ExpressibleByArgument {
+  public init?(argument: String) { self.init(rawValue: ArgumentParsing.word(argument)) }
 }

@@ -11,7 +11,7 @@ struct CheckCommand: OperatorCommand {
     commandName: "check", abstract: "Verify the directory of a stopped node, without changing it.",
     discussion: "Exits with status 1 if the directory has a problem.")
 
-  @Argument(help: "The node's directory.", transform: ArgumentText.path) var volume: String
+  @Argument(help: "The node's directory.", transform: ArgumentParsing.path) var volume: String
 
   @Flag(help: "Print the result as JSON.")
   var json = false
@@ -23,7 +23,7 @@ struct CheckCommand: OperatorCommand {
   }
 }
 
-extension VolumeRefusal {
+extension VolumeOperationError {
   var status: ExitStatus {
     switch self {
     case .noVolume: .usage
@@ -35,10 +35,10 @@ extension VolumeRefusal {
 
 extension VolumeReport {
   /// Verifies a directory, and shows its progress on a terminal.
-  static func looking(at path: String) throws(VolumeRefusal) -> VolumeReport {
+  static func looking(at path: String) throws(VolumeOperationError) -> VolumeReport {
     let line = ProgressLine()
     defer { line.end() }
-    var report = try VolumeCheck.report(on: path, progress: StateProgress.lastEntry) {
+    var report = try VolumeCheck.report(on: path, progress: AppliedPositionRecord.lastEntry) {
       line.tell("checking \($0)")
     }
     if let mark = report.fatalMark, !report.hasApplied(mark) {

@@ -14,7 +14,7 @@ struct ClockCommand: ParsableCommand {
     /// The time to wait for the members to notice that a clock was set, in milliseconds.
     private static let settlingMilliseconds = 10_000
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
       let deadline = SystemClock.milliseconds + Self.settlingMilliseconds

@@ -18,7 +18,7 @@ struct ClusterKeyCommand: ParsableCommand {
   struct New: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Create a key in a new file.")
 
-    @Argument(help: "The file.", completion: .file(), transform: ArgumentText.path) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: ArgumentParsing.path) var file: String
 
     func perform() throws {
       try PrivateFile.create(file, with: String(decoding: try ClusterKey().text, as: UTF8.self))
@@ -33,7 +33,7 @@ struct ClusterKeyCommand: ParsableCommand {
         Copy the file to all nodes, in any order. They read it within ten seconds. Once all of them have it, retire the old key.
         """)
 
-    @Argument(help: "The file.", completion: .file(), transform: ArgumentText.path) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: ArgumentParsing.path) var file: String
 
     func perform() throws {
       try ClusterKey(file: file).renewed().replace(file)
@@ -49,9 +49,9 @@ struct ClusterKeyCommand: ParsableCommand {
       discussion:
         "Checks the cluster first. If a member still has the old key, or does not answer, nothing changes.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @Flag(help: "Do not check the cluster. Nodes with the old key will be locked out.") var unchecked = false
-    @Argument(help: "The file.", completion: .file(), transform: ArgumentText.path) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: ArgumentParsing.path) var file: String
 
     func perform() throws {
       let key = try ClusterKey(file: file)
@@ -64,10 +64,10 @@ struct ClusterKeyCommand: ParsableCommand {
     /// Checks that all members present certificates of the renewed key.
     private func check(_ key: ClusterKey) throws {
       let context = try key.context(hosts: [])
-      NodeSecurity { [context] in context }.use()
+      NodeTLSSettings { [context] in context }.use()
       let view = try NodeStatus(try node.ask(.status), of: node.ip)
       for address in view.members.map(\.address) {
-        let issuer = try NodeLink.issuer(at: address, seconds: node.patience)
+        let issuer = try NodeRequestClient.issuer(at: address, seconds: node.patience)
         guard issuer == key.name else {
           throw NodeError.notInTime(
             "\(address) still has the old key; copy \(file) there first, and wait ten seconds. Nothing was changed"
@@ -81,7 +81,7 @@ struct ClusterKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Print the certificates that clients need to verify the nodes. They are not secret.")
 
-    @Argument(help: "The key file.", completion: .file(), transform: ArgumentText.path) var file: String
+    @Argument(help: "The key file.", completion: .file(), transform: ArgumentParsing.path) var file: String
 
     func perform() throws { print(String(decoding: try ClusterKey(file: file).authorities, as: UTF8.self)) }
   }
@@ -93,19 +93,19 @@ struct ClusterKeyCommand: ParsableCommand {
       discussion:
         "Start the node with --certificate, and with the output of raftnode key authority as --authority.")
 
-    @Option(help: "The key file.", completion: .file(), transform: ArgumentText.path) var key: String
-    @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
+    @Option(help: "The key file.", completion: .file(), transform: ArgumentParsing.path) var key: String
+    @Option("The number of days for which it is valid; 1 to 3650.", read: QuantityParser.days) var days = 365
     @Argument(help: "The host names and addresses of the node.") var hosts: [String]
 
     func validate() throws {
       try ClusterKeyCommand.check(days)
-      guard try !hosts.flatMap(ArgumentText.certificateNames).isEmpty else {
+      guard try !hosts.flatMap(ArgumentParsing.certificateNames).isEmpty else {
         throw ValidationError("name at least one host")
       }
     }
 
     func perform() throws {
-      let names = try hosts.flatMap(ArgumentText.certificateNames)
+      let names = try hosts.flatMap(ArgumentParsing.certificateNames)
       print(String(decoding: try ClusterKey(file: key).issue(nodeAt: names, days: days), as: UTF8.self))
     }
   }
@@ -114,8 +114,8 @@ struct ClusterKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Print a certificate, with its private key, for a client.")
 
-    @Option(help: "The key file.", completion: .file(), transform: ArgumentText.path) var key: String
-    @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
+    @Option(help: "The key file.", completion: .file(), transform: ArgumentParsing.path) var key: String
+    @Option("The number of days for which it is valid; 1 to 3650.", read: QuantityParser.days) var days = 365
     @Argument(help: "The name of the client.") var name: String
 
     func validate() throws {

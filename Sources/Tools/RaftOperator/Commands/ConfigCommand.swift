@@ -43,7 +43,7 @@ struct ConfigCommand: ParsableCommand {
 
     func setting(named name: String) throws(ValidationError) -> ClusterSetting {
       guard let setting = ClusterSetting(named: name.lowercased()) else {
-        if let refusal = RedisDirective.refusal(of: name) { throw ValidationError(refusal) }
+        if let refusal = RedisConfDirectiveAdvice.refusal(of: name) { throw ValidationError(refusal) }
         throw ValidationError(
           "there is no setting '\(name)'; the settings are \(settings.map(\.name).joined(separator: ", "))")
       }
@@ -66,7 +66,7 @@ struct ConfigCommand: ParsableCommand {
     }
 
     /// Returns the settings as they apply here.
-    func read(from node: NodeOptions) throws -> NodeReply {
+    func read(from node: NodeConnectionOptions) throws -> NodeReply {
       let reply = try node.ask(NodeRequest("config", [("namespace", name)]))
       guard namespace == nil || reply["own"] != nil else {
         throw NodeError.senseless("the settings of a namespace need version 0.8 on all nodes")
@@ -75,7 +75,7 @@ struct ConfigCommand: ParsableCommand {
     }
 
     /// Changes settings of the namespace, in a form that older nodes refuse.
-    func write(_ values: [(ClusterSetting, String?)], to node: NodeOptions) throws -> NodeReply {
+    func write(_ values: [(ClusterSetting, String?)], to node: NodeConnectionOptions) throws -> NodeReply {
       var request = NodeRequest("config", [("namespace", name)])
       request.add("value", JSONValue.object(values.map { JSONValue.Member($0.name, $1.json) }))
       return try node.ask(request)
@@ -85,13 +85,13 @@ struct ConfigCommand: ParsableCommand {
   /// Returns a value as people read it. Nodes give sizes in bytes.
   static func words(_ text: String, of setting: ClusterSetting) -> String {
     guard case .bytes = setting.kind, let bytes = Int(text) else { return text }
-    return Quantity.text(bytes: bytes)
+    return QuantityParser.text(bytes: bytes)
   }
 
   struct Get: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Show one setting, or all of them.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @OptionGroup var scope: Scope
     @Argument(help: "The name of the setting. (default: all)", completion: .list(names)) var name: String?
 
@@ -117,11 +117,11 @@ struct ConfigCommand: ParsableCommand {
   struct Set: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Change a setting on all nodes.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @OptionGroup var scope: Scope
     @Argument(help: "The name of the setting.", completion: .list(names)) var name: String
     @Argument(help: "The new value, such as 50ms, 2GB or allkeys-lru.") var value: String
-    @OptionGroup var confirmation: Confirmation
+    @OptionGroup var confirmation: ConfirmationPrompt
 
     func validate() throws { _ = try scope.change(of: name, to: value) }
 
@@ -129,7 +129,7 @@ struct ConfigCommand: ParsableCommand {
       let change = try scope.change(of: name, to: value)
       let (setting, text) = (change.setting, change.setting.text(of: change.number))
       let current = scope.namespace == nil ? nil : try scope.read(from: node)
-      try LimitForecast.confirm([(setting, text)], of: scope.name, at: node, with: confirmation)
+      try MaxmemoryForecast.confirm([(setting, text)], of: scope.name, at: node, with: confirmation)
       let reply =
         scope.namespace == nil
         ? try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
@@ -138,7 +138,7 @@ struct ConfigCommand: ParsableCommand {
         reply, "\(setting.name)\(scope.suffix) is now \(text.isEmpty ? "empty" : words(text, of: setting))")
       if let number = scope.name.flatMap({ Int($0) }),
         let count = current?.fields["data"]?[ClusterSetting.databases.name]?.string.flatMap({ Int($0) }),
-        number >= count, number < Databases.countMax
+        number >= count, number < NumberedDatabases.countMax
       {
         StandardError.write(
           "raftnode: before Redis clients can select it, run raftnode config set databases \(number + 1)")
@@ -150,10 +150,10 @@ struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Let a namespace follow the cluster's settings again.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @OptionGroup var scope: Scope
     @Argument(help: "The name of the setting. (default: all)", completion: .list(ownNames)) var name: String?
-    @OptionGroup var confirmation: Confirmation
+    @OptionGroup var confirmation: ConfirmationPrompt
 
     func validate() throws { _ = try scope.settingsToReset(name) }
 
@@ -161,7 +161,7 @@ struct ConfigCommand: ParsableCommand {
       let settings = try scope.settingsToReset(name)
       let own = try scope.read(from: node)["own"]?.elements ?? []
       let changes = settings.map { ($0, String?.none) }
-      try LimitForecast.confirm(changes, of: scope.name, at: node, with: confirmation)
+      try MaxmemoryForecast.confirm(changes, of: scope.name, at: node, with: confirmation)
       let reply = try scope.write(changes, to: node)
       let subject =
         settings.count == 1 ? "\(settings[0].name)\(scope.suffix) is" : "all settings\(scope.suffix) are"

@@ -19,7 +19,7 @@ struct ExportCommand: OperatorCommand {
 
   @Argument(
     help: "The file, which must not exist yet, or - for standard output.", completion: .file(),
-    transform: ArgumentText.path)
+    transform: ArgumentParsing.path)
   var file: String
 
   @Option(help: ArgumentHelp("Export only this namespace, as database 0.", valueName: "name"))
@@ -29,25 +29,25 @@ struct ExportCommand: OperatorCommand {
     help: "Write streams for Redis 8.8, Valkey 9.1 and later. The command says when this matters.")
   var newStreams = false
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
 
   func perform() throws {
     let isPiped = file == "-"
     guard isPiped || access(file, F_OK) != 0 else {
-      throw VolumeRefusal.noVolume("\(file) already exists; choose another name")
+      throw VolumeOperationError.noVolume("\(file) already exists; choose another name")
     }
     guard !isPiped || isatty(STDOUT_FILENO) != 1 else {
       throw UsageError("standard output is a terminal; redirect it, or name a file")
     }
     let line = ProgressLine()
-    let draft = isPiped ? nil : try Self.onDisk { try WrittenFile(draft: "\(file).partial") }
+    let draft = isPiped ? nil : try Self.onDisk { try SequentialFileWriter(draft: "\(file).partial") }
     defer {
       line.end()
       if let draft { unlink(draft.path) }
     }
     func omit(_ what: String) { line.warn("not exported: \(what)") }
     var bytes = 0
-    let only = namespace.map { Databases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
+    let only = namespace.map { NumberedDatabases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
     let export = try RDBExport(try download(line), only: only, isForLaterServers: newStreams) {
       key, reason in
       omit("\(key.title): \(reason)")
@@ -89,28 +89,28 @@ struct ExportCommand: OperatorCommand {
     guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 
-  private static func pipe(_ piece: Bytes) throws(VolumeRefusal) {
+  private static func pipe(_ piece: Bytes) throws(VolumeOperationError) {
     guard SystemFile.write(piece[...], to: STDOUT_FILENO) else {
       throw .failed("standard output cannot be written: \(systemReason())")
     }
   }
 
-  private static func onDisk<Value>(_ body: () throws -> Value) throws(VolumeRefusal) -> Value {
+  private static func onDisk<Value>(_ body: () throws -> Value) throws(VolumeOperationError) -> Value {
     do { return try body() } catch { throw .failed("\(error)") }
   }
 
   /// Has the first node that answers make a copy of its state, and fetches it.
   private func download(_ line: ProgressLine) throws -> SnapshotRecords {
-    let ip = NodeLink.chooseNode(of: node.addresses, seconds: node.patience)
+    let ip = NodeRequestClient.chooseNode(of: node.addresses, seconds: node.patience)
     // Making the copy takes as long as the data is large.
-    let taken = try NodeLink.takeCopy(at: ip, seconds: max(node.patience, 600))
+    let taken = try NodeRequestClient.takeCopy(at: ip, seconds: max(node.patience, 600))
     guard let id = taken.fields["data"]?["id"]?.string,
       let size: UInt64 = taken.fields["data"]?["bytes"]?.integer()
     else { throw NodeError.unreadable(ip) }
     return try SnapshotRecords { offset in
       guard offset < size else { return [] }
       line.tell("receiving the data: \(offset >> 20) of \(size >> 20) MiB")
-      return try NodeLink.piece(ofCopy: id, from: offset, at: ip, seconds: node.patience)
+      return try NodeRequestClient.piece(ofCopy: id, from: offset, at: ip, seconds: node.patience)
     }
   }
 }

@@ -18,7 +18,7 @@ package struct FetchedBackup {
   ///   - source: A file, the address of a backup, or a bucket or directory, for its newest backup.
   ///   - volume: The directory that the command will create. The download is next to it in the meantime,
   ///     or inside it if only that is writable, as at a mount point. Without one, it is a temporary file.
-  /// - Throws: ``NodeError`` if the backup doesn't exist or can't be read, and `VolumeRefusal` if it can't be
+  /// - Throws: ``NodeError`` if the backup doesn't exist or can't be read, and `VolumeOperationError` if it can't be
   ///   stored.
   init(_ source: String, beside volume: String?) throws {
     guard source.contains("://") else {
@@ -27,7 +27,7 @@ package struct FetchedBackup {
     }
     (file, isFetched) = (Self.path(beside: volume), true)
     do throws(BackupError) {
-      let address = try BackupAddress(source)
+      let address = try BackupLocation(source)
       let (place, name) =
         if let single = address.splitName { single } else { (address, try Self.newest(in: address)) }
       if address.splitName == nil { newestName = name }
@@ -35,7 +35,7 @@ package struct FetchedBackup {
       StandardError.write("raftnode: \(volume == nil ? "reading" : "restoring") \(place)/\(name)")
       try Self.fetch(name, from: store, as: file)
     } catch {
-      if error.code == Self.localFailure { throw VolumeRefusal.failed("\(error)") }
+      if error.code == Self.localFailure { throw VolumeOperationError.failed("\(error)") }
       throw NodeError(error, at: source)
     }
   }
@@ -49,7 +49,7 @@ package struct FetchedBackup {
       let folder = Environment.value(of: "TMPDIR") ?? (access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp")
       return "\(folder)/raftnode-\(String(UInt64.random(in: 0 ... .max), radix: 36)).fetched"
     }
-    return RestoredVolume.downloadPath(beside: volume)
+    return RestoredVolumeBuilder.downloadPath(beside: volume)
   }
 
   /// Removes the downloaded file.
@@ -57,7 +57,7 @@ package struct FetchedBackup {
     if isFetched { TemporaryFileCleanup.remove(file) }
   }
 
-  private static func newest(in place: BackupAddress) throws(BackupError) -> String {
+  private static func newest(in place: BackupLocation) throws(BackupError) -> String {
     try place.backupsOfOneCluster().last?.name ?? ""
   }
 
@@ -67,7 +67,7 @@ package struct FetchedBackup {
     func locally<Value>(_ body: () throws(StoreError) -> Value) throws(BackupError) -> Value {
       do throws(StoreError) { return try body() } catch { throw BackupError("\(error)", code: localFailure) }
     }
-    let copy = try locally { () throws(StoreError) in try WrittenFile(draft: file) }
+    let copy = try locally { () throws(StoreError) in try SequentialFileWriter(draft: file) }
     TemporaryFileCleanup.add(file)
     let line = ProgressLine(isLogged: true)
     defer { line.end() }

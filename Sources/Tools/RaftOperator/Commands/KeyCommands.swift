@@ -11,7 +11,7 @@ struct GetCommand: OperatorCommand {
     commandName: "get", abstract: "Print the value of a key, as JSON.",
     discussion: "If there is no such key, prints null and exits with status 1.")
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Flag(help: "Print a string byte for byte, without quotes, and nothing if there is no such key.") var raw =
     false
@@ -32,7 +32,8 @@ struct GetCommand: OperatorCommand {
         throw error
       }
       guard
-        case .bulk(let bytes) = try StoreAccess(node, namespace: namespace).command("GET", [Bytes(key.utf8)])
+        case .bulk(let bytes) = try ClientConnectionSettings(node, namespace: namespace).command(
+          "GET", [Bytes(key.utf8)])
       else {
         throw ExitCode(ExitStatus.negative.rawValue)
       }
@@ -65,11 +66,11 @@ struct ScanCommand: OperatorCommand {
       may not include changes made in the meantime.
       """)
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Option(
     name: .shortAndLong, "The maximum number of keys to print; 0 for all.", valueName: "count",
-    read: Quantity.count)
+    read: QuantityParser.count)
   var limit = 1_000
   @Argument(help: "The prefix. (default: all keys)") var prefix = ""
 

@@ -20,7 +20,7 @@ struct MemberCommand: ParsableCommand {
       abstract: "List all members, as one node knows them.",
       discussion: "Only the leader knows the members' replication lag. To see it, name the leader in --ip.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
       let reply = try node.ask(.status)
@@ -34,7 +34,7 @@ struct MemberCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Remove a member, which then shuts down with status \(ExitStatus.removed.rawValue).")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @Argument(help: "Address or id of the member.", transform: NodeAddresses.member) var member: String
 
     func perform() throws { try MemberCommand.change("remove", member, node, "removed") }
@@ -44,7 +44,7 @@ struct MemberCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Make a learner a voter, once it has caught up.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @Argument(help: "Address or id of the member.", transform: NodeAddresses.member) var member: String
 
     func perform() throws { try MemberCommand.change("promote", member, node, "is a voter now") }
@@ -54,14 +54,14 @@ struct MemberCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Make a voter a learner, which receives all data but has no vote.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @Argument(help: "Address or id of the member.", transform: NodeAddresses.member) var member: String
 
     func perform() throws { try MemberCommand.change("demote", member, node, "is a learner now") }
   }
 
   fileprivate static func change(
-    _ action: String, _ member: String, _ node: NodeOptions, _ result: String
+    _ action: String, _ member: String, _ node: NodeConnectionOptions, _ result: String
   ) throws {
     let reply = try node.ask(NodeRequest("member", [("action", action), ("addr", member)]))
     node.show(reply, "\(member) \(result)")

@@ -6,7 +6,7 @@ import RaftSystem
 import RaftTransport
 
 /// The options of commands that wait for a node to become a member.
-struct WaitingOptions: ParsableArguments {
+struct MemberWaitOptions: ParsableArguments {
   @Option(
     name: .customLong("ip"),
     help: ArgumentHelp(
@@ -19,7 +19,7 @@ struct WaitingOptions: ParsableArguments {
   @Flag(help: "Print the answer as a JSON object.")
   var json = false
 
-  @Option("How long to wait for the change; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
+  @Option("How long to wait for the change; 1 to 86400.", valueName: "seconds", read: QuantityParser.seconds)
   var patience = 300
 
   @OptionGroup var login: LoginOptions
@@ -72,7 +72,7 @@ struct WaitingOptions: ParsableArguments {
     }
   }
 
-  private static func passes(_ failure: NodeFailure) -> Bool {
+  private static func passes(_ failure: NodeErrorReply) -> Bool {
     [
       "waiting", "no_leader", "not_leader", "leader_changed", "no_answer", "busy", "deadline",
       "snapshot",
@@ -89,7 +89,7 @@ struct WaitingOptions: ParsableArguments {
   }
 
   func view() throws(NodeError) -> NodeStatus {
-    try NodeStatus(try NodeLink.ask(.status, anyOf: addresses, seconds: min(patience, 5)), of: ip)
+    try NodeStatus(try NodeRequestClient.ask(.status, anyOf: addresses, seconds: min(patience, 5)), of: ip)
   }
 
   func show(_ words: String, _ object: [String: any JSONConvertible]) {
@@ -107,11 +107,11 @@ extension MemberCommand {
         with --admission open do not need this command.
         """)
 
-    @OptionGroup var node: WaitingOptions
+    @OptionGroup var node: MemberWaitOptions
     @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var address: String
 
     func perform() throws {
-      let address = try ArgumentText.endpoint(self.address).description
+      let address = try ArgumentParsing.endpoint(self.address).description
       let node = try node.reachingMembers()
       var id = ""
       try node.wait(for: "\(address) does not vote") { () throws(NodeError) in
@@ -135,7 +135,7 @@ extension MemberCommand {
         }
         if members.isEmpty {
           let permission = NodeRequest("member", [("action", "add"), ("addr", address)])
-          _ = try NodeLink.ask(permission, anyOf: node.addresses, seconds: min(node.patience, 5))
+          _ = try NodeRequestClient.ask(permission, anyOf: node.addresses, seconds: min(node.patience, 5))
         }
         return Self.obstacle(newcomer, at: address, members, view)
       }
@@ -193,13 +193,13 @@ extension MemberCommand {
         caught up and votes, and the old one is removed. The cluster never has fewer members than before.
         """)
 
-    @OptionGroup var node: WaitingOptions
+    @OptionGroup var node: MemberWaitOptions
     @Argument(help: "Address or id of the member to replace.", transform: NodeAddresses.member) var old:
       String
     @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var new: String
 
     func perform() throws {
-      let place = try ArgumentText.endpoint(new).description
+      let place = try ArgumentParsing.endpoint(new).description
       let node = try node.reachingMembers()
       let before = try node.view()
       // The queried node may be the one to replace, so all other members follow.
@@ -221,12 +221,13 @@ extension MemberCommand {
       var newcomer: NodeStatus.MemberStatus?
       try node.wait(for: "\(member.address) was not replaced") { () throws(NodeError) in
         do throws(NodeError) {
-          _ = try NodeLink.ask(request, anyOf: addresses, seconds: 15)
+          _ = try NodeRequestClient.ask(request, anyOf: addresses, seconds: 15)
         } catch {
           // This command has admitted the new node, which may have taken the place when it joined.
           guard case .refused(let failure) = error, failure.code == "not_a_member" else { throw error }
         }
-        let view = try NodeStatus(try NodeLink.ask(.status, anyOf: addresses, seconds: 5), of: node.ip)
+        let view = try NodeStatus(
+          try NodeRequestClient.ask(.status, anyOf: addresses, seconds: 5), of: node.ip)
         if view.members.contains(where: { $0.id == member.id }) {
           return "\(member.address) is being removed"
         }

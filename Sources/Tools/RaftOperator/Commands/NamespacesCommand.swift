@@ -14,12 +14,12 @@ struct NamespacesCommand: OperatorCommand {
       "Requests and hits are the sums of all members that answer. All counts begin when a node starts. A size with ~ is an estimate."
   )
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
 
   func perform() throws {
-    let address = NodeLink.chooseNode(of: node.addresses, seconds: node.patience)
-    let reply = try NodeLink.ask(.usage, anyOf: [address], seconds: node.patience)
-    guard var uses = NamespaceUse.list(in: reply) else {
+    let address = NodeRequestClient.chooseNode(of: node.addresses, seconds: node.patience)
+    let reply = try NodeRequestClient.ask(.usage, anyOf: [address], seconds: node.patience)
+    guard var uses = NamespaceUsageRow.list(in: reply) else {
       throw NodeError.senseless("\(address) is older than version 0.8, and can't report its namespaces")
     }
     let silent = addOtherMembers(of: address, to: &uses)
@@ -39,15 +39,17 @@ struct NamespacesCommand: OperatorCommand {
   }
 
   /// Adds the counts of the other members, and returns the addresses of those that don't answer.
-  private func addOtherMembers(of address: String, to uses: inout [NamespaceUse]) -> [String] {
-    guard let status = try? NodeLink.ask(.status, anyOf: [address], seconds: node.patience) else { return [] }
+  private func addOtherMembers(of address: String, to uses: inout [NamespaceUsageRow]) -> [String] {
+    guard let status = try? NodeRequestClient.ask(.status, anyOf: [address], seconds: node.patience) else {
+      return []
+    }
     let others = (status["members"]?.elements ?? []).filter { $0["id"]?.string != status["id"]?.string }
     return others.prefix(ClusterProbe.membersMax).compactMap { member -> String? in
       guard let other = member["addr"]?.string else { return nil }
       guard member["reachable"]?.bool != false,
-        let reply = try? NodeLink.askOnce(
+        let reply = try? NodeRequestClient.askOnce(
           .usage, at: other, seconds: min(node.patience, ClusterProbe.secondsMax)),
-        let list = NamespaceUse.list(in: reply)
+        let list = NamespaceUsageRow.list(in: reply)
       else { return other }
       let byName = Dictionary(list.map { ($0.name, $0) }) { first, _ in first }
       for position in uses.indices { if let more = byName[uses[position].name] { uses[position].add(more) } }
@@ -65,7 +67,7 @@ extension NodeRequest {
 }
 
 /// One namespace in the answer to ``NodeRequest/usage``.
-struct NamespaceUse {
+struct NamespaceUsageRow {
   /// A string, or an object for a name that isn't UTF-8.
   let name: JSONValue
   let bytes: Int
@@ -77,9 +79,9 @@ struct NamespaceUse {
   private static let shared = ["evicted", "rejected"]
 
   /// Reads an answer. Returns nil if it is that of an older node, which lists only names.
-  static func list(in reply: NodeReply) -> [NamespaceUse]? {
+  static func list(in reply: NodeReply) -> [NamespaceUsageRow]? {
     reply["data"]?["namespaces"]?.elements?.compactMap { slice in
-      NodeReply(slice.copiedText).map(NamespaceUse.init)
+      NodeReply(slice.copiedText).map(NamespaceUsageRow.init)
     }
   }
 
@@ -92,7 +94,7 @@ struct NamespaceUse {
     }
   }
 
-  mutating func add(_ other: NamespaceUse) {
+  mutating func add(_ other: NamespaceUsageRow) {
     for field in Self.summed { counts[field] = self[field] + other[field] }
     for field in Self.shared { counts[field] = max(self[field], other[field]) }
   }

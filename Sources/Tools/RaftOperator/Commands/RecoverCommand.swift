@@ -24,7 +24,7 @@ struct RecoverCommand: OperatorCommand {
   @Option(
     help: ArgumentHelp(
       "Form the new cluster without the command that the node names when it starts, and without what follows it.",
-      valueName: "revision"), transform: Quantity.count)
+      valueName: "revision"), transform: QuantityParser.count)
   var before: Int?
 
   @Flag(
@@ -35,7 +35,7 @@ struct RecoverCommand: OperatorCommand {
 
   @Option(
     name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"),
-    transform: ArgumentText.path)
+    transform: ArgumentParsing.path)
   var volume: String
 
   @Option(
@@ -101,8 +101,8 @@ struct RecoverCommand: OperatorCommand {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
     try record?.begin(leaving: cluster)
-    if let cut { try RemovedCommands.save(cut, as: savedPath(cut.mark.revision)) }
-    let entry = try cut?.form(at: volume, new) ?? ForcedCluster.form(at: volume, new)
+    if let cut { try TruncatedCommandsFile.save(cut, as: savedPath(cut.mark.revision)) }
+    let entry = try cut?.form(at: volume, new) ?? ForcedQuorumRecovery.form(at: volume, new)
     guard !json else {
       var fields: [String: any JSONConvertible] = [
         "volume": volume, "index": entry.index.rawValue, "term": entry.term.rawValue, "addr": new.address,
@@ -115,12 +115,12 @@ struct RecoverCommand: OperatorCommand {
       """
       done: entry \(entry) makes \(new.node) the only voter of cluster \(new.cluster.map { "\($0)" } ?? "")
       the node:         \(new.address) has that new id, keeps its data, and is not running yet
-      \(StartAdvice.text(address: new.address, for: report))
+      \(StartupInstructions.text(address: new.address, for: report))
       """)
   }
 
   /// Answers a recovery that has run before. Until other nodes join, its result still holds, so that is no failure.
-  private func skip(_ id: String, as known: NodeIdentity, isAlone: Bool) throws(VolumeRefusal) {
+  private func skip(_ id: String, as known: NodeIdentity, isAlone: Bool) throws(VolumeOperationError) {
     let text = "the recovery '\(id)' has already run on \(volume); nothing was changed"
     guard isAlone else {
       throw .unfit("\(text). Start the node as it is. If the majority is lost again, use another ID")
@@ -133,7 +133,7 @@ struct RecoverCommand: OperatorCommand {
   }
 
   /// Refuses if the other members serve clients, even as a cluster that an earlier recovery has made.
-  private static func checkMajorityIsLost(among others: [String]) throws(VolumeRefusal) {
+  private static func checkMajorityIsLost(among others: [String]) throws(VolumeOperationError) {
     var asked: [ClusterID] = []
     let findings = ClusterProbe.views(of: others, seconds: ClusterProbe.secondsMax)
     for finding in findings.sorted(by: { $0.address < $1.address }) {
@@ -160,13 +160,13 @@ struct RecoverCommand: OperatorCommand {
     }
   }
 
-  private func cut(before revision: UInt64, in report: VolumeReport) throws -> LogCut {
+  private func cut(before revision: UInt64, in report: VolumeReport) throws -> RecoveryLogTruncation {
     guard report.fatalMark != nil || access(savedPath(revision), F_OK) != 0 else {
-      throw VolumeRefusal.unfit("\(volume) is already recovered; start its node, and recover no other")
+      throw VolumeOperationError.unfit("\(volume) is already recovered; start its node, and recover no other")
     }
-    let cut = try LogCut(before: revision, in: report)
+    let cut = try RecoveryLogTruncation(before: revision, in: report)
     guard discardApplied || !cut.wasApplied else {
-      throw VolumeRefusal.unfit(
+      throw VolumeOperationError.unfit(
         "the node in \(volume) has applied \(cut.mark.title) before, so discarding it loses acknowledged writes; "
           + "let the node finish its replay, or start the version that ran before. To lose them, add --discard-applied"
       )
@@ -187,7 +187,7 @@ struct RecoverCommand: OperatorCommand {
       """
   }
 
-  private func consequences(_ cut: LogCut) -> String {
+  private func consequences(_ cut: RecoveryLogTruncation) -> String {
     let loss =
       cut.wasApplied
       ? "The node has applied that command before, so ACKNOWLEDGED WRITES ARE LOST."

@@ -18,7 +18,7 @@ struct SnapshotCommand: ParsableCommand {
 
     @Argument(
       help: "The file, or a backup as for snapshot restore.", completion: .file(),
-      transform: ArgumentText.path)
+      transform: ArgumentParsing.path)
     var file: String
 
     @Flag(help: "Print the result as JSON.")
@@ -40,26 +40,26 @@ struct SnapshotCommand: ParsableCommand {
       help: ArgumentHelp(
         "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for the newest one. "
           + "To also get the writes since then, add --at latest."),
-      completion: .file(), transform: ArgumentText.path)
+      completion: .file(), transform: ArgumentParsing.path)
     var source: String
 
     @Option(
       name: .shortAndLong,
       help: ArgumentHelp("The new node's directory. It must be empty, or not exist.", valueName: "dir"),
-      transform: ArgumentText.path)
+      transform: ArgumentParsing.path)
     var volume: String
 
     @Option(help: ArgumentHelp("The address of the new node.", valueName: "host:port"))
     var ip: String
 
-    @OptionGroup var moment: MomentOptions
+    @OptionGroup var moment: PointInTimeOptions
 
     @Flag(help: "Print the result as a JSON object.")
     var json = false
 
     func perform() throws {
       let address = try NodeAddresses.endpoint(ip, of: "--ip").description
-      let past = try PastState(source, at: moment, beside: volume)
+      let past = try PointInTimeState(source, at: moment, beside: volume)
       defer { past.copy.remove() }
       let file = past.copy.file
       let identity = NodeIdentity(bootstrapAt: address)
@@ -88,12 +88,14 @@ struct SnapshotCommand: ParsableCommand {
         """
         done: \(volume) holds \(content), up to entry \(index.map { "\($0)" } ?? "\(head.last)"), for cluster \
         \(identity.cluster.map { "\($0)" } ?? "")
-        \(StartAdvice.text(address: address, for: report))
+        \(StartupInstructions.text(address: address, for: report))
         """)
     }
 
     /// Creates the directory, and returns the place of the backups that are paused in it.
-    private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeRefusal) -> String? {
+    private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeOperationError)
+      -> String?
+    {
       // A directory that was there before may be a mount point, or hold other files.
       var facts = stat()
       if lstat(volume, &facts) != 0, errno == ENOENT { TemporaryFileCleanup.add(volume) }
@@ -106,7 +108,7 @@ struct SnapshotCommand: ParsableCommand {
           "\(source) belongs to a custom state machine, so only its program can replay its log; "
             + "let it call Replica.restore with the destination and the point in time")
       }
-      return try saved.restore(UnknownMachine(), into: volume, as: identity)?.place
+      return try saved.restore(OpaqueStateMachine(), into: volume, as: identity)?.place
     }
   }
 
@@ -114,7 +116,7 @@ struct SnapshotCommand: ParsableCommand {
   static func verified(volume: String) throws -> VolumeReport {
     let report = try VolumeReport.looking(at: volume)
     guard report.isSound else {
-      throw VolumeRefusal.failed(
+      throw VolumeOperationError.failed(
         "\(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; ")). Remove it, and check the disk"
       )
     }
@@ -123,7 +125,7 @@ struct SnapshotCommand: ParsableCommand {
 
   /// Verifies a snapshot file, and returns its head. Correct checksums don't prove who made the file, so this
   /// also checks that a node can start from the contents.
-  static func verified(_ file: String) throws(VolumeRefusal) -> SnapshotFile.Head {
+  static func verified(_ file: String) throws(VolumeOperationError) -> SnapshotFile.Head {
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
     let head = try SnapshotFile.verify(file) { line.tell("reading \(file): \($0) of \($1) bytes") }
@@ -133,7 +135,7 @@ struct SnapshotCommand: ParsableCommand {
       if saved.label == nil {
         try saved.check(with: KeyValueMachine(backend: .blank))
       } else {
-        try saved.check(with: UnknownMachine())
+        try saved.check(with: OpaqueStateMachine())
       }
     } catch {
       throw .unfit("\(file) is not a snapshot that a node can start from: \(error)")

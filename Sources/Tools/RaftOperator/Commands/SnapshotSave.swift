@@ -14,7 +14,7 @@ extension SnapshotCommand {
       discussion:
         "The file contains everything written before the command started. The cluster keeps running.")
 
-    @Argument(help: "The file. It must not exist yet.", transform: ArgumentText.path) var file: String
+    @Argument(help: "The file. It must not exist yet.", transform: ArgumentParsing.path) var file: String
 
     @Option(
       name: .customLong("ip"),
@@ -26,7 +26,8 @@ extension SnapshotCommand {
 
     var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).first ?? "" }
 
-    @Option("How long to wait for each answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
+    @Option(
+      "How long to wait for each answer; 1 to 86400.", valueName: "seconds", read: QuantityParser.seconds)
     var patience = 600
 
     @Flag(help: "Save what this node has, even without a majority. The latest writes may be missing.")
@@ -48,18 +49,19 @@ extension SnapshotCommand {
 
     func perform() throws {
       guard access(file, F_OK) != 0 else {
-        throw VolumeRefusal.noVolume("\(file) already exists; choose another name")
+        throw VolumeOperationError.noVolume("\(file) already exists; choose another name")
       }
       let line = ProgressLine()
       defer { line.end() }
       line.tell("\(ip) is taking a snapshot")
       let before = stale ? try? ClusterProbe.view(of: ip, seconds: patience) : nil
-      let taken = try NodeLink.takeCopy(at: ip, seconds: patience, isStale: stale).fields["data"] ?? .null
+      let taken =
+        try NodeRequestClient.takeCopy(at: ip, seconds: patience, isStale: stale).fields["data"] ?? .null
       let head = try head(taken)
       guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
       let writer = try SnapshotFileWriter(file, head)
       while writer.bytes < head.bytes {
-        let piece = try NodeLink.piece(ofCopy: id, from: writer.bytes, at: ip, seconds: patience)
+        let piece = try NodeRequestClient.piece(ofCopy: id, from: writer.bytes, at: ip, seconds: patience)
         guard UInt64(piece.count) <= head.bytes - writer.bytes else { throw NodeError.unreadable(ip) }
         try writer.add(piece)
         line.tell("\(writer.bytes) of \(head.bytes) bytes")
@@ -91,7 +93,7 @@ extension SnapshotCommand {
   }
 }
 
-extension NodeLink {
+extension NodeRequestClient {
   /// Has a node make a copy of its data.
   static func takeCopy(at address: String, seconds: Int, isStale: Bool = false) throws(NodeError) -> NodeReply
   {

@@ -23,7 +23,7 @@ struct UserCommand: ParsableCommand {
     case admin
     case monitor
 
-    init?(argument: String) { self.init(rawValue: ArgumentText.word(argument)) }
+    init?(argument: String) { self.init(rawValue: ArgumentParsing.word(argument)) }
 
     /// The rules of the role. All roles allow INFO and commands of the category `connection`, which client
     /// libraries send when they connect.
@@ -72,7 +72,7 @@ struct UserCommand: ParsableCommand {
   struct List: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "List all users with their rules.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
       let reply = try node.ask(NodeRequest("user", [("action", "list")]))
@@ -92,7 +92,7 @@ struct UserCommand: ParsableCommand {
         the cluster is doing. admin: do everything, and manage members, users and copies of the data.
         """)
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @OptionGroup var account: Account
 
     func perform() throws {
@@ -118,7 +118,7 @@ struct UserCommand: ParsableCommand {
       abstract: "Remove a user. Open connections of the user lose all access.",
       discussion: "The user default is switched off instead. From then on, all clients have to log in.")
 
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var node: NodeConnectionOptions
     @Argument(help: "The name.") var name: String
 
     func perform() throws {

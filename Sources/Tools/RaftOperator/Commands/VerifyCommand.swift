@@ -14,8 +14,9 @@ struct VerifyCommand: OperatorCommand {
       clients until you run raftnode member repair.
       """)
 
-  @OptionGroup var node: WaitingOptions
-  @Option("How many differing keys to list for a node; 0 to 1000.", valueName: "count", read: Quantity.count)
+  @OptionGroup var node: MemberWaitOptions
+  @Option(
+    "How many differing keys to list for a node; 0 to 1000.", valueName: "count", read: QuantityParser.count)
   var limit = 10
 
   func validate() throws {
@@ -54,23 +55,25 @@ struct VerifyCommand: OperatorCommand {
   }
 
   private func askForCheck() throws(NodeError) -> LogIndex {
-    let reply = try NodeLink.ask(NodeRequest("verify"), anyOf: node.addresses, seconds: node.secondsToAnswer)
+    let reply = try NodeRequestClient.ask(
+      NodeRequest("verify"), anyOf: node.addresses, seconds: node.secondsToAnswer)
     guard let index = reply.fields["data"]?["index"].flatMap(LogIndex.init(json:)) else {
       throw .unreadable(node.ip)
     }
     return index
   }
 
-  private func side(_ address: String, at index: LogIndex) -> KeyComparison.Side {
-    KeyComparison.Side(address: address) { action, record throws(NodeError) in
+  private func side(_ address: String, at index: LogIndex) -> NodeKeyDiff.NodeData {
+    NodeKeyDiff.NodeData(address: address) { action, record throws(NodeError) in
       var request = NodeRequest("verify", [("action", action), ("record", record)])
       request.add("index", index.rawValue)
-      return try NodeLink.askOnce(request, at: address, seconds: node.patience).fields["data"] ?? .null
+      return try NodeRequestClient.askOnce(request, at: address, seconds: node.patience).fields["data"]
+        ?? .null
     }
   }
 }
 
-extension WaitingOptions {
+extension MemberWaitOptions {
   /// The time limit for a request that a node answers at once.
   var secondsToAnswer: Int { min(patience, 15) }
 
@@ -113,7 +116,7 @@ extension MemberCommand {
         as a snapshot file in its --volume. The command waits until a new verification has compared all nodes.
         """)
 
-    @OptionGroup var node: WaitingOptions
+    @OptionGroup var node: MemberWaitOptions
     @Argument(help: "Address or id of the member whose data is replaced.", transform: NodeAddresses.member)
     var member: String
     @Option(
@@ -130,7 +133,8 @@ extension MemberCommand {
       // The first node may be reachable only at the address that was given, such as that of a tunnel.
       let address = target.id == view.id && node.addresses.count == 1 ? node.addresses[0] : target.address
       let request = NodeRequest("repair", [("addr", "\(target.id)"), ("from", "\(source.id)")])
-      _ = try NodeLink.ask(request, anyOf: [address], seconds: node.secondsToAnswer, isRepeatable: false)
+      _ = try NodeRequestClient.ask(
+        request, anyOf: [address], seconds: node.secondsToAnswer, isRepeatable: false)
       let (index, aside) = try awaitRepair(of: address)
       let checks = try node.awaitCheck(
         from: index.next,

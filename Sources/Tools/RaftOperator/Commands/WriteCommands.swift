@@ -12,13 +12,13 @@ struct WriteConditions: ParsableArguments {
   var ifValue: String?
   @Option(
     help: ArgumentHelp("Only if the key has this version; see get --show-version.", valueName: "version"),
-    transform: ArgumentText.version)
+    transform: ArgumentParsing.version)
   var ifVersion: UInt64?
 
   var isEmpty: Bool { ifValue == nil && ifVersion == nil }
 
   /// Sends a write with the conditions, and prints the answer.
-  func send(_ request: NodeRequest, to node: NodeOptions) throws {
+  func send(_ request: NodeRequest, to node: NodeConnectionOptions) throws {
     var request = request
     if let ifValue { request.add("if_value", json: PutCommand.json(of: ifValue)) }
     if let ifVersion { request.add("if_version", ifVersion) }
@@ -45,17 +45,17 @@ struct PutCommand: OperatorCommand {
   /// The size of the longest file to read. Nodes may have a lower limit.
   private static let fileBytesMax = 512 << 20
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Option(
     help: ArgumentHelp("The time after which the key expires. (default: never)", valueName: "time"),
-    transform: { try Quantity.milliseconds($0) })
+    transform: { try QuantityParser.milliseconds($0) })
   var ttl: Int?
   @Flag(help: "Only if the key does not exist.") var ifAbsent = false
   @OptionGroup var conditions: WriteConditions
   @Option(
     help: "Instead of a value: a file to store as a string, byte for byte; - for standard input.",
-    completion: .file(), transform: ArgumentText.path)
+    completion: .file(), transform: ArgumentParsing.path)
   var file: String?
   @Argument(help: "The key.") var key: String
   @Argument(help: "The value.") var value: String?
@@ -64,7 +64,7 @@ struct PutCommand: OperatorCommand {
     guard (value == nil) != (file == nil) else {
       throw UsageError("give either a <value> or --file; before a value that begins with -, write --")
     }
-    guard (1...36_500 * Quantity.day).contains(ttl ?? 1) else {
+    guard (1...36_500 * QuantityParser.day).contains(ttl ?? 1) else {
       throw UsageError("--ttl must be 1ms to 100 years")
     }
     guard !ifAbsent || conditions.isEmpty else {
@@ -104,7 +104,7 @@ struct PutCommand: OperatorCommand {
       : SystemFile.contents(of: file, upTo: fileBytesMax + 1)
     guard let bytes else { throw UsageError("--file \(file) cannot be read: \(systemReason())") }
     guard bytes.count <= fileBytesMax else {
-      throw UsageError("--file \(file) has more than \(Quantity.text(bytes: fileBytesMax))")
+      throw UsageError("--file \(file) has more than \(QuantityParser.text(bytes: fileBytesMax))")
     }
     return bytes
   }
@@ -117,7 +117,7 @@ struct PutCommand: OperatorCommand {
     var options = ifAbsent ? ["NX"] : []
     if let ttl { options += ["PX", "\(ttl)"] }
     let arguments = [Bytes(key.utf8), bytes] + options.map { Bytes($0.utf8) }
-    if case .null = try StoreAccess(node, namespace: namespace).command("SET", arguments) {
+    if case .null = try ClientConnectionSettings(node, namespace: namespace).command("SET", arguments) {
       try WriteConditions.fail()
     }
     print(node.json ? #"{"type":"put","data":true}"# : "done")
@@ -129,7 +129,7 @@ struct DeleteCommand: OperatorCommand {
     commandName: "delete", abstract: "Remove a key, or all keys with a prefix.",
     discussion: "Exits with status 0 even if there was no such key, and with 1 if a condition does not hold.")
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Flag(help: "Remove all keys that begin with the key, in batches. Locks stay.") var prefix = false
   @Flag(help: "Allow an empty prefix, which removes all keys of the namespace.") var all = false
@@ -181,7 +181,7 @@ struct DeleteCommand: OperatorCommand {
       request.add("ops", texts.map { JSONValue(["type": "delete", "key": $0]) })
       _ = try node.ask(request, isRepeatable: false)
     }
-    if !others.isEmpty { _ = try StoreAccess(node, namespace: namespace).command("DEL", others) }
+    if !others.isEmpty { _ = try ClientConnectionSettings(node, namespace: namespace).command("DEL", others) }
     return texts.count + others.count
   }
 }

@@ -18,22 +18,22 @@ package struct ClockSkew {
   }
 
   /// Compares a running cluster with this machine. The skew is zero if the cluster doesn't tell its time.
-  package init(of node: NodeOptions) {
+  package init(of node: NodeConnectionOptions) {
     let before = Timestamp.now.sinceEpoch
     let reply = try? node.ask(NodeRequest("backup"))
-    let time = reply.flatMap { BackupView($0) }?.now ?? before
+    let time = reply.flatMap { BackupStatus($0) }?.now ?? before
     // The node has read its clock at some moment of the request.
     let own = min(max(time, before), max(Timestamp.now.sinceEpoch, before))
     self.init(milliseconds: Int(clamping: time) - Int(clamping: own))
   }
 
   /// Finds the skew at a moment from the corrections that `raftnode clock correct` has made since.
-  init(at time: UInt64, reachedBy replay: LogReplay, in log: LogArchive) throws(BackupError) {
+  init(at time: UInt64, reachedBy replay: PointInTimeReplay, in log: LogArchive) throws(BackupError) {
     let base = replay.base
     let latest = try log.latestTimeOffset().milliseconds
     var offset = base.timeOffset
     if latest != offset {
-      let passed = LaterChanges(in: log, after: base, through: replay.reached.index).corrections
+      let passed = ChangesAfterBackup(in: log, after: base, through: replay.reached.index).corrections
       offset = passed.last { $0.time <= time }?.offset ?? offset
     }
     self.init(milliseconds: Int(offset &- latest))

@@ -21,15 +21,16 @@ struct HistoryCommand: OperatorCommand {
   var place: String?
   @Argument(help: "Only the changes of this key.") var key: String?
   @OptionGroup var keys: KeyFilterOptions
-  @OptionGroup var authors: AuthorFilter
+  @OptionGroup var authors: ChangeAuthorFilter
   @Option(help: ArgumentHelp("The earliest time: \(TimeArgument.examples).", valueName: "time")) var since:
     String?
   @Option(help: ArgumentHelp("The latest time.", valueName: "time")) var until: String?
-  @Option("The maximum number of changes to print; 0 for all.", valueName: "count", read: Quantity.count)
+  @Option(
+    "The maximum number of changes to print; 0 for all.", valueName: "count", read: QuantityParser.count)
   var limit = 0
   @Flag(help: "Also list the writes that changed nothing, such as DEL of an absent key.") var allWrites =
     false
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
 
   /// Whether the first argument is the place. A directory without `file://` gets the error for a place.
   private var hasPlace: Bool {
@@ -38,8 +39,8 @@ struct HistoryCommand: OperatorCommand {
   }
 
   func perform() throws {
-    let first = try since.map { try MomentOptions.time($0, of: "--since") }
-    let last = try until.map { try MomentOptions.time($0, of: "--until") }
+    let first = try since.map { try PointInTimeOptions.time($0, of: "--since") }
+    let last = try until.map { try PointInTimeOptions.time($0, of: "--until") }
     guard first?.milliseconds ?? 0 <= last?.milliseconds ?? .max else {
       throw UsageError("--since is later than --until")
     }
@@ -53,13 +54,13 @@ struct HistoryCommand: OperatorCommand {
       StandardError.write(
         "raftnode: \(place.shellWord) is read as a key; a destination begins with s3:// or file://")
     }
-    let scheduled = hasPlace ? nil : try ScheduledDestination(of: node)
+    let scheduled = hasPlace ? nil : try ClusterBackupDestination(of: node)
     let place = scheduled?.address ?? place ?? ""
     let skew = hasPlace || since == nil && until == nil ? nil : ClockSkew(of: node)
     let start = first.map { skew?.convert($0, of: "--since") ?? $0.milliseconds } ?? 0
     let end = last.map { skew?.convert($0, of: "--until") ?? $0.milliseconds }
     let point = end.map { RestorePoint.at(milliseconds: $0) } ?? .latest
-    var isWhole = try PastState.reading(place) {
+    var isWhole = try PointInTimeState.reading(place) {
       try list(place, from: start, to: point, expecting: scheduled?.storedIndex)
     }
     if let scheduled, scheduled.lacksChanges(through: end ?? .max) == true {
@@ -77,7 +78,7 @@ struct HistoryCommand: OperatorCommand {
   private func list(_ place: String, from start: UInt64, to point: RestorePoint, expecting stored: UInt64?)
     throws -> Bool
   {
-    let log = try PastState.log(at: place)
+    let log = try PointInTimeState.log(at: place)
     guard log.hasChunks else {
       throw NodeError.notInTime(
         "\(place) has no log archive yet. A change takes up to a minute; "
@@ -99,9 +100,9 @@ struct HistoryCommand: OperatorCommand {
     }
     var next: BackupPosition? = try log.newestBackup { $1 < start } ?? log.oldestBackup()
     while let base = next.take() {
-      let replay = try LogReplay(log, from: base, to: point)
+      let replay = try PointInTimeReplay(log, from: base, to: point)
       replay.mayEndEarly = true
-      let past = try PastState(place, replay: replay, beside: nil)
+      let past = try PointInTimeState(place, replay: replay, beside: nil)
       defer { past.copy.remove() }
       let first = CalendarTime.text(milliseconds: max(start, base.time))
       do {
@@ -125,7 +126,9 @@ struct HistoryCommand: OperatorCommand {
   }
 
   /// Describes the gap at the end of the log; nil if a replay has missed nothing that is known to exist.
-  private func gap(after replay: LogReplay, of log: LogArchive, at place: String, expecting stored: UInt64?)
+  private func gap(
+    after replay: PointInTimeReplay, of log: LogArchive, at place: String, expecting stored: UInt64?
+  )
     throws -> String?
   {
     let reached = replay.reached.index
@@ -137,7 +140,7 @@ struct HistoryCommand: OperatorCommand {
     // A small backup can be complete a moment before the entries that it includes are stored.
     let deadline = SystemClock.milliseconds + (newest.time + 60_000 > Timestamp.now.sinceEpoch ? 5_000 : 0)
     while SystemClock.milliseconds < deadline {
-      let later = try? PastState.log(at: place).entries(after: reached, of: newest.cluster)
+      let later = try? PointInTimeState.log(at: place).entries(after: reached, of: newest.cluster)
       if later?.isEmpty == false { return nil }
       usleep(500_000)
     }

@@ -10,7 +10,7 @@ package struct ImportedKeyState {
   }
 
   /// The state in which an accident has left a key. An undo changes only a key that is still in it.
-  package struct Trace {
+  package struct StateAfterAccident {
     /// The version; 0 if the key was absent.
     package var version: UInt64 = 0
     package var expiry: UInt64?
@@ -24,12 +24,12 @@ package struct ImportedKeyState {
   package let namespace: Bytes
   package let name: Bytes
   /// The value; nil to remove the key.
-  package var value: SavedKey?
+  package var value: KeyWithValue?
   /// The condition of an undo; nil to replace any value.
-  package var trace: Trace?
+  package var trace: StateAfterAccident?
   /// The changes of others after the accident, and within it, that the log archive has.
-  package var later: OtherChange?
-  package var earlier: OtherChange?
+  package var later: PreservedWrite?
+  package var earlier: PreservedWrite?
   /// The key from which the accident has moved data to this one, if that data doesn't return there.
   package var origin: ID?
   /// Whether a later write may have had another effect without the accident, so that the right value is unknown.
@@ -41,10 +41,12 @@ package struct ImportedKeyState {
 }
 
 extension ImportedKeyState {
-  package init(_ value: SavedKey) { self.init(namespace: value.namespace, name: value.name, value: value) }
+  package init(_ value: KeyWithValue) {
+    self.init(namespace: value.namespace, name: value.name, value: value)
+  }
 }
 
-extension ImportedKeyState.Trace {
+extension ImportedKeyState.StateAfterAccident {
   /// Returns nil if the key is absent.
   init?(of key: UndoScope.Key, in machine: KeyValueMachine) throws {
     guard let head = machine.savedHead(of: key.name, in: key.namespace) else { return nil }

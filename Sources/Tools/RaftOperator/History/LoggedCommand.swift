@@ -8,7 +8,7 @@ struct LoggedCommand {
   struct Write {
     let name: String
     let isScript: Bool
-    let keys: KeyUsage
+    let keys: CommandKeyDependencies
     /// The positions of its changes.
     let changes: Range<Int>
   }
@@ -38,10 +38,11 @@ struct LoggedCommand {
 
   /// The writes, in order.
   var writes: [Write] {
-    guard let (name, keys) = KeyUsage.ofJSON(command, outcome) else {
+    guard let (name, keys) = CommandKeyDependencies.ofJSON(command, outcome) else {
       return runs.compactMap { calls, changes in
         guard let info = calls.first?.info, info.isWrite else { return nil }
-        return Write(name: info.name, isScript: info.isScript, keys: KeyUsage(of: calls), changes: changes)
+        return Write(
+          name: info.name, isScript: info.isScript, keys: CommandKeyDependencies(of: calls), changes: changes)
       }
     }
     return [Write(name: name, isScript: false, keys: keys, changes: changes.indices)]

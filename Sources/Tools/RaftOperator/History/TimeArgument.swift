@@ -26,7 +26,7 @@ struct TimeArgument {
 
   init(_ text: String, of option: String, now: UInt64 = Timestamp.now.sinceEpoch) throws(UsageError) {
     do throws(UsageError) {
-      guard let time = try read(ArgumentText.word(text)[...], now: Int(now)), time >= 0 else {
+      guard let time = try read(ArgumentParsing.word(text)[...], now: Int(now)), time >= 0 else {
         throw UsageError("write a time such as \(Self.examples)")
       }
       milliseconds = UInt64(time)
@@ -43,7 +43,7 @@ struct TimeArgument {
       return Int(time.seconds) * 1_000
     }
     let age = text == "now" ? "0s" : text.dropLast(text.hasSuffix("ago") ? 3 : 0).trimmingBlanks
-    if age.last?.isLetter == true, let age = try? Quantity.milliseconds(age, plain: nil) {
+    if age.last?.isLetter == true, let age = try? QuantityParser.milliseconds(age, plain: nil) {
       isAge = true
       return now - age
     }
@@ -53,7 +53,7 @@ struct TimeArgument {
       throw UsageError("the order of day and month is ambiguous, so write the date as 2026-01-31")
     }
     guard let name = date.zoneName else { return try readDate(date.text[...], now: now) }
-    let zone = try NamedZone(name)
+    let zone = try NamedTimeZone(name)
     defer { assumedZone = nil }
     return try zone.asLocalZone { () throws(UsageError) in try readDate(date.text[...], now: now) }
   }

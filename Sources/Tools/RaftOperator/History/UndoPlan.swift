@@ -14,7 +14,7 @@ import RaftText
 /// the keys, and the second stops before their changes. The values wait in a file, because they may not fit into memory.
 package final class UndoPlan {
   /// Something to read before the command with a revision.
-  private enum Stop {
+  private enum ReadBeforeRevision {
     case value(UndoScope.Key)
     case trace(UndoScope.Key)
     case flush(namespace: Bytes?)
@@ -24,10 +24,10 @@ package final class UndoPlan {
   private let choice: KeyFilterOptions
   private let values: ScratchFile
   private var accident: UndoScope
-  private var traces: [UndoScope.Key: ImportedKeyState.Trace] = [:]
+  private var traces: [UndoScope.Key: ImportedKeyState.StateAfterAccident] = [:]
   /// The keys that were absent before the accident.
   private var created: [UndoScope.Key] = []
-  /// The questions of the ``AffectedKeys`` whose keys existed.
+  /// The questions of the ``UndoAffectedKeys`` whose keys existed.
   private var existing = Set<Int>()
   /// The keys whose values without the accident are unknown.
   private var uncertain = Set<UndoScope.Key>()
@@ -39,11 +39,11 @@ package final class UndoPlan {
   /// - Parameter node: The cluster that should first store its latest changes. A write that has found nothing to change
   ///   leaves no mark on its key, so only the log tells of it.
   package init(
-    _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyFilterOptions, authors: AuthorFilter,
-    awaiting node: NodeOptions?
+    _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyFilterOptions, authors: ChangeAuthorFilter,
+    awaiting node: NodeConnectionOptions?
   ) throws {
     (choice, values, accident) = (keys, try ScratchFile(), UndoScope(revisions, keys: keys, authors: authors))
-    var scheduled = node.flatMap { ScheduledDestination(place, of: $0) }
+    var scheduled = node.flatMap { ClusterBackupDestination(place, of: $0) }
     let lacksChanges = scheduled?.awaitChanges(through: .max)
     if lacksChanges == true {
       StandardError.write(
@@ -54,12 +54,12 @@ package final class UndoPlan {
         "raftnode: warning: the cluster doesn't archive its log to this destination, "
           + "so what others have removed after the archive's end may come back")
     }
-    let log = try PastState.reading(place) { try PastState.log(at: place) }
-    let base = try PastState.reading(place) {
-      try LogReplay(log, to: .before(revision: revisions.lowerBound)).base
+    let log = try PointInTimeState.reading(place) { try PointInTimeState.log(at: place) }
+    let base = try PointInTimeState.reading(place) {
+      try PointInTimeReplay(log, to: .before(revision: revisions.lowerBound)).base
     }
-    let search = try LogReplay(log, from: base, to: .latest)
-    var past = try PastState(place, replay: search, beside: nil)
+    let search = try PointInTimeReplay(log, from: base, to: .latest)
+    var past = try PointInTimeState(place, replay: search, beside: nil)
     defer { past.copy.remove() }
     try findKeys(in: past, search, isWhole: lacksChanges == false)
     if lacksChanges == nil, let newest = try log.backup(beyond: search) {
@@ -68,8 +68,9 @@ package final class UndoPlan {
     }
     let stops = stops
     if let end = stops.last?.revision {
-      past.replay = try LogReplay(log, from: base, to: .before(revision: end))
-      try read(stops[...], in: past, datedBy: try PastState.reading(place) { try log.latestTimeOffset() })
+      past.replay = try PointInTimeReplay(log, from: base, to: .before(revision: end))
+      try read(
+        stops[...], in: past, datedBy: try PointInTimeState.reading(place) { try log.latestTimeOffset() })
     }
     accident.influence.resolve(existing: existing)
     uncertain = Set(
@@ -82,7 +83,7 @@ package final class UndoPlan {
   package func visitKeys(
     _ visit: (ImportedKeyState) throws -> Void, settle: () throws -> [ImportedKeyState.ID]
   ) throws {
-    var moved = MovedData(of: accident, created: created)
+    var moved = UndoMoveConflicts(of: accident, created: created)
     // A key that others have changed is never written, so it needn't wait for its sources.
     let waiting = moved.receivers.filter { accident.keys[$0]?.later == nil }
     try visitAll { if !waiting.contains($0.id) { try visit($0) } }
@@ -97,11 +98,11 @@ package final class UndoPlan {
   }
 
   private func visitAll(_ visit: (ImportedKeyState) throws -> Void) throws {
-    func offer(_ key: UndoScope.Key, _ value: SavedKey?) throws {
+    func offer(_ key: UndoScope.Key, _ value: KeyWithValue?) throws {
       let (course, write) = (accident.course(of: key), accident.influence.dependentWrite(to: key))
       var wanted = ImportedKeyState(
         namespace: key.namespace, name: key.name, value: value,
-        trace: traces[key] ?? ImportedKeyState.Trace(),
+        trace: traces[key] ?? ImportedKeyState.StateAfterAccident(),
         later: course?.later, earlier: course?.earlier ?? write?.change)
       if uncertain.contains(key) {
         (wanted.isUncertain, wanted.later) = (true, course?.later ?? write?.change)
@@ -121,13 +122,13 @@ package final class UndoPlan {
     while offset < values.bytes {
       var head = ByteReader(try values.read(8, at: offset))
       let length = try head.readUInt64()
-      let value = try SavedKey(decoding: values.read(Int(length), at: offset + 8))
+      let value = try KeyWithValue(decoding: values.read(Int(length), at: offset + 8))
       offset += 8 + length
       try offer(UndoScope.Key(namespace: value.namespace, name: value.name), value)
     }
   }
 
-  private func findKeys(in past: PastState, _ replay: LogReplay, isWhole: Bool) throws {
+  private func findKeys(in past: PointInTimeState, _ replay: PointInTimeReplay, isWhole: Bool) throws {
     let (revisions, line) = (accident.revisions, ProgressLine(isLogged: true))
     defer { line.end() }
     replay.progress = { line.tell("searching: \(CalendarTime.text(milliseconds: $0))") }
@@ -141,18 +142,18 @@ package final class UndoPlan {
       guard let gap = replay.failure, gap.code == LogArchive.gapCode else { throw error }
       let text = "the log archive is unreadable after \(replay.reachedText): \(gap)"
       guard replay.reached.revision >= revisions.upperBound else {
-        throw VolumeRefusal.unfit("\(text); only changes up to there can be undone")
+        throw VolumeOperationError.unfit("\(text); only changes up to there can be undone")
       }
       line.warn("warning: \(text); a key that others have removed since then may come back")
     }
     guard isWhole || revisions.upperBound == .max || replay.reached.revision >= revisions.upperBound else {
-      throw VolumeRefusal.unfit(
+      throw VolumeOperationError.unfit(
         "the log archive ends earlier, at \(replay.reachedText); wait until "
           + "the change is archived, or use FIRST-latest"
       )
     }
     guard count > 0 else {
-      throw VolumeRefusal.unfit(
+      throw VolumeOperationError.unfit(
         "no change up to \(replay.reachedText) matches the options; see raftnode history")
     }
     line.warn("changes to undo: \(count); searched to \(replay.reachedText)")
@@ -171,8 +172,10 @@ package final class UndoPlan {
   }
 
   /// The stops of the second replay, in order.
-  private var stops: [(revision: UInt64, stop: Stop)] {
-    var stops = accident.flushed.map { (revision: $0.value.first, stop: Stop.flush(namespace: $0.key)) }
+  private var stops: [(revision: UInt64, stop: ReadBeforeRevision)] {
+    var stops = accident.flushed.map {
+      (revision: $0.value.first, stop: ReadBeforeRevision.flush(namespace: $0.key))
+    }
     for (key, course) in accident.keys.sorted(by: { Self.isBefore($0.key, $1.key) }) {
       stops.append((course.first, .value(key)))
       stops.append((course.last + 1, .trace(key)))
@@ -186,7 +189,8 @@ package final class UndoPlan {
   /// Reads all dates with the cluster's current offset. With that of their own moment, a key would seem to have expired
   /// if the clock was behind then, and would live too long if it was ahead.
   private func read(
-    _ stops: ArraySlice<(revision: UInt64, stop: Stop)>, in past: PastState, datedBy offset: TimeOffset
+    _ stops: ArraySlice<(revision: UInt64, stop: ReadBeforeRevision)>, in past: PointInTimeState,
+    datedBy offset: TimeOffset
   ) throws {
     var stops = stops
     let preview: SavedSnapshot.Preview<KeyValueMachine> = { [self] machine, next in
@@ -197,7 +201,7 @@ package final class UndoPlan {
     try past.examine(observe: nil, preview: preview) { try preview($0, .max) }
   }
 
-  private func read(_ stop: Stop, in machine: KeyValueMachine) throws {
+  private func read(_ stop: ReadBeforeRevision, in machine: KeyValueMachine) throws {
     switch stop {
     case .value(let key):
       if let value = try machine.savedKey(key.name, in: key.namespace) {
@@ -205,7 +209,7 @@ package final class UndoPlan {
       } else {
         created.append(key)
       }
-    case .trace(let key): traces[key] = try ImportedKeyState.Trace(of: key, in: machine)
+    case .trace(let key): traces[key] = try ImportedKeyState.StateAfterAccident(of: key, in: machine)
     case .existence(let key, let question):
       if machine.savedHead(of: key.name, in: key.namespace) != nil { existing.insert(question) }
     case .flush(let namespace):
@@ -218,7 +222,7 @@ package final class UndoPlan {
     }
   }
 
-  private func keep(_ value: SavedKey) throws {
+  private func keep(_ value: KeyWithValue) throws {
     let bytes = value.encoded()
     var head = ByteWriter()
     head.write(UInt64(bytes.count))

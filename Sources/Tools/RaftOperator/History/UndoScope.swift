@@ -16,15 +16,15 @@ struct UndoScope {
   }
 
   /// The last changes of a key that belong to the accident, with no other client's change among them.
-  struct Course {
+  struct TrailingChanges {
     /// The revisions of the first change, and of the last one or of a later expiry.
     var first: UInt64
     var last: UInt64
     /// The first write of another client since then.
-    var later: OtherChange?
+    var later: PreservedWrite?
     /// The change of another client that separates these from earlier changes of the accident. Counter-example to going
     /// back beyond it: a script sets a field of a hash twice, and the field that a client has set in between is lost.
-    var earlier: OtherChange?
+    var earlier: PreservedWrite?
   }
 
   private enum Role: CaseIterable { case accident, other, nobody }
@@ -33,10 +33,10 @@ struct UndoScope {
   private let isChosenKey: (LoggedChange) -> Bool
   private let isChosenAuthor: (LoggedChange) -> Bool
   private let includes: (Key) -> Bool
-  var influence: AffectedKeys
-  private(set) var keys: [Key: Course] = [:]
+  var influence: UndoAffectedKeys
+  private(set) var keys: [Key: TrailingChanges] = [:]
   /// The course of all other keys of a namespace. The one for nil is that of all other namespaces.
-  private(set) var flushed: [Bytes?: Course] = [:]
+  private(set) var flushed: [Bytes?: TrailingChanges] = [:]
   private(set) var moves: [Move] = []
   /// The number of chosen changes, and the time of the first.
   private(set) var count = 0
@@ -45,14 +45,14 @@ struct UndoScope {
   private(set) var keylessCount = 0
   /// The first script of another client that has searched for keys since, or has used a key of the accident, whose value may
   /// have named others. Nothing tells what it would have done to those that it didn't find.
-  private(set) var searchingScript: OtherChange?
+  private(set) var searchingScript: PreservedWrite?
 
-  init(_ revisions: ClosedRange<UInt64>, keys: KeyFilterOptions, authors: AuthorFilter) {
+  init(_ revisions: ClosedRange<UInt64>, keys: KeyFilterOptions, authors: ChangeAuthorFilter) {
     (self.revisions, isChosenKey, isChosenAuthor) = (revisions, keys.filter(key: nil), authors.filter)
-    (includes, influence) = (keys.includes, AffectedKeys(isChosen: keys.includes))
+    (includes, influence) = (keys.includes, UndoAffectedKeys(isChosen: keys.includes))
   }
 
-  func course(of key: Key) -> Course? { keys[key] ?? flushed[key.namespace] ?? flushed[nil] }
+  func course(of key: Key) -> TrailingChanges? { keys[key] ?? flushed[key.namespace] ?? flushed[nil] }
 
   /// Takes the next command.
   mutating func take(_ command: LoggedCommand) {
@@ -77,8 +77,8 @@ struct UndoScope {
   }
 
   private mutating func take(_ change: LoggedChange, as role: Role) {
-    let step = OtherChange(revision: change.context.revision, user: change.user, command: change.command)
-    func after(_ course: Course?) -> Course? { Self.course(course, after: step, of: role) }
+    let step = PreservedWrite(revision: change.context.revision, user: change.user, command: change.command)
+    func after(_ course: TrailingChanges?) -> TrailingChanges? { Self.course(course, after: step, of: role) }
     if role == .accident { (count, time) = (count + 1, time ?? change.context.timeOfDay) }
     switch change.subject {
     case .key(let name, let namespace):
@@ -98,10 +98,12 @@ struct UndoScope {
     }
   }
 
-  private static func course(_ course: Course?, after step: OtherChange, of role: Role) -> Course? {
+  private static func course(_ course: TrailingChanges?, after step: PreservedWrite, of role: Role)
+    -> TrailingChanges?
+  {
     guard var next = course, next.later == nil else {
       guard role == .accident else { return course }
-      return Course(first: step.revision, last: step.revision, earlier: course?.later)
+      return TrailingChanges(first: step.revision, last: step.revision, earlier: course?.later)
     }
     if role == .other { next.later = step } else { next.last = step.revision }
     return next
@@ -111,7 +113,7 @@ struct UndoScope {
   ///
   /// Counter-example to going by changes: after a flush, `SREM admins bob` finds nothing, and the undo brings him back.
   private mutating func take(_ write: LoggedCommand.Write, of command: LoggedCommand) {
-    let step = OtherChange(revision: command.context.revision, user: command.user, command: write.name)
+    let step = PreservedWrite(revision: command.context.revision, user: command.user, command: write.name)
     let places = write.changes.filter { command.changes[$0].cause == .client }
     let undone = places.filter { role(of: command.changes[$0]) == .accident }
     for place in places { spreadChange(at: place, of: command) }
@@ -156,7 +158,7 @@ struct UndoScope {
 }
 
 /// A write that an undo must preserve.
-package struct OtherChange {
+package struct PreservedWrite {
   package let revision: UInt64
   package let user: Bytes?
   package let command: String

@@ -20,15 +20,15 @@ extension BackupCommand {
     @Argument(
       help: "s3://BUCKET/PREFIX, file:///DIRECTORY, or one backup. (default: that of the schedule at --ip)")
     var place: String?
-    @OptionGroup var moment: MomentOptions
-    @OptionGroup var node: NodeOptions
+    @OptionGroup var moment: PointInTimeOptions
+    @OptionGroup var node: NodeConnectionOptions
 
     func validate() throws {
-      do { _ = try place.map { try BackupAddress($0) } } catch { throw ValidationError("\(error)") }
+      do { _ = try place.map { try BackupLocation($0) } } catch { throw ValidationError("\(error)") }
     }
 
     func perform() throws {
-      let scheduled = place == nil ? try ScheduledDestination(of: node) : nil
+      let scheduled = place == nil ? try ClusterBackupDestination(of: node) : nil
       var rehearsal = RestoreTestReport(place: place ?? scheduled?.address ?? "", promise: scheduled?.view)
       try rehearsal.run(at: moment)
       let (problems, restored) = (rehearsal.problems, rehearsal.restored)
@@ -55,23 +55,24 @@ extension BackupCommand {
 private struct RestoreTestReport {
   let place: String
   /// The cluster's report on its backups; nil if no cluster was asked.
-  let promise: BackupView?
+  let promise: BackupStatus?
   var backupCount = 0
   var restored: String?
   var problems: [String] = []
   var notes: [String] = []
 
-  mutating func run(at moment: MomentOptions) throws {
+  mutating func run(at moment: PointInTimeOptions) throws {
     do {
-      guard !moment.isGiven, try BackupAddress(place).splitName == nil else {
-        return try restore(PastState(place, at: moment, beside: nil))
+      guard !moment.isGiven, try BackupLocation(place).splitName == nil else {
+        return try restore(PointInTimeState(place, at: moment, beside: nil))
       }
       let log = try readAll()
       if !log.hasChunks {
         notes.append("there is no log archive, so only the moments of the backups can be restored")
       }
       try restore(
-        PastState(place, replay: log.hasChunks ? LogReplay(log, to: .latest) : nil, beside: nil),
+        PointInTimeState(
+          place, replay: log.hasChunks ? PointInTimeReplay(log, to: .latest) : nil, beside: nil),
         lacksLog: !log.hasChunks && promise == nil)
     } catch  where !(error is UsageError) {
       problems.append("\(error)")
@@ -79,7 +80,7 @@ private struct RestoreTestReport {
   }
 
   /// - Parameter lacksLog: Whether there is no log, and only the backup can tell whether there should be one.
-  private mutating func restore(_ past: PastState, lacksLog: Bool = false) throws {
+  private mutating func restore(_ past: PointInTimeState, lacksLog: Bool = false) throws {
     defer { past.copy.remove() }
     _ = try SnapshotCommand.verified(past.copy.file)
     backupCount = max(backupCount, 1)
@@ -99,7 +100,7 @@ private struct RestoreTestReport {
 
   /// Reads each backup, and the log up to the next one. Returns the log as it is afterwards.
   private mutating func readAll() throws -> LogArchive {
-    let address = try BackupAddress(place)
+    let address = try BackupLocation(place)
     let names = try address.backupsOfOneCluster().map(\.name)
     let log = try LogArchive(at: address)
     let positions = names.map { try? BackupPosition(of: $0, in: log.store) }
@@ -139,7 +140,7 @@ private struct RestoreTestReport {
   private mutating func gap(in log: LogArchive, from base: BackupPosition, to next: BackupPosition?)
     -> String?
   {
-    let later = LaterChanges(in: log, after: base, through: next?.index ?? .max)
+    let later = ChangesAfterBackup(in: log, after: base, through: next?.index ?? .max)
     let promised = promisedFrom == nil ? nil : promise?.log["index"]?.integer(UInt64.self)
     guard let failure = later.failure else {
       if let next, log.hasChunks, later.index < next.index {

@@ -3,14 +3,14 @@ import RaftCore
 
 /// The clusters that have backups in a destination. Every call blocks.
 struct BackupCatalog {
-  let destination: BackupAddress
+  let destination: BackupLocation
   /// In the order in which they began their backups.
-  let clusters: [StoredCluster]
+  let clusters: [BackedUpCluster]
   private let store: any BackupStore
 
-  init(_ destination: BackupAddress) throws(BackupError) {
+  init(_ destination: BackupLocation) throws(BackupError) {
     (self.destination, store) = (destination, try destination.open())
-    clusters = StoredCluster.listed(in: try store.names(below: ""))
+    clusters = BackedUpCluster.listed(in: try store.names(below: ""))
   }
 
   /// Returns the cluster that a node with a name restores; nil if there is any doubt.
@@ -18,7 +18,7 @@ struct BackupCatalog {
   /// Each restore and recovery makes a new cluster under the same name, so the last of them has the data. But a staging copy
   /// may have that name too, and so does a cluster that started empty by mistake. The last one therefore counts only if it began
   /// with earlier data, at the same addresses, and no other has been active since. A cluster without a name may be any of them.
-  func choice(for name: String?) throws(BackupError) -> StoredCluster? {
+  func choice(for name: String?) throws(BackupError) -> BackedUpCluster? {
     guard clusters.count > 1 else { return clusters.first }
     // A copy under a new name may start from a destination that has only the original's name.
     let isUniform = clusters.allSatisfy { $0.name == clusters[0].name }
@@ -32,17 +32,17 @@ struct BackupCatalog {
   }
 
   /// Returns whether a restore or a recovery has made a cluster.
-  func isSuccessor(_ cluster: StoredCluster) throws(BackupError) -> Bool {
+  func isSuccessor(_ cluster: BackedUpCluster) throws(BackupError) -> Bool {
     try BackupPosition(of: cluster.lastBackup.description, in: store).term.isOfSuccessor
   }
 
   /// Returns whether a cluster has stored a backup or a write after a time, in seconds since 1970.
-  func isActive(_ cluster: StoredCluster, after seconds: UInt64) throws(BackupError) -> Bool {
+  func isActive(_ cluster: BackedUpCluster, after seconds: UInt64) throws(BackupError) -> Bool {
     if cluster.lastBackup.seconds > seconds { return true }
     do throws(BackupError) {
-      let log = try LogArchive(at: try BackupAddress("\(destination)/\(cluster.id)"))
+      let log = try LogArchive(at: try BackupLocation("\(destination)/\(cluster.id)"))
       guard let base = try log.newestBackup(where: { _, _ in true }) else { return false }
-      let changes = LaterChanges(in: log, after: base)
+      let changes = ChangesAfterBackup(in: log, after: base)
       if let failure = changes.failure, failure.code != LogArchive.gapCode { throw failure }
       return changes.time / 1_000 > seconds
     } catch {

@@ -20,7 +20,7 @@ package struct EarlierBackups: Sendable {
 
   /// Returns the name for `--backup-name`.
   package static func name(_ text: String) throws(UsageError) -> String {
-    guard ClusterLabel.isValid(text) else {
+    guard ClusterNameMarker.isValid(text) else {
       throw UsageError("it must be 1 to 128 ASCII letters, digits, dots, hyphens or underscores")
     }
     return text
@@ -28,7 +28,7 @@ package struct EarlierBackups: Sendable {
 
   /// Returns the cluster for `--ignore-backups-of`, which may be given as the address of its backups.
   package static func cluster(_ text: String) throws(UsageError) -> String {
-    guard let id = RestoreSource.cluster(in: ArgumentText.word(text)) else {
+    guard let id = RestoreSource.cluster(in: ArgumentParsing.word(text)) else {
       throw UsageError("it must be the ID of a cluster, as raftnode status shows it while the nodes wait")
     }
     return id
@@ -38,7 +38,7 @@ package struct EarlierBackups: Sendable {
   package func obstacle(restoring source: RestoreSource?) throws -> Problem? {
     // Without a name, the backups may be those of a neighbor.
     guard let name else { return nil }
-    let catalog = try BackupCatalog(try BackupAddress(destination))
+    let catalog = try BackupCatalog(try BackupLocation(destination))
     var own = catalog.clusters.filter { $0.name == name }
     if let source, !own.isEmpty {
       // In doubt, the restore itself refuses.
@@ -65,7 +65,7 @@ package struct EarlierBackups: Sendable {
 
   /// Returns the warning for a cluster that has just started empty.
   package func warning(for cluster: ClusterID) throws -> Problem? {
-    let last = try BackupCatalog(try BackupAddress(destination)).clusters.last {
+    let last = try BackupCatalog(try BackupLocation(destination)).clusters.last {
       $0.id != "\(cluster)" && (name == nil || $0.name == nil || $0.name == name)
     }
     guard let last, last.id != ignored else { return nil }
@@ -77,7 +77,7 @@ package struct EarlierBackups: Sendable {
         + "Otherwise, this warning ends after a day, or with a rolling restart.")
   }
 
-  private func description(of cluster: StoredCluster) -> String {
+  private func description(of cluster: BackedUpCluster) -> String {
     "\(destination) has backups of the cluster \(cluster.id)\(cluster.name.map { " (\($0))" } ?? ""), "
       + "the last from \(cluster.lastBackup.time)"
   }

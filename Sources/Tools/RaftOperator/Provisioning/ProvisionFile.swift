@@ -18,8 +18,8 @@ package struct ProvisionFile: Sendable {
 
   private struct UserLine: ParsableArguments {
     @OptionGroup var account: UserCommand.Account
-    @Option(transform: ArgumentText.path) var passwordFile: String
-    @Option(transform: ArgumentText.path) var secondPasswordFile: String?
+    @Option(transform: ArgumentParsing.path) var passwordFile: String
+    @Option(transform: ArgumentParsing.path) var secondPasswordFile: String?
   }
 
   private struct ConfigLine: ParsableArguments {
@@ -92,9 +92,9 @@ package struct ProvisionFile: Sendable {
     case ("config set", 2): try add(setting: try ConfigLine.parse(["--"] + arguments))
     case ("config set", 3...4): try add(setting: try ConfigLine.parse(arguments))
     case ("config reset", 0...3): try add(reset: try ConfigLine.parse(arguments))
-    case ("backup schedule", _): try add(try BackupCommand.Timetable.parse(arguments))
+    case ("backup schedule", _): try add(try BackupCommand.ScheduleArguments.parse(arguments))
     default:
-      if let refusal = RedisDirective.refusal(of: words[0]),
+      if let refusal = RedisConfDirectiveAdvice.refusal(of: words[0]),
         words[0] != "user" || ["on", "off"].contains(arguments.first)
       {
         throw UsageError(refusal)
@@ -195,14 +195,15 @@ package struct ProvisionFile: Sendable {
     }
   }
 
-  private mutating func add(_ line: BackupCommand.Timetable) throws {
+  private mutating func add(_ line: BackupCommand.ScheduleArguments) throws {
     guard backups == nil else { throw UsageError("the backup schedule is declared twice") }
-    if ArgumentText.word(line.place) == "off" {
+    if ArgumentParsing.word(line.place) == "off" {
       backups = .off
     } else {
       backups = .scheduled(
-        place: try BackupAddress(line.place).description,
-        seconds: line.every.flatMap(BackupCommand.Timetable.seconds), keep: line.keep.map { UInt32($0) },
+        place: try BackupLocation(line.place).description,
+        seconds: line.every.flatMap(BackupCommand.ScheduleArguments.seconds),
+        keep: line.keep.map { UInt32($0) },
         logSeconds: try line.lagSeconds().map { UInt32($0) })
     }
   }

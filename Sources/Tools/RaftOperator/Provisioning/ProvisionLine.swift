@@ -45,7 +45,7 @@ struct ProvisionLine {
     let parts = rest.split(whereSeparator: \.isWhitespace).map(String.init)
     if hasRules, DeclaredUser.isHash(parts[0]) { return false }
     let first = parts[0].dropFirst()
-    let following = parts.dropFirst().prefix { !$0.hasPrefix("#") }.map(ArgumentText.unquoted)
+    let following = parts.dropFirst().prefix { !$0.hasPrefix("#") }.map(ArgumentParsing.unquoted)
     let endsWithRules = !following.isEmpty && following.allSatisfy(DeclaredUser.isRule)
     let digits = first.count(where: \.isHexDigit)
     // The 40 digits of a commit are a plausible comment, unless rules follow.

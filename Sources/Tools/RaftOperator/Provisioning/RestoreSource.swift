@@ -19,17 +19,17 @@ package struct RestoreSource: Hashable, Sendable {
   /// Whether the source is a destination, with whatever is newest there, and not one backup or point in time.
   package var isOpenEnded: Bool {
     source.contains("://") && !source.hasSuffix(BackupName.suffix)
-      && ArgumentText.word(moment ?? "latest") == "latest"
+      && ArgumentParsing.word(moment ?? "latest") == "latest"
   }
 
   /// Checks only the spelling, because a member must still start after the backup is gone.
   package init(_ source: String, at moment: String?, named name: String?) throws(UsageError) {
-    self.source = try ArgumentText.path(source)
+    self.source = try ArgumentParsing.path(source)
     (self.moment, self.name) = (moment, name)
     if source.contains("://") {
-      do { _ = try BackupAddress(source) } catch { throw UsageError("--restore-from: \(error)") }
+      do { _ = try BackupLocation(source) } catch { throw UsageError("--restore-from: \(error)") }
     }
-    guard let moment, ArgumentText.word(moment) != "latest" else { return }
+    guard let moment, ArgumentParsing.word(moment) != "latest" else { return }
     // Reading a zone changes the environment, which is safe only before the node has threads.
     let time = try TimeArgument(moment, of: "--restore-at")
     if time.backupName == nil { self.moment = CalendarTime.text(milliseconds: time.milliseconds) }
@@ -41,13 +41,13 @@ package struct RestoreSource: Hashable, Sendable {
   package func restore(into volume: String, at address: String, backingUpTo destination: String?) throws {
     TemporaryFileCleanup.leaveSignalsAlone()
     // Without a choice, the next step lists the candidates.
-    let source = try PastState.reading(self.source) {
+    let source = try PointInTimeState.reading(self.source) {
       guard let catalog = try catalog(), let chosen = try catalog.choice(for: name) else {
         return self.source
       }
       // The node expects its own backups there, but those of a staging copy may be all that is left.
       if let other = chosen.name, other != name, let destination,
-        try BackupAddress(destination) == catalog.destination
+        try BackupLocation(destination) == catalog.destination
       {
         let lines = catalog.clusters.map { "\n  " + $0.line(at: "\(catalog.destination)/") }
         throw BackupError(
@@ -56,13 +56,13 @@ package struct RestoreSource: Hashable, Sendable {
       }
       return "\(catalog.destination)/\(chosen.id)"
     }
-    let past = try PastState(
-      source, at: MomentOptions.parse(moment.map { ["--at=\($0)"] } ?? []), beside: volume)
+    let past = try PointInTimeState(
+      source, at: PointInTimeOptions.parse(moment.map { ["--at=\($0)"] } ?? []), beside: volume)
     defer { past.copy.remove() }
     _ = try SnapshotCommand.verified(past.copy.file)
     try past.withSnapshot { saved in
       guard saved.label == nil else {
-        throw VolumeRefusal.unfit(
+        throw VolumeOperationError.unfit(
           "\(source) is the backup of a custom state machine, not of a key-value node")
       }
       _ = try saved.restore(KeyValueMachine(), into: volume, as: NodeIdentity(bootstrapAt: address))
@@ -86,7 +86,7 @@ package struct RestoreSource: Hashable, Sendable {
 
   /// Lists the source if it is a destination. Returns nil for a file, a single backup, or one cluster's directory.
   private func catalog() throws(BackupError) -> BackupCatalog? {
-    guard source.contains("://"), case let address = try BackupAddress(source), address.splitName == nil
+    guard source.contains("://"), case let address = try BackupLocation(source), address.splitName == nil
     else { return nil }
     let catalog = try BackupCatalog(address)
     // The backups in a cluster's own directory are listed without its ID.
@@ -97,7 +97,7 @@ package struct RestoreSource: Hashable, Sendable {
   package static func status(after error: any Error) -> ExitStatus {
     switch error {
     case let error as NodeError: error.status
-    case let refusal as VolumeRefusal: refusal.status
+    case let refusal as VolumeOperationError: refusal.status
     case is StoreError: .storeFailed
     default: .usage
     }

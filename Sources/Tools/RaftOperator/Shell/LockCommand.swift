@@ -7,26 +7,28 @@ import RaftSystem
 import Synchronization
 
 /// The options of the commands that hold a key while another command runs.
-struct HoldOptions: ParsableArguments {
+struct LockAndRegisterOptions: ParsableArguments {
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Option(
     help: ArgumentHelp(
       "How long the lock or key outlives a crash of this machine; 1s to 1 year. (default: 10s)",
       valueName: "time"),
-    transform: { try Quantity.milliseconds($0) })
+    transform: { try QuantityParser.milliseconds($0) })
   var ttl = 10_000
   @Option(
     help: ArgumentHelp(
       "How long to wait for processes that outlive the command. (default: 10s; 0 with --leave-running)",
       valueName: "time"),
-    transform: { try Quantity.milliseconds($0) })
+    transform: { try QuantityParser.milliseconds($0) })
   var linger: Int?
   @Flag(help: "Don't terminate the processes that are left after --linger, such as a daemon.")
   var leaveRunning = false
 
   func validate() throws {
-    guard (1_000...365 * Quantity.day).contains(ttl) else { throw UsageError("--ttl must be 1s to 1 year") }
-    guard linger ?? 0 <= 365 * Quantity.day else { throw UsageError("--linger must be at most 1 year") }
+    guard (1_000...365 * QuantityParser.day).contains(ttl) else {
+      throw UsageError("--ttl must be 1s to 1 year")
+    }
+    guard linger ?? 0 <= 365 * QuantityParser.day else { throw UsageError("--linger must be at most 1 year") }
   }
 }
 
@@ -42,12 +44,12 @@ struct LockCommand: OperatorCommand {
 
   static let tokenVariable = "RAFTNODE_FENCING_TOKEN"
 
-  @OptionGroup var node: NodeOptions
-  @OptionGroup var hold: HoldOptions
+  @OptionGroup var node: NodeConnectionOptions
+  @OptionGroup var hold: LockAndRegisterOptions
   @Option(
     help: ArgumentHelp(
       "How long to wait while another holds the lock; 0 to try once. (default: no limit)", valueName: "time"),
-    transform: { try Quantity.milliseconds($0) })
+    transform: { try QuantityParser.milliseconds($0) })
   var wait: Int?
   @Flag(help: "Print who holds the lock, and the number of waiters. Exits with 1 if it is free.")
   var show = false
@@ -65,8 +67,8 @@ struct LockCommand: OperatorCommand {
 
   func perform() throws {
     guard !show else { return try showHolder() }
-    let guarded = try GuardedCommand(command, hold)
-    let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
+    let guarded = try SupervisedProcess(command, hold)
+    let access = ClientConnectionSettings(node, namespace: hold.namespace, lifetime: hold.ttl)
     try MainThreadLoop.run { [name, wait, ttl = hold.ttl] foreground in
       let loss = NodeError.notInTime(
         "\(name.debugDescription): the lock is lost, because it couldn't be "
@@ -88,7 +90,7 @@ struct LockCommand: OperatorCommand {
           if wait != 0, isatty(STDERR_FILENO) == 1,
             let holder = try? await LockState(of: name, in: store).holder
           {
-            Notices.write("raftnode: waiting for \(name.debugDescription), held by \(holder)")
+            StandardErrorNotices.write("raftnode: waiting for \(name.debugDescription), held by \(holder)")
           }
           try await store.withLock(
             name, lease: .milliseconds(ttl), outlasting: wait.map { .milliseconds($0) },
@@ -103,7 +105,7 @@ struct LockCommand: OperatorCommand {
   }
 
   private func showHolder() throws {
-    let access = StoreAccess(node, namespace: hold.namespace)
+    let access = ClientConnectionSettings(node, namespace: hold.namespace)
     try MainThreadLoop.run { [name, isJSON = node.json] _ in
       let state = try await access.use { try await LockState(of: name, in: $0) }
       let holder = state.holder.map { "\($0)" } ?? "a client that doesn't describe itself"

@@ -38,7 +38,7 @@ final class MainThreadLoop: Sendable {
     endsWithReader: Bool = false, _ work: @escaping @Sendable (MainThreadLoop) async throws -> Int32
   ) throws {
     guard let signals = SignalPipe(catching: [SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2]) else {
-      throw UserProgram.systemFailure
+      throw ChildCommandLine.systemFailure
     }
     let foreground = MainThreadLoop(signals)
     let task = Task.detached(priority: .medium) {
@@ -53,7 +53,7 @@ final class MainThreadLoop: Sendable {
       default: break
       }
     }
-    if case .failure? = result { Notices.close() }
+    if case .failure? = result { StandardErrorNotices.close() }
     if let status = try result?.get(), status != 0 { throw ExitCode(status) }
   }
 

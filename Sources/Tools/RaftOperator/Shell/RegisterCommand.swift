@@ -14,8 +14,8 @@ struct RegisterCommand: OperatorCommand {
       SIGTERM or SIGINT. The command keeps running through an outage of the cluster. Exits with the command's status.
       """)
 
-  @OptionGroup var node: NodeOptions
-  @OptionGroup var hold: HoldOptions
+  @OptionGroup var node: NodeConnectionOptions
+  @OptionGroup var hold: LockAndRegisterOptions
   @Option(
     help: ArgumentHelp(
       "A health check, as a shell command. The key exists only while it exits with 0 within --ttl.",
@@ -24,7 +24,7 @@ struct RegisterCommand: OperatorCommand {
   @Option(
     help: ArgumentHelp(
       "The pause between two health checks; 10ms to 1 day. (default: 1s)", valueName: "time"),
-    transform: { try Quantity.milliseconds($0) })
+    transform: { try QuantityParser.milliseconds($0) })
   var checkInterval: Int?
   @Argument(help: "The key.") var key: String
   @Argument(help: "The value, as for put.") var value: String
@@ -37,7 +37,7 @@ struct RegisterCommand: OperatorCommand {
     }
     guard check?.allSatisfy(\.isWhitespace) != true else { throw UsageError("--check is empty") }
     guard check != nil || checkInterval == nil else { throw UsageError("--check-interval needs --check") }
-    guard (10...Quantity.day).contains(checkInterval ?? 10) else {
+    guard (10...QuantityParser.day).contains(checkInterval ?? 10) else {
       throw UsageError("--check-interval must be 10ms to 1 day")
     }
   }
@@ -45,14 +45,14 @@ struct RegisterCommand: OperatorCommand {
   func perform() throws {
     // A note that nobody reads must not end the service.
     signal(SIGPIPE, SIG_IGN)
-    let guarded = try GuardedCommand(command, hold)
-    let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
+    let guarded = try SupervisedProcess(command, hold)
+    let access = ClientConnectionSettings(node, namespace: hold.namespace, lifetime: hold.ttl)
     let health = try check.map {
-      try HealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl)
+      try ShellHealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl)
     }
     try MainThreadLoop.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
       try await access.use { store in
-        var registration = Registration(key, json: json, lifetime: .milliseconds(ttl), in: store)
+        var registration = ServiceRegistration(key, json: json, lifetime: .milliseconds(ttl), in: store)
         if health == nil { try await registration.set() }
         let keeper = Task { [registration] in
           await Self.keep(registration, of: key, while: health, in: foreground)
@@ -79,7 +79,8 @@ struct RegisterCommand: OperatorCommand {
 
   /// Keeps the key while the service is healthy, until the task is cancelled.
   private static func keep(
-    _ registration: Registration, of key: String, while health: HealthCheck?, in foreground: MainThreadLoop
+    _ registration: ServiceRegistration, of key: String, while health: ShellHealthCheck?,
+    in foreground: MainThreadLoop
   ) async {
     var registration = registration
     let note: @Sendable (String) -> Void = { StandardError.write("raftnode: \(key.debugDescription) \($0)") }

@@ -17,14 +17,14 @@ struct WatchCommand: OperatorCommand {
       it runs again with the same lines, after a pause that grows to 30 seconds.
       """)
 
-  @OptionGroup var node: NodeOptions
+  @OptionGroup var node: NodeConnectionOptions
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Flag(help: "Begin with the current values. A command then runs at once, even if there are none.")
   var current = false
   @Option(
     help: ArgumentHelp(
       "Begin with the changes of this version, and exit with 75 if any are lost.", valueName: "version"),
-    transform: ArgumentText.version)
+    transform: ArgumentParsing.version)
   var from: UInt64?
   @Flag(help: "Don't run a failed command again before the next change, and drop its lines.")
   var noRetry = false
@@ -39,17 +39,17 @@ struct WatchCommand: OperatorCommand {
   }
 
   func perform() throws {
-    let access = StoreAccess(node, namespace: namespace)
+    let access = ClientConnectionSettings(node, namespace: namespace)
     let runs =
       try command.isEmpty
-      ? nil : WatchHandlerRunner(of: UserProgram(command), runsAtStart: current, retries: !noRetry)
+      ? nil : WatchHandlerRunner(of: ChildCommandLine(command), runsAtStart: current, retries: !noRetry)
     let follow: @Sendable () async throws -> Void = { [prefix, current, from, isJSON = node.json] in
       try await access.use { store in
         store.warnOfOutages()
-        var follower = PrefixFollower(of: prefix, in: store) { change in
+        var follower = KeyPrefixWatcher(of: prefix, in: store) { change in
           guard let change else { return try await runs?.endGroup() ?? () }
           if change.kind == .missed {
-            Notices.write(
+            StandardErrorNotices.write(
               "raftnode: the watch may have missed changes, and continues with the current values")
           }
           let line = (isJSON ? change.object : change.line) + "\n".utf8
@@ -78,7 +78,7 @@ struct WatchCommand: OperatorCommand {
   }
 }
 
-extension PrefixFollower.Change {
+extension KeyPrefixWatcher.Change {
   fileprivate var line: Bytes {
     let entry = item.flatMap { ScanPage.Entry(JSONSlice($0.text, at: $0.text.indices)) }
     let name = key.map {

@@ -19,12 +19,12 @@ final class WatchHandlerRunner: Sendable {
   /// The pauses before a failed command runs again, in milliseconds.
   private static let pauses = 500...30_000
 
-  private let program: UserProgram
+  private let program: ChildCommandLine
   private let retries: Bool
   private let lines: Mutex<Lines>
   private let bell = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
 
-  init(of program: UserProgram, runsAtStart: Bool, retries: Bool) {
+  init(of program: ChildCommandLine, runsAtStart: Bool, retries: Bool) {
     (self.program, self.retries) = (program, retries)
     lines = Mutex(Lines(owesRun: runsAtStart))
     // A command needn't read its input.
@@ -66,11 +66,11 @@ final class WatchHandlerRunner: Sendable {
       guard !foreground.isSignalled else { break }
       let failure = "raftnode: the command exited with status \(status)"
       guard status != 0, retries, input.count <= Self.dueBytesMax else {
-        if status != 0 { Notices.write("\(failure); the watch continues without its changes") }
+        if status != 0 { StandardErrorNotices.write("\(failure); the watch continues without its changes") }
         (input, pause) = ([], Self.pauses.lowerBound)
         continue
       }
-      Notices.write("\(failure); it runs again in \(pause) ms")
+      StandardErrorNotices.write("\(failure); it runs again in \(pause) ms")
       retry(run, after: pause)
       pause = min(2 * pause, Self.pauses.upperBound)
     }
@@ -97,14 +97,14 @@ final class WatchHandlerRunner: Sendable {
 
   private func start(with input: Bytes) throws -> pid_t {
     var ends: [Int32] = [0, 0]
-    guard pipe(&ends) == 0 else { throw UserProgram.systemFailure }
+    guard pipe(&ends) == 0 else { throw ChildCommandLine.systemFailure }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
     defer { close(ends[0]) }
     let isWriting = SystemThread.start { [sink = ends[1]] in
       _ = SystemFile.write(input[...], to: sink)
       close(sink)
     }
-    guard isWriting else { throw UserProgram.systemFailure }
+    guard isWriting else { throw ChildCommandLine.systemFailure }
     return try program.start(as: .command, 0, input: ends[0])
   }
 }

@@ -1,0 +1,33 @@
+import RaftCore
+
+/// An operation that a ``RESPConnection`` needs from the replica.
+package enum RESPReplicaOperation: Hashable, Sendable {
+  /// Commands and transactions, the first of which changes data.
+  case write([KeyValueCall])
+  /// Commands and transactions that only read.
+  case read([KeyValueCall])
+  /// Commands that run atomically if no watched key has changed.
+  case transaction([KeyValueCall], watched: [WatchedKey])
+  /// The same for commands that only read.
+  case readTransaction([KeyValueCall], watched: [WatchedKey])
+  /// Gets the versions of keys.
+  case watch([WatchedKey])
+  /// Gets the names of all namespaces.
+  case namespaces
+  /// SAVE, BGSAVE or LASTSAVE.
+  indirect case backup(Words)
+  /// An operation that needs the list of users.
+  indirect case access(UserTableOperation)
+}
+
+/// The operation in progress.
+enum PendingOperation {
+  /// The first slots of the ``RESPPipeline``.
+  case slots
+  case watch
+  case namespaces
+  case backup
+  /// An operation on behalf of this request, which is then answered or checked again.
+  indirect case access(Words)
+  indirect case config(ConfigChange)
+}

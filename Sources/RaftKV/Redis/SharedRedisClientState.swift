@@ -1,0 +1,184 @@
+import Dispatch
+import RaftCore
+import RaftServer
+import RaftSystem
+import RaftTransport
+
+/// The state shared by a node's clients that use the Redis protocol: the list of clients, waiting clients,
+/// and channel subscriptions.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+final class SharedRedisClientState: ChangeFollower, @unchecked Sendable {
+  let waiting = BlockedClients()
+  let channels = PubSubRegistry()
+  let confirmations = PendingSubscribeReplies()
+  let lifetimes = AverageTTLEstimator()
+  let tracking: TrackingClients
+  private let feed: ChangeFeed
+  /// The settings changed by CONFIG SET.
+  let settings = RedisSettings()
+  let options: RESPOptions
+  /// The queue that encodes and frees long lists. Counter-example to doing that between other work on the loop: for a
+  /// fifth of a second after `KEYS *`, every other request takes three times as long.
+  let encoding = DispatchQueue(label: "raftnode.replies")
+  /// An empty buffer that has already grown, for the next client with many answers.
+  var spareOutput = ByteBuffer()
+  var masterName = RedisClusterTopology.defaultMasterName
+  /// The backups as last seen. They stand in while a long command holds the state machine.
+  private(set) var backups: BackupState?
+  private var leaders = LastKnownLeader()
+  private var isWatchingLeader = false
+  private var deliveries: LocalPubSubDeliveries?
+  private var lastID: UInt64 = 0
+  private var handlers: [UInt64: RESPHandler] = [:]
+
+  init(options: RESPOptions, feed: ChangeFeed, trackedBytesMax: Int) {
+    (self.options, self.feed) = (options, feed)
+    tracking = TrackingClients(bytesMax: trackedBytesMax)
+    tracking.clients = self
+    feed.followers += [waiting, self] as [any ChangeFollower]
+  }
+
+  /// Returns the id of a new client. Counter-example to starting at 1 on every node: a proxy sends two connections of a
+  /// program to different nodes. REDIRECT then names a stranger instead of failing, and the cache is never invalidated.
+  func nextID(on loop: EventLoop) -> UInt64 {
+    if lastID == 0 { lastID = RandomSource.mix(loop.nanoseconds) >> 35 }
+    lastID += 1
+    return lastID
+  }
+
+  /// Adds a client until its connection ends.
+  func add(_ handler: RESPHandler, _ id: UInt64) { handlers[id] = handler }
+  func remove(_ id: UInt64) { handlers[id] = nil }
+
+  subscript(id: UInt64) -> RESPHandler? { handlers[id] }
+
+  /// All clients, in the order in which they connected.
+  var all: [RESPHandler] { handlers.keys.sorted().compactMap { handlers[$0] } }
+
+  /// Starts to notify waiting and subscribed clients of newly applied changes.
+  func follow(_ replica: KeyValueReplica) { feed.start(on: replica) }
+
+  /// Connects the idle timeout, the subscribers and the deliveries to the replica, once.
+  func attach(to replica: KeyValueReplica) {
+    guard deliveries == nil else { return }
+    settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
+    settings.timer = (replica.shortcuts as? KeyValueFastPaths)?.timeCalls {
+      SystemClock.nanoseconds(CLOCK_MONOTONIC)
+    }
+    channels.attach(to: replica, settings: settings)
+    deliveries = replica.ownDeliveries
+    deliveries?.deliveredThrough = { [weak feed, weak replica] in
+      replica.flatMap { feed?.passedRevision(of: $0) } ?? .max
+    }
+  }
+
+  var isFollowing: Bool { !channels.isEmpty }
+  var wantsMessages: Bool { true }
+
+  func dismissClients(because reason: String) {
+    for handler in all where handler.awaitsChanges { handler.dismiss(because: reason) }
+    tracking.dismissClients(because: reason)
+  }
+
+  /// Closes the connections of the subscribers that may have missed something, because nothing else tells them.
+  func didMissChanges(isWhole: Bool) {
+    guard isWhole || !settings.notices.isEmpty else { return }
+    for client in channels.clients(ofChannelsFrom: isWhole ? [] : Bytes("__key".utf8)) {
+      handlers[client]?.end(telling: [], .missedMessages)
+    }
+  }
+
+  /// Delivers published messages, and the notices of changes.
+  func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
+    let notices = settings.notices
+    var round = MessageBatch()
+    var sequencer = KeyspaceNotice.Sequencer()
+    for event in events ?? [] {
+      if case .published(let message) = event.content {
+        guard let channel = PubSubChannel(event.key, publishedBy: event.command) else { continue }
+        let count = deliver(message, on: channel, about: nil, &round)
+        if count > 0 { deliveries?.note(count, on: channel.digest, at: event.index) }
+      } else if !notices.isEmpty {
+        for notice in sequencer.notices(after: event) {
+          for (channel, message) in notices.messages(of: notice) {
+            deliver(message, on: PubSubChannel(channel), about: notice.event, &round)
+          }
+        }
+      }
+    }
+    finish(round)
+  }
+
+  /// The messages that are sent together.
+  private struct MessageBatch {
+    var meter = WorkMeter()
+    var receivers: [RESPHandler] = []
+  }
+
+  /// Queues a message for its subscribers, and returns their number.
+  @discardableResult
+  private func deliver(
+    _ text: Bytes, on channel: PubSubChannel, about event: KeyEvent?, _ round: inout MessageBatch
+  )
+    -> Int
+  {
+    var message = ChannelMessage(text, on: channel)
+    let receivers = channels.receivers(of: channel, &round.meter)
+    for (client, pattern) in receivers {
+      guard let handler = handlers[client] else { continue }
+      let hadMessages = handler.hasMessages
+      handler.deliver(&message, for: pattern, about: event)
+      if handler.hasMessages, !hadMessages { round.receivers.append(handler) }
+    }
+    return receivers.count
+  }
+
+  private func finish(_ round: MessageBatch) {
+    for handler in round.receivers { handler.sendMessages() }
+    // These clients may have missed messages. Only a lost connection tells them that.
+    guard round.meter.refusal != nil else { return }
+    for client in channels.patternClients {
+      handlers[client]?.end(telling: [], .missedMessages)
+    }
+  }
+
+  /// Shows the monitors the latest commands, which came from one client. The time is in microseconds since 1970.
+  func tellMonitors(of address: String, at time: UInt64) {
+    let lines = channels.monitors.takeEntries().flatMap { $0.line(at: time, from: address) }
+    for client in channels.monitors.clients { handlers[client]?.show(commands: lines) }
+  }
+
+  func noteBackups(of replica: KeyValueReplica) { backups = replica.latestBackups ?? backups }
+
+  // MARK: - The leader
+
+  /// Starts to announce new leaders, unless it has started already.
+  func watchLeader(of replica: KeyValueReplica) {
+    guard !isWatchingLeader else { return }
+    isWatchingLeader = true
+    noteLeader(replica.currentStatus.leaderAddress, of: replica)
+    replica.observeEvents { [weak self, weak replica] event in
+      guard let self, let replica, case .leaderChanged(let address, _) = event else { return }
+      replica.loop.async { self.noteLeader(address, of: replica) }
+    }
+  }
+
+  private func noteLeader(_ address: String?, of replica: KeyValueReplica) {
+    let announced = address.map { replica.currentStatus.clientAddress(of: $0) }
+    let now = replica.loop.milliseconds
+    guard let message = leaders.note(address, announcedAs: announced, at: now, masterName: masterName),
+      settings.cluster().redisMode.hasSentinels
+    else { return }
+    var round = MessageBatch()
+    deliver(Bytes(message.utf8), on: PubSubChannel(LastKnownLeader.channel), about: nil, &round)
+    finish(round)
+  }
+
+  func topology(_ status: NodeStatus, at now: UInt64) -> RedisClusterTopology {
+    var topology = RedisClusterTopology(
+      status, leader: status.leaderAddress ?? leaders.leader(at: now), masterName: masterName)
+    topology.mode = settings.cluster().redisMode
+    return topology
+  }
+}

@@ -1,0 +1,109 @@
+import RaftCore
+import RaftKVSupport
+import RaftServer
+
+// The node that receives a change to a user applies the rules to the latest version of that user, hashes
+// passwords, and proposes the result. If the user has changed in the meantime, the node starts over. As a
+// result, the log holds no passwords, and replicas don't need to parse rules.
+
+extension ClientAuthenticator {
+  private static let attemptsMax = 8
+  private static let keepsChanging = UserTableError.refused(
+    "TRYAGAIN not executed: others keep changing the same user; try again later")
+
+  /// Applies the rules of `ACL SETUSER` to a user, which is created if necessary.
+  ///
+  /// - Returns: To `handler`, the new generation of the user.
+  func change(
+    _ name: Bytes, by rules: [Bytes], as login: Login, attempts: Int = attemptsMax,
+    then handler: @escaping (Result<UInt64, UserTableError>) -> Void
+  ) {
+    withLatestUsers(orFailing: handler) { [self] source, users in
+      let former = users[name]?.user ?? User(name: name)
+      let bytes = rules.reduce(0) { $0 + $1.count }
+      passwords.perform(on: source.loop, from: nil, bytes: bytes) { () -> Result<User, UserTableError> in
+        var user = former
+        do throws(CommandError) { try user.apply(rules) } catch { return .failure(.refused(error.text)) }
+        return .success(user)
+      } then: { [self] result in
+        switch result {
+        case nil: handler(.failure(.refused(LoginRefusal.busy.text)))
+        case .failure(let error)?: handler(.failure(error))
+        case .success(let user)?:
+          let change = UserChange(name: name, expected: former.generation, user: user)
+          propose([change], as: login) { [self] result in
+            switch result {
+            case .success(let version?): handler(.success(version))
+            case .success(nil) where attempts > 1:
+              self.change(name, by: rules, as: login, attempts: attempts - 1, then: handler)
+            case .success(nil): handler(.failure(Self.keepsChanging))
+            case .failure(let error): handler(.failure(error))
+            }
+          }
+        }
+      }
+    }
+  }
+
+  /// Removes users.
+  ///
+  /// - Returns: To `handler`, the number of users that existed.
+  func remove(
+    _ names: [Bytes], as login: Login, attempts: Int = attemptsMax,
+    then handler: @escaping (Result<Int, UserTableError>) -> Void
+  ) {
+    withLatestUsers(orFailing: handler) { [self] _, users in
+      var changes: [UserChange] = []
+      for name in Set(names) {
+        guard let user = users[name]?.user else { continue }
+        changes.append(UserChange(name: name, expected: user.generation, user: nil))
+      }
+      guard !changes.isEmpty else { return handler(.success(0)) }
+      propose(changes, as: login) { [self] result in
+        switch result {
+        case .success(_?): handler(.success(changes.count))
+        case .success(nil) where attempts > 1:
+          remove(names, as: login, attempts: attempts - 1, then: handler)
+        case .success(nil): handler(.failure(Self.keepsChanging))
+        case .failure(let error): handler(.failure(error))
+        }
+      }
+    }
+  }
+
+  /// Calls back with the latest users, or passes `handler` the error.
+  private func withLatestUsers<Value>(
+    orFailing handler: @escaping (Result<Value, UserTableError>) -> Void,
+    _ body: @escaping (ReplicaAccess, UserTable) -> Void
+  ) {
+    guard let source else { return handler(.failure(.refused(LoginRefusal.notReady.text))) }
+    source.currentUsers { result in
+      switch result {
+      case .success(let users): body(source, users)
+      case .failure(let error): handler(.failure(.failed(error)))
+      }
+    }
+  }
+
+  /// Proposes changes. The result is their generation, or nil if a user has changed in the meantime.
+  private func propose(
+    _ changes: [UserChange], as login: Login,
+    then handler: @escaping (Result<UInt64?, UserTableError>) -> Void
+  ) {
+    source?.propose(login.marking(.users(changes))) { result in
+      switch result {
+      case .success(.made(let version, _)): handler(.success(version))
+      case .success(.changed): handler(.success(nil))
+      case .success(.replies(let replies)):
+        guard case .error(let text)? = replies.first else { return handler(.success(nil)) }
+        handler(.failure(.refused(text)))
+      case .success(.refused(let refusal)):
+        let denial: PermissionDenial =
+          refusal.reason == .loginRequired ? .loginRequired : .command("acl|setuser")
+        handler(.failure(.refused(denial.text)))
+      case .success(.done): handler(.success(nil))
+      case .failure(let error): handler(.failure(.failed(error)))
+      }
+    }
+  }
+}

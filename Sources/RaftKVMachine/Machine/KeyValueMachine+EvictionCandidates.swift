@@ -1,0 +1,52 @@
+import RaftCore
+
+// The queries by which a node chooses keys to evict.
+
+extension KeyValueMachine {
+  /// Whether any policy depends on how often keys are used.
+  var countsUses: Bool {
+    settings.policy.followsFrequency || keyspace.namespaces.summary.directory.followsFrequency
+  }
+
+  /// Answers ``InternalOperationCall/victims(bytesMax:)``. The reply is 0 if the data is small enough. It frees a hundredth
+  /// more than needed, so that not every write needs an eviction.
+  func eviction(below bytesMax: Int) -> Reply {
+    guard dataBytes > bytesMax else { return .integer(0) }
+    let bytes = dataBytes - bytesMax + bytesMax / 100
+    var eviction = Eviction(revision: keyspace.revision, bytes: bytes, victims: [])
+    let (scopes, recency) = (evictableScopes, use.recency)
+    for (scope, policy) in scopes {
+      let ranking = EvictionRanking(policy, recency, in: scope)
+      switch victims.choose(freeing: bytes, below: bytesMax, by: ranking, in: keyspace) {
+      case .victims(let keys):
+        eviction.victims = keys
+        return .bulk(InternalOperationCall.evict(eviction).word)
+      case .undecided: return InternalOperationCall.undecided
+      case .impossible: continue
+      }
+    }
+    return !scopes.isEmpty && keyspace.hasGarbage ? .bulk(InternalOperationCall.evict(eviction).word) : .null
+  }
+
+  /// The scopes that may give way to the cluster's limit, the largest first. Each namespace with its own policy is one, and all
+  /// others together are one.
+  private var evictableScopes: [(EvictionScope, EvictionPolicy)] {
+    let directory = keyspace.namespaces.summary.directory
+    let own = directory.withOwnPolicy.map {
+      (EvictionScope.namespace($0), directory[$0].policy ?? .noEviction)
+    }
+    let all = own + [(.all(except: directory.withOwnPolicy), settings.policy)]
+    return all.filter { $0.1 != .noEviction }.map { (scope: $0, bytes: $0.0.bytes(in: keyspace)) }
+      .sorted { $0.bytes > $1.bytes }.map(\.scope)
+  }
+
+  /// Answers ``InternalOperationCall/namespaceVictims``.
+  func namespaceEviction() -> Reply {
+    switch victims.chooseInNamespaces(by: use.recency, in: keyspace) {
+    case .victims(let keys):
+      .bulk(InternalOperationCall.evictFromNamespaces(NamespaceEviction(victims: keys)).word)
+    case .undecided: InternalOperationCall.undecided
+    case .impossible: .null
+    }
+  }
+}

@@ -1,0 +1,154 @@
+import RaftCore
+import RaftRDB
+import RaftStateMachine
+
+/// Writes a value in the format of Redis, for DUMP and for exports.
+package enum RDBValueEncoder {
+  package typealias Visitor = (_ rest: ArraySlice<UInt8>, _ value: Bytes) -> Void
+  /// Visits the records whose stored keys start with a prefix, in order. The visitor gets the rest of each key.
+  package typealias Scan = (_ prefix: Bytes, Visitor) throws(CommandError) -> Void
+  /// Does the same without copies, and also visits the entries of pages, as if they had records.
+  typealias Items = (_ prefix: Bytes, (_ rest: BorrowedBytes, _ value: BorrowedBytes) -> Void)
+    throws(CommandError) -> Void
+
+  /// The byte after the string in the dump of a JSON value. Redis restores such a dump as a string.
+  static let jsonMark = UInt8(ascii: "J")
+
+  /// Returns the kind that Redis has for a value; nil if it has none.
+  package static func kind(of value: StoredValue) -> RDBKind? {
+    switch value.kind {
+    case .string, .json: .string
+    case .list: .list
+    case .set: .set
+    case .sortedSet: .sortedSet
+    case .hash: .hash
+    case .stream: .stream
+    case .bloomFilter: nil
+    }
+  }
+
+  /// Whether a value is a hash whose fields have expiry times, for which Redis 7.0 has no place.
+  package static func losesExpiries(_ value: StoredValue) -> Bool {
+    StoredCollection(value, namespace: [], key: Bytes())?.fieldExpiry != nil
+  }
+
+  /// The records of a snapshot, as the source of a tree.
+  private struct ScannedPages: PageSource {
+    let scan: Scan
+    var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
+
+    func lendIfStored(_ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void)
+      throws(CommandError) -> Bool
+    {
+      var found: Bytes?
+      try scan(collection.stored(page: number)) { _, record in found = record }
+      found?.lend(read)
+      return found != nil
+    }
+
+    func noteVisits(units: Int, keptBytes: Int) {}
+  }
+
+  /// Writes a value from the records of a snapshot.
+  package static func export(
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
+    scan: @escaping Scan
+  ) throws(CommandError) {
+    var pages = ScannedPages(scan: scan)
+    let record = StoredCollection(value, namespace: namespace, key: Bytes())
+    try write(value, in: namespace, at: time, offset, to: writer) { prefix, visit throws(CommandError) in
+      guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1]) else {
+        return
+      }
+      func pass(_ key: BorrowedBytes, _ value: BorrowedBytes) -> Bool {
+        visit(key, value)
+        return true
+      }
+      if section == .members { try BucketReader.visit(from: .empty, in: record, &pages, pass) }
+      if try TreeReader.visit(section, of: record, from: .empty, &pages, pass) {
+        try scan(prefix) { rest, value in rest.lend { rest in value.lend { visit(rest, $0) } } }
+      }
+    }
+  }
+
+  /// Writes what follows the type and the key. It leaves out the fields that have expired by `time`.
+  static func write(
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
+    scan: Items
+  )
+    throws(CommandError)
+  {
+    guard let record = StoredCollection(value, namespace: namespace, key: Bytes()) else {
+      return writer.write(value.payload)
+    }
+    guard record.kind != .stream else { return try write(stream: record, offset, to: writer, scan: scan) }
+    let kind = record.kind
+    func put(_ member: BorrowedBytes, _ value: BorrowedBytes) {
+      if kind != .list { writer.write(member.memory) }
+      if kind == .list || kind == .hash { writer.write(value.memory) }
+      if kind == .sortedSet { writer.write(score: StoredSortedSet.score(value)) }
+    }
+    if record.isPacked {
+      let members = CollectionMemberTable(record).packedMembers(at: time)
+      writer.write(length: UInt64(members.count))
+      for (member, value) in members { member.lend { member in value.lend { put(member, $0) } } }
+      return
+    }
+    var expired = Set<Bytes>()
+    if record.fieldExpiry ?? .max <= time {
+      try scan(record.stored(.fieldExpiries).array) { field, expiry in
+        if expiry.count == 8, expiry.littleEndian(at: 0).byteSwapped <= time { expired.insert(field.array) }
+      }
+    }
+    writer.write(length: UInt64(clamping: record.count - expired.count))
+    var count = expired.count
+    try scan(record.stored(.members).array) { rest, value in
+      let member = rest.part(from: StoredCollection.hashBytes)
+      guard expired.isEmpty || !expired.contains(member.array) else { return }
+      count += 1
+      put(member, value)
+    }
+    guard count == record.count else {
+      throw CommandError("ERR a collection has \(count) members, but its key counts \(record.count)")
+    }
+  }
+
+  private static func write(
+    stream record: StoredCollection, _ offset: TimeOffset, to writer: RDBWriter, scan: Items
+  )
+    throws(CommandError)
+  {
+    var stream = RDBStreamWriter(writer)
+    try scan(record.stored(.order).array) { _, entry in stream.plan(bytes: entry.count) }
+    try scan(record.stored(.order).array) { place, entry in
+      stream.add(StreamID(place.array).inRedis, StreamEntry.words(entry), bytes: entry.count)
+    }
+    var (stored, groups) = ([StreamConsumerGroup](), [RDBStreamWriter.Group]())
+    try scan(record.stored(.groups).array) { name, value in
+      stored.append(StreamConsumerGroup(name.array, value.array))
+    }
+    for group in stored {
+      var (pending, consumers) = ([StreamPendingEntry](), [RDBStreamWriter.Group.Consumer]())
+      try scan(record.stored(.pending, group.prefix).array) {
+        pending.append(StreamPendingEntry($0.array, $1.array))
+      }
+      let owned = StreamPendingEntry.byConsumer(pending)
+      try scan(record.stored(.consumers, group.prefix).array) { name, seen in
+        let own = (owned[name.array] ?? []).map {
+          (id: $0.id.inRedis, time: offset.date(of: $0.time), count: $0.count)
+        }
+        consumers.append((name.array, seen.count == 8 ? offset.date(of: seen.littleEndian(at: 0)) : 0, own))
+      }
+      groups.append(.init(group.name, last: group.last.inRedis, read: group.read, consumers: consumers))
+    }
+    let state = StreamState(record.details)
+    stream.finish(
+      last: state.last.inRedis, deleted: state.deleted.inRedis, added: state.added, groups: groups)
+  }
+}
+
+extension StreamID {
+  fileprivate var inRedis: RDBStreamID { RDBStreamID(time, number) }
+
+  init(_ id: RDBStreamID) { self.init(time: id.time, number: id.number) }
+}

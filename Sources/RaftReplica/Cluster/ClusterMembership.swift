@@ -1,0 +1,371 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+
+/// The membership of the cluster and its changes, as a value. It covers bootstrapping, joining, moving,
+/// leaving, and replacing.
+///
+/// Its inputs are the time, messages, connections, and the state of the log. Its outputs are ``Action``s,
+/// which the shell carries out in order. `ReplicaHost` does so with sockets and files, and the simulation
+/// with its own versions. The value reads no clock. Its only random number, the ID of a new cluster, comes
+/// from the seed.
+package struct ClusterMembership: Sendable {
+  /// An action for the shell to carry out.
+  package enum Action: Sendable {
+    /// Connect to the nodes at these addresses, and to no others.
+    case connect([String])
+    /// Send a frame to a node, if it is connected.
+    case send(Bytes, to: NodeID)
+    /// Send this identity to all nodes in handshakes from now on.
+    case identify(LocalIdentity)
+    /// Write this to the member file, then call ``didWrite(isFailure:)``.
+    case write(SavedMembership?)
+    /// Become a member. Store this, start the driver, and call ``entered()``.
+    case enter(InitialState)
+    /// Store that this node no longer asks for its vote.
+    case settle(NodeIdentity)
+    /// Forget everything except the member file, and call ``beginAgain(as:)``.
+    case beginAgain
+    /// Ask the driver for a configuration change, and call ``proposed(_:refusal:)``.
+    case propose(Proposal)
+    /// Stop the node because it has left or can't leave.
+    case stop
+    /// Report the event to the user.
+    case report(ReplicaEvent)
+  }
+
+  /// A change for the leader to make.
+  package struct Proposal: Sendable {
+    /// The purpose of the change.
+    enum Purpose {
+      /// Adds a new node, which is waiting for a response.
+      case admission(NodeID)
+      case promotion
+      case departure
+      /// Reports these events if the change is started.
+      case news([ReplicaEvent])
+    }
+
+    package let changes: [ConfigurationChange]
+    let purpose: Purpose
+  }
+
+  /// The initial state of a node in a cluster, which must be durable before the node takes part.
+  package struct InitialState: Sendable {
+    package let identity: NodeIdentity
+    /// The initial state of its log.
+    package let state: RecoveredState<Bytes>
+    /// Whether the shell has received the action to store this.
+    var isBegun = false
+
+    /// Stores the initial state. The identity comes first because a cluster without a log is equivalent to no
+    /// cluster, while a log without a cluster can't be trusted.
+    package func store(in store: inout some LogStore) throws(StoreError) {
+      try store.setIdentity(identity)
+      try store.found(state)
+    }
+  }
+
+  /// The known state of the member file.
+  package struct MemberFileState: Sendable {
+    /// The content, or what is being written; nil if it names no other member.
+    var note: SavedMembership?
+    /// Whether the file exists but is damaged. The node may then have been in a cluster, but can't tell which
+    /// one.
+    package let isDamaged: Bool
+    /// The number of unfinished writes.
+    var writes = 0
+    var hasFailed = false
+
+    /// Whether the file may be older than ``note``.
+    var isBehind: Bool { writes > 0 || hasFailed }
+
+    package init(note: SavedMembership?, isDamaged: Bool) {
+      self.note = note
+      self.isDamaged = isDamaged
+    }
+  }
+
+  let options: ReplicaOptions
+  private var random: RandomSource
+  /// The identity that this node presents to others.
+  package internal(set) var identity: LocalIdentity
+  /// The nodes around this one.
+  var around = KnownPeers()
+  /// The member file; nil if the node has none because its log is durable.
+  var file: MemberFileState?
+
+  // A node goes through these in order. It has no cluster, then enters one, then is a member.
+  var founding: ClusterBootstrap?
+  var beginning: InitialState?
+  var standing: MembershipInputs?
+  /// The leader's view of the other members.
+  var peers: [PeerStatus] = []
+
+  /// The cluster as it was bootstrapped, for initial members that haven't learned of it.
+  var founded: BootstrapNotice?
+  /// Whether the program has ended the wait of ``ReplicaOptions/defersBootstrap``.
+  var isBootstrapResumed = false
+  /// The addresses of the voters before `recover`, if the log still has them; otherwise, those that the node was started with.
+  var formerVoters: [String] = []
+  /// The state of this node's departure; nil if it isn't leaving.
+  var departure: LeaveState?
+  /// Whether the node is being stopped.
+  package var isStopping = false
+  /// The addresses in the last report about missing initial members.
+  var lastWaiting: [String]?
+
+  /// The current time in milliseconds.
+  private(set) var now: UInt64 = 0
+  /// The time at which the node next asks to join; nil if it isn't asking.
+  var nextAsk: UInt64?
+  /// The time before which the node doesn't bootstrap a cluster; nil once it has passed.
+  var bootstrapAt: UInt64?
+  /// The times of the next checks for members that have moved and members that are gone.
+  private var (nextMove, nextAbsence): (UInt64, UInt64) = (0, 0)
+  private var actions: [Action] = []
+
+  /// Creates the state of a node that is starting.
+  ///
+  /// - Parameters:
+  ///   - known: The node's identity from its store.
+  ///   - isMember: Whether the store holds a log. If so, call ``resumed(from:)`` next.
+  ///   - peers: The addresses that the node was started with.
+  ///   - file: The content of the member file; nil if the node has none.
+  ///   - seed: The seed for the ID of a cluster that the node bootstraps.
+  package init(
+    _ known: NodeIdentity, boot: UInt64, store: StoreKind, isMember: Bool, peers: [String],
+    file: MemberFileState?,
+    options: ReplicaOptions, seed: UInt64
+  ) {
+    self.options = options
+    self.file = file
+    random = RandomSource(seed: seed)
+    if !isMember {
+      founding = ClusterBootstrap(
+        own: Member(id: known.node, address: known.address, store: store), peers: peers, note: file?.note,
+        mustJoin: file?.isDamaged ?? false, automation: options.automation)
+    }
+    identity = LocalIdentity(
+      node: known.node, boot: boot, cluster: isMember ? known.cluster : nil, address: known.address,
+      founders: founding?.announced ?? [], store: store, former: founding?.former,
+      level: options.announcedLevel
+    )
+    identity.machineVersion = options.announcedVersion
+    identity.machineOutline = options.machineOutline
+    identity.commandSchema = options.commandSchema
+    identity.clusterName = options.clusterName
+    identity.clientAddress = options.clientAddress
+    around.remembered = file?.note?.former.members ?? []
+    around.given = peers.filter { $0 != known.address }
+    around.probed = around.given
+    formerVoters = around.given + [known.address]
+    around.isJoining = isMember && known.isJoining
+  }
+
+  // MARK: - State
+
+  var address: String { identity.address }
+  /// The addresses of the nodes that bootstrap a cluster with this one; empty if it is already in a cluster.
+  var founders: [String] { founding?.founders ?? [] }
+  /// The initial members that this node is waiting for; nil if it isn't waiting.
+  var awaited: [String]? {
+    if let founding, founding.isSuperseded { return founding.survivors }
+    guard case .wait(let addresses)? = founding?.decide() else { return nil }
+    return addresses
+  }
+  /// The reason why the node isn't a member yet.
+  package var joinObstacle: String? {
+    if let founding, founding.isSuperseded, around.joinObstacle == JoinReply.noLeader {
+      return founding.obstacle
+    }
+    return standing == nil || around.isJoining ? around.joinObstacle : nil
+  }
+  /// Whether the node isn't in a cluster, or is asking for its vote.
+  package var isJoining: Bool { founding != nil || around.isJoining }
+  /// Whether the node was a member and no longer is.
+  package var isGone: Bool { around.isGone }
+
+  // MARK: - The time and the log
+
+  /// Updates the time and the state of the log. Call this before every other input.
+  ///
+  /// - Parameters:
+  ///   - standing: The driver's state; nil if there is no driver.
+  ///   - peers: The driver's view of the other members, if it leads.
+  package mutating func advance(to now: UInt64, _ standing: MembershipInputs?, peers: [PeerStatus] = []) {
+    self.now = now
+    self.peers = peers
+    if standing != self.standing {
+      self.standing = standing
+      notice()
+    }
+    if let bootstrapAt, bootstrapAt <= now {
+      self.bootstrapAt = nil
+      proceedWithBootstrap()
+    }
+    if let nextAsk, nextAsk <= now { askToJoin() }
+    if let departure, departure.nextAsk <= now { askToLeave() }
+    if isMoveDue, nextMove <= now {
+      nextMove = now + KnownPeers.askMilliseconds
+      updateMoved()
+    }
+    if isWatching, nextAbsence <= now {
+      nextAbsence = now + 1_000
+      removeAbsent()
+    }
+  }
+
+  private var isMoveDue: Bool {
+    standing?.isLeader == true
+      && (around.isMoving || around.moved.contains { $0.until > now } || hasRecordableMove)
+  }
+  private var isWatching: Bool {
+    (options.removeAbsentMilliseconds != nil || options.automation.isElastic) && standing != nil
+  }
+
+  /// The latest time at which the shell must call ``advance(to:_:peers:)`` again; nil if it doesn't have to.
+  package var nextDeadline: UInt64? {
+    let looks = [isMoveDue ? nextMove : nil, isWatching ? nextAbsence : nil]
+    return ([nextAsk, departure?.nextAsk, bootstrapAt] + looks).compactMap { $0 }.min()
+  }
+
+  /// Handles a new configuration in the log or a change of leader.
+  mutating func notice() {
+    guard founding == nil, let standing else { return }
+    let configuration = standing.configuration
+    if configuration != around.seen {
+      let gone = (around.seen?.members ?? []).filter { configuration.member($0.id) == nil }
+      around.leaving += gone.map { ($0.address, now + KnownPeers.farewellMilliseconds) }
+      endPermissions(of: gone)
+      around.seen = configuration
+      around.probed.removeAll { address in configuration.members.contains { $0.address == address } }
+      around.isMoving = configuration.member(identity.node).map { $0.address != address } ?? false
+      refreshPeers()
+      report(.configurationChanged(configuration))
+      around.isNoteDue = file != nil
+    }
+    if around.isNoteDue { noteMembers() }
+    noticeLeader()
+    let isMember = configuration.member(identity.node) != nil
+    if isMember { around.wasMember = true }
+    guard standing.isCommitted else { return }
+    // A node that was removed in its absence still has a vote in its own log.
+    let isCurrent = around.removedAt.map { $0 < standing.newest.index } ?? true
+    if around.isJoining, isCurrent, configuration.voters.contains(identity.node) { endJoining() }
+    if rejoins {
+      if !configuration.isVoter(identity.node) { rejoin() }
+    } else if around.wasMember, !isMember, !around.isJoining {
+      didLeave()
+    }
+  }
+
+  /// Resumes as a member after a restart.
+  ///
+  /// - Parameter recovered: The state recovered from the store. If some initial members haven't learned of their
+  ///   cluster, only nodes that still hold the entry that all logs start with can notify them.
+  package mutating func resumed(from recovered: RecoveredState<Bytes>) {
+    if let first = recovered.entries.first, first.id.index == LogIndex(1),
+      case .configuration(let configuration) = first.content, let cluster = identity.cluster
+    {
+      founded = BootstrapNotice(cluster: cluster, configuration: configuration)
+    }
+    probeFormerMembers(in: recovered)
+    // It remains to be seen whether the node is still a member.
+    around.wasMember = true
+    notice()
+    if around.isJoining { askToJoin() }
+  }
+
+  // MARK: - The member file
+
+  /// Records where to look for the cluster after a restart. While a change isn't committed, these are the
+  /// members before and after it.
+  ///
+  /// The record from the bootstrap stays until the cluster has committed something, because the bootstrap may
+  /// have to be repeated until then. A configuration without this node isn't recorded. Counter-example: a
+  /// joining node applies the log from the beginning, where it finds the members of long ago.
+  mutating func noteMembers() {
+    guard let standing, let cluster = identity.cluster, around.isJoining || standing.hasServed,
+      standing.configuration.member(identity.node) != nil
+    else { return }
+    around.isNoteDue = !standing.isCommitted || !standing.isHeldByAll
+    let now = standing.configuration.members.map(\.address)
+    let before = standing.committed?.configuration.members.map(\.address) ?? []
+    let both = now + before.filter { !now.contains($0) }
+    // In a full cluster, a member that moves adds one more address.
+    let members = both.count > Configuration.memberLimit ? now : both
+    let former = FormerClusters(ids: [cluster], members: members)
+    // Until every member has a file that names this cluster, each also keeps its record of earlier ones.
+    // Counter-example: C crashes before it has written anything, A and B serve requests without it, and all
+    // three restart. A and B look for a cluster that C has never heard of, and wait forever.
+    guard !standing.isHeldByAll, let note = file?.note, note.former.members == former.members else {
+      return remember(former, isFresh: false)
+    }
+    let ids = [cluster] + note.former.ids.filter { $0 != cluster }
+    remember(
+      FormerClusters(ids: Array(ids.prefix(FormerClusters.idsMax)), members: members), isFresh: note.isFresh)
+  }
+
+  /// Records the members of a cluster if the node has a member file and they aren't in it yet.
+  mutating func remember(_ former: FormerClusters, isFresh: Bool) {
+    let note = SavedMembership(former, isFresh: isFresh)
+    guard let file, file.note != note || file.hasFailed else { return }
+    self.file?.note = note
+    self.file?.hasFailed = false
+    self.file?.writes += 1
+    act(.write(note))
+  }
+
+  /// Handles the end of a write to the member file.
+  package mutating func didWrite(isFailure: Bool) {
+    file?.writes -= 1
+    file?.hasFailed = isFailure
+    proceedToEnter()
+  }
+
+  // MARK: - Outputs
+
+  mutating func act(_ action: Action) { actions.append(action) }
+
+  mutating func report(_ event: ReplicaEvent) { actions.append(.report(event)) }
+
+  mutating func reportViolation(_ frame: Frame, _ reason: String) {
+    report(.violation(from: frame.header.sender.description, reason: reason))
+  }
+
+  mutating func propose(_ changes: [ConfigurationChange], for purpose: Proposal.Purpose) {
+    act(.propose(Proposal(changes: changes, purpose: purpose)))
+  }
+
+  mutating func send(_ body: some ByteCodable, _ kind: FrameKind, to node: NodeID) {
+    var writer = ByteWriter()
+    let header = FrameHeader(
+      kind: kind, trafficClass: .consensus, target: node, sender: identity.node, boot: identity.boot)
+    writer.writeFrame(header) { body.encode(into: &$0) }
+    act(.send(writer.bytes, to: node))
+  }
+
+  mutating func drawCluster() -> ClusterID { ClusterID(max(random.next(), 1)) }
+
+  /// Removes and returns the pending actions.
+  package mutating func takeActions() -> [Action] {
+    guard !actions.isEmpty else { return [] }
+    defer { actions = [] }
+    return actions
+  }
+
+  /// Handles the result of a proposed change. If the change was rejected, it is up to the requester to ask
+  /// again.
+  package mutating func proposed(_ proposal: Proposal, refusal: ConfigurationChangeError?) {
+    switch proposal.purpose {
+    case .admission(let node):
+      send(
+        JoinReply.wait(reason: refusal?.description ?? "the leader is adding this node"), .joinReply, to: node
+      )
+    case .departure: if let refusal { departure?.obstacle = refusal.description }
+    case .news(let events): if refusal == nil { for event in events { report(event) } }
+    case .promotion: break
+    }
+  }
+}

@@ -1,0 +1,149 @@
+import RaftCore
+import RaftStore
+
+/// An ``Applier`` as the store's tasks see it, whatever its state machine is.
+///
+/// Counter-example to tasks that name the machine's type: each write to the log asks the runtime for their layout.
+package protocol AnySnapshottableApplier: Sendable {
+  /// Whether the state machine keeps its state in the node's store.
+  var keepsState: Bool { get }
+
+  /// Writes a snapshot of this applier, which must be frozen.
+  ///
+  /// - Throws: `StoreError` if the snapshot can't be written or the state can't be read.
+  func write(to draft: SnapshotDraft, _ configuration: IndexedConfiguration, reading view: MachineStateView?)
+    throws(StoreError) -> Snapshot
+
+  /// Returns the applier of a received snapshot. Call this on an applier in its initial state. It reads the whole
+  /// snapshot, because one that this version can't read must not replace anything.
+  func loading(_ snapshot: Snapshot, from store: inout some LogStore & SnapshotStore) throws(StoreError)
+    -> Self
+}
+
+extension Applier: AnySnapshottableApplier {
+  package var keepsState: Bool { state != nil }
+
+  /// Returns the applier that a replica starts with. It comes from the replica's own state if there is one,
+  /// otherwise from the snapshot in the store, and otherwise it is empty.
+  ///
+  /// - Parameters:
+  ///   - blank: An applier in its initial state.
+  ///   - recovered: The state recovered from the store. Its applied index is updated.
+  ///   - store: The store, after recovery.
+  /// - Throws: `StoreError` if the state or the snapshot can't be read, or doesn't match the log.
+  package static func starting(
+    from blank: Applier, _ recovered: inout RecoveredState<Bytes>?,
+    in store: inout some LogStore & SnapshotStore
+  ) throws(StoreError) -> Applier {
+    var applier = blank
+    if Machine.self is any StoredStateMachine.Type, let state = try store.openState() {
+      try applier.keep(in: state)
+      try applier.checkFit(recovered)
+      recovered?.appliedIndex = applier.last.index
+      try recovered?.loadUnapplied(from: &store)
+      return applier
+    }
+    if let snapshot = recovered?.snapshot { try applier.restore(snapshot, from: store) }
+    return applier
+  }
+
+  package func loading(_ snapshot: Snapshot, from store: inout some LogStore & SnapshotStore)
+    throws(StoreError) -> Applier
+  {
+    var applier = self
+    if Machine.self is any StoredStateMachine.Type, let state = try store.receivedState(snapshot) {
+      try applier.keep(in: state)
+      guard applier.last == snapshot.last else {
+        throw .corrupt(
+          "the files of a snapshot that ends at entry \(snapshot.last) hold the state as of entry \(applier.last)"
+        )
+      }
+      return applier
+    }
+    if Machine.self is any StoredStateMachine.Type, let state = try store.newState() {
+      try applier.keep(in: state)
+    }
+    try applier.restore(snapshot, from: store)
+    applier.commit()
+    if let failure = applier.failure { throw failure }
+    try applier.state?.flush()
+    return applier
+  }
+
+  /// Checks that the log continues from the state. If the log ends earlier, it has lost synced entries. If it
+  /// begins later, it was compacted too far, or the state belongs to another log.
+  private func checkFit(_ recovered: RecoveredState<Bytes>?) throws(StoreError) {
+    guard let recovered else {
+      guard last == .zero else {
+        throw misfit("the data directory has a state, but its Raft log is missing")
+      }
+      return
+    }
+    let end = recovered.entries.last?.id ?? recovered.base
+    guard last.index >= recovered.base.index, last.index <= end.index else {
+      throw misfit(
+        "the state ends at entry \(last), but the log begins after entry \(recovered.base), and ends at \(end)"
+      )
+    }
+    let offset = recovered.base.index.distance(to: last.index)
+    let here = offset == 0 ? recovered.base : recovered.entries[offset - 1].id
+    guard here == last else {
+      throw misfit("the state ends at entry \(last), but the log has entry \(here) at that index")
+    }
+  }
+
+  private func misfit(_ reason: String) -> StoreError {
+    let files =
+      state?.folder.map { "the state machine's files in \($0.place.path)" } ?? "the files of the state"
+    let cause = last == .zero ? "were deleted or emptied" : "do not belong to this log"
+    return .corrupt("\(files) \(cause): \(reason). \(MachineFileOwnerCheck.adviceOnFiles)")
+  }
+
+  /// Restores a snapshot from a store. Call this on an applier in its initial state.
+  private mutating func restore(
+    _ snapshot: Snapshot, from store: some SnapshotStore
+  ) throws(StoreError) {
+    let state = state
+    let source = SnapshotSource(snapshot) { offset, count throws(StoreError) in
+      // The chunks can be written early because nothing uses them before the progress record exists, which is
+      // written last.
+      state?.spillIfFull()
+      (store as? MemoryLogStore)?.discardInstalled(fingerprint: snapshot.fingerprint, upTo: offset)
+      return try store.read(fingerprint: snapshot.fingerprint, offset: offset, count: count)
+    }
+    var reader = SnapshotReader(source)
+    do throws(MalformedBytes) {
+      try restore(from: &reader, last: snapshot.last)
+    } catch {
+      throw source.failure ?? failure
+        ?? .corrupt("the snapshot that ends at entry \(snapshot.last) cannot be read: \(error)")
+    }
+  }
+
+  package func write(
+    to draft: SnapshotDraft, _ configuration: IndexedConfiguration, reading view: MachineStateView?
+  ) throws(StoreError) -> Snapshot {
+    let outlet = SnapshotSink(draft)
+    var writer = SnapshotWriter(to: outlet)
+    snapshot(into: &writer)
+    writer.finish()
+    if let failure = view?.failure ?? outlet.failure { throw failure }
+    return Snapshot(
+      last: last, configuration: configuration, bytes: draft.bytes, fingerprint: draft.fingerprint)
+  }
+}
+
+extension RecoveredState<Bytes> {
+  /// Reads the commands that a sparing recovery has left in the store, as far as the state lacks them.
+  ///
+  /// Counter-example to reading all: the log has grown to a gigabyte for a member that is down. Another member restarts
+  /// within the memory that it has always needed, and is killed at each attempt.
+  fileprivate mutating func loadUnapplied(from store: inout some LogStore) throws(StoreError) {
+    guard unloadedIndex > appliedIndex else { return }
+    guard let loaded = try store.entries(after: appliedIndex, through: unloadedIndex) else {
+      throw .corrupt("the entries after \(appliedIndex) are missing from the log")
+    }
+    entries.replaceSubrange(base.index.distance(to: appliedIndex)..., with: loaded)
+    unloadedIndex = appliedIndex
+  }
+}

@@ -1,0 +1,112 @@
+import RaftCore
+import RaftStore
+
+/// An ``Applier`` as the driver and its shell see it, whatever its state machine is. It is still a value, but moves as one
+/// reference.
+///
+/// Counter-example to a driver that names the machine's type: its code can't be specialized for a machine of another
+/// module, so each turn asks the runtime for dozens of types.
+package protocol AnyApplier: AnySnapshottableApplier {
+  var last: EntryID { get }
+  var time: UInt64 { get }
+  var timeOffset: TimeOffset { get }
+  var version: UInt32 { get set }
+  var state: MachineState? { get }
+  var failure: StoreError? { get }
+  var isBetweenEntries: Bool { get }
+  var dataBytes: Int { mutating get }
+  var hasOwnFiles: Bool { get }
+  /// The backup state that the replica keeps for the machine.
+  var backupState: BackupState? { get }
+  var snapshotLabel: SnapshotMachineHeader { get }
+  /// A function that returns whether a command can be decoded.
+  var commandCheck: @Sendable (ByteReader) -> Bool { get }
+
+  mutating func perform(_ work: inout ApplyBatch, until isOverdue: () -> Bool)
+  /// Applies the rest of the current entry, if it can be read.
+  mutating func finishEntry()
+  /// Returns the memory of the idempotency keys at a time of the log.
+  func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int) -> IdempotencyKeyUsage
+  /// Decodes an outcome that a session has stored.
+  func outcome(from bytes: Bytes) -> AnyOutcome?
+  /// Returns the current state, which must be between two entries; nil if it can't be read.
+  func frozenState(in configuration: IndexedConfiguration) -> FrozenState?
+  /// Returns the same for a snapshot.
+  func frozenCopy() -> (applier: any AnySnapshottableApplier, view: MachineStateView?)?
+
+  /// Starts to record the applied commands.
+  mutating func beginRecord()
+  /// Stops recording, and returns the array of ``AppliedCommand``s.
+  mutating func takeRecord() -> Any?
+  /// Lends the machine, with the revision of its last command, to a caller that knows its type.
+  mutating func lendMachine<Known>(as type: Known.Type, to body: (inout Known, LogIndex) -> Void)
+}
+
+extension AnyApplier {
+  /// Returns a copy for a caller that knows the machine's type.
+  package func typed<Known>(as type: Known.Type) -> Applier<Known> {
+    guard let applier = self as? Applier<Known> else {
+      preconditionFailure("a replica has one type of machine")
+    }
+    return applier
+  }
+}
+
+extension Applier: AnyApplier {
+  package var hasOwnFiles: Bool { Machine.hasOwnFiles }
+  package var backupState: BackupState? { backups.current }
+  package var snapshotLabel: SnapshotMachineHeader { SnapshotMachineHeader(of: self) }
+
+  package var commandCheck: @Sendable (ByteReader) -> Bool {
+    { [checked] encoded in
+      var reader = encoded
+      do {
+        let command = try Machine.Command(from: &reader)
+        guard reader.remaining == 0 else { return false }
+        checked?.keep(command, from: encoded)
+        return true
+      } catch {
+        return false
+      }
+    }
+  }
+
+  package mutating func finishEntry() {
+    guard !isBetweenEntries else { return }
+    while (try? next()) != nil {}
+    if isBetweenEntries { commit() }
+  }
+
+  package func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int)
+    -> IdempotencyKeyUsage
+  {
+    idempotency.usage(at: time, millisecondsMin: millisecondsMin, bytesMax: bytesMax)
+  }
+
+  package func outcome(from bytes: Bytes) -> AnyOutcome? {
+    try? BoxedOutcome<Machine.Outcome>(Machine.Outcome(decoding: bytes))
+  }
+
+  package func frozenState(in configuration: IndexedConfiguration) -> FrozenState? {
+    FrozenState(self, configuration)
+  }
+
+  package func frozenCopy() -> (applier: any AnySnapshottableApplier, view: MachineStateView?)? {
+    frozen().map { ($0.applier, $0.view) }
+  }
+
+  package mutating func beginRecord() { record = [] }
+
+  package mutating func takeRecord() -> Any? { record.take() }
+
+  package mutating func lendMachine<Known>(as type: Known.Type, to body: (inout Known, LogIndex) -> Void) {
+    precondition(Known.self == Machine.self, "a replica has one type of machine")
+    let index = LogIndex(revision.number)
+    // The two types are the same, but a cast would copy the machine.
+    withMachine { machine in
+      withUnsafeMutablePointer(to: &machine) {
+        body(&UnsafeMutableRawPointer($0).assumingMemoryBound(to: Known.self).pointee, index)
+      }
+    }
+  }
+}

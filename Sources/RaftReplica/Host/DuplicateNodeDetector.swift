@@ -1,0 +1,104 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+
+/// Dials the peers, and watches the handshakes for a second cluster, or for a second process under one ID.
+final class DuplicateNodeDetector {
+  private var foreignNodes: ForeignNodes
+  private let context: HostContext
+
+  init(_ context: HostContext) {
+    self.context = context
+    foreignNodes = ForeignNodes(context.options.transport)
+  }
+
+  /// Dials the peers. A member that starts at a new address first dials only its former one, and so sends nothing to others.
+  ///
+  /// Otherwise, a copy that is closer to the leader than to its original could acknowledge an entry in the original's name,
+  /// and then stop. The entry would be committed without a majority.
+  func connect(to addresses: [String]) {
+    guard foreignNodes.mayBeCopy, let former = recordedAddress, former != context.address else {
+      if context.running != nil { foreignNodes.mayBeCopy = false }
+      return context.transport.setPeers(addresses)
+    }
+    context.transport.setPeers([former])
+  }
+
+  /// Handles the end of an attempt to dial, whatever its result is.
+  func didDial(_ other: String) {
+    guard foreignNodes.mayBeCopy, !context.isStopped, other == recordedAddress else { return }
+    foreignNodes.mayBeCopy = false
+    context.withCluster { $0.refreshPeers() }
+  }
+
+  /// Records that a node of this cluster answers at an address.
+  func noteLink(to address: String) { foreignNodes.noteFriend(at: address) }
+
+  /// Returns whether this node is the only member of its cluster, while most of its former voters run in another one. Clients of
+  /// a shared load balancer must then stay with those. Otherwise, a recovery that ran again by mistake would split their writes.
+  ///
+  /// A minority doesn't count: it has no leader, so the load balancer would be left without any node. A node that was
+  /// started without peers knows no voters, and yields to any two nodes that expect a member at its address.
+  func isOutnumbered(by voters: [String]) -> Bool {
+    foreignNodes.foreignCount(among: voters.count > 1 ? voters : nil, now: context.loop.milliseconds)
+      > max(voters.count / 2, 1)
+      && context.running?.driver.configuration.members.count == 1
+  }
+
+  func problems(of status: NodeStatus) -> [Problem] {
+    foreignNodes.problems(of: status, now: context.loop.milliseconds)
+  }
+
+  func refused(byAddress address: String, _ refusal: Refusal) {
+    defer { didDial(address) }
+    if refusal.code == .sameNode { return didDialOwnID(at: address, refusal) }
+    note(refusal, at: address)
+    if refusal.code == .wrongCluster { context.withCluster { $0.isElsewhere(address) } }
+  }
+
+  func refusedInbound(address: String, _ refusal: Refusal) {
+    guard refusal.code == .sameNode, address != context.address else { return note(refusal, at: address) }
+    // The caller is the original if the cluster knows this node at the caller's address.
+    let (copy, original) =
+      address == recordedAddress ? (context.address, address) : (address, context.address)
+    log(foreignNodes.noteCopy(at: copy, of: original, now: context.loop.milliseconds))
+  }
+
+  func noteCall(from peer: RemotePeer) {
+    foreignNodes.noteFriend(at: peer.address)
+    guard let member = context.running?.driver.configuration.member(peer.node) else { return }
+    log(foreignNodes.noteCall(of: member, from: (peer.boot, peer.address), now: context.loop.milliseconds))
+  }
+
+  private var recordedAddress: String? {
+    context.running?.driver.configuration.member(context.identity.node)?.address
+  }
+
+  /// Stops this node if another process has its ID at the address that the cluster knows.
+  ///
+  /// Otherwise, when the original restarts, the copy could replace it with an outdated log and vote.
+  private func didDialOwnID(at other: String, _ refusal: Refusal) {
+    guard other == recordedAddress, !context.identity.isOwnEcho(refusal) else {
+      note(refusal, at: other)
+      context.withCluster { $0.stopProbing(other) }
+      return
+    }
+    let reason =
+      "its directory is a copy of that of \(other); start this node with an empty directory"
+    context.report(.storeFailed(reason: FatalFailureCause.copy.label(reason)))
+    // Last words would be taken for those of the original.
+    context.inputs?.stop(isFailing: true)
+  }
+
+  private func note(_ refusal: Refusal, at other: String) {
+    guard refusal.code == .wrongCluster else {
+      return context.report(.refused(address: other, reason: refusal.message))
+    }
+    guard foreignNodes.noteForeign(at: other, now: context.loop.milliseconds) else { return }
+    context.report(.refused(address: other, reason: "\(refusal.message). \(Problem.wayToOneCluster)"))
+  }
+
+  private func log(_ problem: Problem?) {
+    if let problem { context.report(.violation(from: problem.node ?? context.address, reason: problem.line)) }
+  }
+}

@@ -1,0 +1,12 @@
+import RaftCore
+
+/// The progress of reapplying the log entries beyond the recovered state.
+struct LogReplayProgress {
+  /// The last entry that was known to be committed.
+  let through: LogIndex
+  /// The number of entries to reapply.
+  let entries: Int
+  /// The start time in milliseconds.
+  let beganAt: UInt64
+  var reportedAt: UInt64
+}

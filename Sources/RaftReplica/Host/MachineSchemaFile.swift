@@ -1,0 +1,40 @@
+import RaftCore
+import RaftStore
+import RaftSystem
+import RaftTransport
+
+/// The file `MACHINE` in a replica's directory, with the outline of the machine that has last used the directory.
+///
+/// Counter-example to checking only snapshots: two machines take strings as commands. One opens the other's directory
+/// before its first snapshot, applies the log, and later replaces it with a snapshot of its own.
+struct MachineSchemaFile {
+  private let path: String
+  private let own: MachineSchema
+  private let stored: MachineSchema?
+
+  /// Reads the file. Returns nil if the store has no directory, or the machine no outline.
+  ///
+  /// - Throws: `StoreError` if the directory is that of another machine.
+  init?(in store: ReplicaStore, for outline: MachineSchema?, keepsState: Bool) throws(StoreError) {
+    guard case .durable(let volume) = store else { return nil }
+    let path = "\(volume.path)/MACHINE"
+    let stored = SystemFile.text(of: path, upTo: MachineSchema.bytesMax + 1).flatMap { MachineSchema($0) }
+    if let stored, outline.map({ !stored.fits($0) }) ?? keepsState {
+      throw .failed(
+        "the directory \(volume.path) belongs to the state machine \(stored), and this "
+          + "program runs \(outline?.description ?? "another"). Choose another directory; "
+          + "or, if this state machine is meant to read that data, remove \(path)")
+    }
+    guard let outline else { return nil }
+    (self.path, own, self.stored) = (path, outline, stored)
+  }
+
+  /// Records this machine, once the store is open.
+  ///
+  /// Counter-example to claiming any directory without the file: the wrong program opens a log of version 0.4, and stops
+  /// at its first command. The right one would then be refused.
+  func claim(holding recovered: RecoveredState<Bytes>?) throws(StoreError) {
+    guard stored != own, stored != nil || recovered == nil || recovered?.snapshot != nil else { return }
+    try PrivateFile.replace(path, with: own.text + "\n")
+  }
+}

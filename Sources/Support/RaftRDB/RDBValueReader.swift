@@ -1,0 +1,122 @@
+import RaftCore
+
+/// Reads one value in any encoding, and passes on its items.
+struct RDBValueReader {
+  let input: RDBInput
+  let isLenient: Bool
+  let take: (RDBItem) throws -> Void
+
+  func read(_ type: RDBType) throws {
+    (input.omission, input.isLenient) = (nil, isLenient)
+    defer { input.isLenient = false }
+    switch type.kind {
+    case .string: try emit(.string(try input.string()))
+    case .list, .set: try readElements(type)
+    case .sortedSet: try readScores(type)
+    case .hash: try readFields(type)
+    case .stream: try RDBStreamReader(input: input, type: type, emit: emit).read()
+    case .module:
+      let name = Self.name(ofModuleType: try input.length())
+      try input.skipModuleData()
+      input.omission = "its type, \(name), belongs to a Redis module"
+    }
+    if let reason = input.omission { try take(.skipped(reason)) }
+  }
+
+  private func emit(_ item: RDBItem) throws { if input.omission == nil { try take(item) } }
+
+  /// Reads a count, and repeats `body` that often. Each round consumes input, so a false count ends with the input.
+  private func repeating(_ body: () throws -> Void) throws {
+    for _ in 0..<(try input.length()) { try body() }
+  }
+
+  private func unpack(_ layout: ListpackReader.Layout, _ item: (inout ListpackReader) throws -> RDBItem)
+    throws
+  {
+    try input.unpack { bytes in
+      var list = try ListpackReader(layout, bytes, from: input)
+      while !list.isEmpty { try emit(try item(&list)) }
+    }
+  }
+
+  private func readElements(_ type: RDBType) throws {
+    func elements(_ layout: ListpackReader.Layout) throws { try unpack(layout) { .element(try $0.text()) } }
+    switch type {
+    case .listZiplist: try elements(.ziplist)
+    case .intset: try elements(.intset)
+    case .setListpack: try elements(.listpack)
+    case .listOfZiplists: try repeating { try elements(.ziplist) }
+    case .listOfListpacks:
+      try repeating {
+        switch try input.length() {
+        case 1: try emit(.element(try input.string()))
+        case 2: try elements(.listpack)
+        default: throw RDBError.damaged("a part of a list has an unknown encoding")
+        }
+      }
+    default: try repeating { try emit(.element(try input.string())) }
+    }
+  }
+
+  private func readScores(_ type: RDBType) throws {
+    func scored(_ member: Bytes, _ score: Double?) throws -> RDBItem {
+      if score?.isNaN != false { try input.reject(.damaged("a score is not a number")) }
+      return .scored(member, score ?? 0)
+    }
+    func number(_ text: Bytes) throws -> Double? {
+      try input.spend(16 * text.count)
+      return text.count > 512 ? nil : Double(String(decoding: text, as: UTF8.self))
+    }
+    switch type {
+    case .sortedSet:
+      try repeating {
+        try emit(try scored(try input.string(), Double(bitPattern: try input.littleEndian(8))))
+      }
+    case .sortedSetOfTexts:
+      try repeating {
+        let (member, count) = (try input.string(), Int(try input.byte()))
+        let special: [Double] = [.nan, .infinity, -.infinity]
+        try emit(try scored(member, count >= 253 ? special[count - 253] : try number(try input.bytes(count))))
+      }
+    default:
+      try unpack(type == .sortedSetZiplist ? .ziplist : .listpack) {
+        try scored(try $0.text(), try number(try $0.text()))
+      }
+    }
+  }
+
+  private func readFields(_ type: RDBType) throws {
+    switch type {
+    case .hash: try repeating { try emit(.field(try input.string(), try input.string(), expiry: nil)) }
+    case .valkeyHash:
+      try repeating {
+        let (field, value, time) = (try input.string(), try input.string(), try input.littleEndian(8))
+        try emit(.field(field, value, expiry: time > Int64.max ? nil : time))
+      }
+    case .expiringHash:
+      let earliest = try input.time()
+      try repeating {
+        // A field without an expiry has 0, so the others count from 1.
+        let delay = try input.length()
+        let expiry = delay == 0 ? nil : earliest + min(delay - 1, UInt64(Int64.max) - earliest)
+        try emit(.field(try input.string(), try input.string(), expiry: expiry))
+      }
+    case .expiringHashListpack:
+      _ = try input.time()
+      try unpack(.listpack) {
+        let (field, value, time) = (try $0.text(), try $0.text(), try $0.integer())
+        return .field(field, value, expiry: time > 0 ? UInt64(time) : nil)
+      }
+    default:
+      try unpack(type == .hashZiplist ? .ziplist : type == .hashZipmap ? .zipmap : .listpack) {
+        .field(try $0.text(), try $0.text(), expiry: nil)
+      }
+    }
+  }
+
+  /// Returns the nine letters in the number of a module's type. Its lowest ten bits are a version.
+  private static func name(ofModuleType number: UInt64) -> String {
+    let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_")
+    return String(stride(from: 58, through: 10, by: -6).map { letters[Int(number >> UInt64($0) & 63)] })
+  }
+}

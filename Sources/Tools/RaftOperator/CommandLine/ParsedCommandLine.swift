@@ -1,0 +1,107 @@
+import ArgumentParser
+import RaftProcess
+import RaftSystem
+
+/// The outcome of parsing a command line. It is a value, so tests can cover every valid and invalid command
+/// line.
+package enum ParsedCommandLine {
+  /// Runs this command.
+  case run(any ParsableCommand)
+  /// Prints the help or the version, and exits successfully.
+  case print(String)
+  /// Prints this line to standard error, and exits with ``ExitStatus/usage``.
+  case refuse(String)
+
+  /// Parses the arguments of a program, without the program's name. If they name no command, the arguments
+  /// and the help are those of the default subcommand.
+  package init<Program: ParsableCommand>(_ arguments: [String], of program: Program.Type) {
+    // The parser has this option as well, but its completions lack the options of the default subcommand.
+    let arguments =
+      arguments.first == "--generate-completion-script" ? ["completions"] + arguments.dropFirst() : arguments
+    let command = Self.command(of: arguments, in: program)
+    func refusal(_ message: String) -> Self {
+      // The parser quotes a value that it refuses, even a private key.
+      let shown = message.contains(ArgumentParsing.keyMark) ? ArgumentParsing.keyAsPath : message
+      let text = shown.split(whereSeparator: \.isNewline).joined(separator: " ")
+      return .refuse("raftnode: \(text) (see raftnode \(command.map { "\($0) " } ?? "")--help)")
+    }
+    do {
+      try Self.refuseRepetitions(arguments)
+      let names = program.configuration.subcommands.map { $0._commandName }
+      if let first = arguments.first, !first.hasPrefix("-"), !(names + ["help"]).contains(first) {
+        guard !first.hasSuffix(".conf") else {
+          throw UsageError("to read options from a file, use --config FILE")
+        }
+        throw UsageError("there is no command '\(first)'; the commands are \(names.joined(separator: ", "))")
+      }
+      var parsed = try Self.parseAsDefault(arguments, of: program) ?? program.parseAsRoot(arguments)
+      // The parser has its own help command, which throws the text to print.
+      if type(of: parsed)._commandName == "help" { try parsed.run() }
+      self = .run(parsed)
+    } catch let error as UsageError {
+      self = refusal(error.description)
+    } catch {
+      guard program.exitCode(for: error).isSuccess else {
+        self = refusal(program.message(for: error))
+        return
+      }
+      let text = program.fullMessage(for: error)
+      guard command == nil, text != program.configuration.version,
+        let standard = program.configuration.defaultSubcommand
+      else {
+        self = .print(text)
+        return
+      }
+      self = .print(program.helpMessage(for: standard, columns: 100))
+    }
+  }
+
+  /// Parses the options of the default subcommand without the other subcommands, which would take longer than
+  /// the rest of a node's start. Returns nil if the arguments are anything else.
+  private static func parseAsDefault(_ arguments: [String], of program: any ParsableCommand.Type) -> (
+    any ParsableCommand
+  )? {
+    guard arguments.first?.hasPrefix("-") == true, let standard = program.configuration.defaultSubcommand,
+      let parsed = try? standard.parseAsRoot(arguments), type(of: parsed) == standard
+    else { return nil }
+    return parsed
+  }
+
+  /// Runs the command, or prints the text. On failure, it exits.
+  package func perform() {
+    switch self {
+    case .run(var command):
+      do { try command.run() } catch { type(of: command).exit(withError: error) }
+    case .print(let text): Swift.print(text)
+    case .refuse(let line):
+      StandardError.write(line)
+      exit(ExitStatus.usage.rawValue)
+    }
+  }
+
+  /// Returns the command that the arguments name or request help for; nil for the default one.
+  private static func command(of arguments: [String], in program: any ParsableCommand.Type) -> String? {
+    let words = arguments.first == "help" ? arguments.dropFirst() : arguments[...]
+    let configuration = program.configuration
+    let names = configuration.subcommands.map { $0._commandName }
+    guard let name = words.first, names.contains(name), name != configuration.defaultSubcommand?._commandName
+    else { return nil }
+    return name
+  }
+
+  static let shortNames = [
+    "-d": "--database", "-v": "--volume", "-t": "--timeout", "-n": "--namespace", "-l": "--limit",
+    "-w": "--watch",
+  ]
+
+  /// Rejects repeated options. The parser would silently take the last one.
+  private static func refuseRepetitions(_ arguments: [String]) throws(UsageError) {
+    var seen: [String] = []
+    for argument in arguments.prefix(while: { $0 != "--" }) where argument.hasPrefix("-") && argument != "-" {
+      let name = String(argument.prefix { $0 != "=" })
+      let option = shortNames[name] ?? name
+      guard !seen.contains(option) else { throw UsageError("\(option) is given more than once") }
+      seen.append(option)
+    }
+  }
+}

@@ -1,0 +1,35 @@
+import RaftProcess
+import RaftServer
+import RaftStore
+
+/// The commands that start a cluster from a directory that was recovered or restored.
+enum StartupInstructions {
+  /// Returns the lines to print. The directory of `raftnode` always has a database for its state, and no snapshot. That of a
+  /// program with a `StoredStateMachine` looks the same.
+  static func text(address: String, for report: VolumeReport) -> String {
+    guard report.snapshot == nil, report.files.contains(where: { $0.name.hasPrefix("data-") }) else {
+      return """
+        start it:         your own program, not raftnode, at \(address) with the directory \(report.path)
+        start others:     each with an empty directory, and \(address) as a peer
+        """
+    }
+    return text(address: address, volume: report.path)
+      + "\nown program:      if it embeds the node, start it in place of raftnode, with that address and directory"
+  }
+
+  /// Returns the lines for `raftnode`. A directory doesn't record whether its node had a key.
+  static func text(
+    address: String, volume: String, key: String? = Environment.text(of: NodeTLSSettings.variable)
+  ) -> String {
+    let start = Words.command("raftnode", "--ip", address, "--store", "database", "--volume", volume)
+    let protection = key.map { " " + Words.command("--key", $0) } ?? ""
+    let lines = """
+      start it:         \(start)\(protection)
+      start others:     each with an empty directory, and \(Words.command("--peers", address))\(protection)
+      admit them:       if the cluster has a key, run raftnode member add ADDRESS for each
+      """
+    guard key == nil else { return lines }
+    return lines
+      + "\nwith a key:       add --key FILE to all of them, or they accept anyone without encryption"
+  }
+}

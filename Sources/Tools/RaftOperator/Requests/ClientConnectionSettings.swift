@@ -1,0 +1,92 @@
+import Dispatch
+import RaftCore
+import RaftKVClient
+import RaftProcess
+import RaftSystem
+import Synchronization
+
+/// The nodes, login and namespace with which a command uses a `KeyValueStore`.
+struct ClientConnectionSettings: Sendable {
+  private var addresses: [String]
+  private let namespace: String
+  private var options = KeyValueStore.Options()
+
+  /// Takes the options of a command.
+  ///
+  /// - Parameter lifetime: The milliseconds within which a renewal must get past a silent node.
+  init(_ node: NodeConnectionOptions, namespace: String, lifetime: Int? = nil) {
+    (addresses, self.namespace) = (node.addresses, namespace)
+    (options.timeout, options.learnsMembers) = (.seconds(node.patience), true)
+    let share = lifetime.map { $0 / 10 } ?? 1_000
+    options.failoverTimeout = .milliseconds(max(250, min(share, 1_000, node.patience * 1_000 / 4)))
+  }
+
+  func use<Outcome>(_ body: (KeyValueStore) async throws -> Outcome) async throws -> Outcome {
+    let login = Password.login
+    let store = try await KeyValueStore.connect(
+      to: addresses, security: NodeTLSSettings.ofStore, user: login?.user, password: login?.password ?? "",
+      options: options)
+    let result = await Result(awaiting: { try await body(store.inNamespace(namespace)) })
+    await store.close()
+    if case .failure(let error as KeyValueError) = result, error.code == .forbidden {
+      let message = "\(error), in --namespace \(namespace.debugDescription)"
+      let outcome = error.mayHaveBeenApplied ? "unknown" : "not_executed"
+      throw NodeError.refused(NodeErrorReply(code: error.code.rawValue, message: message, outcome: outcome))
+    }
+    return try result.get()
+  }
+
+  /// Runs a Redis command, for keys and values that JSON can't hold.
+  func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
+    var patient = self
+    let first = NodeRequestClient.chooseNode(of: addresses, seconds: 1)
+    patient.addresses = [first] + addresses.filter { $0 != first }
+    patient.options.learnsMembers = false
+    // Each node gets all of `--patience`, as for a JSON request, because a long value takes its time.
+    patient.options.failoverTimeout = options.timeout
+    patient.options.timeout = options.timeout * addresses.count
+    let outcome = Mutex<Result<Reply, any Error>>(.failure(CancellationError()))
+    let done = DispatchSemaphore(value: 0)
+    let finish: @Sendable (Result<Reply, any Error>) -> Void = { result in
+      outcome.withLock { $0 = result }
+      done.signal()
+    }
+    let words = [Bytes(name.utf8)] + arguments
+    Task.detached(priority: .medium) { [patient] in
+      finish(await Result(awaiting: { try await patient.use { try await $0.command(bytes: words) } }))
+    }
+    done.wait()
+    return try outcome.withLock { $0 }.get()
+  }
+}
+
+extension KeyValueStore {
+  /// Warns while the cluster is unavailable, so that a command that waits for it doesn't look healthy.
+  func warnOfOutages() {
+    reportOutages { obstacle in
+      let warning = obstacle.map { "no connection to the cluster (\($0)); still trying" }
+      StandardErrorNotices.post("raftnode: \(warning ?? "connected to the cluster again")")
+    }
+  }
+}
+
+extension KeyValueError {
+  /// The message in the words of the command line.
+  var advice: String {
+    if let holder {
+      return "\((key ?? "").debugDescription): \(message)\nraftnode: held by \(holder)"
+    }
+    guard code == .loginRequired || code == .tlsRequired else { return description }
+    return NodeError.refused(NodeErrorReply(code: code.rawValue, message: message, outcome: "not_executed"))
+      .description
+  }
+
+  var status: ExitStatus {
+    switch code {
+    case .lockHeld: .negative
+    case .invalidArgument: .usage
+    case .timedOut, .tlsFailed: mayHaveBeenApplied ? .refused : .unavailable
+    default: .refused
+    }
+  }
+}

@@ -1,0 +1,288 @@
+import Logging
+import RaftCore
+import RaftKV
+import RaftOperator
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftSystem
+import RaftTransport
+
+/// The settings of a node, with their defaults.
+struct NodeSettings: OptionSettings, Hashable {
+  /// The rule for admitting new nodes.
+  enum JoinPolicy: String, CaseIterable {
+    case ask
+    case open
+  }
+
+  /// The choice of whether the node takes part in checks of the data.
+  enum Verification: String, CaseIterable {
+    case on
+    case off
+  }
+
+  /// The files that protect connections; nil if there are none.
+  var security: SecurityFiles?
+  /// The hosts in the node's certificate, besides that of `--ip`.
+  var certificateNames: [String] = []
+  var plainClients = TransportSecurity.PlainClients.none
+  var allowsPlainPeers = false
+  var admission = JoinPolicy.open
+  var store = StoreKind.memory
+  var volume = VolumeOptions(path: "./data")
+  var replica = ReplicaOptions()
+  var clients = JSONProtocolOptions()
+  /// The maximum size of a client's request, in bytes. If nil, it is derived from the largest key and value.
+  var requestBytesMax: Int?
+  var masterName = "mymaster"
+  var showsKeysToAll = false
+  var verification = Verification.on
+  var checks = StateCheckOptions()
+  var firstSettings = InitialSettings()
+  /// The path of the file that declares users, settings and backups.
+  var provision: String?
+  var restoreSource: RestoreSource?
+  /// The ID of a lost cluster whose backups don't hold up the bootstrap of a new one.
+  var ignoredCluster: String?
+  var leavesOnStop = false
+  var logLevel = Logger.Level.info
+
+  /// The size of the changes that the database buffers in memory before it writes them, in bytes.
+  var writeBufferBytes: Int {
+    get { replica.stateBytes }
+    set { (replica.stateBytes, volume.writeBufferBytes) = (newValue, newValue) }
+  }
+
+  /// The options that `raftnode status` compares between the nodes. None of them is a secret.
+  var sharedOptions: [String] {
+    let options: KeyValuePairs<String, Any> = [
+      "admission": admission.rawValue, "auto-replace": replica.automation.replacesMembers,
+      "elastic": !replica.automation.permanentMembers.isEmpty,
+      "election-timeout": "\(replica.electionMilliseconds)ms",
+      "remove-dead-after": replica.removeAbsentMilliseconds.map { "\($0)ms" } ?? "never",
+      "voters-min": replica.votersMin,
+      "master-name": masterName, "verify": verification.rawValue, "key-bytes-max": clients.keyBytesMax,
+      "value-bytes-max": clients.valueBytesMax, "request-bytes-max": clients.requestBytesMax,
+      "plain-clients": plainClients, "plain-peers": allowsPlainPeers, "browse-keys": showsKeysToAll,
+    ]
+    return options.map { "\($0.key)=\($0.value)" }
+  }
+
+  /// The memory beyond the first GiB, which clients and long commands may need.
+  private static func spare(of memory: Int) -> Int { max(memory - 1 << 30, 0) }
+
+  /// Sets the defaults of buffers to shares of the memory that the node may use, and of its disk, both in bytes.
+  fileprivate mutating func fit(into memory: Int, disk: UInt64?) {
+    let limits = BufferLimits(memory: memory, disk: disk)
+    limits.fit(&replica)
+    limits.fit(&volume)
+    // Entries that every member holds are rarely needed again. With 64 MiB of them, a large value is in memory once more.
+    replica.retainedBytesMax = min(16 << 20, UInt64(memory / 64), replica.retainedBytesMax)
+    volume.cacheBytes = max(volume.cacheBytes, min(Self.spare(of: memory) / 8, 1 << 40))
+  }
+
+  /// Grows the write buffer as far as the memory, the disk and the log have room for, because larger files need fewer
+  /// compactions. The log can't be cut between flushes.
+  ///
+  /// The node sets no more disk space aside for the larger files. Counter-example to going by the size of the disk: other
+  /// programs fill most of it, and the new files take the rest.
+  fileprivate mutating func growWriteBuffer(memory: Int, freeDisk: UInt64) {
+    let room = min(Self.spare(of: memory) / 96, Int(min(freeDisk / 256, replica.logBytesMax / 8)), 64 << 20)
+    guard writeBufferBytes < room else { return }
+    replica.flushes.earlyBytes = writeBufferBytes
+    // Large flushes bypass the library's own buffers, so those stay small.
+    (replica.stateBytes, volume.flushBytes) = (room, room)
+  }
+
+  /// Derives the settings that depend on others.
+  fileprivate mutating func complete() throws(UsageError) {
+    replica.version = RaftNodeCommand.versionNumber
+    if let level = Environment.value(of: "RAFTNODE_FEATURE_LEVEL").flatMap({ UInt8($0) }) {
+      replica.featureLevel = max(level, FeatureLevel.lowest)
+    }
+    replica.flushes.savesWrites = store == .durable
+    replica.joiningNeedsPermission = admission == .ask
+    // A node that restarts without the option gives up its priority.
+    replica.priority = replica.priority ?? 0
+    replica.checks = verification == .on ? checks : nil
+    if store == .memory, replica.dataBytesMax == nil { replica.dataBytesMax = MemoryLimit().dataShare }
+    replica.transport.unreadMillisecondsMax = replica.requestMilliseconds
+    clients.receiveMillisecondsMax = replica.requestMilliseconds
+    // A limit on requests alone also lowers the default for values, down to that of version 0.3.
+    if let requestBytesMax, clients.valueBytesMax == JSONProtocolOptions().valueBytesMax {
+      clients.valueBytesMax = min(
+        clients.valueBytesMax, max(requestBytesMax - clients.keyBytesMax - 1, 1 << 20))
+    }
+    let (key, value) = (clients.keyBytesMax, clients.valueBytesMax)
+    clients.requestBytesMax = requestBytesMax ?? min(4 * max(value, key, 1024), 128 << 20)
+    guard clients.requestBytesMax > value + key else {
+      throw UsageError(
+        "--request-bytes-max \(clients.requestBytesMax) leaves no room for the largest key and value "
+          + "(\(key) and \(value) bytes); it must exceed their sum")
+    }
+    // A command contains a value with its key and namespace. Up to the largest value of version 0.3, it fits into one
+    // entry, so that it also works below feature level 6.
+    if value <= 16 << 20 { replica.makeRoom(forCommandsOf: value + key + clients.namespaceBytesMax + 1024) }
+  }
+}
+
+/// The validated configuration of a node. Its values need no further checks.
+struct NodeLaunchConfiguration: Hashable, Sendable {
+  /// The address at which peers and clients reach the node.
+  let address: Endpoint
+  let listen: Endpoint
+  /// The other nodes, excluding this one, in the order given.
+  let peers: [Endpoint]
+  private(set) var settings = NodeSettings()
+
+  /// Validates the options from the command line.
+  ///
+  /// - Parameters:
+  ///   - memory: The memory that the node may use, in bytes.
+  ///   - space: Returns the bytes on the disk of a directory.
+  /// - Throws: ``UsageError`` for the first invalid option.
+  init(
+    _ options: NodeCommandOptions, memory: Int = MemoryLimit().bytes,
+    space: (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
+  ) throws(UsageError) {
+    guard let ip = options.ip else {
+      throw UsageError("--ip is missing; it must be the HOST:PORT at which peers and clients reach this node")
+    }
+    address = try NodeAddresses.endpoint(ip, of: "--ip")
+    // `:5000` and `*:5000` stand for all interfaces.
+    let local = options.listen.map { $0.hasPrefix("*:") ? String($0.dropFirst()) : $0 } ?? ip
+    let isEverywhere = local.hasPrefix(":") && !local.hasPrefix("::")
+    listen = try NodeAddresses.endpoint(isEverywhere ? "0.0.0.0\(local)" : local, of: "--listen")
+    peers = try Self.peers(options.peers, own: address)
+    settings.security = try SecurityFiles(
+      key: options.key, certificate: options.certificate, certificateKey: options.certificateKey,
+      authority: options.authority, revoked: options.revoked)
+    settings.admission = settings.security == nil || options.elastic ? .open : .ask
+    settings.store = try Self.store(options)
+    if let volume = options.volume { settings.volume.path = try ArgumentParsing.path(volume) }
+    if settings.volume.path.isEmpty { throw UsageError("--volume is empty; it must name a directory") }
+    if options.plainPeers { try OptionDependency.key.check("--plain-peers", settings) }
+    if options.noSync { try OptionDependency.database.check("--no-sync", settings) }
+    (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
+    (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
+    if let name = options.masterName { settings.masterName = try Self.masterName(name) }
+    if let name = options.clusterName, !ClusterName.isValid(name) {
+      throw UsageError("--cluster-name is '\(name)'; it must be \(ClusterName.rule)")
+    }
+    settings.replica.clusterName = options.clusterName
+    settings.showsKeysToAll = options.browseKeys
+    try readNames(options)
+    try readContents(options)
+    let disk =
+      settings.store == .durable ? space(BufferLimits.existingDirectory(at: settings.volume.path)) : nil
+    settings.fit(into: memory, disk: disk?.total)
+    try automate(options)
+    try options.set(&settings)
+    if let disk, options.writeBufferBytes == nil {
+      settings.growWriteBuffer(memory: memory, freeDisk: disk.free)
+    }
+    try settings.complete()
+  }
+
+  /// Reads the further names under which clients know the node.
+  private mutating func readNames(_ options: NodeCommandOptions) throws(UsageError) {
+    settings.certificateNames = [listen.host]
+    if let text = options.clientAddress {
+      let announced = try NodeAddresses.endpoint(text, of: "--client-address")
+      guard !["0.0.0.0", "::"].contains(announced.host) else {
+        throw UsageError("--client-address \(announced) is not an address that clients can dial")
+      }
+      settings.replica.clientAddress = announced.description
+      settings.certificateNames.append(announced.host)
+    }
+    guard let names = options.certificateNames else { return }
+    guard options.key != nil else { throw UsageError("--certificate-names requires --key") }
+    do { settings.certificateNames += try ArgumentParsing.certificateNames(names) } catch {
+      throw UsageError("--certificate-names: \(error)")
+    }
+  }
+
+  /// Reads the options that say what the cluster contains.
+  private mutating func readContents(_ options: NodeCommandOptions) throws(UsageError) {
+    settings.provision = try options.provision.map(ArgumentParsing.path)
+    settings.replica.backupName = options.backupName ?? options.clusterName
+    settings.ignoredCluster = options.ignoreBackupsOf
+    if let source = options.restoreFrom {
+      try OptionDependency.database.check("--restore-from", settings)
+      settings.restoreSource = try RestoreSource(
+        source, at: options.restoreAt, named: settings.replica.backupName)
+      settings.replica.defersBootstrap = true
+    } else if options.restoreAt != nil {
+      throw UsageError("--restore-at requires --restore-from")
+    }
+  }
+
+  private mutating func automate(_ options: NodeCommandOptions) throws(UsageError) {
+    var automation = settings.replica.automation
+    if options.autoReplace { try OptionDependency.database.check("--auto-replace", settings) }
+    automation.replacesMembers = options.autoReplace
+    if options.elastic {
+      try OptionDependency.database.check("--elastic", settings)
+      automation.permanentMembers = try NodeAddresses.endpoints(options.peers ?? "", of: "--peers").map(
+        \.description)
+      guard !automation.permanentMembers.isEmpty else {
+        throw UsageError("--elastic requires --peers with the addresses of all permanent members")
+      }
+    }
+    automation.otherPeers = try NodeAddresses.endpoints(options.otherPeers ?? "", of: "--other-peers").map(
+      \.description)
+    if !automation.otherPeers.isEmpty { try OptionDependency.database.check("--other-peers", settings) }
+    guard automation.otherPeers.count <= Configuration.memberLimit else {
+      throw UsageError("--other-peers names more than \(Configuration.memberLimit) nodes")
+    }
+    if settings.store == .durable, !peers.isEmpty || !automation.otherPeers.isEmpty || options.elastic {
+      automation.bootstrapMilliseconds = AutomaticMembershipPolicy.redialMilliseconds
+    }
+    settings.replica.automation = automation
+  }
+
+  private static func peers(_ list: String?, own: Endpoint) throws(UsageError) -> [Endpoint] {
+    guard let list else { return [] }
+    var peers: [Endpoint] = []
+    for peer in try NodeAddresses.endpoints(list, of: "--peers") {
+      // A repeated address is probably a typo. The cluster would then wait for the wrong set of nodes.
+      guard !peers.contains(peer) else { throw UsageError("--peers names \(peer) twice") }
+      peers.append(peer)
+    }
+    peers.removeAll { $0 == own }
+    let membersMax = Configuration.memberLimit
+    guard peers.count < membersMax else {
+      throw UsageError("--peers names \(peers.count) other nodes; a cluster has at most \(membersMax) nodes")
+    }
+    // Peers identify a node by its --ip, and dial that address.
+    guard peers.isEmpty || !["0.0.0.0", "::"].contains(own.host) else {
+      throw UsageError(
+        "--ip \(own) is not an address that peers can dial; use the one that they list in --peers, and to listen everywhere, add "
+          + "--listen \(own)")
+    }
+    return peers
+  }
+
+  /// Clients split the announcement of a new master at its spaces.
+  private static func masterName(_ name: String) throws(UsageError) -> String {
+    guard (1...128).contains(name.utf8.count), name.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
+      throw UsageError("--master-name is '\(name)'; it must be 1 to 128 ASCII characters without spaces")
+    }
+    return name
+  }
+
+  private static func store(_ options: NodeCommandOptions) throws(UsageError) -> StoreKind {
+    let flag = options.databaseFlag ? "-d" : options.database.map { _ in "--database" }
+    switch (options.store.map(ArgumentParsing.word), flag) {
+    case (nil, _) where options.database?.isEmpty == false:
+      throw UsageError(
+        "--database takes a name ('\(options.database ?? "")') only with --store database")
+    case ("memory", let flag?):
+      throw UsageError("--store memory and \(flag) contradict each other; use only one")
+    case (nil, nil), ("memory", nil): return .memory
+    case (nil, _), ("database", _): return .durable
+    case (let other?, _): throw UsageError("--store is '\(other)'; it must be memory or database")
+    }
+  }
+}
