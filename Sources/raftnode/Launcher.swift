@@ -78,7 +78,7 @@ struct Launcher {
       logger.info("node \(id) listens at \(place)")
       tellOfStore()
       warnOfFewFiles()
-      if security == nil { DispatchQueue.global().async { warnOfForeignNodes() } }
+      if security == nil { DispatchQueue.global().async { warnOfPublicAddress() } }
       let seeding = Task { await settings.firstSettings.follow(replica, logger) }
       let looks = replica.loop.run {
         [MemoryReleasePolicy.follow(replica), LastingProblemLogger.follow(replica, logger)]
@@ -191,7 +191,7 @@ struct Launcher {
   }
 
   /// Warns if the address is public. Resolving a host name can take a while.
-  private func warnOfForeignNodes() {
+  private func warnOfPublicAddress() {
     guard plan.listen.isPublic || plan.address.isPublic else { return }
     logger.warning(
       """

@@ -23,7 +23,7 @@ package enum ScriptGenerator {
     return String(decoding: names.first ?? [], as: UTF8.self).split(separator: " ")
   }()
 
-  /// The alternatives of each rule. Their chunks alternate between text and the name of a rule.
+  /// The alternatives of each rule. Their parts alternate between text and the name of a rule.
   private static let rules: [Substring: [[Substring]]] = {
     var rules: [Substring: [[Substring]]] = [:]
     for line in ScriptGrammar.text.split(separator: "\n") {

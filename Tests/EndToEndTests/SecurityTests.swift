@@ -328,8 +328,8 @@ extension EndToEnd {
       let message = session.takeOutput()
       try await withCluster(of: 3, options(files)) { cluster in
         let leader = try cluster.awaitLeader()
-        let foreignNodes = try (0..<4_000).map { _ in try leader.node.connect() }
-        for stranger in foreignNodes { try stranger.send(message) }
+        let strangers = try (0..<4_000).map { _ in try leader.node.connect() }
+        for stranger in strangers { try stranger.send(message) }
         for number in 0..<100 { try leader.node.insist(on: Request.put("key", "\(number)")) }
         #expect(try cluster.awaitLeader().term == leader.term)
       }

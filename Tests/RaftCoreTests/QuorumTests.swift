@@ -195,7 +195,7 @@ struct VoteTallyTests {
   }
 
   @Test("learners and non-members never count, either way")
-  func foreignNodes() throws {
+  func nonVoters() throws {
     var wrong: [String] = []
     // Nodes 1 to 3 vote. Nodes 3 to 5 are leaving, but node 5 stays as a learner. Node 6 is only a learner,
     // and node 7 is unknown.

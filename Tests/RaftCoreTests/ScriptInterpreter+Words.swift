@@ -61,9 +61,9 @@ enum ScriptWords {
   }
 
   /// An action of node `node`.
-  static func line(_ event: TraceEvent, of node: UInt64) -> String { "  \(node) \(notableAction(event))" }
+  static func line(_ event: TraceEvent, of node: UInt64) -> String { "  \(node) \(eventText(event))" }
 
-  private static func notableAction(_ event: TraceEvent) -> String {
+  private static func eventText(_ event: TraceEvent) -> String {
     switch event {
     case .becameFollower(let term, let leader?): "follows \(leader.rawValue) in term \(term)"
     case .becameFollower(let term, nil): "follows nobody in term \(term)"

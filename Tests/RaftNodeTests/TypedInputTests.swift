@@ -164,10 +164,12 @@ struct TypedInputTests {
     // Their types parse them, or their commands do, to name the option or a range in an error.
     let later = """
       role wireProtocol distribution order givenIP ip listen peers address new hosts store database config every place
-      Options.clusterName Options.volume Options.certificate Options.authority Options.revoked
-      Options.clientAddress Options.certificateNames Options.otherPeers Options.provision Options.restoreFrom Options.restoreAt
-      OperatorCommand.certificate OperatorCommand.authority Options.certificateKey OperatorCommand.certificateKey
-      logLag PastOptions.at PastOptions.before PastOptions.command HistoryCommand.since HistoryCommand.until
+      NodeCommandOptions.clusterName NodeCommandOptions.volume NodeCommandOptions.certificate
+      NodeCommandOptions.authority NodeCommandOptions.revoked NodeCommandOptions.clientAddress
+      NodeCommandOptions.certificateNames NodeCommandOptions.otherPeers NodeCommandOptions.provision
+      NodeCommandOptions.restoreFrom NodeCommandOptions.restoreAt
+      OperatorCommand.certificate OperatorCommand.authority NodeCommandOptions.certificateKey OperatorCommand.certificateKey
+      logLag PointInTimeOptions.at PointInTimeOptions.before PointInTimeOptions.command HistoryCommand.since HistoryCommand.until
       """
     let exempt = Set("\(plain) \(later)".split(whereSeparator: \.isWhitespace).map(String.init))
     let sources = URL(filePath: #filePath).appending(path: "../../../Sources").standardized

@@ -110,7 +110,7 @@ final class OperationsTests: Sendable {
     }
     _ = try await replica.propose(true)
     let end = await replica.status().commitIndex.rawValue
-    // This makes a chunk due, also if the entry at the end is only a report.
+    // This makes a segment due, also if the entry at the end is only a report.
     _ = try await replica.propose(true)
     while try await replica.backups().storedSpan?.stored ?? 0 < end {
       try await Task.sleep(for: .milliseconds(20))

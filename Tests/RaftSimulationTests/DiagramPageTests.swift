@@ -90,7 +90,7 @@ struct DiagramPageTests {
   }
 
   @Test("hosts and clients that the recording does not name have a line of their own")
-  func foreignNodes() throws {
+  func unnamedHosts() throws {
     let page = try DrawnPage(
       .invented([
         .init(tick: .max, node: .max, kind: .sent(message: 1, to: .min, text: "x", term: .max)),

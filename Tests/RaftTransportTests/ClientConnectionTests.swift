@@ -84,7 +84,7 @@ struct ClientConnectionTests {
   }
 
   @Test("TLS is rejected with a plain-text error; an unknown first byte ends the connection and is reported")
-  func foreignNodes() async throws {
+  func unknownProtocols() async throws {
     let node = try TestNode(1)
     let answer = try await onThread {
       let client = try RawClient(node.endpoint)
@@ -207,7 +207,7 @@ struct ClientConnectionTests {
     options.peerConnectionsMax = 4
     options.handshakeMillisecondsMax = 600_000
     let (a, b) = (try TestNode(1), try TestNode(2, options: options))
-    let foreignNodes = try await onThread {
+    let strangers = try await onThread {
       try (0..<8).map { _ in
         let stranger = try RawClient(b.endpoint)
         try stranger.send([FrameHeader.magic[0]])
@@ -216,7 +216,7 @@ struct ClientConnectionTests {
     }
     a.connect(to: b)
     await a.waitForLinks(to: b)
-    withExtendedLifetime(foreignNodes) {}
+    withExtendedLifetime(strangers) {}
     await a.stop()
     await b.stop()
   }

@@ -173,12 +173,12 @@ struct SecureLinkTests {
     let node = try TestNode(1, options: options, security: security(key))
     let (context, message) = (try key.context(hosts: []), try recordedMessage())
     let answer = try await onThread {
-      let foreignNodes = try (0..<900).map { _ in
+      let strangers = try (0..<900).map { _ in
         let stranger = try RawClient(node.endpoint)
         try stranger.send(message)
         return stranger
       }
-      defer { withExtendedLifetime(foreignNodes) {} }
+      defer { withExtendedLifetime(strangers) {} }
       let client = try SecureClient(node.endpoint, context)
       try client.send(Bytes("hello".utf8))
       try client.endOutput()

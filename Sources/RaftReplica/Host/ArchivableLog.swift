@@ -19,8 +19,8 @@ package protocol AppliedLog: AnyObject {
   /// Returns the time of the first entry after an index that isn't the cluster's own housekeeping; 0 if that entry
   /// shouldn't wait.
   func timeOfChange(after index: LogIndex) -> UInt64?
-  /// Returns the last entry of the chunk that begins after an index, and whether that chunk is large enough.
-  func endOfChunk(after index: LogIndex) -> (last: LogIndex, isFull: Bool)
+  /// Returns the last entry of the segment that begins after an index, and whether that segment is large enough.
+  func endOfSegment(after index: LogIndex) -> (last: LogIndex, isFull: Bool)
   /// Reads entries. The handler gets none if the log no longer has all of them.
   func readEntries(
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void)
@@ -94,7 +94,7 @@ final class ArchivableLog: AppliedLog, @unchecked Sendable {
     return nil
   }
 
-  func endOfChunk(after index: LogIndex) -> (last: LogIndex, isFull: Bool) {
+  func endOfSegment(after index: LogIndex) -> (last: LogIndex, isFull: Bool) {
     // If the log has dropped the next entry, the search below would never end.
     guard let running = context.running, let range = readableRange, index >= range.lowerBound else {
       return (index, false)

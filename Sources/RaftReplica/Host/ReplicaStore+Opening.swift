@@ -115,7 +115,7 @@ extension ReplicaStore {
         done.resume(returning: box)
       }
     }
-    guard let result = box.open() else { preconditionFailure("only this call opens the parcel") }
+    guard let result = box.open() else { preconditionFailure("only this call opens the box") }
     return try result.get()
   }
 }

@@ -36,7 +36,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
     then handler: @escaping (Result<BackupHistoryChange, BackupError>) -> Void
   ) {
     let repeated = last?.span == span.id && last?.after == after ? last?.through : nil
-    let through = repeated ?? replica.appliedLog.endOfChunk(after: after).last
+    let through = repeated ?? replica.appliedLog.endOfSegment(after: after).last
     (last, uploadingSince, self.handler) = ((span.id, after, through, false), loop.milliseconds, handler)
     let isForOldReaders = replica.currentStatus.level < FeatureLevel.ofBackupChecks
     replica.appliedLog.readEntries(after: after, through: through) { [self] entries in

@@ -66,7 +66,7 @@ final class LogUploader: @unchecked Sendable {
       return
     }
     guard stored < range.upperBound else { return }
-    let isUrgent = log.endOfChunk(after: stored).isFull || state.hasBackup(beyond: stored)
+    let isUrgent = log.endOfSegment(after: stored).isFull || state.hasBackup(beyond: stored)
     guard isUrgent || !history.failure.isEmpty || isDue(stored...range.upperBound, state, replica) else {
       return
     }

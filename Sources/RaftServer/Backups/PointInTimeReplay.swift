@@ -82,7 +82,7 @@ package final class PointInTimeReplay {
 
   private func nextEntries() throws(StoreError) -> [Entry<Bytes>] {
     // Counter-example to taking the backup: a cleaner has removed all files named `*.log`, and nobody notices.
-    guard log.hasChunks || point != .latest else {
+    guard log.hasSegments || point != .latest else {
       throw .corrupt("there is no log archive after the backup of \(reachedText); \(advice)")
     }
     do throws(BackupError) {

@@ -179,7 +179,7 @@ final class ImportTarget: ImportEndpoint {
     0..<min(max(count ?? 0, UInt64(NumberedDatabases.count)), 1_024)
   }
 
-  /// Returns those of ``databases(_:)`` and of the ones used so far that the user has the permission to.
+  /// Returns those of ``databases(_:)`` and of the ones used so far that the user has permission for.
   func usableDatabases(_ count: UInt64?) throws -> [UInt64] {
     try Set(Self.databases(count)).union(databases.keys).sorted().filter { try state(of: $0).refusal == nil }
   }

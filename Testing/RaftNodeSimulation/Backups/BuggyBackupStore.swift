@@ -42,7 +42,7 @@ final class BuggyBackupStore: WholeObjectStore {
 
   func write(_ content: Bytes, as name: String) throws(BackupError) {
     if bug == .forgetsRest, stage.isStopping { return }
-    let isSpoiled = bug == .emptyEntry && InMemoryObjectStore.entries(ofChunk: name) != nil
+    let isSpoiled = bug == .emptyEntry && InMemoryObjectStore.entries(ofSegment: name) != nil
     try store.write(isSpoiled ? Self.emptyingLastEntry(of: content) : content, as: name)
     guard bug == .rotatesByCount, BackupName(name) != nil, let keep = stage.promises.newest?.keep else {
       return
@@ -55,7 +55,7 @@ final class BuggyBackupStore: WholeObjectStore {
     guard BackupName(name) != nil, let oldest = store.folder.backups.first else { return }
     if bug == .extraBackup { try store.delete(oldest.name) }
     let next = store.folder.pieces.first {
-      InMemoryObjectStore.entries(ofChunk: $0)?.upperBound ?? 0 > oldest.last
+      InMemoryObjectStore.entries(ofSegment: $0)?.upperBound ?? 0 > oldest.last
     }
     if bug == .extraPiece, let next { try store.delete(next) }
   }

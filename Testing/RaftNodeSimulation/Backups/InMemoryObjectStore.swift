@@ -25,10 +25,10 @@ final class InMemoryObjectStore: WholeObjectStore {
   }
 
   /// The names of the pieces of the log, oldest first.
-  var pieces: [String] { names(below: "").filter { Self.entries(ofChunk: $0) != nil } }
+  var pieces: [String] { names(below: "").filter { Self.entries(ofSegment: $0) != nil } }
 
   /// Returns nil if the name isn't that of a segment.
-  static func entries(ofChunk name: String) -> ClosedRange<UInt64>? {
+  static func entries(ofSegment name: String) -> ClosedRange<UInt64>? {
     let numbers = name.utf8.dropLast(4).split { "/-".utf8.contains($0) }.compactMap {
       UInt64(String(decoding: $0, as: UTF8.self))
     }

@@ -24,7 +24,7 @@ final class RetentionChecker {
   func checkDeletion(of name: String, in folder: InMemoryObjectStore, of destination: SimulatedDestination) {
     // A node may not know yet what the destination has lost.
     let whole = InMemoryObjectStore(folder.objects.merging(destination.lost) { $1 })
-    let last = InMemoryObjectStore.entries(ofChunk: name)?.upperBound
+    let last = InMemoryObjectStore.entries(ofSegment: name)?.upperBound
     guard folder.objects[name] != nil, last != nil || BackupName(name) != nil else { return }
     // A node needs a moment between reading the schedule and sending its request.
     let valid = schedules.filter {
@@ -47,7 +47,7 @@ final class RetentionChecker {
     let (backups, keep) = (folder.backups, Int(schedule.keep))
     guard let newest = backups.last else { return true }
     let base = backups.lastIndex { $0.time <= newest.time - (keep - 1) * Int(schedule.seconds) * 1_000 } ?? 0
-    if let entries = InMemoryObjectStore.entries(ofChunk: name) {
+    if let entries = InMemoryObjectStore.entries(ofSegment: name) {
       return entries.upperBound <= backups[base].last
     }
     guard let position = backups.dropLast(keep).firstIndex(where: { $0.name == name }) else { return false }

@@ -86,10 +86,10 @@ enum CoveragePoint: Int, CaseIterable {
   case membershipChangeOverwritten, changeRefusedTermNotOpen, changeRefusedUnderWay, changeRefusedNotCaughtUp
   // Snapshots.
   case snapshotTaken, snapshotStarted, snapshotFinished, snapshotRefused, snapshotInstalled, snapshotDiscarded
-  case snapshotChunkStored, snapshotChunkRefused, logCompacted, stateFlushed, stateReplaced
+  case snapshotPieceStored, snapshotPieceRefused, logCompacted, stateFlushed, stateReplaced
   case entriesFetched
   // Starts.
-  case memberBootstrapped, memberJoined, memberMoved, memberLeft
+  case memberFounded, memberJoined, memberMoved, memberLeft
   case startFromLog, startFromSnapshot, startFromState, startAsNewIncarnation, startRefusedDamage
   case unsyncedWritesLost, processStoppedByItsDisk, processStoppedByFullDisk
   // The files of the log.

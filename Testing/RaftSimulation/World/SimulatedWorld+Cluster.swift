@@ -72,7 +72,7 @@ extension SimulatedWorld {
   private func note(membership event: ReplicaEvent, at slot: Int) {
     switch event {
     case .founded(let cluster, _):
-      coverage.count(.memberBootstrapped)
+      coverage.count(.memberFounded)
       didFound(cluster, at: slot)
     case .joined: coverage.count(.memberJoined)
     case .moved: coverage.count(.memberMoved)

@@ -74,7 +74,7 @@ extension SimulatedWorld {
     case .flushed: coverage.count(.stateFlushed)
     case .persisted(_, let installed?) where installed.keepsState: coverage.count(.stateReplaced)
     case .received(_, let isSound):
-      coverage.count(isSound ? .snapshotChunkStored : .snapshotChunkRefused)
+      coverage.count(isSound ? .snapshotPieceStored : .snapshotPieceRefused)
     default: break
     }
   }

@@ -37,7 +37,7 @@ package struct LogArchive {
     (self.store, self.folder) = (store, folder)
   }
 
-  package var hasChunks: Bool { end != nil || !pieces.isEmpty }
+  package var hasSegments: Bool { end != nil || !pieces.isEmpty }
 
   /// Returns the newest backup whose last command satisfies a condition, which must also hold for all earlier ones.
   package func newestBackup(where isEarly: (_ revision: UInt64, _ time: UInt64) -> Bool) throws(BackupError)

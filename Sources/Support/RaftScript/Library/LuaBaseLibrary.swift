@@ -208,7 +208,7 @@ enum LuaBaseLibrary {
     [.number(0)]
   }
 
-  /// Compiles the chunks that a function returns.
+  /// Compiles the pieces that a function returns.
   private static func load(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     guard case .function? = arguments.first else { throw run.badArgument(0, "function expected") }
     var text: Bytes = []

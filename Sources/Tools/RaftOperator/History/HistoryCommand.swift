@@ -79,7 +79,7 @@ struct HistoryCommand: OperatorCommand {
     throws -> Bool
   {
     let log = try PointInTimeState.log(at: place)
-    guard log.hasChunks else {
+    guard log.hasSegments else {
       throw NodeError.notInTime(
         "\(place) has no log archive yet. A change takes up to a minute; "
           + "raftnode backup shows whether the log is archived"

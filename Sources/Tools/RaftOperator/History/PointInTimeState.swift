@@ -56,7 +56,7 @@ package struct PointInTimeState {
     let (log, backups) = (try log(at: place), try BackupLocation(place).backups())
     // A name has the second in which the backup began, and its data is a little later.
     let named = backups.indices.filter { backups[$0].backup.seconds * 1_000 == time }
-    if let first = named.first, typed.backupName != nil || first == 0 || !log.hasChunks {
+    if let first = named.first, typed.backupName != nil || first == 0 || !log.hasSegments {
       let chosen = named.first { backups[$0].name.lowercased().contains(typed.backupName ?? "") } ?? first
       return try Self("\(place)/\(backups[chosen].name)", replay: nil, beside: volume)
     }
@@ -64,7 +64,7 @@ package struct PointInTimeState {
     // An idle cluster stores nothing, so its log ends early. Counter-example to accepting every end: the log was turned
     // off, and only a later backup has the changes.
     replay.mayEndEarly =
-      try lacksChanges != true && log.hasChunks && log.newestBackup { _, _ in true } == replay.base
+      try lacksChanges != true && log.hasSegments && log.newestBackup { _, _ in true } == replay.base
     var past = try Self(place, replay: replay, beside: volume)
     if lacksChanges == nil { past.unconfirmedTime = time }
     past.wantedTime = time

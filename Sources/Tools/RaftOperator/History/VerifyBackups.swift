@@ -67,13 +67,13 @@ private struct RestoreTestReport {
         return try restore(PointInTimeState(place, at: moment, beside: nil))
       }
       let log = try readAll()
-      if !log.hasChunks {
+      if !log.hasSegments {
         notes.append("there is no log archive, so only the moments of the backups can be restored")
       }
       try restore(
         PointInTimeState(
-          place, replay: log.hasChunks ? PointInTimeReplay(log, to: .latest) : nil, beside: nil),
-        lacksLog: !log.hasChunks && promise == nil)
+          place, replay: log.hasSegments ? PointInTimeReplay(log, to: .latest) : nil, beside: nil),
+        lacksLog: !log.hasSegments && promise == nil)
     } catch  where !(error is UsageError) {
       problems.append("\(error)")
     }
@@ -143,7 +143,7 @@ private struct RestoreTestReport {
     let later = ChangesAfterBackup(in: log, after: base, through: next?.index ?? .max)
     let promised = promisedFrom == nil ? nil : promise?.log["index"]?.integer(UInt64.self)
     guard let failure = later.failure else {
-      if let next, log.hasChunks, later.index < next.index {
+      if let next, log.hasSegments, later.index < next.index {
         notes.append("the log archive does not reach from \(base.name) to the next backup")
       }
       guard next == nil, let promised, later.index < promised else { return nil }

@@ -8,7 +8,7 @@ struct ProcessTree {
   /// Whether orphans stay in the tree. If not, it knows only those that ``members()`` has seen before.
   let adoptsOrphans = SystemProcess.adoptOrphans()
   /// The children from before an `exec`, such as the reader of `> >(logger)`.
-  private let foreignNodes = SystemProcess.all.filter { $0.parent == getpid() }.map(\.id)
+  private let inheritedChildren = SystemProcess.all.filter { $0.parent == getpid() }.map(\.id)
   private var seen: Set<pid_t> = []
 
   /// Returns the processes, parents first. Otherwise, a shell whose child is killed could start its next step.
@@ -17,7 +17,7 @@ struct ProcessTree {
     var children = Dictionary(grouping: all, by: \.parent)
     let own = getpid()
     var found = all.filter {
-      $0.parent == own ? !foreignNodes.contains($0.id) : seen.contains($0.id) && !seen.contains($0.parent)
+      $0.parent == own ? !inheritedChildren.contains($0.id) : seen.contains($0.id) && !seen.contains($0.parent)
     }.map(\.id)
     var position = 0
     while position < found.count {

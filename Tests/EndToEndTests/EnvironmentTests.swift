@@ -5,7 +5,7 @@ import Testing
 
 extension EndToEnd {
   @Suite("A node in the surroundings that operators give it")
-  struct VoterLatencyTests {
+  struct EnvironmentTests {
     @Test("takes its key from the environment, and keeps clients without one out")
     func key() throws {
       let (folder, port, program) = (try TemporaryDirectory(), try Port(), try BuiltProduct.path("raftnode"))

@@ -2,7 +2,7 @@ import RaftCore
 import Testing
 
 @Suite("Thesis §4.2.2: lost notices of a removal")
-struct ShutdownNoticeTests {
+struct RemovalNoticeTests {
   private func cluster() throws -> Network {
     var network = try Network(3)
     network.elect(0)
