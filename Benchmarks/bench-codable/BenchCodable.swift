@@ -65,9 +65,9 @@ enum BenchCodable {
   /// The most memory that the process has had, in MiB.
   private static var peak: Double {
     #if canImport(Darwin)
-    Double(SystemUsage.current.ru_maxrss) / 0x1p20
+    Double(ProcessResourceUsage.current.ru_maxrss) / 0x1p20
     #else
-    Double(SystemUsage.current.ru_maxrss) / 0x1p10
+    Double(ProcessResourceUsage.current.ru_maxrss) / 0x1p10
     #endif
   }
 

@@ -55,7 +55,7 @@ extension Replica {
   }
 
   private func measure(into factory: any MetricsFactory) async {
-    var report = MetricsReport(address: address, factory: factory)
+    var report = SwiftMetricsReporter(address: address, factory: factory)
     repeat {
       await update(&report)
     } while (try? await Task.sleep(for: .seconds(1))) != nil
@@ -64,7 +64,7 @@ extension Replica {
 
   /// The counts are read first and recorded last. Counter-example: an election comes in between, and a report shows
   /// finished writes, but no leader yet.
-  private func update(_ report: inout MetricsReport) async {
+  private func update(_ report: inout SwiftMetricsReporter) async {
     let counts = await metrics()
     report.record(await metricSamples())
     report.record(await status(), counts)

@@ -4,7 +4,7 @@ import RaftSystem
 package final class BackgroundQueryHandle: Sendable {
   /// Lets other threads run. The query calls it every few dozen records.
   package let pause: @Sendable () -> Void
-  package let work = SnapshotReadWork()
+  package let work = FrozenStateWork()
 
   package init(pause: @escaping @Sendable () -> Void) { self.pause = pause }
 

@@ -40,7 +40,7 @@ package protocol MachineFastPaths<Machine>: AnyObject {
   /// Tells a machine whose state was loaded the feature level of that state.
   func resume(_ machine: inout Machine, at level: UInt8)
   /// Tells a machine that the cluster's time was corrected. The machine keeps the offset in its own state.
-  func correctTime(of machine: inout Machine, to offset: TimeOffset)
+  func correctTime(of machine: inout Machine, to offset: LogToWallClockOffset)
   /// Returns the notable changes that the summary has gained since the last call.
   func takeNotableChanges() -> [AuditEvent]
 }
@@ -51,7 +51,7 @@ extension MachineFastPaths {
   package func read(_ machine: Machine, _ query: Machine.Query, at moment: ReadContext) -> Machine.Answer {
     machine.read(query)
   }
-  package func correctTime(of machine: inout Machine, to offset: TimeOffset) {}
+  package func correctTime(of machine: inout Machine, to offset: LogToWallClockOffset) {}
   package func wantedRecords(of command: Machine.Command) -> [PrefetchRequest] { [] }
   package func wantedRecords(ofQuery query: Machine.Query) -> [PrefetchRequest] { [] }
   package func takeNotableChanges() -> [AuditEvent] { [] }

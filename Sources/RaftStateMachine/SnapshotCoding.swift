@@ -77,7 +77,7 @@ package final class SnapshotSink: @unchecked Sendable {
 /// Reads the values of a ``SnapshotWriter``, in the same order.
 public struct SnapshotReader: Sendable {
   private var reader: ByteReader
-  private let source: SnapshotSource?
+  private let source: SnapshotChunkReader?
 
   /// Creates a reader for data in memory.
   package init(_ bytes: Bytes) {
@@ -86,7 +86,7 @@ public struct SnapshotReader: Sendable {
   }
 
   /// Creates a reader for `source`, which provides the data in chunks.
-  package init(_ source: SnapshotSource) {
+  package init(_ source: SnapshotChunkReader) {
     reader = ByteReader([])
     self.source = source
   }
@@ -169,7 +169,7 @@ public struct SnapshotReader: Sendable {
 /// The source of a snapshot's chunks. It stores any read error.
 ///
 /// It is `@unchecked Sendable` because only one thread uses it.
-package final class SnapshotSource: @unchecked Sendable {
+package final class SnapshotChunkReader: @unchecked Sendable {
   private static let chunkBytes: UInt64 = 1 << 20
 
   private let read: (UInt64, Int) throws(StoreError) -> Bytes?

@@ -116,7 +116,7 @@ public struct ApplyContext: Hashable, Sendable {
   /// The time in milliseconds since 1970, to show or to compare with dates from outside. It equals ``time`` until an
   /// operator runs `raftnode clock correct`, which may move it in either direction.
   public var timeOfDay: UInt64 { timeOffset.date(of: time) }
-  package var timeOffset = TimeOffset.zero
+  package var timeOffset = LogToWallClockOffset.zero
   /// The cluster's ``FeatureLevel`` at this point in the log.
   public let level: UInt8
   /// The cluster's ``StateMachine/version`` at this point in the log. If a new version changes what an existing

@@ -112,7 +112,7 @@ struct Launcher {
     let expected = settings.replica.automation.otherPeers.compactMap { try? Endpoint($0).host }
       .filter { host in !plan.peers.contains { $0.host == host } }
       .map { "\(TransportError.cannotResolve(host: $0, reason: unknownName))" }
-    ResolverWarnings.send { [logger] text in
+    ResolverWarningSink.send { [logger] text in
       DispatchQueue.global().async {
         logger.log(level: expected.contains(text) ? .debug : .warning, "\(text)")
       }

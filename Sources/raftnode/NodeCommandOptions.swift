@@ -13,7 +13,7 @@ import RaftTransport
 /// Most options set a value of ``NodeSettings`` and take their default from it. ``NodeLaunchConfiguration`` reads the
 /// others.
 struct NodeCommandOptions: ParsableArguments {
-  typealias Setting = RaftOperator.OptionAssignment<NodeSettings>
+  typealias Setting = RaftOperator.ParsedOptionSetter<NodeSettings>
 
   @Option(
     help: ArgumentHelp(

@@ -9,7 +9,7 @@ import RaftSystem
 import RaftTransport
 
 /// The settings of a node, with their defaults.
-struct NodeSettings: OptionSettings, Hashable {
+struct NodeSettings: OptionAssignmentTarget, Hashable {
   /// The rule for admitting new nodes.
   enum JoinPolicy: String, CaseIterable {
     case ask
@@ -17,7 +17,7 @@ struct NodeSettings: OptionSettings, Hashable {
   }
 
   /// The choice of whether the node takes part in checks of the data.
-  enum Verification: String, CaseIterable {
+  enum ConsistencyCheckMode: String, CaseIterable {
     case on
     case off
   }
@@ -37,9 +37,9 @@ struct NodeSettings: OptionSettings, Hashable {
   var requestBytesMax: Int?
   var masterName = "mymaster"
   var showsKeysToAll = false
-  var verification = Verification.on
+  var verification = ConsistencyCheckMode.on
   var checks = StateCheckOptions()
-  var firstSettings = InitialSettings()
+  var firstSettings = InitialClusterSettings()
   /// The path of the file that declares users, settings and backups.
   var provision: String?
   var restoreSource: RestoreSource?
@@ -144,7 +144,7 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
   /// - Throws: ``UsageError`` for the first invalid option.
   init(
     _ options: NodeCommandOptions, memory: Int = MemoryLimit().bytes,
-    space: (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
+    space: (String) -> (free: UInt64, total: UInt64)? = { PlatformFileOperations.space(at: $0) }
   ) throws(UsageError) {
     guard let ip = options.ip else {
       throw UsageError("--ip is missing; it must be the HOST:PORT at which peers and clients reach this node")

@@ -43,7 +43,7 @@ extension NodeCommandOptions: ParsableCommand {
 /// The program as described to shells and the manual page, with a node's options on the root command.
 /// Completions ignore the parser's default subcommand, so they would otherwise offer a node's options only
 /// after `run`.
-struct RootCommandDescription: CommandLineDescription {
+struct RootCommandDescription: DocumentedRootCommand {
   static let configuration = CommandConfiguration(
     commandName: RaftNodeCommand._commandName, abstract: NodeCommandOptions.configuration.abstract,
     version: RaftNodeCommand.configuration.version, subcommands: RaftNodeCommand.configuration.subcommands)

@@ -3,8 +3,8 @@ import RaftProcess
 import RaftSystem
 
 ChildCommandLine.assumeRole()
-SystemMemory.keepLittle()
-SystemMemory.limitAddressSpace()
+SystemAllocator.keepLittle()
+SystemAllocator.limitAddressSpace()
 
 // Only the owner may read stored files, even in a directory that others can read.
 ChildCommandLine.setOwnMask(0o077)

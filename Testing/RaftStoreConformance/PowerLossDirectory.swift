@@ -13,7 +13,7 @@ package final class PowerLossDirectory: SegmentDirectory, @unchecked Sendable {
     case remove(String)
   }
 
-  package final class File: SegmentFile, @unchecked Sendable {
+  package final class File: WritableSegmentFile, @unchecked Sendable {
     /// The bytes that a process reads.
     package fileprivate(set) var live: Bytes
     fileprivate var durable: Bytes
@@ -111,7 +111,7 @@ package final class PowerLossDirectory: SegmentDirectory, @unchecked Sendable {
     return Bytes(bytes[range.clamped(to: bytes.indices)])
   }
 
-  package func open(_ name: String, isNew: Bool) throws(StoreError) -> any SegmentFile {
+  package func open(_ name: String, isNew: Bool) throws(StoreError) -> any WritableSegmentFile {
     guard (files[name] == nil) == isNew else { throw .failed("\(name) cannot be opened") }
     if let file = files[name] { return file }
     try willChange(.create)

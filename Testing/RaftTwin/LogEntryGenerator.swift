@@ -88,7 +88,7 @@ struct LogEntryGenerator {
     let keys = (0..<random.one(of: 0, 0, 1_100, 2_300)).flatMap {
       CommandExamples.commands("set \(["a", "k", "z"][$0 % 3])\($0) v px \(1_000 * $0 + 500)")
     }
-    let counted = Self.namespaces.prefix(2).map { NamespaceChange(.dataLimit, of: $0, to: 1 << 40) }
+    let counted = Self.namespaces.prefix(2).map { NamespaceSettingChange(.dataLimit, of: $0, to: 1 << 40) }
     return [.run(keys.map { call($0, in: namespace) }), .configure(counted)]
   }
 
@@ -101,13 +101,13 @@ struct LogEntryGenerator {
       let limit = random.one(of: nil, bytes / 10 * 9, bytes + 200, 1 << 40)
       let policy = random.isOne(in: 5) ? nil : random.below(policyCount)
       return .configure([
-        NamespaceChange(.dataLimit, of: namespace, to: limit),
-        NamespaceChange(.evictionPolicy, of: namespace, to: policy),
+        NamespaceSettingChange(.dataLimit, of: namespace, to: limit),
+        NamespaceSettingChange(.evictionPolicy, of: namespace, to: policy),
       ])
     case 3:
       return .configure([
-        NamespaceChange(.workLimit, of: namespace, to: random.one(of: nil, 1, 50)),
-        NamespaceChange(.replyLimit, of: namespace, to: random.one(of: nil, 1 << 10, 8 << 20)),
+        NamespaceSettingChange(.workLimit, of: namespace, to: random.one(of: nil, 1, 50)),
+        NamespaceSettingChange(.replyLimit, of: namespace, to: random.one(of: nil, 1 << 10, 8 << 20)),
       ])
     case 4: return .set([SettingChange(.databases, to: random.one(of: 16, 64, 1_024))])
     case 5 where random.isOne(in: 3):
@@ -297,7 +297,7 @@ struct LogEntryGenerator {
       let query: KeyValueQuery = random.one(
         of: .get(namespace: namespace, key: key), .lookup(namespace: namespace, key: key), .page(page),
         .namespacePage(from: text, limit: page.limit), .position)
-      if let read = ReadThroughLog(query) { return read.command }
+      if let read = LoggedReadQuery(query) { return read.command }
     }
     var value = random.isOne(in: 2) ? [0x22] + text + (random.isOne(in: 2) ? [0x22] : []) : text
     // Version 0.2 trusted the proposer to send JSON. Otherwise, it stored a value that no snapshot may contain.

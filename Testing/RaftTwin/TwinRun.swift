@@ -100,7 +100,8 @@ package struct TwinRun {
     guard let info = call.info, info.accepts(argumentCount: call.arguments.count) else { return }
     _ = info.lengthFault?(call.arguments, 1 << 20)
     guard info.isBlocking, reply == .nullArray || reply.isWaiting else { return }
-    if BlockedCommand(call.arguments, in: call.namespace, reply: reply)?.awaited.keys.isEmpty == true {
+    if BlockingCommandWaitSpec(call.arguments, in: call.namespace, reply: reply)?.awaited.keys.isEmpty == true
+    {
       throw FuzzFailure(reason: "a command waits, but for no key")
     }
   }

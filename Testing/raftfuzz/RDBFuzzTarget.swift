@@ -23,7 +23,7 @@ struct RDBFuzzTarget: FuzzTarget {
     var (rest, events) = (pieces.filter { !$0.isEmpty }[...], [RDBEvent?]())
     var commands: RDBToCommandConverter?
     do {
-      try RDBFile.read(RDBInput { rest.popFirst() ?? [] }) { event in
+      try RDBFileReader.read(RDBInput { rest.popFirst() ?? [] }) { event in
         events.append(event)
         switch event {
         case .key(let key, let kind, let expiry):

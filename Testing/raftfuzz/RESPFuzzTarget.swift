@@ -35,7 +35,7 @@ struct RESPFuzzTarget: FuzzTarget {
 
   private mutating func pump(_ connection: RESPConnection, _ steps: inout Int) throws(FuzzFailure) {
     while true {
-      let step = connection.next { ServerInfo() }
+      let step = connection.next { NodeInfoFields() }
       let output = connection.takeOutput()
       guard output.count < 64 << 20 else { throw FuzzFailure(reason: "it answers without end") }
       if let step {

@@ -104,7 +104,7 @@ struct ParserFuzz: ParsableCommand {
   /// Ends the process if a block hangs. A block normally takes a fraction of a second. The limit applies to
   /// processor time, because a block may have to wait for minutes on a busy machine.
   private func limitProcessorTime(seconds: Int) {
-    SystemUsage.limitProcessorTime(milliseconds: seconds * 1_000)
+    ProcessResourceUsage.limitProcessorTime(milliseconds: seconds * 1_000)
   }
 
   private func note(_ block: Int) {

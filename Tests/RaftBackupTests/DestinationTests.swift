@@ -146,7 +146,7 @@ struct DestinationTests {
     let (whole, pieces) = (
       bucket.objects, ArchiveListing(bucket.names(below: ""), in: "c1/").pieces.map(\.description)
     )
-    var claim = RestorabilityScan.ReportedContents(backup: last)
+    var claim = RestorabilityScan.ReportedBackupProgress(backup: last)
     (claim.stored, claim.from) = (30, 10)
     let survey = RestorabilityScan(of: Bucket.cluster)
     let cases: [(String, UInt64)] = [
@@ -166,7 +166,7 @@ struct DestinationTests {
 
   @Test("a check reads few objects, and reaches all of them in turn")
   func bounded() throws {
-    var claim = RestorabilityScan.ReportedContents(backup: try bucket.backUp(10).description)
+    var claim = RestorabilityScan.ReportedBackupProgress(backup: try bucket.backUp(10).description)
     for index in 11...110 as ClosedRange<UInt64> { try bucket.log(index...index) }
     (claim.stored, claim.checked) = (110, 110)
     let name = ArchiveSegment(folder: "c1/", first: 100, last: 100).description

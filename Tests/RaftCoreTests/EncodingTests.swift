@@ -87,7 +87,7 @@ struct LogPositionsTests {
   @Test("it matches a plain list of terms and sizes over random changes", arguments: 1...4)
   func agreesWithModel(seed: UInt64) {
     var random = RandomSource(seed: seed)
-    var log = LogPositions(base: .zero)
+    var log = LogTermsAndSizes(base: .zero)
     var model: [(term: UInt64, bytes: UInt32)] = []
     var base = 0
     var term: UInt64 = 1

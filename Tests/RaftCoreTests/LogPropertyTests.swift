@@ -80,7 +80,7 @@ struct LogPropertyTests {
   @Test("the shape of the log", arguments: 1...4)
   func positions(seed: UInt64) {
     var model = PlainLog(seed: seed)
-    var log = LogPositions(base: model.origin)
+    var log = LogTermsAndSizes(base: model.origin)
     var wrong: [String] = []
     for step in 0..<2_500 where wrong.count < 5 {
       for change in model.change() {
@@ -98,7 +98,7 @@ struct LogPropertyTests {
     #expect(wrong.isEmpty, "\(wrong)")
   }
 
-  private func shape(_ log: LogPositions, _ model: inout PlainLog) -> [String] {
+  private func shape(_ log: LogTermsAndSizes, _ model: inout PlainLog) -> [String] {
     var wrong: [String] = []
     let baseTerm = model.term(model.base) ?? 0
     if log.base != EntryID(term: Term(baseTerm), index: LogIndex(model.base)) { wrong.append("base") }
@@ -121,7 +121,7 @@ struct LogPropertyTests {
     return wrong
   }
 
-  private func agreement(_ log: LogPositions, _ model: inout PlainLog) -> [String] {
+  private func agreement(_ log: LogTermsAndSizes, _ model: inout PlainLog) -> [String] {
     var wrong: [String] = []
     let at = model.index(slack: 3)
     let limit = model.pick(0...(model.lastTerm + 1))
@@ -143,7 +143,7 @@ struct LogPropertyTests {
     return wrong
   }
 
-  private func sizes(_ log: LogPositions, _ model: inout PlainLog) -> [String] {
+  private func sizes(_ log: LogTermsAndSizes, _ model: inout PlainLog) -> [String] {
     var wrong: [String] = []
     let after = model.index()
     let through = min(model.last, after + model.pick(0...60))

@@ -28,8 +28,8 @@ struct ChannelTests {
 
   @Test("a client may have more channels than patterns")
   func limits() {
-    var (subscriptions, writer) = (Subscriptions(of: 1, in: PubSubRegistry()), RESPWriter())
-    let request = Words((0...Subscriptions.patternCountMax + 1).map { Bytes("\($0)".utf8) })
+    var (subscriptions, writer) = (ClientSubscriptions(of: 1, in: PubSubRegistry()), RESPWriter())
+    let request = Words((0...ClientSubscriptions.patternCountMax + 1).map { Bytes("\($0)".utf8) })
     subscriptions.change(request, "subscribe", &writer)
     subscriptions.change(request, "psubscribe", &writer)
     #expect(subscriptions.count(of: .channel) == 10_001 && subscriptions.count(of: .pattern) == 10_000)

@@ -28,7 +28,7 @@ struct ClientPortTests {
 
   @Test("a client gets the connection limit error in its own protocol")
   func refusals() {
-    func told(_ refusal: ClientDisconnectReason, _ client: ClientProtocol) -> String {
+    func told(_ refusal: ClientRefusalReason, _ client: ClientProtocol) -> String {
       let text =
         switch client {
         case .json: RequestRefusal(closing: refusal).line
@@ -38,7 +38,7 @@ struct ClientPortTests {
       return String(decoding: text, as: UTF8.self)
     }
     #expect(told(.tooManyClients, .resp) == "-ERR max number of clients reached\r\n")
-    for refusal in [ClientDisconnectReason.tooManyClients, .plainText, .memory] {
+    for refusal in [ClientRefusalReason.tooManyClients, .plainText, .memory] {
       #expect(told(refusal, .json).hasPrefix(#"{"type":"error","data":false,"error":{"code":""#))
       #expect(told(refusal, .json).hasSuffix("}\n"))
       #expect(told(refusal, .resp).hasPrefix("-ERR "))

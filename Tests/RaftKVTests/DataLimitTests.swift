@@ -14,7 +14,7 @@ struct DataLimitTests {
   private struct Client {
     var connection = RESPConnection(id: 7)
     var machine = TestMachine()
-    var facts = ServerInfo()
+    var facts = NodeInfoFields()
     private var index: UInt64 = 0
 
     mutating func send(_ text: String) -> String {
@@ -126,7 +126,7 @@ struct DataLimitTests {
       #expect(stats.contains("|\(line)|"), "\(line) in \(stats)")
     }
     // A node without process information doesn't report any.
-    client.facts = ServerInfo()
+    client.facts = NodeInfoFields()
     let rest = client.send("INFO\n")
     for name in ["process_id", "used_memory_rss", "expired_keys", "used_cpu"] {
       #expect(!rest.contains(name))

@@ -95,7 +95,7 @@ struct JSONPipelineTests {
     let page = PageQuery(namespace: NumberedDatabases.first, from: [], to: nil, limit: 1, bytesMax: 1)
     for query in [KeyValueQuery.get(namespace: NumberedDatabases.first, key: words[1]), .page(page)] {
       #expect(client.machine.expectsShortAnswer(to: query) == (size == 1_000))
-      let read = try #require(ReadThroughLog(query))
+      let read = try #require(LoggedReadQuery(query))
       let answer = read.answer(in: client.apply(read.command))
       #expect(answer == (size == 600_000 ? nil : client.machine.read(query)))
     }
@@ -105,7 +105,8 @@ struct JSONPipelineTests {
   func grownValues() throws {
     var client = TestClient()
     _ = client.apply(.run([MachineLog.call("SETRANGE k 1048576 v")]))
-    var read = try #require(ReadThroughLog(.lookup(namespace: NumberedDatabases.first, key: Bytes("k".utf8))))
+    var read = try #require(
+      LoggedReadQuery(.lookup(namespace: NumberedDatabases.first, key: Bytes("k".utf8))))
     for rank in [1, 64, 65, 255] as [UInt8] {
       read.rank = rank
       let isAnswered = client.apply(read.command) != .changed
@@ -126,7 +127,7 @@ struct JSONPipelineTests {
 
   @Test("a read in the log needs level 8, and the rights of its user")
   func levelAndPermissions() throws {
-    let read = try #require(ReadThroughLog(.get(namespace: [1], key: [2])))
+    let read = try #require(LoggedReadQuery(.get(namespace: [1], key: [2])))
     #expect(KeyValueMachine.level(of: read.command) == 8)
     var machine = KeyValueMachine()
     let stranger = Login(user: [3], generation: 1)

@@ -54,7 +54,7 @@ struct LargeRequestTests {
         writer.version = version
         writer.write(.array(replies))
         writer.write(push: [.ok])
-        let calls = Array(repeating: MultiTransaction.Queued.call(channel: nil), count: replies.count)
+        let calls = Array(repeating: MultiTransaction.ReplyPart.call(channel: nil), count: replies.count)
         writer.write(
           [.bundle(count: replies.count), .bundle(count: 30), calls[0]], [.array(replies), .ok, long])
         writer.write(calls + [.answered(Bytes(0..<70), version: 5 - version)] + calls, replies + replies)
@@ -108,12 +108,12 @@ struct LargeRequestTests {
     var connection = RESPConnection(id: 1)
     connection.received(bytes((isSubscriber ? "HELLO 3\nSUBSCRIBE c\n" : "") + "GET k\n"), at: 0)
     connection.inputEnded()
-    #expect(connection.next { ServerInfo() } != nil)
+    #expect(connection.next { NodeInfoFields() } != nil)
     _ = connection.takeOutput()
     connection.answer(.success(.replies([.bulk(Bytes(repeating: 7, count: 3 << 20))])))
     var sizes: [Int] = []
     repeat {
-      #expect(connection.next { ServerInfo() } == nil)
+      #expect(connection.next { NodeInfoFields() } == nil)
       #expect(connection.hasMore == (sizes.count < 65 && !isSubscriber))
       sizes.append(connection.takeOutput().count)
     } while !connection.isIdle && sizes.count < 99
@@ -124,7 +124,7 @@ struct LargeRequestTests {
     connection = RESPConnection(id: 2)
     connection.received(bytes("GET k\n"), at: 0)
     connection.inputEnded()
-    _ = connection.next { ServerInfo() }
+    _ = connection.next { NodeInfoFields() }
     connection.answer(.success(.replies([.bulk(Bytes(repeating: 7, count: 1 << 20))])))
     #expect(!connection.isFinished)
     #expect(connection.takeOutput().count == 1 << 20 && connection.isFinished)

@@ -23,7 +23,8 @@ struct RDBExportTests {
     writer.write(UInt8(0))
     let snapshot = writer.bytes
     var file = Bytes()
-    let export = try RDBExport(try SnapshotRecords(next: { $0 == 0 ? snapshot : [] }), output: { file += $0 })
+    let export = try RDBExport(
+      try IndexedSnapshotFile(next: { $0 == 0 ? snapshot : [] }), output: { file += $0 })
     #expect(export.keys == 1)
     #expect(String(decoding: file, as: UTF8.self).contains("\u{3}key\u{5}value"))
   }

@@ -73,7 +73,7 @@ struct SnapshotContentTests {
       writer.write(length)
       writer.writeRaw(value)
       let bytes = writer.bytes
-      let source = SnapshotSource(bytes: UInt64(bytes.count)) { offset, count in
+      let source = SnapshotChunkReader(bytes: UInt64(bytes.count)) { offset, count in
         Bytes(bytes[Int(offset)..<(Int(offset) + count)])
       }
       var reader = SnapshotReader(source)
@@ -91,7 +91,7 @@ struct SnapshotContentTests {
     for value in values { writer.write(value) }
     let bytes = writer.bytes
     for missing in [0, 1] {
-      let source = SnapshotSource(bytes: UInt64(bytes.count - missing)) { offset, count in
+      let source = SnapshotChunkReader(bytes: UInt64(bytes.count - missing)) { offset, count in
         Bytes(bytes[Int(offset)..<(Int(offset) + count)])
       }
       var reader = SnapshotReader(source)

@@ -125,7 +125,7 @@ struct TestClient {
 
   /// Answers a query. In the log, it gets no revision of its own, so that versions are the same either way.
   private func read(_ query: KeyValueQuery, _ number: UInt64) -> KeyValueAnswer {
-    guard connection.pipeline.isLogged(number), let read = ReadThroughLog(query) else {
+    guard connection.pipeline.isLogged(number), let read = LoggedReadQuery(query) else {
       return machine.read(query)
     }
     var copy = machine

@@ -61,7 +61,7 @@ struct WatchIndexTests {
 
   @Test("a watch is only checked when it starts and when it is woken")
   func asked() {
-    var table = WatchTable(watchesMax: 4)
+    var table = JSONConnectionWatches(watchesMax: 4)
     for number in 0..<3 {
       let request = WatchRequest(id: Bytes("\(number)".utf8), filter: Self.filter("k\(number)"))
       #expect(table.note(.watching(request, .success(1)), mayBegin: true) == nil)

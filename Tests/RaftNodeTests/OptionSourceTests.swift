@@ -46,7 +46,7 @@ struct OptionSourceTests {
 
   @Test("a limit of the data below 1 MiB causes a warning", arguments: [0, 256, 1_048_576])
   func lowLimit(_ bytes: Int) {
-    var settings = InitialSettings()
+    var settings = InitialClusterSettings()
     settings.changes = [.init(.evictionPolicy, to: 1), .init(.dataLimit, to: bytes)]
     let expected: Bool? = bytes == 256 ? true : nil
     let warns: Bool? = settings.warning?.hasPrefix("--maxmemory is only 256 bytes")

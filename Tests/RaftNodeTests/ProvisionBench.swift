@@ -41,9 +41,9 @@ final class ProvisionBench {
     let shared: Shared
     var level: UInt8?
 
-    func provisionedNode() -> ProvisioningNodeRole {
+    func provisionedNode() -> ProvisioningNodeInfo {
       shared.state.withLock {
-        ProvisioningNodeRole(
+        ProvisioningNodeInfo(
           address: address, cluster: $0.cluster, members: $0.members, level: level ?? $0.level)
       }
     }

@@ -28,7 +28,7 @@ private enum Line: CaseIterable {
   /// The first byte of a password's hash.
   private var mark: UInt8 { self == .password ? 0 : 1 }
 
-  var subject: ProvisionDeclaration {
+  var subject: ProvisionItemKey {
     switch self {
     case .setting: .setting(.dataLimit)
     case .namespace: .setting(.dataLimit, of: Bytes("shop".utf8))
@@ -256,7 +256,7 @@ struct ProvisionHistoryTests {
 
   @Test("a held copy is a problem at once, a differing one after ten minutes, and a command never")
   func findings() {
-    var differences = ProvisionDifferences()
+    var differences = ProvisionDifferenceReporter()
     let start = ContinuousClock.now
     func isProblem(at seconds: Int, others: [String], isHeld: Bool = false) -> Bool? {
       let outcome = ProvisionReconciler.Outcome(isHeld: isHeld, differing: [.backups], otherNodes: others)

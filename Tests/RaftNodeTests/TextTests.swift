@@ -30,9 +30,9 @@ struct TextTests {
     defer { try? FileManager.default.removeItem(atPath: path) }
     let bytes = (0..<200_000).map { UInt8(truncatingIfNeeded: $0) }
     try #require(FileManager.default.createFile(atPath: path, contents: Data(bytes)))
-    #expect(FileContent.bytes(of: path) == bytes)
-    #expect(FileContent.bytes(of: "/") == nil)
+    #expect(WholeFileReader.bytes(of: path) == bytes)
+    #expect(WholeFileReader.bytes(of: "/") == nil)
     #expect(errno == EISDIR)
-    #expect(FileContent.bytes(of: "\(path)/none") == nil)
+    #expect(WholeFileReader.bytes(of: "\(path)/none") == nil)
   }
 }

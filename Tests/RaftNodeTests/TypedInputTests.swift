@@ -129,7 +129,7 @@ struct TypedInputTests {
     let home = try ArgumentParsing.path("~")
     #expect(try home.hasPrefix("/") && node("--volume=~/data").settings.volume.path == "\(home)/data")
     #expect(try node("--key=~/k").settings.security?.proof == .key("\(home)/k"))
-    let check: CheckCommand = try command("check", "~/data")
+    let check: OfflineDataCheckCommand = try command("check", "~/data")
     #expect(check.volume == "\(home)/data")
   }
 
@@ -149,7 +149,7 @@ struct TypedInputTests {
     #expect([inspect.file, restore.source, load.source, export.file].allSatisfy { $0 == "\(home)/s" })
     let secure: ImportCommand = try command("import", "rediss://a", "--source-authority=~/s")
     #expect(secure.sourceAuthority == "\(home)/s")
-    #expect(try RedisSource("'redis://db.example.'\n")?.endpoint.description == "db.example:6379")
+    #expect(try RedisSourceURL("'redis://db.example.'\n")?.endpoint.description == "db.example:6379")
     let line = refusal("import", "rediss://a", "--source-certificate=-----BEGIN PRIVATE KEY-----secret")
     #expect(line?.contains("secret") == false)
   }
@@ -204,7 +204,7 @@ struct TypedInputTests {
 
   @Test("a password keeps its blanks, and loses what an editor has added")
   func passwords() {
-    for bytes in savedForms(of: " pä ss \n") { #expect(Password.firstLine(of: bytes) == " pä ss ") }
+    for bytes in savedForms(of: " pä ss \n") { #expect(PasswordInput.firstLine(of: bytes) == " pä ss ") }
   }
 
   @Test("a key may be indented or saved on Windows, and an authority may be in DER")
@@ -221,7 +221,7 @@ struct TypedInputTests {
 
   @Test("a file without an end is refused")
   func endless() {
-    #expect(FileContent.bytes(of: "/dev/zero", upTo: 100_000) == nil && errno == EFBIG)
+    #expect(WholeFileReader.bytes(of: "/dev/zero", upTo: 100_000) == nil && errno == EFBIG)
   }
 
   @Test("suggested commands can be pasted, and keep the cluster protected")

@@ -14,7 +14,7 @@ struct AffectedKeyTests {
     var influence = UndoAffectedKeys { _ in true }
     influence.noteFlush(of: nil, at: 1)
     for revision in 2...100 as ClosedRange<UInt64> {
-      let write = PreservedWrite(revision: revision, user: nil, command: "pfmerge")
+      let write = UndoExemptWrite(revision: revision, user: nil, command: "pfmerge")
       influence.noteWrite(write, to: [usage.outputs[0]], from: usage)
     }
     #expect(influence.causeCount == 4)

@@ -8,7 +8,7 @@ private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 
 /// The contents of a file.
 private struct Contents {
-  var values: [RDBKey: [RDBItem]] = [:]
+  var values: [RDBKey: [RDBValueItem]] = [:]
   var expiries: [RDBKey: UInt64] = [:]
   var libraries: [Bytes] = []
 
@@ -18,7 +18,7 @@ private struct Contents {
       defer { rest = rest.dropFirst(chunkBytes) }
       return Bytes(rest.prefix(chunkBytes))
     }
-    try RDBFile.read(input) { events.append($0) }
+    try RDBFileReader.read(input) { events.append($0) }
     for event in events {
       switch event {
       case .library(let text): libraries.append(text)
@@ -29,7 +29,7 @@ private struct Contents {
     }
   }
 
-  subscript(name: String, database: UInt64 = 0) -> [RDBItem] {
+  subscript(name: String, database: UInt64 = 0) -> [RDBValueItem] {
     values[RDBKey(bytes(name), in: database)] ?? []
   }
 }
@@ -86,7 +86,7 @@ struct RDBFileTests {
     let (deleted, added) = name == "redis-6.2" ? (RDBStreamID.zero, 128) : (RDBStreamID(30, 200), 131)
     #expect(
       stream[128] == .streamState(last: RDBStreamID(1 << 63 + 5, 0), deleted: deleted, added: UInt64(added)))
-    func outline(_ items: [RDBItem]) -> String {
+    func outline(_ items: [RDBValueItem]) -> String {
       items.compactMap {
         switch $0 {
         case .group(let name, _, _), .consumer(let name, _): "\(String(decoding: name, as: UTF8.self)):"
@@ -105,7 +105,7 @@ struct RDBFileTests {
   func fieldExpiries(_ name: String) throws {
     let found = try Contents(try file(name))
     for (key, text) in [("fields", "x"), ("fields:large", String(repeating: "x", count: 65))] {
-      let expected: Set<RDBItem> = [
+      let expected: Set<RDBValueItem> = [
         .field(bytes("a"), bytes(text), expiry: Self.farFuture),
         .field(bytes("b"), bytes("2"), expiry: Self.farFuture + 5),
         .field(bytes("c"), bytes("3"), expiry: nil),
@@ -154,12 +154,12 @@ struct RDBFileTests {
 
   @Test("get a small collection as a dump, but not a large one or one with expiring fields")
   func packing() throws {
-    let values: [(RDBKind, RDBItem)] = [
+    let values: [(RDBKind, RDBValueItem)] = [
       (.list, .element([1])), (.set, .element([])), (.sortedSet, .scored([1], -.infinity)),
       (.hash, .field([1], [2], expiry: nil)),
     ]
     for (kind, item) in values {
-      var (packer, items) = (try #require(RDBDumpBuilder(kind)), [RDBItem]())
+      var (packer, items) = (try #require(RDBDumpBuilder(kind)), [RDBValueItem]())
       let fits = [packer.take(item), packer.take(item)]
       let dump = try #require(RDBDump(packer.dump))
       try dump.read { items.append($0) }

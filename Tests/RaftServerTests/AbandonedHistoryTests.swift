@@ -9,14 +9,14 @@ import Testing
 
 @Suite("Entries and nodes of a history that the cluster has left")
 struct AbandonedHistoryTests {
-  private let stopped = LogHistoryMessage(record: LogHistoryRecord(stoppedAt: LogIndex(1)), voters: 3)
+  private let stopped = LogHistoryHandshake(record: CommitFingerprintState(stoppedAt: LogIndex(1)), voters: 3)
 
   @Test("a correction of the time ends with its uncommitted entry, even if the log stays shorter")
   func uncommittedCorrection() throws {
     var network = try DriverNetwork(3)
     let former = try network.elect()
     try network.run(ticks: 300)
-    let offset = TimeOffset(milliseconds: 7_200_000)
+    let offset = LogToWallClockOffset(milliseconds: 7_200_000)
     for _ in 0..<5 {
       _ = network.drivers[former].core.submit(
         .timeOffset, session: .none, level: FeatureLevel.lowest, version: 1,

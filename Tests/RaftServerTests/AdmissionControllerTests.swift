@@ -28,7 +28,7 @@ private struct Node {
     (request.addsData, request.weight) = (addsData, weight.map { (tenant, $0) })
     lastTicket += 1
     controller.update(load, at: now)
-    let source = RequestSource(tenant: tenant, address: address, client: client)
+    let source = AdmissionClientID(tenant: tenant, address: address, client: client)
     return (
       lastTicket,
       controller.submit(request, from: source, ticket: lastTicket, deadline: Deadline(ticks: now + ticks))
@@ -169,7 +169,7 @@ struct AdmissionControllerTests {
     node.submit(.largeInput, client: 1)
     var request = AdmissionRequest(.largeInput)
     request.waitedTicks = 90
-    let source = RequestSource(tenant: 0, address: 0, client: 2)
+    let source = AdmissionClientID(tenant: 0, address: 0, client: 2)
     #expect(
       node.controller.submit(request, from: source, ticket: 9, deadline: Deadline(ticks: node.now + 500))
         == .wait)

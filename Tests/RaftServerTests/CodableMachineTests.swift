@@ -128,14 +128,16 @@ struct CodableMachineTests {
   func outcomes() throws {
     enum Refusal: Error, Codable { case empty }
     func copy<Value>(_ value: Value) throws -> Value {
-      try CodableValueTree(encoding: StoredOutcome(value)).decode(StoredOutcome<Value>.self).value
+      try CodableValueTree(encoding: CodableOutcomeWrapper(value)).decode(CodableOutcomeWrapper<Value>.self)
+        .value
     }
     for result: Result<Int?, Refusal> in [.success(1), .success(nil), .failure(.empty)] {
       #expect(try copy(result) == result)
     }
     try copy(Result<Void, Refusal>.success(())).get()
     #expect(
-      StoredOutcome<Result<Void, Refusal>>.isPossible && !StoredOutcome<Result<Int, any Error>>.isPossible)
+      CodableOutcomeWrapper<Result<Void, Refusal>>.isPossible
+        && !CodableOutcomeWrapper<Result<Int, any Error>>.isPossible)
     typealias Outcome = CodableMachine<Ledger>.Outcome
     for (value, bytes): (Int?, Bytes) in [(nil, [1]), (7, [5, 7])] {
       #expect(try Outcome(decoding: bytes).value == value && Outcome(value).encoded() == bytes)

@@ -18,10 +18,10 @@ struct CommitFingerprintTests {
     }
 
     func outline(
-      continuing known: CommitFingerprints = CommitFingerprints(), from base: Int = 0,
+      continuing known: CommittedTermSpans = CommittedTermSpans(), from base: Int = 0,
       through commit: Int? = nil, unloaded: Int = 0
     )
-      -> CommitFingerprints
+      -> CommittedTermSpans
     {
       var fingerprints = known
       fingerprints.extend(from: LogIndex(UInt64(base)), through: LogIndex(UInt64(commit ?? entries.count))) {
@@ -40,9 +40,9 @@ struct CommitFingerprintTests {
     var random = RandomSource(seed: seed)
     func pick(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
     let log = Log((1...10 as ClosedRange<UInt64>).flatMap { Array(repeating: $0, count: pick(1...9)) })
-    var outlines: [CommitFingerprints] = []
+    var outlines: [CommittedTermSpans] = []
     for _ in 0..<3 {
-      var (fingerprints, base, commit) = (CommitFingerprints(), 0, 0)
+      var (fingerprints, base, commit) = (CommittedTermSpans(), 0, 0)
       while commit < log.entries.count {
         if pick(0...4) == 0 { fingerprints.forget(after: LogIndex(UInt64(base))) }
         commit = min(commit + pick(1...8), log.entries.count)
@@ -50,7 +50,7 @@ struct CommitFingerprintTests {
         fingerprints = log.outline(
           continuing: fingerprints, from: base, through: commit, unloaded: pick(base...commit))
         #expect(fingerprints.lastIndex.rawValue == UInt64(commit))
-        outlines.append(try CommitFingerprints(decoding: fingerprints.encoded()))
+        outlines.append(try CommittedTermSpans(decoding: fingerprints.encoded()))
       }
     }
     #expect(outlines.allSatisfy { one in outlines.allSatisfy { one.conflict(with: $0) == nil } })
@@ -69,9 +69,9 @@ struct CommitFingerprintTests {
     var watch = HistoryConflictDetector()
     watch.record.fingerprints = Log([1, 2, 2]).outline()
     func hear(_ peer: UInt64, voters: Int, stoppedAt: LogIndex? = nil, denied: EntryID? = nil) {
-      let record = LogHistoryRecord(fingerprints: Log([1, 3]).outline(), stoppedAt: stoppedAt)
+      let record = CommitFingerprintState(fingerprints: Log([1, 3]).outline(), stoppedAt: stoppedAt)
       watch.compare(
-        LogHistoryMessage(record: record, voters: voters, denied: denied), from: NodeID(peer), boot: 1,
+        LogHistoryHandshake(record: record, voters: voters, denied: denied), from: NodeID(peer), boot: 1,
         written: nil, voters: 3,
         now: .zero, until: Ticks(9))
     }
@@ -86,12 +86,12 @@ struct CommitFingerprintTests {
   @Test("a note has the latest terms, and is rejected if it is cut or has a false length")
   func coding() throws {
     #expect(Log(Array(1...70)).outline().spans.map(\.term.rawValue) == Array(7...70))
-    let record = LogHistoryRecord(fingerprints: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
-    let note = LogHistoryMessage(record: record, voters: 3, denied: .zero)
+    let record = CommitFingerprintState(fingerprints: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
+    let note = LogHistoryHandshake(record: record, voters: 3, denied: .zero)
     let bytes = note.encoded()
-    #expect(try LogHistoryMessage(decoding: bytes) == note)
+    #expect(try LogHistoryHandshake(decoding: bytes) == note)
     for wrong in bytes.indices.map({ Bytes(bytes[..<$0]) }) + [[200] + Bytes(bytes[1...])] {
-      #expect(throws: MalformedBytes.self) { try LogHistoryMessage(decoding: wrong) }
+      #expect(throws: MalformedBytes.self) { try LogHistoryHandshake(decoding: wrong) }
     }
   }
 

@@ -14,7 +14,7 @@ struct DelayTests {
 
   @Test("receipts and placements are read back whole, or not at all")
   func codecs() throws {
-    try check(FrameArrivalReceipt(term: Term(7), isBulk: true))
+    try check(PartialFrameNotice(term: Term(7), isBulk: true))
     try check(LeaderFitness(syncMilliseconds: 400, majorityMilliseconds: 100))
     try check(LeaderFitness(priority: 0))
   }

@@ -7,7 +7,7 @@ import Testing
 struct DeliveryTests {
   /// A publisher's node, and a peer with subscribers.
   private final class Pair {
-    let publisher = PeerPubSubDeliveries()
+    let publisher = PeerPubSubDeliveryWaiters()
     let subscriber = LocalPubSubDeliveries()
     let peer = NodeID(2)
     var now: UInt64 = 0
@@ -77,7 +77,7 @@ struct DeliveryTests {
   func slowPeer() {
     let pair = Pair()
     #expect(pair.ask(1))
-    pair.now = PeerPubSubDeliveries.timeout
+    pair.now = PeerPubSubDeliveryWaiters.timeout
     pair.publisher.beat(at: pair.now)
     #expect(pair.tallies[1]?.peers == [])
     pair.deliver(through: 1)

@@ -80,11 +80,11 @@ struct LogArchiveTests {
       ([1_000, 800, 600, 450], []), ([1_000, 400, 9_000, 10], ["0", "2"]),
     ]
     for (sizes, kept) in cases {
-      var history = BackupHistory(place: "p", span: .init(id: 1))
+      var history = LogArchiveAndRetention(place: "p", span: .init(id: 1))
       for (number, bytes) in sizes.enumerated() {
         history.add(.init(name: "\(number)", index: 1, time: 0, bytes: bytes, complaint: ""), keeping: 3)
       }
-      let read = try BackupHistory(decoding: history.encoded())
+      let read = try LogArchiveAndRetention(decoding: history.encoded())
       #expect(read.kept(at: 604_799_999).map(\.backup.name) == kept && read.kept(at: 604_800_000).isEmpty)
     }
   }

@@ -12,7 +12,7 @@ struct RecentActivityTests {
 
   @Test("a change gets its address, whether that comes early, late, or too late")
   func addresses() {
-    var (ledger, entries) = (AuditEventAttribution(), [RecentEventJournal.Entry]())
+    var (ledger, entries) = (AuditClientAddressMatcher(), [RecentEventJournal.Entry]())
     ledger.expect(1, from: "a")
     for revision: UInt64 in 1...3 { entries += ledger.add(change(revision), at: 0) }
     entries += ledger.advance(to: 999).entries
@@ -25,7 +25,7 @@ struct RecentActivityTests {
 
   @Test("a flood of flushes is bounded, and hides neither a change of users nor an election")
   func flood() {
-    var ledger = AuditEventAttribution()
+    var ledger = AuditClientAddressMatcher()
     let journal = RecentEventJournal()
     journal.add(.leaderChanged(address: "a", term: .zero), at: 0)
     journal.add(.violation(from: "client", reason: ""), at: 0)
@@ -44,7 +44,7 @@ struct RecentActivityTests {
     var timeline = ClusterMetricsHistory()
     let traffic = ClientTraffic(writes: 3, reads: .max, writeMicroseconds: 7, readMicroseconds: nil)
     for second: UInt64 in 0..<4_000 {
-      let members = second < 3_990 ? [ClusterMetricsHistory.Member(address: "a", freeBytes: 5)] : []
+      let members = second < 3_990 ? [ClusterMetricsHistory.MemberSample(address: "a", freeBytes: 5)] : []
       timeline.record([traffic, traffic], members, dataBytes: 1, at: second * 1_000)
     }
     let json = timeline.json(of: ["a"], at: 4_000_000)

@@ -91,7 +91,7 @@ struct ReplayDeterminismCheckTests {
       "/usr/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2", "/usr/lib/libz.so.1",
       "/usr/lib/x86_64-linux-gnu/ossl-modules/legacy.so", "/opt/swift/usr/lib/swift/linux/libswiftCore.so",
     ]
-    #expect((own + others).filter(BuildIdentity.isOwnLibrary) == own)
+    #expect((own + others).filter(MachineBuildFingerprint.isOwnLibrary) == own)
   }
 
   @Test("a build that has stopped leaves nothing that stops the old one")
@@ -128,7 +128,7 @@ struct ReplayDeterminismCheckTests {
   private func differs<Old: Codable & Sendable, New: Codable & Sendable>(_ old: Old, _ new: New) -> Bool {
     typealias Outcome = CodableMachine<Replying<New>>.Outcome
     let recorded = CodableMachine<Replying<Old>>.Outcome(old).encoded()
-    return OutcomeComparison.differs(Outcome(new).encoded(), from: recorded, as: Outcome.self)
+    return ReplayOutcomeComparison.differs(Outcome(new).encoded(), from: recorded, as: Outcome.self)
   }
 
   private enum Reply: Codable {
@@ -185,13 +185,13 @@ struct ReplayDeterminismCheckTests {
   @Test("so do outcomes with their own encoding")
   func plain() {
     func differs<New: ByteCodable>(_ old: some ByteCodable, _ new: New) -> Bool {
-      OutcomeComparison.differs(new.encoded(), from: old.encoded(), as: New.self)
+      ReplayOutcomeComparison.differs(new.encoded(), from: old.encoded(), as: New.self)
     }
     #expect(differs(1 as UInt64, 2 as UInt64) && differs(UInt64?.none, UInt64?.some(1)))
     #expect(differs("out of stock", "order 1") && differs("order 1", "order 2"))
     #expect(!differs("a,b,c", "c,a,b") && !differs(true, 7 as UInt64))
     #expect(!differs(#"{"number":1}"#, #"{"left":9,"number":1}"#))
-    #expect(!OutcomeComparison.differs([2, 7, 9], from: [1, 7], as: Versioned.self))
-    #expect(OutcomeComparison.differs([2, 7, 9], from: [2, 8, 9], as: Versioned.self))
+    #expect(!ReplayOutcomeComparison.differs([2, 7, 9], from: [1, 7], as: Versioned.self))
+    #expect(ReplayOutcomeComparison.differs([2, 7, 9], from: [2, 8, 9], as: Versioned.self))
   }
 }

@@ -28,7 +28,7 @@ struct SafeStopPolicyTests {
     stop.begin(at: 0)
   }
 
-  private mutating func expect(_ phase: StopPhase, at now: UInt64) {
+  private mutating func expect(_ phase: SafeStopPhase, at now: UInt64) {
     stop.advance(to: now, status, options: options)
     #expect(stop.phase == phase, "at \(now)")
   }
@@ -77,11 +77,11 @@ struct SafeStopPolicyTests {
 
   @Test("a phase is one known byte")
   func codec() throws {
-    for phase in [StopPhase.waiting, .resigning, .going] {
-      #expect(try StopPhase(decoding: phase.encoded()) == phase)
+    for phase in [SafeStopPhase.waiting, .resigning, .going] {
+      #expect(try SafeStopPhase(decoding: phase.encoded()) == phase)
     }
     for bytes: Bytes in [[], [0], [4], [1, 1]] {
-      #expect(throws: MalformedBytes.self) { try StopPhase(decoding: bytes) }
+      #expect(throws: MalformedBytes.self) { try SafeStopPhase(decoding: bytes) }
     }
   }
 }

@@ -7,7 +7,7 @@ import Testing
 struct SharedCountTests {
   @Test("a copy becomes right although frames are lost and repeated", arguments: 0..<40)
   func losses(seed: Int) throws {
-    let (own, copies, peer) = (LocalSubscriberCounts(), PeerSubscriberCounts(), NodeID(1))
+    let (own, copies, peer) = (SubscriberCountBroadcaster(), PeerSubscriberCounts(), NodeID(1))
     var (random, wanted, frames) = (RandomSource(seed: UInt64(seed)), [0, 0, 0], [Bytes]())
     // No update has room for all keys.
     let keys = (0..<3).map {

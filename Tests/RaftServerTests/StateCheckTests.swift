@@ -37,7 +37,7 @@ struct StateCheckTests {
     #expect(kind == nil)
     #expect(ConsistencyCheckEntry(payload) == ConsistencyCheckEntry(isKept: true))
     var other = payload
-    other.nameBatch(BatchSource(node: NodeID(7), run: 1), number: 1)
+    other.nameBatch(BatchOriginID(node: NodeID(7), run: 1), number: 1)
     #expect(ConsistencyCheckEntry(other) == nil)
   }
 

@@ -68,8 +68,10 @@ struct FatalCommandTests {
       "\(ReplicaEvent.storeFailed(reason: failure.reason))".hasPrefix(
         "the node stops: its state machine failed"))
     let report = try VolumeCheck.report(on: folder, progress: AppliedPositionRecord.lastEntry) { _ in }
-    #expect(throws: VolumeOperationError.self) { try RecoveryLogTruncation(before: revision - 1, in: report) }
-    let cut = try RecoveryLogTruncation(before: revision, in: report)
+    #expect(throws: VolumeOperationError.self) {
+      try CrashingCommandLogSplit(before: revision - 1, in: report)
+    }
+    let cut = try CrashingCommandLogSplit(before: revision, in: report)
     #expect(cut.mark.position == position)
     _ = try cut.form(at: folder, NodeIdentity(bootstrapAt: addresses[failure.position]))
 
@@ -92,10 +94,10 @@ struct FatalCommandTests {
     let witness = try #require(made)
     witness.willRun(in: EntryID(term: Term(1), index: LogIndex(2)), as: Revision(7))
     witness.didDecode(Result<String, Never>.success("secret"))
-    #expect(try ApplyingFile(in: root.path)[.current]?.title == "revision 7 (success)")
+    #expect(try ApplyCrashMarkerFile(in: root.path)[.current]?.title == "revision 7 (success)")
     witness.didRun()
     witness.pause()
-    #expect(try ApplyingFile(in: root.path)[.current] == nil)
+    #expect(try ApplyCrashMarkerFile(in: root.path)[.current] == nil)
 
     let entry = EntryID(term: Term(1), index: LogIndex(3))
     witness.willRun(in: entry, as: Revision(8))

@@ -3,7 +3,7 @@ import RaftStore
 import Testing
 
 @testable import struct RaftStore.DurableStore
-@testable import enum RaftStore.StoredKey
+@testable import enum RaftStore.ReplicaRecordKeys
 
 @Suite("The durable store: snapshot chunks")
 struct ChunkTests {
@@ -23,7 +23,7 @@ struct ChunkTests {
   }
 
   private func pieces(on device: FaultyDevice) -> [Int] {
-    device.data.pairs.compactMap { StoredKey.place(of: $0.key).map { Int($0.offset) } }
+    device.data.pairs.compactMap { ReplicaRecordKeys.place(of: $0.key).map { Int($0.offset) } }
   }
 
   @Test("a snapshot is stored in chunks of limited length, however it arrives")

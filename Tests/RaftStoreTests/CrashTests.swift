@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 import Testing
 
-@testable import enum RaftStore.StoredKey
+@testable import enum RaftStore.ReplicaRecordKeys
 
 @Suite("The durable store: state after a crash or failure at any operation")
 struct CrashTests {
@@ -86,7 +86,7 @@ struct CrashTests {
   }
 
   private func expectNoStrayChunks(_ device: FaultyDevice) throws {
-    let generations = Set(device.data.pairs.compactMap { StoredKey.place(of: $0.key)?.generation })
+    let generations = Set(device.data.pairs.compactMap { ReplicaRecordKeys.place(of: $0.key)?.generation })
     #expect(generations.count <= 1, "pieces of generations \(generations)")
   }
 }

@@ -2,8 +2,8 @@ import RaftCore
 import RaftStore
 import Testing
 
-@testable import enum RaftStore.StoredKey
-@testable import enum RaftStore.StoredRecord
+@testable import enum RaftStore.ChecksummedValueFormat
+@testable import enum RaftStore.ReplicaRecordKeys
 
 @Suite("The durable store: what is damaged is refused by name, and never taken for less (scenario 63)")
 struct DamageTests {
@@ -38,9 +38,9 @@ struct DamageTests {
     let consensus = sound.consensus.pairs.map { key, record in
       let name =
         switch key {
-        case StoredKey.base: "the record of the log's first index"
-        case StoredKey.state: "the record of term and vote"
-        default: "entry \(StoredKey.index(of: key).map { "\($0)" } ?? "?")"
+        case ReplicaRecordKeys.base: "the record of the log's first index"
+        case ReplicaRecordKeys.state: "the record of term and vote"
+        default: "entry \(ReplicaRecordKeys.index(of: key).map { "\($0)" } ?? "?")"
         }
       return Place(volume: .consensus, key: key, record: record, name: name)
     }
@@ -154,7 +154,8 @@ struct DamageTests {
     for place in places {
       let reason = try refusal("without \(place.name)", at: place) { $0.delete(place.key) }
       // A missing end is detected because the end of the log is recorded.
-      let named = StoredKey.index(of: place.key) == LogIndex(24) ? "written through entry 24" : place.name
+      let named =
+        ReplicaRecordKeys.index(of: place.key) == LogIndex(24) ? "written through entry 24" : place.name
       #expect(reason.contains(named))
     }
   }
@@ -163,7 +164,7 @@ struct DamageTests {
   func missingEnd() throws {
     for first in 21...24 as ClosedRange<UInt64> {
       let reason = try refusal("without entries from \(first)") { consensus, _ in
-        for index in first...24 { consensus.delete(StoredKey.entry(LogIndex(index))) }
+        for index in first...24 { consensus.delete(ReplicaRecordKeys.entry(LogIndex(index))) }
       }
       #expect(reason == "the log ends at entry \(first - 1), and was written through entry 24")
     }
@@ -188,10 +189,10 @@ struct DamageTests {
 
   @Test("a record in the right place that claims to belong elsewhere")
   func wrongEntry() throws {
-    let key = StoredKey.entry(LogIndex(22))
+    let key = ReplicaRecordKeys.entry(LogIndex(22))
     let entry = Entry<Bytes>(id: entryID(3, 21), content: .empty, bytes: 0)
     let reason = try refusal("entry 21 under the key of 22") { consensus, _ in
-      consensus.put(StoredRecord.write(key) { entry.encode(into: &$0) }, for: key)
+      consensus.put(ChecksummedValueFormat.write(key) { entry.encode(into: &$0) }, for: key)
     }
     #expect(reason.contains("entry 22"))
   }
@@ -200,7 +201,7 @@ struct DamageTests {
   func newerFormat() throws {
     for place in places {
       var record = place.record
-      record[0] = StoredRecord.version + 1
+      record[0] = ChecksummedValueFormat.version + 1
       let sum = Checksum.crc32c(
         record, in: 5..<record.count,
         seed: Checksum.crc32c(record, in: 0..<1, seed: Checksum.crc32c(place.key)))
@@ -241,7 +242,7 @@ struct DamageTests {
         #expect(throws: StoreError.self) {
           _ = try store.read(fingerprint: snapshot.fingerprint, offset: 0, count: 30)
         }
-      } else if StoredKey.index(of: place.key) != nil {
+      } else if ReplicaRecordKeys.index(of: place.key) != nil {
         #expect(throws: StoreError.self) { _ = try store.entries(after: LogIndex(20), through: LogIndex(24)) }
       }
     }

@@ -92,7 +92,7 @@ struct KeyFilterTests {
     #expect(state.filter.isComplete)
     #expect(
       (0..<RocksDatabase.missesMin).allSatisfy {
-        BorrowedStateKey.Owner.machine.withKey(key($0)) { !state.filter.excludes($0.hash) }
+        BorrowedStateKey.KeyPrefixByte.machine.withKey(key($0)) { !state.filter.excludes($0.hash) }
       })
   }
 
@@ -164,7 +164,9 @@ struct KeyFilterTests {
   func full() {
     var (filter, changes) = (KeyBloomFilter(), UnflushedStateChanges())
     for number in 0..<1_200 {
-      BorrowedStateKey.Owner.machine.withKey(key(number)) { changes.set(BorrowedKeyOrValue([1]), for: $0) }
+      BorrowedStateKey.KeyPrefixByte.machine.withKey(key(number)) {
+        changes.set(BorrowedKeyOrValue([1]), for: $0)
+      }
     }
     for _ in 0..<2 {
       filter.build(keys: 0, bytesMax: 1_024) { _, _ in nil }

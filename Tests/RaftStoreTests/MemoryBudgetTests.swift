@@ -5,7 +5,7 @@ import Testing
 @Suite("The memory budget")
 struct MemoryBudgetTests {
   /// A process of 1 GiB. Its scattered memory is free, but holds no large block.
-  private final class Process: ReclaimableMemory {
+  private final class Process: ReclaimableMemoryOwner {
     let mebibytes: Mutex<(large: Int, scattered: Int)>
     let measurements = Atomic(0)
     let requests = Atomic(0)
@@ -55,7 +55,7 @@ struct MemoryBudgetTests {
 
   @Test("a command cancels a scan only if it has no room", arguments: [1, 500])
   func cancelledScan(freeMebibytes: Int) {
-    let scan = SnapshotReadWork()
+    let scan = FrozenStateWork()
     let budget = Process(large: freeMebibytes).budget { _ in scan.isCancelled }
     budget.scanning(scan, bufferBytes: 5) {
       #expect(budget[.snapshots] == 5)
@@ -68,7 +68,7 @@ struct MemoryBudgetTests {
   func claims() {
     let budget = Process(large: 250).budget()
     func admitsRequest() -> Bool { budget.hasRoom(toGrow: 32 << 20, by: 128 << 20) }
-    let read = SnapshotReadWork()
+    let read = FrozenStateWork()
     budget.reading(read) {
       #expect(admitsRequest())
       #expect(budget.draw(forRead: 64 << 20, valueBytes: 64 << 20))
@@ -86,7 +86,7 @@ struct MemoryBudgetTests {
     let process = Process(large: 500)
     let budget = process.budget()
     var results: [Bool] = []
-    let read = SnapshotReadWork()
+    let read = FrozenStateWork()
     budget.reading(read) {
       results.append(budget.draw(forRead: 2 << 20, valueBytes: 2 << 20))
       #expect(budget[.reads] == 2 << 20 && budget.commandBytes == 0)
@@ -100,7 +100,7 @@ struct MemoryBudgetTests {
   @Test(
     "beside unread replies, a long read waits for room, or until it is cancelled", arguments: [false, true])
   func waitingRead(isCancelled: Bool) {
-    let read = SnapshotReadWork()
+    let read = FrozenStateWork()
     let process = Process(large: 200)
     let budget = process.budget { count in
       if count == 3, isCancelled { read.cancel() }

@@ -18,7 +18,7 @@ extension OrderedTree {
   }
 
   /// The pages, level by level.
-  fileprivate var levels: [[PageContent]] {
+  fileprivate var levels: [[InMemoryPageView]] {
     Array(
       sequence(first: [root.content]) { level in
         level[0].isLeaf ? nil : level.flatMap { page in (0...page.count).map(page.child) }

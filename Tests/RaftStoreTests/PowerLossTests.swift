@@ -5,7 +5,7 @@ import Testing
 
 /// A volume whose log is in segments, on directories that can lose power. In format 2, a store in memory stands for the database
 /// of snapshots, and the file `CURRENT` for its files.
-private final class PowerLossVolume: LogVolume, SyncedWriteCount, @unchecked Sendable {
+private final class PowerLossVolume: LogVolumeAccess, SyncedWriteCount, @unchecked Sendable {
   let path = "volume"
   let hasLogDirectory = true
   let segmentBytes = 600
@@ -68,7 +68,7 @@ private final class PowerLossVolume: LogVolume, SyncedWriteCount, @unchecked Sen
   func checkDatabase(against synced: any SyncedWriteCount) throws(StoreError) {
     throw .failed("not of format 1")
   }
-  func openDatabase() throws(StoreError) -> any LogDatabase { throw .failed("not of format 1") }
+  func openDatabase() throws(StoreError) -> any LegacyLogDatabase { throw .failed("not of format 1") }
 
   func mark(as format: VolumeDirectory.Format) throws(StoreError) {
     self.format = format

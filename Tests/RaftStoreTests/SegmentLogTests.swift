@@ -3,7 +3,7 @@ import RaftStore
 import RaftStoreConformance
 import Testing
 
-@testable import enum RaftStore.StoredKey
+@testable import enum RaftStore.ReplicaRecordKeys
 
 private let segmentBytes = 3_000
 
@@ -29,23 +29,25 @@ private struct Batches {
   }
 
   mutating func next(for model: MemoryBackend) throws -> WriteBatch {
-    let indexes = try pairs(of: model).enumerated().compactMap { $0 % 2 == 0 ? StoredKey.index(of: $1) : nil }
+    let indexes = try pairs(of: model).enumerated().compactMap {
+      $0 % 2 == 0 ? ReplicaRecordKeys.index(of: $1) : nil
+    }
     var (batch, next) = (WriteBatch(), indexes.last?.next ?? LogIndex(random.next() % 1_000 + 1))
     switch (random.next() % 12, indexes.randomElement(using: &random)) {
     case (0...2, let index?):
-      batch.deleteRange(from: StoredKey.entry(.zero), to: StoredKey.entry(index.next))
-      batch.put(random.next().encoded(), for: StoredKey.base)
+      batch.deleteRange(from: ReplicaRecordKeys.entry(.zero), to: ReplicaRecordKeys.entry(index.next))
+      batch.put(random.next().encoded(), for: ReplicaRecordKeys.base)
       return batch
     case (3, let index?):
-      batch.deleteRange(from: StoredKey.entry(index), to: StoredKey.entriesEnd)
+      batch.deleteRange(from: ReplicaRecordKeys.entry(index), to: ReplicaRecordKeys.entriesEnd)
       next = index
-    case (4, _): batch.deleteRange(from: StoredKey.entry(.zero), to: StoredKey.entriesEnd)
-    case (5, _): batch.put(random.next().encoded(), for: StoredKey.identity)
+    case (4, _): batch.deleteRange(from: ReplicaRecordKeys.entry(.zero), to: ReplicaRecordKeys.entriesEnd)
+    case (5, _): batch.put(random.next().encoded(), for: ReplicaRecordKeys.identity)
     default: break
     }
-    batch.put(random.next().encoded(), for: StoredKey.state)
+    batch.put(random.next().encoded(), for: ReplicaRecordKeys.state)
     for offset in 0..<Int(random.next() % 4) {
-      batch.put(value(), for: StoredKey.entry(next.advanced(by: offset)))
+      batch.put(value(), for: ReplicaRecordKeys.entry(next.advanced(by: offset)))
     }
     return batch
   }
@@ -126,7 +128,7 @@ struct SegmentLogTests {
     let log = try SegmentLog(copying: MemoryBackend(), to: folder)
     var batch = WriteBatch()
     for index in UInt64(1)...2 {
-      batch.put(Bytes(repeating: 7, count: 33_000), for: StoredKey.entry(LogIndex(index)))
+      batch.put(Bytes(repeating: 7, count: 33_000), for: ReplicaRecordKeys.entry(LogIndex(index)))
     }
     let file = try #require(folder.files.values.first)
     var versions: [Bytes] = []
@@ -150,9 +152,11 @@ struct SegmentLogTests {
   private func source(entries: UInt64) -> MemoryBackend {
     var store = MemoryBackend()
     for index in 1...entries {
-      store.put(Bytes(repeating: UInt8(index % 3), count: 700), for: StoredKey.entry(LogIndex(index)))
+      store.put(Bytes(repeating: UInt8(index % 3), count: 700), for: ReplicaRecordKeys.entry(LogIndex(index)))
     }
-    for key in [StoredKey.state, StoredKey.base, StoredKey.identity] { store.put(key, for: key) }
+    for key in [ReplicaRecordKeys.state, ReplicaRecordKeys.base, ReplicaRecordKeys.identity] {
+      store.put(key, for: key)
+    }
     return store
   }
 
@@ -211,7 +215,7 @@ struct SegmentLogTests {
     let folder = PowerLossDirectory()
     let log = try SegmentLog(copying: MemoryBackend(), to: folder)
     var batch = WriteBatch()
-    batch.put(Bytes(repeating: 0, count: 2_000), for: StoredKey.entry(LogIndex(1)))
+    batch.put(Bytes(repeating: 0, count: 2_000), for: ReplicaRecordKeys.entry(LogIndex(1)))
     try log.write(batch, isSynced: true)
     let (name, file) = try #require(folder.files.first)
     for position in Array(0..<200) + [1_200] {
@@ -233,13 +237,13 @@ struct SegmentLogTests {
     folder.beforeChange = { _ in changes += 1 }
     for index in UInt64(1)...500 {
       var batch = WriteBatch()
-      batch.put(Bytes(repeating: 1, count: 150), for: StoredKey.entry(LogIndex(index)))
+      batch.put(Bytes(repeating: 1, count: 150), for: ReplicaRecordKeys.entry(LogIndex(index)))
       try log.write(batch, isSynced: true)
     }
     #expect(changes < 2 * 500 + 30)
     #expect(folder.files.count == 3)
     var compaction = WriteBatch()
-    compaction.deleteRange(from: StoredKey.entry(.zero), to: StoredKey.entry(LogIndex(499)))
+    compaction.deleteRange(from: ReplicaRecordKeys.entry(.zero), to: ReplicaRecordKeys.entry(LogIndex(499)))
     try log.write(compaction, isSynced: false)
     #expect(folder.names() == ["00000003.segment"])
   }

@@ -119,7 +119,9 @@ struct TableFileTests {
         found.append(key)
         return true
       }
-      return (found, expected.filter { BorrowedStateKey.Owner.machine.withKey($0, state.recent.hides) })
+      return (
+        found, expected.filter { BorrowedStateKey.KeyPrefixByte.machine.withKey($0, state.recent.hides) }
+      )
     }
     #expect(try skim(removing: [expected[0]]).found == Array(expected[1...]))
     // Two neighboring gaps together have enough tombstones for a range.

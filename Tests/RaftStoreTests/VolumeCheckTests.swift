@@ -3,8 +3,8 @@ import RaftCore
 import RaftStore
 import Testing
 
-@testable import enum RaftStore.StoredKey
-@testable import enum RaftStore.StoredRecord
+@testable import enum RaftStore.ChecksummedValueFormat
+@testable import enum RaftStore.ReplicaRecordKeys
 @testable import class RaftStore.VolumeDirectory
 
 @Suite("Checking a stopped node's folder")
@@ -70,44 +70,47 @@ struct VolumeCheckTests {
   @Test("reports missing entries, in the middle and at the end, and terms that go back")
   func log() throws {
     #expect(
-      try defects { $0.delete(StoredKey.entry(LogIndex(8))) }.contains("entry 8 is missing from the log"))
+      try defects { $0.delete(ReplicaRecordKeys.entry(LogIndex(8))) }.contains(
+        "entry 8 is missing from the log"))
     #expect(
       try defects {
-        $0.deleteRange(from: StoredKey.entry(LogIndex(7)), to: StoredKey.entry(LogIndex(12)))
+        $0.deleteRange(from: ReplicaRecordKeys.entry(LogIndex(7)), to: ReplicaRecordKeys.entry(LogIndex(12)))
       }
       .contains("entries 7 to 11 are missing from the log"))
     #expect(
-      try defects { $0.delete(StoredKey.entry(LogIndex(21))) }
+      try defects { $0.delete(ReplicaRecordKeys.entry(LogIndex(21))) }
         .contains("the log ends at entry 20, and was written through entry 21"))
-    let key = StoredKey.entry(LogIndex(20))
+    let key = ReplicaRecordKeys.entry(LogIndex(20))
     let former = Entry<Bytes>(id: entryID(1, 20), content: .empty, bytes: 0)
     #expect(
-      try defects { $0.put(StoredRecord.write(key) { former.encode(into: &$0) }, for: key) }
+      try defects { $0.put(ChecksummedValueFormat.write(key) { former.encode(into: &$0) }, for: key) }
         .contains("entry \(entryID(1, 20)) follows entry \(entryID(2, 19)), which has a later term"))
   }
 
   @Test("reports damaged, missing and misplaced records")
   func records() throws {
     #expect(
-      try defects { $0.put([1, 0, 0, 0, 0, 7], for: StoredKey.entry(LogIndex(13))) }
+      try defects { $0.put([1, 0, 0, 0, 0, 7], for: ReplicaRecordKeys.entry(LogIndex(13))) }
         .contains { $0.hasPrefix("entry 13 is damaged: its checksum does not match") })
     #expect(
       try defects { $0.put([], for: [0, 0, 0, 1, 77]) }.contains {
         $0.contains("a record with an unknown key")
       })
     #expect(
-      try defects { $0.delete(StoredKey.identity) }
+      try defects { $0.delete(ReplicaRecordKeys.identity) }
         .contains("the data directory has a Raft log, but the node's identity record is missing"))
-    #expect(try defects { $0.delete(StoredKey.state) }.contains("the record of term and vote is missing"))
     #expect(
-      try defects { $0.delete(StoredKey.base) }.contains("the record of the log's first index is missing")
+      try defects { $0.delete(ReplicaRecordKeys.state) }.contains("the record of term and vote is missing"))
+    #expect(
+      try defects { $0.delete(ReplicaRecordKeys.base) }.contains(
+        "the record of the log's first index is missing")
         || report().defects.contains { $0.what.contains("first index is missing") })
   }
 
   @Test("reports an incomplete snapshot")
   func snapshots() throws {
     let all = try defects(in: "snapshots") {
-      $0.deleteRange(from: StoredKey.piece(generation: 1, offset: 0), to: StoredKey.chunksEnd)
+      $0.deleteRange(from: ReplicaRecordKeys.piece(generation: 1, offset: 0), to: ReplicaRecordKeys.chunksEnd)
     }
     #expect(all == ["the snapshot that ends at entry \(entryID(2, 9)) is damaged or incomplete"])
   }

@@ -134,11 +134,11 @@ struct DirectoryOrderTests {
     }
   }
 
-  @Test("only InternalControlReply looks into the text of an error")
+  @Test("only ConnectionSignalReply looks into the text of an error")
   func errorTexts() {
     let inspection =
       /(?:hasPrefix|starts|contains|elementsEqual)\((?:with: )?"(?:ERR|WRONGTYPE|NO(?:GROUP|AUTH|PERM|SCRIPT)|WAITING|TRYAGAIN)\b|== \[?\.error\(/
-    for file in Self.ordered where !file.path.hasSuffix("/InternalControlReply.swift") {
+    for file in Self.ordered where !file.path.hasSuffix("/ConnectionSignalReply.swift") {
       for (index, line) in file.lines.enumerated()
       where line.has("(\"") || line.has(": \"") || line.has(".error(") {
         #expect(!line.contains(inspection), "\(file.path):\(index + 1) depends on the text of an error")

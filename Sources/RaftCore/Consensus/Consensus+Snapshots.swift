@@ -291,7 +291,7 @@ extension Consensus {
   private mutating func install(_ snapshot: Snapshot, for leader: NodeID, into outputs: inout Outputs) {
     guard !isCovered(snapshot, from: leader, into: &outputs) else { return }
     incoming = nil
-    log = LogPositions(base: snapshot.last)
+    log = LogTermsAndSizes(base: snapshot.last)
     // This also drops a configuration that was appended but isn't part of the snapshot (scenario 48).
     configurations = ConfigurationLog(base: snapshot.configuration)
     writes.logWasReplaced(by: snapshot)

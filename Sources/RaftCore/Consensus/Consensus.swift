@@ -14,7 +14,7 @@ struct Consensus: Sendable {
   /// The current term and vote. While a write is in flight, they are ahead of the durable ones.
   @usableFromInline var hardState: HardState
   /// The shape of the log. While a write is in flight, its end is ahead of the durable log.
-  @usableFromInline var log: LogPositions
+  @usableFromInline var log: LogTermsAndSizes
   /// The configurations in the log. The last one is in force as soon as it is appended (thesis §4.1).
   @usableFromInline var configurations: ConfigurationLog
   /// The newest snapshot that the driver can send.
@@ -88,7 +88,7 @@ struct Consensus: Sendable {
 
   /// Creates an engine from validated state.
   init(
-    id: NodeID, hardState: HardState, log: LogPositions, configurations: ConfigurationLog,
+    id: NodeID, hardState: HardState, log: LogTermsAndSizes, configurations: ConfigurationLog,
     commitIndex: LogIndex, appliedIndex: LogIndex, snapshot: Snapshot?, options: RaftOptions, seed: UInt64,
     now: Ticks
   ) {

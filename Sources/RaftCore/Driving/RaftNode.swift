@@ -41,7 +41,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
     guard faults.isEmpty, let configurations = state.configurationLog() else {
       throw RecoveryError(faults: faults)
     }
-    var log = LogPositions(base: state.base)
+    var log = LogTermsAndSizes(base: state.base)
     tail = LogTail(base: state.base.index)
     for entry in state.entries {
       log.append(term: entry.id.term, bytes: entry.bytes)

@@ -28,7 +28,7 @@ final class BusiestClients {
   private func age(at now: UInt64) -> UInt64? { takenAt.flatMap { now - $0 < 10_000 ? now - $0 : nil } }
 
   /// Counts a connection that ends. Otherwise, a program that connects for each request would never show.
-  func retire(_ handler: ClientHandler) {
+  func retire(_ handler: BaseClientHandler) {
     guard handler.commandCount > 0, age(at: handler.connection.loop.milliseconds) != nil else { return }
     let client = Self.client(of: handler)
     guard let sum = closed[client] ?? (closed.count < Self.closedMax ? (0, 0) : nil) else { return }
@@ -45,7 +45,7 @@ final class BusiestClients {
       shares[client]?.commandsPerSecond += 1_000 * Double(commands) / Double(max(milliseconds, 1_000))
     }
     if let age { for (client, sum) in closed { add(client, sum.connections, sum.commands, in: age) } }
-    for case let handler as ClientHandler in memory.holders where handler.commandCount > 0 {
+    for case let handler as BaseClientHandler in memory.holders where handler.commandCount > 0 {
       let since = max(handler.connectedAt, takenAt ?? 0)
       add(Self.client(of: handler), 1, handler.commandCount, in: age ?? now - since)
       handler.commandCount = 0
@@ -55,7 +55,7 @@ final class BusiestClients {
     return ranking
   }
 
-  private static func client(of handler: ClientHandler) -> Client {
+  private static func client(of handler: BaseClientHandler) -> Client {
     let (address, names) = (handler.connection.remoteAddress, handler.names)
     return Client(
       host: String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)]),

@@ -2,7 +2,7 @@ import RaftCore
 import RaftServer
 
 /// A receiver of the changes that the node has applied.
-protocol ChangeFollower: AnyObject, Sendable {
+protocol ChangeFeedSubscriber: AnyObject, Sendable {
   /// Whether it currently needs changes.
   var isFollowing: Bool { get }
 
@@ -27,7 +27,7 @@ protocol ChangeFollower: AnyObject, Sendable {
   func didMissChanges(isWhole: Bool)
 }
 
-extension ChangeFollower {
+extension ChangeFeedSubscriber {
   var wantsMessages: Bool { false }
   func dismissClients(because reason: String) {}
   func didMissChanges(isWhole: Bool) {}
@@ -40,7 +40,7 @@ extension ChangeFollower {
 final class ChangeFeed: @unchecked Sendable {
   static let withdrawnReason = RequestRefusal.withdrawn.message
 
-  var followers: [any ChangeFollower] = []
+  var followers: [any ChangeFeedSubscriber] = []
   /// The revision of the next change; nil while there are no followers.
   private var next: UInt64?
   private var isAttached = false

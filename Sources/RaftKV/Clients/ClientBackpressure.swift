@@ -22,7 +22,7 @@ final class ClientBackpressure: @unchecked Sendable {
 
   /// The request that may grow while others wait.
   private struct GrowingRequest {
-    let client: ClientHandler
+    let client: BaseClientHandler
     let grant: AdmissionGate.Grant
     /// Its size when it last made progress, and the time of that.
     var bytes: Int
@@ -34,12 +34,12 @@ final class ClientBackpressure: @unchecked Sendable {
 
   private let memory: ClientMemory
   private let budget: MemoryBudget
-  private let node: ReplicaMemory
+  private let node: ReplicaMemoryAccount
   private let admission: AdmissionGate
   private let loop: EventLoop
   /// The memory of all clients beyond which large requests take turns.
   private let shareBytes: Int
-  private var large: [ObjectIdentifier: ClientHandler] = [:]
+  private var large: [ObjectIdentifier: BaseClientHandler] = [:]
   /// Whether the last sample has found memory for all large requests.
   private(set) var hadPlenty = true
   private var turn: GrowingRequest?
@@ -60,7 +60,7 @@ final class ClientBackpressure: @unchecked Sendable {
   deinit { report(clients: 0, replies: 0) }
 
   /// Notes the memory that a client holds now. This may close its connection or another one.
-  func note(_ bytes: Int, of client: ClientHandler) {
+  func note(_ bytes: Int, of client: BaseClientHandler) {
     guard bytes >= Self.largeBytes || memory.bytes > shareBytes else { return }
     if bytes >= Self.largeBytes { large[ObjectIdentifier(client)] = client }
     lookSoon()
@@ -73,11 +73,11 @@ final class ClientBackpressure: @unchecked Sendable {
     if budget.isExhausted { closeNext(in: .exhausted) }
   }
 
-  /// Returns whether the node may read more from a large client. If not, it calls ``ClientHandler/pump()`` later.
+  /// Returns whether the node may read more from a large client. If not, it calls ``BaseClientHandler/pump()`` later.
   ///
   /// A client that has sent nothing since the last call is never paused. Otherwise, its own timer would make it queue again and
   /// again, it would never count as stalled, and an active client would be closed in its place.
-  func admitsInput(of client: ClientHandler) -> Bool {
+  func admitsInput(of client: BaseClientHandler) -> Bool {
     let size = client.inputBytes
     guard size == client.admittedBytes && turn?.client !== client || mayGrow(client, from: size) else {
       return false
@@ -86,7 +86,7 @@ final class ClientBackpressure: @unchecked Sendable {
     return true
   }
 
-  private func mayGrow(_ client: ClientHandler, from size: Int) -> Bool {
+  private func mayGrow(_ client: BaseClientHandler, from size: Int) -> Bool {
     guard size >= Self.largeBytes, memory.bytes > shareBytes / 16 else { return true }
     let hasRoom = hasRoom(for: client)
     if turn?.client !== client {
@@ -103,7 +103,7 @@ final class ClientBackpressure: @unchecked Sendable {
   }
 
   /// A request's buffer grows to four times its content, and a JSON value is then copied once more.
-  private func hasRoom(for client: ClientHandler) -> Bool {
+  private func hasRoom(for client: BaseClientHandler) -> Bool {
     let size = client.inputBytes
     return budget.hasRoom(toGrow: size, by: size <= Self.mediumBytes ? 0 : min(5 * size, shareBytes))
   }
@@ -146,12 +146,12 @@ final class ClientBackpressure: @unchecked Sendable {
   // MARK: - Turns
 
   /// A client that can't be rejected waits without a deadline. That ends soon, because those ahead of it give up.
-  private func requestTurn(for client: ClientHandler) {
+  private func requestTurn(for client: BaseClientHandler) {
     let bytes = client.inputBytes + (client.announcedBytes ?? 0)
     var request = AdmissionRequest(.largeInput, bytes: bytes)
     (request.expires, request.waitedTicks) = (client.isRejectable, client.inputWaitTicks)
     let (terms, since) = (
-      RequestWaitState(client.source(in: client.namespace), since: client.requestStart), admission.clock
+      RequestDeadlineContext(client.source(in: client.namespace), since: client.requestStart), admission.clock
     )
     client.inputTicket = admission.request(request, on: terms) { [self] verdict in
       let hasWaited = client.inputTicket.take() != nil
@@ -174,7 +174,7 @@ final class ClientBackpressure: @unchecked Sendable {
     }
   }
 
-  private func beginTurn(of client: ClientHandler, holding grant: AdmissionGate.Grant) {
+  private func beginTurn(of client: BaseClientHandler, holding grant: AdmissionGate.Grant) {
     let size = client.inputBytes
     let needsTurn = !hadPlenty && !client.isOver && size >= Self.largeBytes
     guard needsTurn, turn == nil else {
@@ -239,7 +239,7 @@ final class ClientBackpressure: @unchecked Sendable {
     closeNext(in: isLastChance && budget.isCritical ? .exhausted : .commandWaits)
   }
 
-  private func closeNext(in shortage: ConnectionSheddingOrder<ClientHandler>.Shortage) {
+  private func closeNext(in shortage: ConnectionSheddingOrder<BaseClientHandler>.MemoryPressure) {
     if shortage == .exhausted, large.values.allSatisfy(\.isOver) {
       return memory.shrink(by: Self.mediumBytes)
     }
@@ -249,11 +249,13 @@ final class ClientBackpressure: @unchecked Sendable {
 
   /// Addresses don't count here, because only one client goes at a time. Otherwise, a reply of 30 MiB could exhaust the memory
   /// while the node closes the small connections of another address.
-  private func order(in shortage: ConnectionSheddingOrder<ClientHandler>.Shortage) -> ConnectionSheddingOrder<
-    ClientHandler
-  > {
+  private func order(in shortage: ConnectionSheddingOrder<BaseClientHandler>.MemoryPressure)
+    -> ConnectionSheddingOrder<
+      BaseClientHandler
+    >
+  {
     let clients = large.values.filter { !$0.isOver }.sorted { $0.admissionNumber < $1.admissionNumber }
-    let candidates = clients.compactMap { client -> ConnectionSheddingOrder<ClientHandler>.Candidate? in
+    let candidates = clients.compactMap { client -> ConnectionSheddingOrder<BaseClientHandler>.Candidate? in
       let bytes = shortage == .workWaits ? client.heldBytes : client.closableBytes
       guard bytes >= Self.largeBytes else { return nil }
       return .init(
@@ -264,7 +266,7 @@ final class ClientBackpressure: @unchecked Sendable {
   }
 }
 
-extension ClientHandler {
+extension BaseClientHandler {
   /// The part of its memory that isn't output.
   fileprivate var inputBytes: Int { heldBytes - replyBytes }
 

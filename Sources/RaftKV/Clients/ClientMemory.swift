@@ -120,7 +120,7 @@ final class ClientMemory: @unchecked Sendable {
     while bytes > target, let account = order.next() { evict(account) }
   }
 
-  private func order(in shortage: ConnectionSheddingOrder<Account>.Shortage) -> ConnectionSheddingOrder<
+  private func order(in shortage: ConnectionSheddingOrder<Account>.MemoryPressure) -> ConnectionSheddingOrder<
     Account
   > {
     let accounts = origins.values.sorted { $0.id < $1.id }.flatMap(\.accounts).filter { $0.bytes > 0 }

@@ -63,7 +63,7 @@ package final class ClientStatistics: @unchecked Sendable {
 
   func countCommand() { commands &+= 1 }
 
-  func count(_ tally: RequestGroupCounts) {
+  func count(_ tally: CompletedRequestCounts) {
     if tally.writes > 0 {
       requests.note(.resp, .write, tally.outcome, times: tally.writes, nanoseconds: tally.nanoseconds)
     }
@@ -92,7 +92,7 @@ package final class ClientStatistics: @unchecked Sendable {
 }
 
 /// The requests of a Redis client that have ended together. A transaction is one request.
-struct RequestGroupCounts {
+struct CompletedRequestCounts {
   let outcome: RequestOutcome
   /// The time since they arrived.
   let nanoseconds: UInt64

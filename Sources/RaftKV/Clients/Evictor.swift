@@ -15,7 +15,7 @@ final class Evictor: @unchecked Sendable {
   private(set) var settings = ClusterSettings() {
     didSet { bytesMax = settings.dataBytesMax(own: nil) ?? .max }
   }
-  private(set) var namespaces = NamespaceSummary.empty
+  private(set) var namespaces = NamespaceSettingsCache.empty
   /// The limit on the data in those settings, which each request needs.
   private var bytesMax = Int.max
   /// Whether an eviction is being chosen or proposed, or a tick that reclaims.
@@ -25,7 +25,7 @@ final class Evictor: @unchecked Sendable {
   /// Runs after each eviction, and after the attempt that ends a series of them.
   var afterRound: () -> Void = {}
   private var summary: KeyValueFastPaths?
-  private var size: DataSize?
+  private var size: ReplicaDataUsage?
   /// The times at which the current series of excesses began, and at which one was last seen, in milliseconds.
   private var pressure: (first: UInt64, last: UInt64)?
 
@@ -89,7 +89,7 @@ final class Evictor: @unchecked Sendable {
     mayEvict && !isStuck && excess != nil || fullNamespaces(on: replica).contains(where: \.evicts)
   }
 
-  private func fullNamespaces(on replica: KeyValueReplica) -> [NamespaceSummary.OverLimitNamespace] {
+  private func fullNamespaces(on replica: KeyValueReplica) -> [NamespaceSettingsCache.OverLimitNamespace] {
     guardsNamespaces && !namespaces.excesses.isEmpty && replica.isLeader ? namespaces.excesses : []
   }
 

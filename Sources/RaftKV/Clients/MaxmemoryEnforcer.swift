@@ -95,17 +95,17 @@ final class MaxmemoryEnforcer: @unchecked Sendable {
   }
 
   /// The state of the data, for the admission controller. Writes wait only while the evictor works, because only it wakes them.
-  var conditions: ClientServerLoad {
-    var conditions = ClientServerLoad()
+  var conditions: DataMemoryPressure {
+    var conditions = DataMemoryPressure()
     conditions.isEvicting = evictor.isRunning && evictor.isFarOver
     conditions.isReclaiming = evictor.isRunning && evictor.needsReclaiming
-    conditions.fullTenants = crowdedNamespaces.map(RequestSource.tenant)
+    conditions.fullTenants = crowdedNamespaces.map(AdmissionClientID.tenant)
     conditions.isPostponing = summary?.isPostponing ?? true
     return conditions
   }
 }
 
-extension RequestSource {
+extension AdmissionClientID {
   /// Returns the tenant that stands for a namespace.
   static func tenant(of namespace: Bytes) -> UInt64 { KeyRecency.digest(namespace: namespace, key: []) }
 }

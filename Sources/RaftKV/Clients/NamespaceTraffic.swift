@@ -16,7 +16,7 @@ final class NamespaceTraffic: @unchecked Sendable {
     fileprivate var usedUntil: UInt64 = 0
 
     @inline(__always)
-    func add(_ tally: RequestGroupCounts) {
+    func add(_ tally: CompletedRequestCounts) {
       requests &+= UInt64(truncatingIfNeeded: tally.reads &+ tally.writes)
       hits &+= UInt64(truncatingIfNeeded: tally.hits)
       misses &+= UInt64(truncatingIfNeeded: tally.misses)

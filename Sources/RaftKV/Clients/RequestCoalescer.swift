@@ -19,13 +19,13 @@ final class RequestCoalescer: @unchecked Sendable {
     /// The feature level that the first writer has seen, so no member has seen a lower one.
     var level = FeatureLevel.lowest
     /// The clients, each with the position of its first call.
-    var members: [(client: ClientHandler, start: Int)] = []
+    var members: [(client: BaseClientHandler, start: Int)] = []
 
     func takes(_ login: Login) -> Bool {
       members.isEmpty || bytes < groupBytesMax && calls.count < groupCallsMax && self.login == login
     }
 
-    func add(_ more: [KeyValueCall], bytes: Int, of login: Login, for client: ClientHandler) {
+    func add(_ more: [KeyValueCall], bytes: Int, of login: Login, for client: BaseClientHandler) {
       if members.isEmpty { self.login = login }
       members.append((client, calls.count))
       for place in more.indices { calls.append(more[place]) }
@@ -41,7 +41,7 @@ final class RequestCoalescer: @unchecked Sendable {
   private static var spareCountMax: Int { 8 }
 
   private unowned let replica: KeyValueReplica
-  private var claims = KeyConflictDetector()
+  private var claims = WriteGroupConflictDetector()
   /// The groups that take clients in this turn.
   private var reads = MergedGroup()
   private var writes = MergedGroup()
@@ -60,8 +60,9 @@ final class RequestCoalescer: @unchecked Sendable {
   }
 
   /// Proposes short calls together with those of other clients.
-  func write(_ calls: [KeyValueCall], bytes: Int, as login: Login, at level: UInt8, for client: ClientHandler)
-  {
+  func write(
+    _ calls: [KeyValueCall], bytes: Int, as login: Login, at level: UInt8, for client: BaseClientHandler
+  ) {
     // Submitting can fail at once, and its clients may then fill the next group.
     while !writes.takes(login) || !claimKeys(of: calls) { submitWrites() }
     writes.add(calls, bytes: bytes, of: login, for: client)
@@ -71,7 +72,7 @@ final class RequestCoalescer: @unchecked Sendable {
   }
 
   /// Runs short calls that only read together with those of other clients.
-  func read(_ calls: [KeyValueCall], bytes: Int, as login: Login, for client: ClientHandler) {
+  func read(_ calls: [KeyValueCall], bytes: Int, as login: Login, for client: BaseClientHandler) {
     while !reads.takes(login) { submitReads() }
     reads.add(calls, bytes: bytes, of: login, for: client)
     if reads.members.count == 1 { replica.didGather() }

@@ -17,9 +17,9 @@ final class SharedClientState: @unchecked Sendable {
   let access = ClientAuthenticator()
   let feed = ChangeFeed()
   let limiter = MaxmemoryEnforcer()
-  let outage = LeaderOutage()
+  let outage = LeaderOutageMonitor()
   let census = BusiestClients()
-  let namespaces: NamespaceReport
+  let namespaces: NamespaceUsageReporter
   /// The most output that the kernel holds for a client that doesn't read. A cgroup charges it to the node, so 200 such clients
   /// would otherwise take 350 MiB that the node can't see. With this limit, they take a tenth of the budget.
   let unsentBytesMax: Int
@@ -47,7 +47,7 @@ final class SharedClientState: @unchecked Sendable {
       extraBytesMax: isLowered ? 0 : 512 << 20)
     unsentBytesMax = min(max(budgetBytes / 2_048, 64 << 10), 1 << 20)
     self.process = process
-    namespaces = NamespaceReport(statistics.namespaces)
+    namespaces = NamespaceUsageReporter(statistics.namespaces)
     statistics.namespaces.hasSettings = { [limiter] in !limiter.settings(of: $0).isEmpty }
   }
 
@@ -63,12 +63,12 @@ final class SharedClientState: @unchecked Sendable {
     (self.turn, self.replica) = (turn, replica)
     backpressure = ClientBackpressure(memory, of: replica)
     replica.admission.sampleServer = { [weak self] in
-      var conditions = self?.limiter.conditions ?? ClientServerLoad()
+      var conditions = self?.limiter.conditions ?? DataMemoryPressure()
       conditions.hasPlentyOfMemory = self?.backpressure?.hadPlenty ?? true
       return conditions
     }
     replica.memory.clients = { [memory] in
-      let replies = memory.holders.reduce(0) { $0 + (($1 as? ClientHandler)?.replyBytes ?? 0) }
+      let replies = memory.holders.reduce(0) { $0 + (($1 as? BaseClientHandler)?.replyBytes ?? 0) }
       return (max(memory.bytes - replies, 0), replies)
     }
     return turn

@@ -5,10 +5,10 @@ import RaftTransport
 /// Serves an HTTP client, such as a health probe, Prometheus, or a browser. It's read-only.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
+final class HTTPClientHandler: BaseClientHandler, @unchecked Sendable {
   /// The size of unsent answers at which the node stops answering.
   private let outputBytesMax: Int
-  let page: StatusPageResources
+  let page: KeyValueStatusEndpoints
   private var parser = HTTPParser()
   /// Whether a request is in progress. The next one has to wait.
   private var isAnswering = false
@@ -18,7 +18,7 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
 
   init(
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: SharedClientState,
-    page: StatusPageResources, outputBytesMax: Int, timeout: UInt64
+    page: KeyValueStatusEndpoints, outputBytesMax: Int, timeout: UInt64
   ) {
     (self.page, self.outputBytesMax) = (page, outputBytesMax)
     super.init(.http, connection, of: replica, in: context, timeout: timeout)
@@ -45,7 +45,7 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
         .timeout, "the request did not arrive whole within \(timeout) milliseconds"))
   }
 
-  override func text(of refusal: ClientDisconnectReason) -> Bytes {
+  override func text(of refusal: ClientRefusalReason) -> Bytes {
     HTTPResponse(closing: refusal).encoded(isLast: true)
   }
 

@@ -9,13 +9,15 @@ extension PrometheusText {
   private static var namespacesMax: Int { 100 }
 
   /// Writes the series of the namespaces with settings, and then of the largest others.
-  mutating func write(_ all: [NamespaceReport.Row]) {
+  mutating func write(_ all: [NamespaceUsageReporter.Row]) {
     let ranked = all.filter { $0.name.count <= NamespaceSettings.nameBytesMax }
       .sorted { ($0.own.isEmpty ? 0 : 1, $0.bytes) > ($1.own.isEmpty ? 0 : 1, $1.bytes) }
     let rows = ranked.prefix(Self.namespacesMax).map {
       ($0.name.legible(upTo: NamespaceSettings.nameBytesMax), $0)
     }
-    func series(_ name: String, _ kind: Kind, _ help: String, _ value: (NamespaceReport.Row) -> UInt64?) {
+    func series(
+      _ name: String, _ kind: Kind, _ help: String, _ value: (NamespaceUsageReporter.Row) -> UInt64?
+    ) {
       write(name, kind, help, by: "name", rows.compactMap { name, row in value(row).map { (name, $0) } })
     }
     series("raftnode_namespace_keys", .gauge, "Keys in a namespace.") { UInt64(clamping: $0.keys) }

@@ -23,7 +23,9 @@ extension JSONRequestFieldReader {
 
   /// Reads one change, or an object with several. Nodes of version 0.7 refuse the latter, whereas they would ignore the namespace
   /// of the former, and change the whole cluster.
-  private func changes(to value: JSONSlice, of namespace: Bytes) throws(RequestRefusal) -> [NamespaceChange] {
+  private func changes(to value: JSONSlice, of namespace: Bytes) throws(RequestRefusal)
+    -> [NamespaceSettingChange]
+  {
     guard namespace.count <= NamespaceSettings.nameBytesMax else {
       throw refusal(
         .namespaceTooLarge, "a namespace with settings has at most \(NamespaceSettings.nameBytesMax) bytes")
@@ -44,8 +46,8 @@ extension JSONRequestFieldReader {
     }
     return try pairs.map { name, text throws(RequestRefusal) in
       let setting = try setting(named: name, among: NamespaceSettings.supported)
-      guard let text else { return NamespaceChange(setting, of: namespace, to: nil) }
-      return NamespaceChange(setting, of: namespace, to: try number(in: text, of: setting))
+      guard let text else { return NamespaceSettingChange(setting, of: namespace, to: nil) }
+      return NamespaceSettingChange(setting, of: namespace, to: try number(in: text, of: setting))
     }
   }
 

@@ -37,7 +37,7 @@ package struct JSONConnection: Sendable {
   package let options: JSONProtocolOptions
 
   /// The state of the client's input.
-  private enum Input {
+  private enum InputState {
     case open
     /// The client has closed its side. Earlier bytes still count.
     case ended
@@ -45,7 +45,7 @@ package struct JSONConnection: Sendable {
     case over
   }
 
-  private var input = Input.open
+  private var input = InputState.open
   /// The arrival time of the latest bytes, in nanoseconds, for measuring request durations.
   var arrivedAt: UInt64 = 0
   /// Bytes that have arrived but aren't parsed yet, because too many requests are waiting.
@@ -77,7 +77,7 @@ package struct JSONConnection: Sendable {
   /// The size from which a request's buffer grows in larger steps, so that it's copied less often.
   private static let largeBytes = 4 << 20
   /// The client's watches.
-  private(set) var watches: WatchTable
+  private(set) var watches: JSONConnectionWatches
   /// Whether no operation may start, because the node is checking a login or the permissions for the last
   /// operation.
   var isHeld = false
@@ -93,7 +93,7 @@ package struct JSONConnection: Sendable {
     self.options = options
     parser = JSONParser(limits: options.jsonLimits)
     pipeline = JSONPipeline(options)
-    watches = WatchTable(watchesMax: options.connectionWatchesMax)
+    watches = JSONConnectionWatches(watchesMax: options.connectionWatchesMax)
   }
 
   // MARK: - Bytes in
@@ -261,13 +261,13 @@ package struct JSONConnection: Sendable {
   /// Whether there is nothing left to send.
   private var isOver: Bool { pipeline.isEmpty && watches.isEmpty && !lastStaysOpen }
 
-  /// Notes that a change may match a watch. See ``WatchTable/wake(_:from:)``.
+  /// Notes that a change may match a watch. See ``JSONConnectionWatches/wake(_:from:)``.
   mutating func wake(_ watch: UInt64?, from index: UInt64) { watches.wake(watch, from: index) }
 
   /// Returns the watches that have started or ended since the last call.
-  mutating func takeWatchTurns() -> [WatchTable.StartOrEnd] { watches.takeTurns() }
+  mutating func takeWatchTurns() -> [JSONConnectionWatches.StartOrEnd] { watches.takeTurns() }
 
-  /// See ``WatchTable/takeProgress(through:)``.
+  /// See ``JSONConnectionWatches/takeProgress(through:)``.
   mutating func takeProgress(through index: UInt64) -> Bytes { watches.takeProgress(through: index) }
 
   /// Ends all watches, because the client has disconnected.

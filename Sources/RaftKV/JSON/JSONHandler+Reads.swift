@@ -7,7 +7,7 @@ extension JSONHandler {
   func nextOperation() -> (number: UInt64, operation: ClientOperation)? {
     client.nextOperation { query, isLogged in
       if isLogged {
-        guard replica.committedLevel >= FeatureLevel.ofSharedGroups, ReadThroughLog(query) != nil,
+        guard replica.committedLevel >= FeatureLevel.ofSharedGroups, LoggedReadQuery(query) != nil,
           !replica.isCutOff
         else { return false }
       }
@@ -80,7 +80,7 @@ extension JSONHandler {
     inLog query: KeyValueQuery, as author: Login,
     then handler: @escaping (Result<KeyValueAnswer, ReplicaError>) -> Void
   ) {
-    guard var read = ReadThroughLog(query) else {
+    guard var read = LoggedReadQuery(query) else {
       preconditionFailure("only queries that the log can hold join it")
     }
     if replica.committedLevel >= FeatureLevel.ofBackpressure {

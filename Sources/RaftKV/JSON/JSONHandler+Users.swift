@@ -98,7 +98,7 @@ extension JSONHandler {
   }
 
   /// Lists or changes users.
-  func carryOut(_ request: UserRequest, _ number: UInt64) {
+  func carryOut(_ request: UserManagementRequest, _ number: UInt64) {
     func end(_ result: Result<[User]?, UserTableError>) {
       claimOutcome()
       guard !isOver else { return }

@@ -7,7 +7,7 @@ import RaftTransport
 /// own.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-final class JSONHandler: ClientHandler, @unchecked Sendable {
+final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   let clients: SharedJSONClientState
   /// The client's number on this node.
   let number: UInt64
@@ -90,7 +90,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     pump()
   }
 
-  override func text(of refusal: ClientDisconnectReason) -> Bytes { RequestRefusal(closing: refusal).line }
+  override func text(of refusal: ClientRefusalReason) -> Bytes { RequestRefusal(closing: refusal).line }
 
   override func forget() {
     client.endWatches()

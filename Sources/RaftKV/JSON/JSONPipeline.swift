@@ -9,7 +9,7 @@ import RaftSystem
 struct JSONPipeline: Sendable {
   typealias Lane = RunningJSONRequests.ExecutionPath
 
-  private enum State {
+  private enum RequestState {
     /// The request is so large that the shell reads its fields on another thread; nil once the shell has taken it.
     indirect case unread(JSONDocument?)
     case waiting(ClientOperation)
@@ -23,7 +23,7 @@ struct JSONPipeline: Sendable {
   }
 
   private struct Slot {
-    var state: State
+    var state: RequestState
     /// The parts of the request that its answer needs; nil unless the request is valid.
     var template: JSONReplyContext?
     var lane = Lane.aside

@@ -34,7 +34,7 @@ package indirect enum ClientOperation: Hashable, Sendable {
   /// Logs the connection in and runs an operation. The answer is that of the operation.
   case authenticated(Credentials, ClientOperation)
   /// Lists or changes users. The answer is ``ClientAnswer/users(_:)``.
-  case users(UserRequest)
+  case users(UserManagementRequest)
   /// Lists, changes, or tests backups. The answer is ``ClientAnswer/backup(_:)``.
   case backup(BackupRequest)
   /// Compares the members' data, or repairs this node's. The answer is ``ClientAnswer/verify(_:)``.

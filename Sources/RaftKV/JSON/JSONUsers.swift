@@ -2,7 +2,7 @@ import RaftCore
 import RaftKVSupport
 
 /// A JSON client's request about users.
-package enum UserRequest: Hashable, Sendable {
+package enum UserManagementRequest: Hashable, Sendable {
   /// Lists all users.
   case list
   /// Applies the rules of `ACL SETUSER` to a user, which is created if necessary.
@@ -39,7 +39,7 @@ extension JSONRequestFieldReader {
         password: try string(elements[1], "the password in 'auth'")), operation)
   }
 
-  func userRequest() throws(RequestRefusal) -> UserRequest {
+  func userRequest() throws(RequestRefusal) -> UserManagementRequest {
     let action = document["action"]?.string
     if action == "list" { return .list }
     let name = try string(document["user"], "'user'")

@@ -59,7 +59,7 @@ extension JSONRequestFieldReader {
 ///
 /// The connection queries a watch when it starts, and then each time a matching change wakes it. In between,
 /// a watch causes no work.
-struct WatchTable: Sendable {
+struct JSONConnectionWatches: Sendable {
   /// The maximum number of watches.
   let watchesMax: Int
 

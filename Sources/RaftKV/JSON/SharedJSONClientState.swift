@@ -6,7 +6,7 @@ import RaftTransport
 /// age.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-final class SharedJSONClientState: ChangeFollower, @unchecked Sendable {
+final class SharedJSONClientState: ChangeFeedSubscriber, @unchecked Sendable {
   let options: JSONProtocolOptions
   private var watchesMax: Int { options.watchesMax }
   private var lastNumber: UInt64 = 0
@@ -84,7 +84,7 @@ final class SharedJSONClientState: ChangeFollower, @unchecked Sendable {
 
   /// Records the watches of a client that have started and ended.
   func note(
-    _ turns: [WatchTable.StartOrEnd], of handler: JSONHandler, isFollowing: Bool,
+    _ turns: [JSONConnectionWatches.StartOrEnd], of handler: JSONHandler, isFollowing: Bool,
     on replica: KeyValueReplica
   ) {
     for turn in turns {
@@ -123,7 +123,7 @@ final class SharedJSONClientState: ChangeFollower, @unchecked Sendable {
         wakeAll(from: event.index)
       }
     }
-    if last / WatchTable.progressRevisions > first / WatchTable.progressRevisions {
+    if last / JSONConnectionWatches.progressRevisions > first / JSONConnectionWatches.progressRevisions {
       for entry in progressWatches { wake(entry, from: last + 1) }
     }
     for handler in woken { handler.pump() }

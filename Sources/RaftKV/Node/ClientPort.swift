@@ -12,7 +12,7 @@ public final class ClientPort: @unchecked Sendable {
   let context: SharedClientState
   let jsonClients: SharedJSONClientState
   let redisClients: SharedRedisClientState
-  private let page: StatusPageResources
+  private let page: KeyValueStatusEndpoints
 
   /// Creates the port of a node. Pass ``accept(_:_:_:)`` to `Replica.start` as `clients`.
   ///
@@ -41,7 +41,7 @@ public final class ClientPort: @unchecked Sendable {
     redisClients = SharedRedisClientState(
       options: resp ?? RESPOptions(like: json), feed: context.feed,
       trackedBytesMax: min(json.clientBytesMax / 4, budgetBytes / 32))
-    page = StatusPageResources(context) { [settings = redisClients.settings] in settings.slow }
+    page = KeyValueStatusEndpoints(context) { [settings = redisClients.settings] in settings.slow }
     redisClients.settings.cluster = { [limiter = context.limiter] in limiter.currentSettings() }
   }
 
@@ -201,7 +201,7 @@ private final class ProtocolDetectingHandler: StreamHandler, ClientMemoryHolder,
   }
 
   /// A client that has sent only white space gets no message, because its protocol is unknown.
-  private func turnAway(_ refusal: ClientDisconnectReason) {
+  private func turnAway(_ refusal: ClientRefusalReason) {
     if !bytes.isEmpty { connection.write(RESPWriter.encoded(closing: refusal)) }
     end()
     connection.closeAfterFlush()

@@ -26,7 +26,7 @@ public final class ExpiryClock: @unchecked Sendable {
   /// The time before which the clock isn't read again.
   private var nextRead: UInt64 = 0
   private let evictor = Evictor(guardsNamespaces: true)
-  private let limiter = MemberMemoryCheck()
+  private let limiter = MemberMemoryLimiter()
   private let warnings = NamespaceWarnings()
   private let reporter: KeyAccessBroadcaster
 

@@ -19,7 +19,7 @@ enum ACLCommand {
 
   /// Returns the reply to an ACL command that needs no operation.
   static func reply(
-    to request: Words, as login: Login, _ statistics: ClientStatistics, _ facts: () -> ServerInfo
+    to request: Words, as login: Login, _ statistics: ClientStatistics, _ facts: () -> NodeInfoFields
   ) -> Reply {
     let word = request[1].lowered
     switch (word, request.count) {
@@ -41,7 +41,7 @@ enum ACLCommand {
         )
       }
       let digits = Int(bits + 3) / 4
-      return .bulk(Bytes(PasswordDigests.random((digits + 1) / 2).hexadecimal.prefix(digits)))
+      return .bulk(Bytes(PasswordHashing.random((digits + 1) / 2).hexadecimal.prefix(digits)))
     case ("log", 2...3): return log(request, statistics, facts)
     case ("setuser", 3...): return .error("ERR Usernames can't contain spaces or null characters")
     case ("deluser", 3...): return .error("ERR The 'default' user cannot be removed")
@@ -54,7 +54,7 @@ enum ACLCommand {
     }
   }
 
-  private static func log(_ request: Words, _ statistics: ClientStatistics, _ facts: () -> ServerInfo)
+  private static func log(_ request: Words, _ statistics: ClientStatistics, _ facts: () -> NodeInfoFields)
     -> Reply
   {
     guard request.count == 3 else { return statistics.denials.reply(count: 10, at: facts().wallMicroseconds) }

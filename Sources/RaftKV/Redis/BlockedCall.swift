@@ -14,7 +14,9 @@ struct BlockedCall: Sendable {
 
   /// Starts the wait of a command at a time in milliseconds, or returns nil if the command isn't valid.
   init?(_ call: KeyValueCall, _ reply: Reply, at now: UInt64) {
-    guard let blocked = BlockedCommand(call.arguments, in: call.namespace, reply: reply) else { return nil }
+    guard let blocked = BlockingCommandWaitSpec(call.arguments, in: call.namespace, reply: reply) else {
+      return nil
+    }
     self.call = KeyValueCall(namespace: call.namespace, arguments: blocked.arguments.detached)
     awaited = blocked.awaited
     deadline = blocked.timeout == 0 ? nil : now &+ blocked.timeout

@@ -7,7 +7,7 @@ import RaftServer
 /// clients of different nodes: the first command in the log gets the element.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-final class BlockedClients: ChangeFollower, @unchecked Sendable {
+final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
   /// A waiting client.
   final class Waiter {
     fileprivate let awaited: AwaitedKeys

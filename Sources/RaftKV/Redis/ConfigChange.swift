@@ -14,7 +14,7 @@ struct ConfigChange: Hashable, Sendable {
   let request: Words
 
   /// Returns nil if the request is another one, or invalid.
-  init?(_ request: Words, _ server: ServerCommands, _ facts: () -> ServerInfo) {
+  init?(_ request: Words, _ server: ServerCommands, _ facts: () -> NodeInfoFields) {
     guard (4..<131).contains(request.count), request.count % 2 == 0, request[0].lowered == "config",
       request[1].lowered == "set"
     else { return nil }

@@ -3,7 +3,7 @@ import RaftCore
 /// The clients that have sent MONITOR, and the commands that they are about to be shown.
 struct MonitorClients {
   /// A command as a monitor sees it.
-  struct Entry {
+  struct MonitoredCommand {
     let namespace: Bytes
     /// The quoted words.
     let words: Bytes
@@ -26,7 +26,7 @@ struct MonitorClients {
   static let unreadBytesMax = 8 << 20
 
   private(set) var clients: [UInt64] = []
-  private var entries: [Entry] = []
+  private var entries: [MonitoredCommand] = []
 
   var isWatching: Bool { !clients.isEmpty }
   var hasEntries: Bool { !entries.isEmpty }
@@ -40,7 +40,7 @@ struct MonitorClients {
 
   mutating func remove(_ client: UInt64) { clients.removeAll { $0 == client } }
 
-  mutating func takeEntries() -> [Entry] { exchange(&entries, with: []) }
+  mutating func takeEntries() -> [MonitoredCommand] { exchange(&entries, with: []) }
 
   /// Notes a request that the node has accepted. As in Redis, commands for administrators aren't shown.
   mutating func note(_ request: Words, _ info: CommandInfo, in namespace: Bytes) {
@@ -59,7 +59,7 @@ struct MonitorClients {
       words += Self.quoted(word.prefix(left) + rest)
       left -= word.count + 3
     }
-    entries.append(Entry(namespace: namespace, words: words))
+    entries.append(MonitoredCommand(namespace: namespace, words: words))
   }
 
   private static let escapes: [UInt8: Unicode.Scalar] = [

@@ -5,7 +5,7 @@ import RaftSystem
 /// A client's commands since MULTI.
 final class MultiTransaction {
   /// A part of the answer to a running transaction.
-  enum Queued: Hashable, Sendable {
+  enum ReplyPart: Hashable, Sendable {
     /// A command on data. If it publishes a message, `channel` is set, because the state machine doesn't know
     /// the subscribers.
     case call(channel: PubSubChannel?)
@@ -19,12 +19,12 @@ final class MultiTransaction {
   }
 
   /// The additions to the replies of the calls, for a transaction that isn't plain.
-  final class Details {
-    let items: [Queued]
+  final class ReplyAssemblyPlan {
+    let items: [ReplyPart]
     /// The settings after the transaction, if it runs and changes them.
     let session: RESPSession?
 
-    init(_ items: [Queued], ending session: RESPSession?) { (self.items, self.session) = (items, session) }
+    init(_ items: [ReplyPart], ending session: RESPSession?) { (self.items, self.session) = (items, session) }
 
     /// The memory use in bytes.
     var bytes: Int {

@@ -13,13 +13,13 @@ final class PostponedWrite {
   private let marks: CallListFlags
   private let client: RESPHandler
   private let login: Login
-  private let terms: RequestWaitState
+  private let terms: RequestDeadlineContext
   private var hadTrial = false
 
   init(_ calls: [KeyValueCall], watched: [WatchedKey], marks: CallListFlags, of client: RESPHandler) {
     (self.calls, self.watched, self.marks, self.client) = (calls, watched, marks, client)
     login = client.client.state.session.login
-    terms = RequestWaitState(client.source(in: client.namespace), since: client.writeStart)
+    terms = RequestDeadlineContext(client.source(in: client.namespace), since: client.writeStart)
   }
 
   /// Proposes the write again in its turn. Its client gets the outcome, or an error at its deadline.

@@ -8,7 +8,7 @@ struct PubSubChannel: Hashable, Sendable {
     /// A channel of SPUBLISH and SSUBSCRIBE. No pattern matches it.
     case shard
 
-    var subscription: Subscriptions.Kind { self == .plain ? .channel : .shardChannel }
+    var subscription: ClientSubscriptions.Kind { self == .plain ? .channel : .shardChannel }
   }
 
   let name: Bytes
@@ -84,7 +84,7 @@ package final class PubSubRegistry: @unchecked Sendable {
 
   private func noteChange() { hasSubscribers = !isEmpty || others?.isEmpty == false }
 
-  private func note(_ count: Int, of name: Bytes, _ kind: Subscriptions.Kind) {
+  private func note(_ count: Int, of name: Bytes, _ kind: ClientSubscriptions.Kind) {
     others?.tell(count, of: name, kind)
     noteChange()
   }

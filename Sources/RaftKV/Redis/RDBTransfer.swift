@@ -16,13 +16,13 @@ final class RDBTransfer: @unchecked Sendable {
   private static let countMax = 2
   private static let chunkBytes = 256 << 10
 
-  private weak var client: ClientHandler?
+  private weak var client: BaseClientHandler?
   private let loop: EventLoop
   private let isWithinLimit = count.add(1, ordering: .relaxed).newValue <= countMax
   private var file: ScratchFile?
   private var offset: UInt64 = 0
 
-  init(for client: ClientHandler, as login: Login) {
+  init(for client: BaseClientHandler, as login: Login) {
     (self.client, loop) = (client, client.connection.loop)
     // The answer may come at once, and must not find the client in the middle of its work.
     loop.async { [self] in client.context.access.confirm { [self] _ in begin(as: login) } }
@@ -94,10 +94,10 @@ final class RDBTransfer: @unchecked Sendable {
     }
   }
 
-  private func download(_ copy: HeldSnapshot, from replica: KeyValueReplica) throws -> SnapshotRecords {
+  private func download(_ copy: HeldSnapshot, from replica: KeyValueReplica) throws -> IndexedSnapshotFile {
     defer { loop.async { replica.releaseSnapshot(copy.id) } }
-    return try SnapshotRecords { offset in
-      let answer = BackupThreadReply<Bytes?>()
+    return try IndexedSnapshotFile { offset in
+      let answer = BlockingReplyFuture<Bytes?>()
       loop.async { replica.readSnapshot(copy.id, from: offset) { answer.give($0) } }
       guard case .success(let piece?) = answer.wait() else {
         throw VolumeOperationError.failed("the node has released its snapshot of the data; try again")

@@ -33,7 +33,7 @@ extension RESPClientState {
     respond(reply)
   }
 
-  func endTransaction(_ facts: () -> ServerInfo) {
+  func endTransaction(_ facts: () -> NodeInfoFields) {
     guard transaction.isOpen else { return respond(.error("ERR EXEC without MULTI")) }
     guard !transaction.isAborted else {
       return cancelTransaction(with: .error("EXECABORT Transaction discarded because of previous errors."))
@@ -49,15 +49,15 @@ extension RESPClientState {
 
   /// Answers the queued commands that need no data, and leaves the calls of the others.
   private func answerLocally(
-    _ calls: inout [KeyValueCall], _ work: inout RESPPipeline.CallProperties, _ facts: () -> ServerInfo
+    _ calls: inout [KeyValueCall], _ work: inout RESPPipeline.CallProperties, _ facts: () -> NodeInfoFields
   )
-    -> MultiTransaction.Details
+    -> MultiTransaction.ReplyAssemblyPlan
   {
     // Settings changed in the transaction apply to its later commands. They persist only if the transaction
     // runs.
     var before = session
     var (items, bundleCounts, meter) = (
-      [MultiTransaction.Queued](), transaction.bundleCounts[...], WorkMeter()
+      [MultiTransaction.ReplyPart](), transaction.bundleCounts[...], WorkMeter()
     )
     for var call in exchange(&calls, with: []) {
       guard let info = call.info, info.isConnection else {
@@ -84,7 +84,7 @@ extension RESPClientState {
     (before.tracking.isMarked, after.tracking.isMarked) = (false, false)
     // It may switch NOLOOP on, which needs a revision of the client's own.
     if after != before { work.mayShare = false }
-    return MultiTransaction.Details(items, ending: after == before ? nil : after)
+    return MultiTransaction.ReplyAssemblyPlan(items, ending: after == before ? nil : after)
   }
 
   /// The commands that describe the node, and so take far longer than others without data.
@@ -95,7 +95,7 @@ extension RESPClientState {
 
   /// Answers a command of a transaction. Other clients can't run in between, so the work is limited.
   private func queuedReply(
-    to request: Words, _ info: CommandInfo, _ facts: () -> ServerInfo, _ meter: inout WorkMeter
+    to request: Words, _ info: CommandInfo, _ facts: () -> NodeInfoFields, _ meter: inout WorkMeter
   ) -> Reply {
     do throws(CommandError) {
       if Self.describing.contains(info.name) { try meter.charge(Self.describingUnits) }
@@ -122,7 +122,7 @@ extension RESPClientState {
   // MARK: - The reply to EXEC
 
   /// Answers a transaction that has run.
-  func conclude(_ details: MultiTransaction.Details?, with replies: ArraySlice<Reply>) {
+  func conclude(_ details: MultiTransaction.ReplyAssemblyPlan?, with replies: ArraySlice<Reply>) {
     guard let details else { return writer.write(transaction: replies) }
     writer.write(details.items, counted(Array(replies), to: details.items))
     guard let after = details.session else { return }
@@ -132,7 +132,7 @@ extension RESPClientState {
   }
 
   /// Puts the number of subscribers into the replies to PUBLISH.
-  private func counted(_ replies: [Reply], to queued: [MultiTransaction.Queued]) -> [Reply] {
+  private func counted(_ replies: [Reply], to queued: [MultiTransaction.ReplyPart]) -> [Reply] {
     guard channels.hasSubscribers else { return replies }
     var (replies, position) = (replies, 0)
     for item in queued where position < replies.count {

@@ -5,7 +5,7 @@ import RaftTransport
 /// The settings of a client's connection, and the answers that wait to be sent. It checks each request, and
 /// passes those that don't access data to the type that answers them.
 final class RESPClientState {
-  typealias Begun = (operation: RESPReplicaOperation, underway: PendingOperation)
+  typealias Begun = (operation: RESPReplicaOperation, underway: PendingRESPOperationKind)
 
   let id: UInt64
   let server: ServerCommands
@@ -25,7 +25,7 @@ final class RESPClientState {
   private var countedNamespace = Databases.first
   private var sessionBytes = RESPSession().bytes
   let transaction: MultiTransaction
-  var subscriptions: Subscriptions
+  var subscriptions: ClientSubscriptions
   /// The edition of the node's counts for which ``PendingSubscribeReplies`` holds the output; 0 if it doesn't.
   var awaitedEdition: UInt64 = 0
   let gate: ConnectionAuthorizer
@@ -41,7 +41,7 @@ final class RESPClientState {
   var areDisksFull = false
   /// The reason for which the latest write that has failed had waited until its deadline.
   var expiredWait: AdmissionWaitReason?
-  /// Whether the node is in an ``LeaderOutage``.
+  /// Whether the node is in a ``LeaderOutageMonitor``.
   var isCutOff = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
@@ -59,7 +59,7 @@ final class RESPClientState {
   init(id: UInt64, server: ServerCommands, channels: PubSubRegistry) {
     (self.id, self.server, statistics, self.channels) = (id, server, server.statistics, channels)
     (pipeline, transaction) = (RESPPipeline(server.options), MultiTransaction(server.options))
-    subscriptions = Subscriptions(of: id, in: channels)
+    subscriptions = ClientSubscriptions(of: id, in: channels)
     gate = ConnectionAuthorizer(statistics: server.statistics)
     traffic = server.statistics.namespaces.counts(of: Databases.first)
     writer.counts = server.statistics.byCommand
@@ -179,7 +179,7 @@ final class RESPClientState {
   /// - Parameter part: Its subcommand, or else its command.
   func perform(
     _ request: Words, _ info: CommandInfo, _ part: CommandInfo, _ role: CommandDispatchKind, fault: String?,
-    _ facts: () -> ServerInfo
+    _ facts: () -> NodeInfoFields
   ) -> Begun? {
     lastCommand = part
     if let fault {
@@ -213,7 +213,7 @@ final class RESPClientState {
 
   /// Runs a valid request that isn't queued.
   private func run(
-    _ request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, _ facts: () -> ServerInfo
+    _ request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, _ facts: () -> NodeInfoFields
   )
     -> Begun?
   {
@@ -232,7 +232,7 @@ final class RESPClientState {
     case .reset: reset()
     // Counter-example to accepting it and closing later: libraries subscribe again and again, and report nothing.
     case .subscribing where isCutOff && !info.name.hasSuffix("unsubscribe"):
-      refuse("TRYAGAIN not executed: \(LeaderOutage.reason)")
+      refuse("TRYAGAIN not executed: \(LeaderOutageMonitor.reason)")
       close(because: .unavailable)
     case .subscribing:
       writer.chunkBytes = .max
@@ -258,7 +258,7 @@ final class RESPClientState {
   }
 
   /// Returns the operation of a command that needs the replica, but not the pipeline.
-  private func operation(for request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
+  private func operation(for request: Words, _ name: String, _ facts: () -> NodeInfoFields) -> Begun? {
     switch name {
     case "config":
       return ConfigChange(request, server, facts).map {
@@ -284,7 +284,7 @@ final class RESPClientState {
   }
 
   /// Records a request for `ACL LOG`, if its user certainly has no permission for it.
-  private func noteDenial(of request: Words, _ info: CommandInfo, _ facts: () -> ServerInfo) {
+  private func noteDenial(of request: Words, _ info: CommandInfo, _ facts: () -> NodeInfoFields) {
     guard let denial = gate.denial(of: request, info, in: session.namespace), denial != .loginRequired,
       !gate.doubtsDenial(of: info)
     else { return }
@@ -333,12 +333,12 @@ final class RESPClientState {
   func take(_ result: Result<KeyValueOutcome, ReplicaError>, of change: ConfigChange) {
     switch result {
     case .success(.replies([.ok])):
-      writer.write(change.rest.map { server.reply(to: $0, "config") { ServerInfo() } } ?? .ok)
+      writer.write(change.rest.map { server.reply(to: $0, "config") { NodeInfoFields() } } ?? .ok)
     case .success(.replies(let replies)) where replies.count == 1: writer.write(replies[0])
     case .success: writer.write(.unreadable)
     // The node then does what it did before there were settings of the cluster.
     case .failure(.notExecuted(.notSupportedYet)):
-      writer.write(server.reply(to: change.request, "config") { ServerInfo() })
+      writer.write(server.reply(to: change.request, "config") { NodeInfoFields() })
     case .failure(let error): writer.write(.failure(error))
     }
   }
@@ -355,7 +355,9 @@ final class RESPClientState {
 
   // MARK: - Immediate answers
 
-  func reply(to request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, _ facts: () -> ServerInfo)
+  func reply(
+    to request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, _ facts: () -> NodeInfoFields
+  )
     -> Reply
   {
     switch role {
@@ -371,7 +373,7 @@ final class RESPClientState {
     }
   }
 
-  private func reply(to request: Words, named name: String, _ facts: () -> ServerInfo) -> Reply {
+  private func reply(to request: Words, named name: String, _ facts: () -> NodeInfoFields) -> Reply {
     switch name {
     // The options of a replica make no difference to SYNC.
     case "replconf":
@@ -385,7 +387,7 @@ final class RESPClientState {
     case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)
     case "client":
       let facts = facts()
-      return ClientCommand(own: description(facts), facts: facts).reply(to: request, &session)
+      return RedisClientSubcommands(own: description(facts), facts: facts).reply(to: request, &session)
     case "monitor": return subscriptions.monitor()
     case "pubsub": return subscriptions.registry.reply(to: request)
     default: return server.reply(to: request, name, facts)
@@ -410,7 +412,7 @@ final class RESPClientState {
   // MARK: - Description
 
   /// Returns the description of this client for other clients.
-  func description(_ facts: ServerInfo, waitingIn waiting: CommandInfo? = nil, pipelineBytes: Int? = nil)
+  func description(_ facts: NodeInfoFields, waitingIn waiting: CommandInfo? = nil, pipelineBytes: Int? = nil)
     -> ClientDescription
   {
     ClientDescription(
@@ -419,7 +421,7 @@ final class RESPClientState {
       line: line(facts, waitingIn: waiting, bytes: heldBytes + (pipelineBytes ?? self.pipelineBytes)))
   }
 
-  private func line(_ facts: ServerInfo, waitingIn waiting: CommandInfo?, bytes: Int) -> String {
+  private func line(_ facts: NodeInfoFields, waitingIn waiting: CommandInfo?, bytes: Int) -> String {
     let role = subscriptions.isMonitor ? "O" : subscriptions.count > 0 ? "P" : transaction.isOpen ? "x" : ""
     let tracking = session.tracking.mode == .broadcast ? "tB" : session.tracking.isOn ? "t" : ""
     let flags = (waiting != nil ? "b" : role) + tracking

@@ -13,11 +13,11 @@ import RaftTransport
 package final class RESPConnection {
   let state: RESPClientState
   let pipeline: RESPPipeline
-  private let replies: PipelineReplies
+  private let replies: PipelineResultHandler
   private let statistics: ClientStatistics
   private let reader: RESPRequestBuffer
   private let outputBytesMax: Int
-  private var underway: PendingOperation?
+  private var underway: PendingRESPOperationKind?
   /// The memory use of a request that is in progress outside the pipeline, in bytes.
   private var operationBytes = 0
   /// Whether bytes have arrived since the node last began to confirm its users.
@@ -35,7 +35,7 @@ package final class RESPConnection {
   ) {
     let server = ServerCommands(options: options, statistics: statistics, settings: settings)
     state = RESPClientState(id: id, server: server, channels: channels)
-    (pipeline, replies) = (state.pipeline, PipelineReplies(state))
+    (pipeline, replies) = (state.pipeline, PipelineResultHandler(state))
     (self.statistics, reader, outputBytesMax) = (
       statistics, RESPRequestBuffer(options), options.outputBytesMax
     )
@@ -54,7 +54,7 @@ package final class RESPConnection {
   var isUnderway: Bool { if case .none = underway { false } else { true } }
 
   /// The slots of the latest request group.
-  var group: PipelinedRequestBatch { replies.group }
+  var group: PipelinedRequestGroup { replies.group }
   /// The command that is waiting for an element; nil if there is none.
   var waiting: BlockedCall? { replies.waiting }
   var isWaiting: Bool { replies.isWaiting }
@@ -69,7 +69,7 @@ package final class RESPConnection {
   }
 
   /// Returns the description of this client for other clients.
-  func description(_ facts: ServerInfo) -> ClientDescription {
+  func description(_ facts: NodeInfoFields) -> ClientDescription {
     state.description(facts, waitingIn: waiting?.call.info, pipelineBytes: reader.heldBytes + operationBytes)
   }
 
@@ -189,12 +189,12 @@ package final class RESPConnection {
 
   /// Returns the next operation, or nil if there is none at the moment.
   @inline(__always)
-  package func next(_ facts: () -> ServerInfo) -> RESPReplicaOperation? {
+  package func next(_ facts: () -> NodeInfoFields) -> RESPReplicaOperation? {
     hasMore = state.writer.hasRest
     return hasRequests && !hasMore && !isUnderway && hasRoomForOutput ? findOperation(facts) : nil
   }
 
-  private func findOperation(_ facts: () -> ServerInfo) -> RESPReplicaOperation? {
+  private func findOperation(_ facts: () -> NodeInfoFields) -> RESPReplicaOperation? {
     if isWaiting { return waiting?.isWoken == true ? begin(pipeline.repeatedGroup) : nil }
     if !pipeline.isEmpty { replies.answerReadySlots() }
     let isLate = exchange(&isInputLate, with: false)
@@ -214,7 +214,7 @@ package final class RESPConnection {
   }
 
   /// Answers the requests that have arrived, or adds them to the pipeline. Returns the operation of one that does neither.
-  private func acceptRequests(_ facts: () -> ServerInfo) -> RESPReplicaOperation? {
+  private func acceptRequests(_ facts: () -> NodeInfoFields) -> RESPReplicaOperation? {
     answeredCount = 0
     defer { if state.transaction.isOpen { state.transaction.detach() } }
     while !hasMore, !state.isClosing, hasRoomForOutput, let request = takeRequest() {
@@ -227,7 +227,7 @@ package final class RESPConnection {
     return nil
   }
 
-  private enum RequestAcceptance {
+  private enum DispatchResult {
     case accepted
     /// The request has to wait until the pipeline is empty.
     case putBack
@@ -235,7 +235,7 @@ package final class RESPConnection {
   }
 
   @inline(never)
-  private func accept(_ request: consuming Words, _ facts: () -> ServerInfo) -> RequestAcceptance {
+  private func accept(_ request: consuming Words, _ facts: () -> NodeInfoFields) -> DispatchResult {
     guard pipeline.hasRoom(forCalls: 1, bytes: request.bytes.count) else { return putBack(request) }
     guard let info = CommandTable.command(of: request) else {
       state.refuseUnknown(request)
@@ -251,15 +251,15 @@ package final class RESPConnection {
   }
 
   @inline(never)
-  private func putBack(_ request: Words) -> RequestAcceptance {
+  private func putBack(_ request: Words) -> DispatchResult {
     reader.putBack(request)
     return .putBack
   }
 
   /// Handles a request that doesn't become a call at once.
   @inline(never)
-  private func perform(_ request: Words, _ info: CommandInfo, fault: String?, _ facts: () -> ServerInfo)
-    -> RequestAcceptance
+  private func perform(_ request: Words, _ info: CommandInfo, fault: String?, _ facts: () -> NodeInfoFields)
+    -> DispatchResult
   {
     let part = info.part(for: request)
     let (role, isFaulty, callCount) = (CommandDispatchKind(part), fault != nil, pipeline.calls.count)
@@ -278,13 +278,13 @@ package final class RESPConnection {
   }
 
   /// Counts a request for ``turnMax``. PUBSUB ends the turn, because it may go through hundreds of thousands of channels.
-  private func noteAnswer(isLight: Bool, endsTurn: Bool = false) -> RequestAcceptance {
+  private func noteAnswer(isLight: Bool, endsTurn: Bool = false) -> DispatchResult {
     if pipeline.isEmpty || !isLight { answeredCount += 1 }
     hasMore = endsTurn || answeredCount >= (pipeline.isEmpty ? 1 : 2) * Self.turnMax || state.writer.hasRest
     return .accepted
   }
 
-  private func begin(_ group: PipelinedRequestBatch) -> RESPReplicaOperation {
+  private func begin(_ group: PipelinedRequestGroup) -> RESPReplicaOperation {
     (underway, replies.group) = (.slots, group)
     let calls = pipeline.calls(of: group)
     if group.work.isAlone {
@@ -314,7 +314,7 @@ package final class RESPConnection {
   // MARK: - Answers
 
   /// Ends the operation in progress, and returns it.
-  private func endOperation() -> PendingOperation? {
+  private func endOperation() -> PendingRESPOperationKind? {
     operationBytes = 0
     return underway.take()
   }
@@ -329,7 +329,7 @@ package final class RESPConnection {
     _ result: Result<KeyValueOutcome, ReplicaError>, proposedAt level: UInt8 = FeatureLevel.highest,
     sharedFrom start: Int? = nil, nanoseconds: UInt64 = 0
   ) {
-    var tally = RequestGroupCounts(outcome: RequestOutcome(result), nanoseconds: nanoseconds)
+    var tally = CompletedRequestCounts(outcome: RequestOutcome(result), nanoseconds: nanoseconds)
     switch endOperation() {
     case nil: return
     case .slots?:
@@ -343,7 +343,7 @@ package final class RESPConnection {
     statistics.count(tally)
   }
 
-  /// Handles the result of a ``RESPReplicaOperation/watch(_:)``.
+  /// Handles the result of an ``RESPReplicaOperation/watch(_:)``.
   package func answer(versions: Result<[WatchedKey], ReplicaError>) {
     guard case .watch? = endOperation() else { return }
     switch versions {
@@ -357,7 +357,7 @@ package final class RESPConnection {
     replies.answerReadySlots()
   }
 
-  /// Handles the result of a ``RESPReplicaOperation/namespaces``.
+  /// Handles the result of an ``RESPReplicaOperation/namespaces``.
   package func answer(namespaces: Result<[Bytes]?, ReplicaError>) {
     guard case .namespaces? = endOperation() else { return }
     switch namespaces {
@@ -373,12 +373,12 @@ package final class RESPConnection {
     }
   }
 
-  /// Handles the result of a ``RESPReplicaOperation/backup(_:)``.
+  /// Handles the result of an ``RESPReplicaOperation/backup(_:)``.
   package func answer(backup reply: Reply) {
     if case .backup? = endOperation() { state.writer.write(reply) }
   }
 
-  /// Handles the result of a ``RESPReplicaOperation/access(_:)``.
+  /// Handles the result of an ``RESPReplicaOperation/access(_:)``.
   package func answer(access answer: UserTableResult) {
     guard case .access(let request)? = endOperation() else { return }
     if let rest = state.take(answer, to: request) { reader.putBack(rest) }

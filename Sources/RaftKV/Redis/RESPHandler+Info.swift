@@ -6,9 +6,9 @@ import RaftTransport
 
 extension RESPHandler {
   /// Describes the node and this client.
-  func facts() -> ServerInfo {
+  func facts() -> NodeInfoFields {
     let status = replica.currentStatus
-    var facts = ServerInfo()
+    var facts = NodeInfoFields()
     facts.address = status.clientAddress(of: status.address)
     facts.clientAddress = connection.remoteAddress
     facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
@@ -53,7 +53,7 @@ extension RESPHandler {
 
   /// The description of this client for CLIENT LIST.
   private func description(at address: String) -> ClientDescription {
-    var facts = ServerInfo()
+    var facts = NodeInfoFields()
     let now = connection.loop.milliseconds
     (facts.address, facts.clientAddress) = (address, connection.remoteAddress)
     (facts.clientSeconds, facts.idleSeconds) = (
@@ -62,8 +62,8 @@ extension RESPHandler {
     return client.description(facts)
   }
 
-  private func details(_ status: NodeStatus) -> ServerInfo.Details {
-    var details = ServerInfo.Details()
+  private func details(_ status: NodeStatus) -> NodeInfoFields.Details {
+    var details = NodeInfoFields.Details()
     (details.peakDataBytes, details.clientBytes) = (replica.dataSize.peakBytes, context.memory.bytes)
     details.memory = { [replica] in
       let limit = (replica.shortcuts as? KeyValueFastPaths)?.commandBytesMax ?? .max

@@ -7,7 +7,7 @@ import RaftTransport
 /// Serves a client that uses the Redis protocol. This is the shell around a ``RESPConnection``.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-final class RESPHandler: ClientHandler, @unchecked Sendable {
+final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   let clients: SharedRedisClientState
   let client: RESPConnection
   // Each request uses these parts. Reaching one through another object would count a reference each time.
@@ -97,7 +97,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     pump()
   }
 
-  override func text(of refusal: ClientDisconnectReason) -> Bytes { RESPWriter.encoded(closing: refusal) }
+  override func text(of refusal: ClientRefusalReason) -> Bytes { RESPWriter.encoded(closing: refusal) }
 
   override func finish(_ last: Bytes = []) { super.finish(clients.confirmations.take(of: state) + last) }
 
@@ -274,7 +274,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     while connection.pendingBytes < outputBytesMax || client.waiting?.isWoken == true {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, !client.isWaiting { noteWaiting() }
-      if isDismissed { client.dismiss(because: LeaderOutage.reason) }
+      if isDismissed { client.dismiss(because: LeaderOutageMonitor.reason) }
       if client.hasRequests, !client.isUnderway { updateConditions() }
       let counted = statistics.commands
       let hadOutput = client.hasOutput

@@ -8,11 +8,11 @@ import RaftSystem
 /// slots. Counter-example to a group for each run of similar commands: SET PING SET PING … takes a round trip for each
 /// pair.
 final class RESPPipeline {
-  enum Slot {
+  enum QueuedRequest {
     /// A command on data.
     case call(CallProperties)
     /// EXEC. Its first call is the mark of a transaction.
-    case transaction(CallProperties, MultiTransaction.Details?)
+    case transaction(CallProperties, MultiTransaction.ReplyAssemblyPlan?)
     /// WATCH. If only reads lie between it and its EXEC, `exec` is the position of that slot. No key can change
     /// within a group, so the versions aren't needed if both run in the same one.
     case watch([WatchedKey], exec: Int?)
@@ -48,7 +48,7 @@ final class RESPPipeline {
   /// The memory that a slot takes besides its reply or its keys, in bytes.
   private static var slotBytes: Int { 64 }
 
-  private(set) var slots: [Slot] = []
+  private(set) var slots: [QueuedRequest] = []
   private(set) var calls: [KeyValueCall] = []
   /// The positions of the first slot and the first call that aren't answered.
   private(set) var firstSlot = 0
@@ -104,7 +104,7 @@ final class RESPPipeline {
   }
 
   func append(
-    transaction queued: [KeyValueCall], _ work: CallProperties, _ details: MultiTransaction.Details?
+    transaction queued: [KeyValueCall], _ work: CallProperties, _ details: MultiTransaction.ReplyAssemblyPlan?
   ) {
     if !openWatches.isEmpty { joinWatches(isPossible: !work.isAlone) }
     calls.append(.transaction(of: queued.count))
@@ -152,9 +152,9 @@ final class RESPPipeline {
   ///   - level: The cluster's feature level.
   ///   - isLate: Whether requests have waited for the previous group. Their first reads then join the entry.
   ///     Counter-example: a pipeline arrives in two packets, and each half takes a query and an entry.
-  func nextGroup(at level: UInt8, isLate: Bool) -> PipelinedRequestBatch? {
+  func nextGroup(at level: UInt8, isLate: Bool) -> PipelinedRequestGroup? {
     checkInvariants()
-    var (group, throughWrite, trailingReads) = (PipelinedRequestBatch(), PipelinedRequestBatch(), 0)
+    var (group, throughWrite, trailingReads) = (PipelinedRequestGroup(), PipelinedRequestGroup(), 0)
     var isWatching = watched.count > 0
     let hasMarks = level >= FeatureLevel.ofSharedGroups
     group.work.mayShare = portion == nil
@@ -167,7 +167,7 @@ final class RESPPipeline {
         guard work.isAlone || isWatching || !hasMarks && group.work.isWrite else { break }
         guard place == firstSlot else { break planning }
         (next.isAlone, next.mayShare) = (true, false)
-        return PipelinedRequestBatch(end: place + 1, work: next)
+        return PipelinedRequestGroup(end: place + 1, work: next)
       case .watch(_, let exec):
         guard let exec, portion == nil, !isWatching else { break planning }
         next.isWrite = slots[exec].work.isWrite
@@ -196,18 +196,18 @@ final class RESPPipeline {
   }
 
   /// The group that runs only the first command, which has waited.
-  var repeatedGroup: PipelinedRequestBatch {
-    PipelinedRequestBatch(end: firstSlot + 1, work: slots[firstSlot].work)
+  var repeatedGroup: PipelinedRequestGroup {
+    PipelinedRequestGroup(end: firstSlot + 1, work: slots[firstSlot].work)
   }
 
   /// Returns the calls of a group. A transaction that runs alone has no mark.
-  func calls(of group: PipelinedRequestBatch) -> [KeyValueCall] {
+  func calls(of group: PipelinedRequestGroup) -> [KeyValueCall] {
     let range = firstCall + (group.work.isAlone ? 1 : 0)..<firstCall + group.work.callCount
     return range.count == calls.count ? calls : Array(calls[range])
   }
 
   /// Returns the calls of a group whose replies the client may cache.
-  func cachedCalls(of group: PipelinedRequestBatch) -> [KeyValueCall] {
+  func cachedCalls(of group: PipelinedRequestGroup) -> [KeyValueCall] {
     var (cached, start) = ([KeyValueCall](), firstCall)
     for work in slots[firstSlot..<group.end].lazy.map(\.work) {
       if work.isCached { cached += calls[start..<start + work.callCount] }
@@ -308,7 +308,7 @@ extension RESPPipeline {
 /// The maximum number of slots and calls whose memory an idle client keeps.
 var idleSlotsMax: Int { 6 }
 
-extension RESPPipeline.Slot {
+extension RESPPipeline.QueuedRequest {
   var work: RESPPipeline.CallProperties {
     switch self {
     case .call(let work), .transaction(let work, _): work

@@ -21,7 +21,7 @@ package enum RESPReplicaOperation: Hashable, Sendable {
 }
 
 /// The operation in progress.
-enum PendingOperation {
+enum PendingRESPOperationKind {
   /// The first slots of the ``RESPPipeline``.
   case slots
   case watch

@@ -12,7 +12,7 @@ package struct RESPWriter: Sendable {
     case raw(ArraySlice<UInt8>)
     case replies(ArraySlice<Reply>)
     case pairs(ArraySlice<Reply.Pair>, areNested: Bool)
-    case transaction(ArraySlice<MultiTransaction.Queued>, ArraySlice<Reply>)
+    case transaction(ArraySlice<MultiTransaction.ReplyPart>, ArraySlice<Reply>)
 
     /// Whether it is a part of a long list, however little of that is left to encode. All of it is left to free.
     var isOfLongList: Bool {
@@ -146,7 +146,7 @@ package struct RESPWriter: Sendable {
 
   /// Writes the answer to a transaction. It combines the answers of the connection with those of the data, in
   /// the order of the commands.
-  mutating func write(_ queued: [MultiTransaction.Queued], _ replies: [Reply]) {
+  mutating func write(_ queued: [MultiTransaction.ReplyPart], _ replies: [Reply]) {
     guard isExpected else { return }
     append(raw: Bytes("*\(queued.reduce(0) { $0 + $1.count })\r\n".utf8)[...])
     begin(.transaction(queued[...], replies[...]))
@@ -244,7 +244,8 @@ package struct RESPWriter: Sendable {
     }
   }
 
-  private mutating func append(_ queued: ArraySlice<MultiTransaction.Queued>, _ replies: ArraySlice<Reply>) {
+  private mutating func append(_ queued: ArraySlice<MultiTransaction.ReplyPart>, _ replies: ArraySlice<Reply>)
+  {
     var replies = replies
     for place in queued.indices {
       guard !isFull else { return postpone(.transaction(queued[place...], replies)) }
@@ -294,7 +295,7 @@ package struct RESPWriter: Sendable {
     case .boolean(let value):
       write(version == 3 ? (value ? "#t\r\n" : "#f\r\n") : (value ? ":1\r\n" : ":0\r\n"))
     case .verbatim(let format, let text):
-      if let list = FlatReply(format: format, text: text) { return append(list) }
+      if let list = PackedStringListReply(format: format, text: text) { return append(list) }
       guard version == 3 else { return writeBulk(text) }
       writeLine("=", Int64(text.count + 4))
       // A script can choose a format of any length, but the protocol has room for exactly three bytes.
@@ -304,15 +305,15 @@ package struct RESPWriter: Sendable {
     }
   }
 
-  private func mark(of shape: FlatReply.Shape) -> Unicode.Scalar {
+  private func mark(of shape: PackedStringListReply.Shape) -> Unicode.Scalar {
     version == 2 ? "*" : shape == .set ? "~" : shape == .map ? "%" : "*"
   }
 
-  private mutating func writeHead(of shape: FlatReply.Shape, count: Int) {
+  private mutating func writeHead(of shape: PackedStringListReply.Shape, count: Int) {
     writeLine(mark(of: shape), Int64(version == 2 && shape.hasPairs ? 2 * count : count))
   }
 
-  private mutating func append(_ list: FlatReply) {
+  private mutating func append(_ list: PackedStringListReply) {
     writeHead(of: list.shape, count: list.count)
     let (hasDoubles, areNested) = (version == 3, version == 3 && list.shape == .pairs)
     var isKey = true

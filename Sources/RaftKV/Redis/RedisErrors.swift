@@ -54,7 +54,7 @@ extension Reply {
 
 extension RESPWriter {
   /// Returns the error for a connection that the node closes.
-  static func encoded(closing refusal: ClientDisconnectReason) -> Bytes {
+  static func encoded(closing refusal: ClientRefusalReason) -> Bytes {
     // Redis clients recognize this message by its text.
     let reason = refusal == .tooManyClients ? "max number of clients reached" : refusal.reason
     return encoded(.error("ERR \(reason)"), version: 2)

@@ -24,8 +24,8 @@ package final class RedisSettings: @unchecked Sendable {
   /// Returns the settings of the cluster that this node has applied.
   var cluster: () -> ClusterSettings = { ClusterSettings() }
   /// The changes to publish until the cluster has that setting, which needs feature level 6.
-  private var ownNotices = KeyspaceNotices()
-  private var clusterNotices = (bits: 0, notices: KeyspaceNotices())
+  private var ownNotices = NotifyKeyspaceEventsFlags()
+  private var clusterNotices = (bits: 0, notices: NotifyKeyspaceEventsFlags())
   /// The running time from which commands are added to the slow log, in microseconds. A negative value turns the
   /// log off.
   private(set) var slowMicroseconds: Int64 = 10_000 { didSet { timer?.slowMicroseconds = slowMicroseconds } }
@@ -39,13 +39,13 @@ package final class RedisSettings: @unchecked Sendable {
 
   package init() {}
 
-  /// The changes that are published. See ``KeyspaceNotices``.
-  var notices: KeyspaceNotices {
+  /// The changes that are published. See ``NotifyKeyspaceEventsFlags``.
+  var notices: NotifyKeyspaceEventsFlags {
     let cluster = cluster()
     guard cluster.isSet(.notices) else { return ownNotices }
     if clusterNotices.bits != cluster[.notices] {
       let letters = Bytes(ClusterSetting.notices.text(of: cluster[.notices]).utf8)
-      clusterNotices = (cluster[.notices], KeyspaceNotices(letters) ?? KeyspaceNotices())
+      clusterNotices = (cluster[.notices], NotifyKeyspaceEventsFlags(letters) ?? NotifyKeyspaceEventsFlags())
     }
     return clusterNotices.notices
   }
@@ -74,7 +74,7 @@ package final class RedisSettings: @unchecked Sendable {
     for (name, value) in pairs {
       let text = String(decoding: value, as: UTF8.self)
       switch name {
-      case "notify-keyspace-events": ownNotices = KeyspaceNotices(value) ?? ownNotices
+      case "notify-keyspace-events": ownNotices = NotifyKeyspaceEventsFlags(value) ?? ownNotices
       case "slowlog-log-slower-than": slowMicroseconds = Int64(text) ?? slowMicroseconds
       case "slowlog-max-len": slowCountMax = Int(text) ?? slowCountMax
       case "timeout": idleSeconds = Int(text) ?? idleSeconds

@@ -3,7 +3,7 @@ import RaftServer
 
 /// The numbers of subscribers at the other nodes, which in turn learn those of this node.
 final class RemoteSubscriberCounts {
-  let own: LocalSubscriberCounts
+  let own: SubscriberCountBroadcaster
   private let counts: PeerSubscriberCounts
   private let settings: RedisSettings
   /// The patterns of the other nodes, by their keys.
@@ -17,7 +17,7 @@ final class RemoteSubscriberCounts {
   func follow(_ handler: @escaping () -> Void) {
     counts.observe { [weak self] key in
       guard let self else { return }
-      if key.first == Subscriptions.Kind.pattern.tag {
+      if key.first == ClientSubscriptions.Kind.pattern.tag {
         patterns[key] = counts.contains(key) ? patterns[key] ?? GlobPattern(Bytes(key.dropFirst())) : nil
       }
       handler()
@@ -30,14 +30,14 @@ final class RemoteSubscriberCounts {
   var areCounted: Bool { settings.cluster().redisMode != .cluster }
 
   /// Tells the other nodes how many clients of this node subscribe to a name.
-  func tell(_ count: Int, of name: Bytes, _ kind: Subscriptions.Kind) {
+  func tell(_ count: Int, of name: Bytes, _ kind: ClientSubscriptions.Kind) {
     own.set(count, for: [kind.tag] + name, weight: kind.weight)
   }
 
   func count(of channel: PubSubChannel) -> Int { counts.total(of: Self.key(of: channel)) }
 
   /// Returns the names with subscribers, with repetitions.
-  func names(_ kind: Subscriptions.Kind) -> [Bytes] {
+  func names(_ kind: ClientSubscriptions.Kind) -> [Bytes] {
     counts.keys.filter { $0.first == kind.tag }.map { Bytes($0.dropFirst()) }
   }
 
@@ -69,7 +69,7 @@ final class RemoteSubscriberCounts {
   }
 }
 
-extension Subscriptions.Kind {
+extension ClientSubscriptions.Kind {
   /// The first byte of a key between nodes.
   fileprivate var tag: UInt8 {
     switch self {

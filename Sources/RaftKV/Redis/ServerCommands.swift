@@ -7,7 +7,7 @@ struct ServerCommands: Sendable {
   let settings: RedisSettings
 
   /// Returns the reply to a command; an error if it isn't one of these.
-  func reply(to request: Words, _ name: String, _ facts: () -> ServerInfo) -> Reply {
+  func reply(to request: Words, _ name: String, _ facts: () -> NodeInfoFields) -> Reply {
     switch name {
     case "command": return CommandIntrospection.reply(to: request)
     case "config": return config(request, facts)
@@ -38,7 +38,7 @@ struct ServerCommands: Sendable {
   }
 
   /// Answers WAIT and WAITAOF. An acknowledged write is on a majority of the nodes, including this node or the leader.
-  private func wait(_ request: Words, _ facts: ServerInfo) -> Reply {
+  private func wait(_ request: Words, _ facts: NodeInfoFields) -> Reply {
     guard let first = NumberText.integer(request[1]) else { return .error(CommandError.notInteger.text) }
     let countsDisks = request.count == 4
     if countsDisks {
@@ -65,7 +65,7 @@ struct ServerCommands: Sendable {
 
   /// Returns the settings that programs query at startup, based on the node's options, and the ones that can
   /// be changed.
-  func allSettings(_ facts: ServerInfo) -> [(String, String)] {
+  func allSettings(_ facts: NodeInfoFields) -> [(String, String)] {
     let cluster = settings.cluster()
     let mode = cluster.redisMode
     let kind = mode == .mixed ? [] : [("cluster-enabled", mode == .cluster ? "yes" : "no")]
@@ -78,7 +78,7 @@ struct ServerCommands: Sendable {
     ] + kind + settings.all
   }
 
-  private func config(_ request: Words, _ facts: () -> ServerInfo) -> Reply {
+  private func config(_ request: Words, _ facts: () -> NodeInfoFields) -> Reply {
     switch (request[1].lowered, request.count) {
     case ("get", 67...): return .error("ERR CONFIG GET takes at most 64 patterns")
     case ("get", 3...):

@@ -8,7 +8,7 @@ import RaftTransport
 /// and channel subscriptions.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-final class SharedRedisClientState: ChangeFollower, @unchecked Sendable {
+final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   let waiting = BlockedClients()
   let channels = PubSubRegistry()
   let confirmations = PendingSubscribeReplies()
@@ -36,7 +36,7 @@ final class SharedRedisClientState: ChangeFollower, @unchecked Sendable {
     (self.options, self.feed) = (options, feed)
     tracking = TrackingClients(bytesMax: trackedBytesMax)
     tracking.clients = self
-    feed.followers += [waiting, self] as [any ChangeFollower]
+    feed.followers += [waiting, self] as [any ChangeFeedSubscriber]
   }
 
   /// Returns the id of a new client. Counter-example to starting at 1 on every node: a proxy sends two connections of a

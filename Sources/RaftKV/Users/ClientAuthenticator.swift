@@ -77,7 +77,7 @@ final class ClientAuthenticator: @unchecked Sendable {
   /// The replica's summary. It has the users even on an outvoted node, which must still tell its operator from strangers.
   private var summary: KeyValueFastPaths?
   let passwords = PasswordHashingQueue()
-  private let key = PasswordDigests.random(SHA256Digest.bytes)
+  private let key = PasswordHashing.random(SHA256Digest.bytes)
   /// The digests of the user, password, and generation of successful logins.
   private var remembered: Set<Bytes> = []
   /// The logins that are waiting for the same digest.
@@ -290,7 +290,7 @@ final class ClientAuthenticator: @unchecked Sendable {
     passwords.perform(on: source.loop, from: client.origin, bytes: writer.bytes.count, isAwaited: isAwaited) {
       let sha256 = SHA256Digest.of(password)
       guard let user else {
-        _ = PasswordDigests.scrypt(sha256, salt: sha256)
+        _ = PasswordHashing.scrypt(sha256, salt: sha256)
         return false
       }
       return user.password(sha256: sha256) != nil

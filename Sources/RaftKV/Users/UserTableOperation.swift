@@ -25,7 +25,7 @@ package enum UserTableError: Error, Hashable, Sendable {
 
 }
 
-/// The result of an ``UserTableOperation``.
+/// The result of a ``UserTableOperation``.
 package enum UserTableResult {
   case confirmed
   /// The node could not make sure that it knows the latest users.

@@ -6,13 +6,13 @@ struct LeasedLock: Sendable {
   /// A lock that was acquired.
   struct AcquiredLock: Sendable {
     let token: FencingToken
-    fileprivate var claim: KeyValues
+    fileprivate var claim: HolderIdentity
     /// The time when the last successful write was first sent. The lease began no earlier.
     var since: Deadline
   }
 
   /// The values of a lock's keys.
-  fileprivate struct KeyValues: Sendable {
+  fileprivate struct HolderIdentity: Sendable {
     let holder: UInt64
     /// The text of the ``LockHolder``; nil if its key is out of reach.
     var description: String?
@@ -48,7 +48,7 @@ struct LeasedLock: Sendable {
 
   /// Writes the lock's keys, and returns their version.
   private func write(
-    _ claim: KeyValues, isRenewal: Bool, along others: [KeyValueWrite] = [], until deadline: Deadline
+    _ claim: HolderIdentity, isRenewal: Bool, along others: [KeyValueWrite] = [], until deadline: Deadline
   ) async throws(KeyValueError) -> UInt64 {
     let condition: KeyValueCondition = isRenewal ? .value(claim.holder) : .absent
     var writes = [KeyValueWrite.put(claim.holder, for: LockKeys.lock(name), expiringIn: lease, if: condition)]
@@ -84,7 +84,7 @@ struct LeasedLock: Sendable {
     while true {
       try await queue.awaitTurn(until: limit)
       let holder = store.client.loop.draw(in: 1...(1 << 53) - 1)
-      let claim = KeyValues(
+      let claim = HolderIdentity(
         holder: holder, description: isDescribed ? LockHolder(holder, on: store.client.loop).text : nil)
       var hold: AcquiredLock
       do {
@@ -241,7 +241,7 @@ struct LeasedLock: Sendable {
 
   // MARK: - Releasing
 
-  private func release(_ claim: KeyValues) -> [KeyValueWrite] {
+  private func release(_ claim: HolderIdentity) -> [KeyValueWrite] {
     var writes = [KeyValueWrite.delete(LockKeys.lock(name), if: .value(claim.holder))]
     if claim.description != nil { writes.append(.delete(LockKeys.holder(name))) }
     if candidate != nil { writes.append(.delete(LockKeys.leader(name))) }

@@ -9,7 +9,7 @@ package struct RESPReplyParser {
   }
 
   /// The replies that a sender may use.
-  package struct Dialect: Sendable {
+  package struct ProtocolAndLimits: Sendable {
     let isRESP3: Bool
     /// Releasing a reply recurses, so its depth needs a limit.
     let nestingMax: Int
@@ -17,20 +17,20 @@ package struct RESPReplyParser {
     let replyBytesMax: Int
 
     /// The replies of a node to any command. Its own limit for nesting is lower.
-    package static let node = Dialect(
+    package static let node = ProtocolAndLimits(
       isRESP3: true, nestingMax: 2_000, lineBytesMax: .max, replyBytesMax: .max)
     /// The replies of any server or file to an import. One may be a little longer than the longest string of Redis.
-    package static let importing = Dialect(
+    package static let importing = ProtocolAndLimits(
       isRESP3: false, nestingMax: 8, lineBytesMax: 64 << 10, replyBytesMax: 513 << 20)
 
-    package func limited(to bytes: Int) -> Dialect {
-      Dialect(
+    package func limited(to bytes: Int) -> ProtocolAndLimits {
+      ProtocolAndLimits(
         isRESP3: isRESP3, nestingMax: nestingMax, lineBytesMax: lineBytesMax,
         replyBytesMax: min(replyBytesMax, bytes))
     }
   }
 
-  private let dialect: Dialect
+  private let dialect: ProtocolAndLimits
   private var bytes: Bytes = []
   private var position = 0
   /// The number of bytes that came before ``bytes``.
@@ -40,7 +40,7 @@ package struct RESPReplyParser {
   /// The number of bytes handed out. Those of an incomplete reply don't count.
   package private(set) var takenBytes: UInt64 = 0
 
-  package init(_ dialect: Dialect) { self.dialect = dialect }
+  package init(_ dialect: ProtocolAndLimits) { self.dialect = dialect }
 
   /// The number of bytes that haven't been handed out.
   package var count: Int { Int(droppedBytes + UInt64(bytes.count) - takenBytes) }

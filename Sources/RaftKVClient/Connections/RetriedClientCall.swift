@@ -30,12 +30,12 @@ final class RetriedClientCall: @unchecked Sendable {
   weak var link: ClientNodeConnection?
   /// Whether a copy is on its way, and its answer has not arrived.
   var isSent = false
-  var failover: Failover
+  var failover: RequestFailoverState
 
   init(_ request: EncodedClientRequest, until deadline: Deadline) {
     self.request = request
     self.deadline = deadline
-    failover = Failover(isRepeatable: request.isRepeatable)
+    failover = RequestFailoverState(isRepeatable: request.isRepeatable)
   }
 
   /// The request for the next attempt.

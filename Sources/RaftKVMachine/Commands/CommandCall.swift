@@ -12,11 +12,11 @@ struct CommandCall {
   var context = CommandContext.standalone
   /// The rules of the log entry that contains the command.
   var rules = Rules.latest
-  /// Whether the reply goes from a query to a connection, so that it may be a ``FlatReply``, or use ``ReplyBufferPool``.
+  /// Whether the reply goes from a query to a connection, so that it may be a ``PackedStringListReply``, or use ``ReplyBufferPool``.
   var takesFlatReply = false
   /// Whether the reply goes from the log to a connection, and to nobody else.
   var takesFlatLists = false
-  /// Whether a list in the reply may be a ``FlatReply``.
+  /// Whether a list in the reply may be a ``PackedStringListReply``.
   var mayReplyFlat: Bool { takesFlatReply || takesFlatLists }
 
   /// The number of arguments, including the name.

@@ -372,7 +372,7 @@ extension ChangeHistory {
       guard isMatch else { continue }
       let event = event(at: place)
       page.items.append(.init(event: event))
-      if case .put(let record) = event.content { bytes += PagedValue(record: record)?.count ?? 0 }
+      if case .put(let record) = event.content { bytes += PagedValueHead(record: record)?.count ?? 0 }
       bytes += queue[place].bytes
       if bytes >= query.bytesMax { page.isAll = false }
     }

@@ -3,7 +3,7 @@ import RaftCore
 /// The members of a hash, a set or a sorted set that isn't packed, by name.
 ///
 /// A hash or a set is in its tree, from which it is quickly read whole. With thousands of members, or a very long one, it
-/// has ``CollectionMemberRecords`` instead. Changes are then scattered, so that nearly each would write a leaf and its branches to the disk.
+/// has ``UnorderedMemberStorage`` instead. Changes are then scattered, so that nearly each would write a leaf and its branches to the disk.
 enum CollectionMemberMap {
   /// Lends the value of a member to `read`, unless it's absent.
   static func lend(
@@ -11,7 +11,7 @@ enum CollectionMemberMap {
     to read: (BorrowedBytes) -> Void
   ) throws(CommandError) {
     guard collection.treeHolds(.members) else {
-      return try CollectionMemberRecords.lend(member, in: collection, &store, to: read)
+      return try UnorderedMemberStorage.lend(member, in: collection, &store, to: read)
     }
     try store.meter.charge(WorkMeter.visitUnits + member.count)
     guard collection.kind != .sortedSet else {
@@ -72,7 +72,7 @@ enum CollectionMemberMap {
       }
       try moveToRecords(&collection, &store)
     }
-    let isNew = try CollectionMemberRecords.set(
+    let isNew = try UnorderedMemberStorage.set(
       member, to: value, isAbsent: isAbsent, in: &collection, &store)
     if isNew { collection.count += 1 }
     return isNew
@@ -112,7 +112,7 @@ enum CollectionMemberMap {
     }
     // Only a damaged tree isn't in order.
     members.sortByHash()
-    try CollectionMemberRecords.fill(&collection, with: members, &store)
+    try UnorderedMemberStorage.fill(&collection, with: members, &store)
   }
 
   /// Removes a member of a hash or a set, and returns the size of its value; nil if it was absent.
@@ -122,7 +122,7 @@ enum CollectionMemberMap {
     throws(CommandError) -> Int?
   {
     guard collection.hasTree else {
-      let size = try CollectionMemberRecords.remove(member, from: &collection, &store)
+      let size = try UnorderedMemberStorage.remove(member, from: &collection, &store)
       if size != nil { collection.count -= 1 }
       return size
     }

@@ -105,7 +105,7 @@ struct EvictionCandidatePool {
       let hasMore =
         header.kind == .stream || header.isPaged
         || header.kind.isCollection && (extra == 0 || extra == BucketTable.fieldBytes)
-      freed += max(stored.count + total + Eviction.overheadBytes, hasMore ? average : 0)
+      freed += max(stored.count + total + EvictionBatch.overheadBytes, hasMore ? average : 0)
       nameBytes += stored.count
       offered = place - candidates.startIndex + 1
     }

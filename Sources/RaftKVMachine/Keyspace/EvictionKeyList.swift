@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The victims of an ``Eviction``, which stay encoded until their turn. Counter-example to an array of keys: thousands of
+/// The victims of an ``EvictionBatch``, which stay encoded until their turn. Counter-example to an array of keys: thousands of
 /// small arrays live at once, and in a large heap, allocating them costs more than removing the keys.
 struct EvictionKeyList: ByteCodable, Hashable, Sequence {
   /// A ``WatchedKey`` that shares the memory of its list.

@@ -53,6 +53,6 @@ enum EvictionScope: Equatable, Sendable {
   /// Returns the size that evicting a key frees on average, in bytes.
   func averageKeyBytes(in store: borrowing Keyspace) -> Int {
     let bytes = self == .all(except: []) ? store.counts.bytes : bytes(in: store)
-    return max(bytes, 0) / max(keyCounts(in: store).all, 1) + Eviction.overheadBytes
+    return max(bytes, 0) / max(keyCounts(in: store).all, 1) + EvictionBatch.overheadBytes
   }
 }

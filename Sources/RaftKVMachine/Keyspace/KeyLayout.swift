@@ -62,7 +62,7 @@ public enum KeyLayout {
       return Bytes(stored.prefix(StoredTable.prefixBytes))
     }
     // The pages of a tree are looked up one by one.
-    if rest.dropFirst(8).first == StoredCollection.Section.pages.rawValue { return stored }
+    if rest.dropFirst(8).first == StoredCollection.RecordKind.pages.rawValue { return stored }
     return Bytes(stored.prefix(rest.startIndex + 9))
   }
 

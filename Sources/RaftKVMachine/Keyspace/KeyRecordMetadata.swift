@@ -4,11 +4,11 @@ import RaftCore
 struct KeyRecordMetadata {
   /// The header; nil if the record is invalid.
   let header: StoredValue.Header?
-  /// The number of the collection or ``PagedValue``; nil if the value has no further records.
+  /// The number of the collection or ``PagedValueHead``; nil if the value has no further records.
   private(set) var collection: UInt64?
   /// Whether the record has packed members, or the root of a tree.
   private(set) var holdsMembers = false
-  /// The size of the single page of a ``PagedValue``; 0 if there is none.
+  /// The size of the single page of a ``PagedValueHead``; 0 if there is none.
   private(set) var singlePageBytes: UInt32 = 0
   /// The time under which the ``ExpiryIndex`` lists the key; nil if it isn't listed.
   private(set) var due: UInt64?
@@ -40,7 +40,7 @@ struct KeyRecordMetadata {
 
   @inline(never)
   private static func singlePageBytes(of record: BorrowedBytes) -> UInt32 {
-    guard let paged = PagedValue(borrowed: record), paged.hasSinglePage else { return 0 }
+    guard let paged = PagedValueHead(borrowed: record), paged.hasSinglePage else { return 0 }
     return UInt32(paged.offset + paged.count)
   }
 }

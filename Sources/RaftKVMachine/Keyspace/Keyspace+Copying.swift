@@ -25,7 +25,7 @@ extension Keyspace {
   }
 
   private mutating func copyRecords(
-    in section: StoredCollection.Section, of source: StoredCollection, to copy: StoredCollection
+    in section: StoredCollection.RecordKind, of source: StoredCollection, to copy: StoredCollection
   ) throws(CommandError) {
     var (records, bytes) = ([(rest: Bytes, value: Bytes)](), 0)
     let (limit, offset) = (meter.memoryLimit, source.restOffset)
@@ -59,7 +59,7 @@ extension Keyspace {
     }
     var start = source.buckets.count > 0 ? 0 : StoredCollection.placesEnd
     while start < StoredCollection.placesEnd {
-      let bucket = try BucketReader.bucket(BucketSearch(startingAt: start), in: source, &self)
+      let bucket = try BucketReader.bucket(BucketDepthSearch(startingAt: start), in: source, &self)
       guard bucket.span.start == start, !seen.contains(bucket.page.number) else { throw .damagedCollection }
       try bucket.page.bytes.borrow { page throws(CommandError) in
         try addMember(copy.stored(page: bucket.page.number), page)

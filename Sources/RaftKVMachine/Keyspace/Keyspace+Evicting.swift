@@ -7,10 +7,10 @@ extension Keyspace {
 
   /// Removes victims until enough is freed. Returns false if another eviction has run since they were chosen.
   /// Counter-example to running both: three nodes see the same excess, and evict three times as much.
-  mutating func evict(_ eviction: Eviction) -> Bool {
+  mutating func evict(_ eviction: EvictionBatch) -> Bool {
     guard backend.number(at: StoredSettings.evictionKey) <= eviction.revision else { return false }
     backend.put(number: revision, for: StoredSettings.evictionKey)
-    command = Eviction.eventName
+    command = EvictionBatch.eventName
     var (freed, membersLeft) = (0, Self.membersWithEviction)
     var victims = eviction.victims.makeIterator()
     var run = EvictedKeyBatch()
@@ -20,7 +20,7 @@ extension Keyspace {
       // cache is emptied.
       if hasGarbage {
         let reclaimed = garbage.reclaim(limit: min(membersLeft, 1_000), in: &backend, &counts, &namespaces)
-        freed += reclaimed.bytes + reclaimed.members * Eviction.overheadBytes
+        freed += reclaimed.bytes + reclaimed.members * EvictionBatch.overheadBytes
         membersLeft -= max(reclaimed.members, 4)
         continue
       }
@@ -35,7 +35,7 @@ extension Keyspace {
   /// Removes victims from the namespaces that exceed their own limits. The size and the policy of a namespace are replicated, so
   /// the choice may be of any age, and no eviction overtakes another.
   mutating func evict(fromNamespaces list: EvictionKeyList) {
-    command = Eviction.eventName
+    command = EvictionBatch.eventName
     var (victims, run, membersLeft) = (list.makeIterator(), EvictedKeyBatch(), Self.membersWithEviction)
     var (slot, policy) = (Int?.none, EvictionPolicy.noEviction)
     defer { run.end(in: &self) }
@@ -84,7 +84,7 @@ extension Keyspace {
     backend.store.state?.cache?.forget(stored.memory)
     let indexBytes = rules.countsIndexes && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
     return (
-      stored.count + total + Int(found.singlePageBytes) + max(indexBytes, Eviction.overheadBytes),
+      stored.count + total + Int(found.singlePageBytes) + max(indexBytes, EvictionBatch.overheadBytes),
       found.collection
     )
   }

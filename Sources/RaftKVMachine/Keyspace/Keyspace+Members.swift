@@ -176,7 +176,7 @@ extension Keyspace {
 
   /// Removes all records of a section whose keys start with a prefix. Many go as one range, of which undoing needs no copy.
   mutating func removeMembers(
-    in section: StoredCollection.Section, of collection: StoredCollection, prefix: Bytes
+    in section: StoredCollection.RecordKind, of collection: StoredCollection, prefix: Bytes
   )
     throws(CommandError)
   {
@@ -226,7 +226,7 @@ extension Keyspace {
   ///   - upper: The end of the range; nil for the end of the section.
   ///   - valueBytes: The number of bytes to read of each value.
   mutating func visit(
-    _ section: StoredCollection.Section, of collection: StoredCollection, from lower: Bytes = [],
+    _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: Bytes = [],
     to upper: Bytes? = nil, valueBytes: Int = .max,
     _ visit: (ArraySlice<UInt8>, Bytes) throws(CommandError) -> Bool
   ) throws(CommandError) {
@@ -243,12 +243,12 @@ extension Keyspace {
 
   /// Does the same without copies.
   mutating func lendItems(
-    _ section: StoredCollection.Section, of collection: StoredCollection, from lower: Bytes = [],
+    _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: Bytes = [],
     to upper: Bytes? = nil, valueBytes: Int = .max, _ visit: TreeReader.Visitor
   ) throws(CommandError) {
     if section == .members, collection.buckets.count > 0 {
       assert(upper == nil, "no command reads a range of hashes")
-      return try CollectionMemberRecords.visit(collection, from: lower, valueBytes: valueBytes, &self, visit)
+      return try UnorderedMemberStorage.visit(collection, from: lower, valueBytes: valueBytes, &self, visit)
     }
     let isBounded = upper != nil
     let hasRecords = try lower.borrow(with: upper ?? []) { start, end throws(CommandError) in
@@ -269,7 +269,7 @@ extension Keyspace {
 
   /// Visits only the records of a section, with their whole stored keys.
   mutating func visitStored(
-    _ section: StoredCollection.Section, of collection: StoredCollection, from lower: Bytes = [],
+    _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: Bytes = [],
     to upper: Bytes? = nil, valueBytes: Int = .max, _ visit: (Bytes, Bytes) throws(CommandError) -> Bool
   ) throws(CommandError) {
     try meter.charge(WorkMeter.lookupUnits)

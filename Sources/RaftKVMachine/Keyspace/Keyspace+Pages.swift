@@ -3,10 +3,10 @@ import RaftStore
 
 extension Keyspace {
   /// Returns the head of a key whose header the command has found to be paged.
-  mutating func paged(_ key: some ByteString, in namespace: Bytes) throws(CommandError) -> PagedValue {
-    var paged: PagedValue?
+  mutating func paged(_ key: some ByteString, in namespace: Bytes) throws(CommandError) -> PagedValueHead {
+    var paged: PagedValueHead?
     seek(namespace, key, upTo: StoredValue.headRange.count) { record, _ in
-      paged = PagedValue(record: record.array)
+      paged = PagedValueHead(record: record.array)
     }
     guard let paged else { throw .wrongType }
     return paged
@@ -14,7 +14,7 @@ extension Keyspace {
 
   /// Returns the bytes in `range` of a paged value, as far as it reaches.
   @inline(never)
-  mutating func read(_ range: Range<Int>, of paged: PagedValue, in namespace: Bytes) throws(CommandError)
+  mutating func read(_ range: Range<Int>, of paged: PagedValueHead, in namespace: Bytes) throws(CommandError)
     -> Bytes
   {
     let range = range.clamped(to: 0..<paged.count)
@@ -25,7 +25,7 @@ extension Keyspace {
 
   /// Lends the first `length` bytes of a paged value.
   mutating func lend(
-    _ paged: PagedValue, in namespace: Bytes, upTo length: Int, _ body: (BorrowedBytes) -> Void
+    _ paged: PagedValueHead, in namespace: Bytes, upTo length: Int, _ body: (BorrowedBytes) -> Void
   )
     throws(CommandError)
   {
@@ -43,7 +43,7 @@ extension Keyspace {
   }
 
   /// Returns the single page of a value without copying it.
-  mutating func singlePage(of paged: PagedValue, in namespace: Bytes) throws(CommandError) -> Bytes {
+  mutating func singlePage(of paged: PagedValueHead, in namespace: Bytes) throws(CommandError) -> Bytes {
     try charge(reading: 0..<paged.count, of: paged, in: namespace)
     guard let page = backend.get(paged.singlePageKey(in: namespace)), page.count == paged.offset + paged.count
     else {
@@ -52,22 +52,22 @@ extension Keyspace {
     return page
   }
 
-  private mutating func charge(reading range: Range<Int>, of paged: PagedValue, in namespace: Bytes)
+  private mutating func charge(reading range: Range<Int>, of paged: PagedValueHead, in namespace: Bytes)
     throws(CommandError)
   {
     if paged.hasSinglePage { try meter.note(loaded: paged.count, at: paged.singlePageKey(in: namespace)) }
-    let scanUnits = WorkMeter.lookupUnits + PagedValue.pages(of: range).count * WorkMeter.visitUnits
+    let scanUnits = WorkMeter.lookupUnits + PagedValueHead.pages(of: range).count * WorkMeter.visitUnits
     try meter.charge((paged.hasSinglePage ? WorkMeter.pageUnits : scanUnits) + range.count)
     try meter.gather(range.count)
   }
 
   /// Stores the record of a long string as a single page, and returns the head for its key; nil for any other record.
   mutating func addSinglePage(_ record: some ByteString, in namespace: Bytes) -> Bytes? {
-    guard record.count > PagedValue.recordBytesMax, rules.worksByPages,
+    guard record.count > PagedValueHead.recordBytesMax, rules.worksByPages,
       let header = record.lend({ StoredValue.Header(borrowed: $0) }), header.kind == .string,
       !header.isExpired(at: time)
     else { return nil }
-    let paged = PagedValue(
+    let paged = PagedValueHead(
       .string, expiry: header.expiry, version: header.version, id: takeCollectionID(),
       count: record.count - header.length, offset: header.length)
     let key = paged.singlePageKey(in: namespace)
@@ -86,7 +86,7 @@ extension Keyspace {
       formerPages.addAll(after: history.forgottenThrough, at: moment, in: backend) { other, _ in other == id }
     }
     guard old.singlePageBytes > 0 else { return garbage.add(id, of: namespace, in: &backend) }
-    let key = PagedValue.stored(page: 0, after: PagedValue.prefix(of: id, in: namespace)).array
+    let key = PagedValueHead.stored(page: 0, after: PagedValueHead.prefix(of: id, in: namespace)).array
     backend.delete(key)
     count(memberBytes: -key.count - Int(old.singlePageBytes), at: key)
   }
@@ -96,7 +96,7 @@ extension Keyspace {
     of key: some ByteString, to target: some ByteString, expiry: UInt64?, in namespace: Bytes
   ) throws(CommandError) {
     let old = try paged(key, in: namespace)
-    let new = PagedValue(
+    let new = PagedValueHead(
       old.header.kind, expiry: expiry, version: revision, id: old.id, count: old.count, offset: old.offset)
     // A new expiry of the same key frees no pages, which undoing would have to keep.
     let isUpdate = rules.worksByPages && expiry ?? .max > time && key.lend { key in target.lend(key.equals) }
@@ -105,12 +105,12 @@ extension Keyspace {
 
   // MARK: - Watches
 
-  var moment: ReplacedPages.Moment { (revision, tally.keys) }
+  var moment: StringPageHistory.Moment { (revision, tally.keys) }
 
   /// Returns the record that the history keeps for a paged value. For a string, the changes of the ``moment`` follow the
   /// head (8 bytes, little-endian). No event shows the bits of a filter.
   mutating func eventRecord(ofPaged record: Bytes, in namespace: Bytes) -> Bytes {
-    guard let paged = PagedValue(record: record) else { return record }
+    guard let paged = PagedValueHead(record: record) else { return record }
     guard paged.header.kind == .string else { return paged.value(with: []).encoded }
     formerPages.noteEvent(of: paged, in: namespace, at: moment)
     var record = record
@@ -125,7 +125,9 @@ extension Keyspace {
 
   /// Replaces the head of a paged string in an event by its value. Returns false if that is forgotten.
   func complete(_ event: inout KeyEvent) -> Bool {
-    guard case .put(let record) = event.content, let paged = PagedValue(record: record) else { return true }
+    guard case .put(let record) = event.content, let paged = PagedValueHead(record: record) else {
+      return true
+    }
     let changes: UInt64 = record.littleEndian(at: record.count - 8)
     guard
       let value = formerPages.value(

@@ -17,10 +17,10 @@ extension Keyspace {
 
   mutating func loadTime() {
     time = storedTime
-    timeOffset = backend.get(Self.timeOffsetKey).flatMap { try? TimeOffset(decoding: $0) } ?? .zero
+    timeOffset = backend.get(Self.timeOffsetKey).flatMap { try? LogToWallClockOffset(decoding: $0) } ?? .zero
   }
 
-  mutating func correctTime(to offset: TimeOffset) {
+  mutating func correctTime(to offset: LogToWallClockOffset) {
     timeOffset = offset
     backend.put(offset.encoded(), for: Self.timeOffsetKey)
   }
@@ -29,7 +29,7 @@ extension Keyspace {
   mutating func storeTime() { backend.put(number: time, for: StoredTable.time.prefix) }
 }
 
-extension TimeOffset {
+extension LogToWallClockOffset {
   /// Returns the stored expiry of a field that expires at a date.
   func fieldExpiry(at date: UInt64) -> UInt64 { min(logTime(of: date), Keyspace.fieldExpiryMax) }
 }

@@ -19,7 +19,7 @@ package struct Keyspace: Sendable {
   /// The time of the log, in milliseconds since 1970.
   package var time: UInt64
   /// The conversion between ``time``, in which everything is stored, and the dates that clients send and get.
-  var timeOffset = TimeOffset.zero
+  var timeOffset = LogToWallClockOffset.zero
   /// The revision of the current command, which is the version of the values that it stores.
   package var revision: UInt64
   /// The rules of the current log entry.
@@ -29,7 +29,7 @@ package struct Keyspace: Sendable {
   var expiries = ExpiryIndex()
   /// The latest changes.
   package var history = ChangeHistory()
-  var formerPages = ReplacedPages()
+  var formerPages = StringPageHistory()
   /// The latest published messages. Counter-example to having them only in ``history``: the next entry changes
   /// 20 MiB, and the history forgets a message before it's delivered.
   var messages = ChangeHistory.forMessages
@@ -51,7 +51,7 @@ package struct Keyspace: Sendable {
   /// The removed collections whose members still exist.
   var garbage = CollectionGarbageCollector()
   /// The pending changes of the running command.
-  private var pending = PendingChanges()
+  private var pending = RunningCommandChanges()
   /// The finder of blocks, with its cache.
   var blocks = LegacyBlockFinder()
   var changedPages = ChangedPages()
@@ -171,10 +171,11 @@ extension Keyspace {
   }
 
   /// Sets a key to the head of a value whose pages are already stored.
-  mutating func set(_ paged: PagedValue, isUpdate: Bool, namespace: Bytes, key: some ByteString)
+  mutating func set(_ paged: PagedValueHead, isUpdate: Bool, namespace: Bytes, key: some ByteString)
     throws(CommandError)
   {
-    try charge(setting: PagedValue.headBytes, expiry: paged.header.expiry, isUpdate: isUpdate, namespace, key)
+    try charge(
+      setting: PagedValueHead.headBytes, expiry: paged.header.expiry, isUpdate: isUpdate, namespace, key)
     pending.set(key, in: namespace, to: paged.header, paged.head, by: command)
   }
 
@@ -261,7 +262,7 @@ extension Keyspace {
   }
 
   @inline(__always)
-  private mutating func make(_ change: PendingChanges.Change, _ bytes: BorrowedBytes) {
+  private mutating func make(_ change: RunningCommandChanges.Change, _ bytes: BorrowedBytes) {
     tally.keys += 1
     command = change.command
     let namespace = change.namespace
@@ -285,7 +286,7 @@ extension Keyspace {
   }
 
   /// Discards the pending changes.
-  mutating func forgetChanges() { if !pending.isEmpty { pending = PendingChanges() } }
+  mutating func forgetChanges() { if !pending.isEmpty { pending = RunningCommandChanges() } }
 
   @inline(never)
   private mutating func store(_ record: some ByteString, for key: ArraySlice<UInt8>, in namespace: Bytes) {

@@ -73,7 +73,7 @@ package struct NamespaceRecord: Hashable, Sendable {
     name = Bytes(key.dropFirst(StoredTable.prefixBytes))
     let numbers = (0..<8).map { Int(truncatingIfNeeded: value.littleEndian(at: 8 * $0) as UInt64) }
     for (setting, number) in zip(NamespaceSettings.supported, numbers) where number != -1 {
-      guard NamespaceChange(setting, of: name, to: number).isValid else { return nil }
+      guard NamespaceSettingChange(setting, of: name, to: number).isValid else { return nil }
       settings[setting] = number
     }
     guard numbers[4...].allSatisfy({ (-1 << 56...1 << 56).contains($0) }) else { return nil }

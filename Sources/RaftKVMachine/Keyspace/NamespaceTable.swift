@@ -18,7 +18,7 @@ struct NamespaceTable: Sendable {
 
   /// In the order of their names. A position is a *slot*, which is valid until the command ends.
   private(set) var records: [NamespaceRecord] = []
-  private(set) var summary = NamespaceSummary.empty
+  private(set) var summary = NamespaceSettingsCache.empty
   /// The settings that namespaces inherit.
   private(set) var cluster = ClusterSettings()
   /// Every command looks at these, which is quicker than asking an array.
@@ -188,7 +188,8 @@ struct NamespaceTable: Sendable {
   }
 
   /// Changes settings, all of them or none.
-  mutating func make(_ changes: [NamespaceChange], in backend: inout NodeBackend) throws(CommandError) {
+  mutating func make(_ changes: [NamespaceSettingChange], in backend: inout NodeBackend) throws(CommandError)
+  {
     var changed = self
     for change in changes where change.number != nil || changed.slot(of: change.namespace) != nil {
       let slot = changed.add(change.namespace)
@@ -249,19 +250,19 @@ struct NamespaceTable: Sendable {
   }
 
   private mutating func reindex() {
-    summarize(NamespaceSummary.SettingsByNamespace(records))
+    summarize(NamespaceSettingsCache.SettingsByNamespace(records))
     (isEmpty, hasSettings, latest) = (records.isEmpty, summary.directory.count > 0, nil)
     isMeasuring = records.contains { !$0.isMeasured }
   }
 
-  private mutating func summarize(_ directory: NamespaceSummary.SettingsByNamespace) {
-    summary = NamespaceSummary(directory, excesses: records.indices.compactMap(excess))
+  private mutating func summarize(_ directory: NamespaceSettingsCache.SettingsByNamespace) {
+    summary = NamespaceSettingsCache(directory, excesses: records.indices.compactMap(excess))
   }
 
-  private func excess(at slot: Int) -> NamespaceSummary.OverLimitNamespace? {
+  private func excess(at slot: Int) -> NamespaceSettingsCache.OverLimitNamespace? {
     let bytes = records[slot].excessBytes
     guard bytes > 0 else { return nil }
-    return NamespaceSummary.OverLimitNamespace(
+    return NamespaceSettingsCache.OverLimitNamespace(
       name: records[slot].name, evicts: !rejectsData(at: slot),
       isFar: bytes > (records[slot].settings.bytesMax ?? 0) / 20)
   }

@@ -107,7 +107,7 @@ enum PackedItem {
 }
 
 /// A position among stored items. Beyond their end, it reads empty texts.
-struct PackedReader {
+struct PackedItemReader {
   let bytes: BorrowedBytes
   var offset: Int
 
@@ -166,7 +166,7 @@ struct PackedReader {
 
   /// - Parameter isSought: Reads the first item of a row.
   @inline(__always)
-  private mutating func row(width: Int, where isSought: (inout PackedReader) -> Bool) -> Int? {
+  private mutating func row(width: Int, where isSought: (inout PackedItemReader) -> Bool) -> Int? {
     while offset < bytes.count {
       let start = offset
       if isSought(&self) { return start }

@@ -139,9 +139,9 @@ struct PackedSmallCollection: Hashable, Sendable {
 
   /// Lends a reader at the offset of an item.
   @inline(__always)
-  func read<Result>(from offset: Int = headBytes, _ body: (inout PackedReader) -> Result) -> Result {
+  func read<Result>(from offset: Int = headBytes, _ body: (inout PackedItemReader) -> Result) -> Result {
     bytes.lend {
-      var reader = PackedReader(bytes: $0, offset: offset)
+      var reader = PackedItemReader(bytes: $0, offset: offset)
       return body(&reader)
     }
   }
@@ -160,7 +160,7 @@ struct PackedSmallCollection: Hashable, Sendable {
 
   /// Returns the position of the first row that meets a condition, or that of the end.
   @inline(__always)
-  func firstRow(where isSought: (inout PackedReader) -> Bool) -> (index: Int, offset: Int) {
+  func firstRow(where isSought: (inout PackedItemReader) -> Bool) -> (index: Int, offset: Int) {
     let (count, width) = (count, width)
     return read { reader in
       for index in 0..<count {
@@ -182,7 +182,7 @@ struct PackedSmallCollection: Hashable, Sendable {
   /// Returns what `make` reads after a member, or nil if the member is absent.
   @inline(__always)
   func value<Value>(
-    of member: some ByteString, _ meter: inout WorkMeter, _ make: (inout PackedReader) -> Value
+    of member: some ByteString, _ meter: inout WorkMeter, _ make: (inout PackedItemReader) -> Value
   )
     throws(CommandError) -> Value?
   {
@@ -196,7 +196,7 @@ struct PackedSmallCollection: Hashable, Sendable {
 
   /// Returns what `make` reads from each of some rows, unless that is nil.
   @inline(__always)
-  func rows<Row>(_ range: Range<Int>, _ make: (inout PackedReader) -> Row?) -> [Row] {
+  func rows<Row>(_ range: Range<Int>, _ make: (inout PackedItemReader) -> Row?) -> [Row] {
     var found: [Row] = []
     found.reserveCapacity(min(range.count, count))
     visit(range) { if let made = make(&$0) { found.append(made) } }
@@ -205,7 +205,7 @@ struct PackedSmallCollection: Hashable, Sendable {
 
   /// Lends a reader at the start of each of some rows.
   @inline(__always)
-  func visit(_ range: Range<Int>, _ body: (inout PackedReader) -> Void) {
+  func visit(_ range: Range<Int>, _ body: (inout PackedItemReader) -> Void) {
     let (range, width) = (range.clamped(to: 0..<count), width)
     read(from: offset(ofRow: range.lowerBound)) { reader in
       for _ in range {

@@ -79,14 +79,14 @@ struct StoredCollection: Hashable, Sendable {
   mutating func beginTree() { (hasTree, lacksScoreRecords) = (true, kind == .sortedSet) }
 
   /// The section with one item for each member.
-  var mainSection: Section { kind == .sortedSet || kind == .stream ? .order : .members }
+  var mainSection: RecordKind { kind == .sortedSet || kind == .stream ? .order : .members }
 
-  func treeHolds(_ section: Section) -> Bool {
+  func treeHolds(_ section: RecordKind) -> Bool {
     hasTree && (section == mainSection || section == .members && lacksScoreRecords)
   }
 
   /// Whether the items of a section may be in pages, so that a scan of its records would miss some.
-  func pagesHold(_ section: Section) -> Bool {
+  func pagesHold(_ section: RecordKind) -> Bool {
     treeHolds(section) || section == .members && buckets.count > 0
   }
 
@@ -236,7 +236,7 @@ struct StoredCollection: Hashable, Sendable {
   // MARK: - Member keys
 
   /// The groups of records that a collection has.
-  enum Section: UInt8, CaseIterable {
+  enum RecordKind: UInt8, CaseIterable {
     /// The members themselves, ordered by a hash and then by their bytes. Elements of a list are ordered by
     /// position.
     case members = 1
@@ -260,14 +260,14 @@ struct StoredCollection: Hashable, Sendable {
 
   /// The sections that may have records. Looking into a section has a charge, which must stay the same for the
   /// collections that older versions know.
-  var sections: [Section] {
-    Section.allCases.filter {
+  var sections: [RecordKind] {
+    RecordKind.allCases.filter {
       $0 == .pages ? hasTree : fieldExpiry != nil || $0 != .fieldExpiries && $0 != .expiringFields
     }
   }
 
   /// The same without the pages, and without the sections that are surely empty.
-  var sectionsWithRecords: [Section] {
+  var sectionsWithRecords: [RecordKind] {
     sections.filter {
       switch $0 {
       case .members: kind != .stream && mayHaveLooseMembers && (!treeHolds(.members) || recordCount > 0)
@@ -292,12 +292,13 @@ struct StoredCollection: Hashable, Sendable {
   /// Whether a key of ``StoredTable/members`` from an untrusted source has all of its parts.
   static func isReadable(member stored: Bytes) -> Bool {
     guard let rest = KeyLayout.splitNamespace(stored)?.rest, rest.count > 8 else { return false }
-    return Section(rawValue: rest[rest.startIndex + 8]) != nil
+    return RecordKind(rawValue: rest[rest.startIndex + 8]) != nil
   }
 
   /// Returns a stored key in a section. `fill` writes the part after the section, which has at most `size` bytes.
   @inline(__always)
-  func stored(_ section: Section, upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void) -> InlineBytes {
+  func stored(_ section: RecordKind, upTo size: Int, _ fill: (inout ByteArrayBuilder) -> Void) -> InlineBytes
+  {
     InlineBytes(upTo: KeyLayout.startBytesMax(in: namespace) + 9 + size) { [id, namespace] key in
       Self.writePrefix(of: id, in: namespace, to: &key)
       key.append(section.rawValue)
@@ -306,10 +307,10 @@ struct StoredCollection: Hashable, Sendable {
   }
 
   /// Returns the start of the stored keys in a section.
-  func stored(_ section: Section) -> InlineBytes { stored(section, BorrowedBytes.empty) }
+  func stored(_ section: RecordKind) -> InlineBytes { stored(section, BorrowedBytes.empty) }
 
   /// Returns the stored key for an item in a section.
-  func stored(_ section: Section, _ rest: some ByteString) -> InlineBytes {
+  func stored(_ section: RecordKind, _ rest: some ByteString) -> InlineBytes {
     stored(section, upTo: rest.count) { $0.append(string: rest) }
   }
 
@@ -329,7 +330,7 @@ struct StoredCollection: Hashable, Sendable {
       upTo: KeyLayout.startBytesMax(in: namespace) + 9 + Self.hashBytes + member.count,
       { [id, namespace] key in
         Self.writePrefix(of: id, in: namespace, to: &key)
-        key.append(Section.members.rawValue)
+        key.append(RecordKind.members.rawValue)
         Self.write(member: member, to: &key)
       }, to: body)
   }
@@ -361,7 +362,7 @@ struct StoredCollection: Hashable, Sendable {
       upTo: KeyLayout.startBytesMax(in: namespace) + 9 + LeafEntry.numberBytes,
       { [id, namespace] key in
         Self.writePrefix(of: id, in: namespace, to: &key)
-        key.append(Section.pages.rawValue)
+        key.append(RecordKind.pages.rawValue)
         key.append(bigEndian: number, length: LeafEntry.numberBytes)
       }, to: body)
   }

@@ -5,7 +5,7 @@ import RaftCore
 enum StoredSettings {
   /// The key of the record with the revision of the latest eviction.
   static let evictionKey = StoredTable.settings.prefix + [0xFF]
-  /// The keys of the numbers of the ``ReplicatedMemoryLimit``.
+  /// The keys of the numbers of the ``ReplicatedCommandMemoryBudget``.
   static let commandMemoryKey = StoredTable.settings.prefix + [0xFE]
   static let createdKey = StoredTable.settings.prefix + [0xFD]
   static let grownKey = StoredTable.settings.prefix + [0xFB]
@@ -27,7 +27,8 @@ enum StoredSettings {
   /// Whether a pair of a snapshot is a known setting within its range.
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
     if key == provisionKey { return true }
-    if [evictionKey, commandMemoryKey, createdKey, grownKey].contains(key) || LeasedKeys.isRecord(key) {
+    if [evictionKey, commandMemoryKey, createdKey, grownKey].contains(key) || OutageExtendedKeys.isRecord(key)
+    {
       return value.count == 8
     }
     return ClusterSetting.allCases.contains { key == self.key(of: $0) && number(in: value, of: $0) != nil }

@@ -24,7 +24,7 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   /// The texts of scripts by their SHA-1 digest in hexadecimal.
   case scripts = 7
   /// The members of collections. A key has the namespace as in ``values``, the number of the collection (8 bytes,
-  /// big-endian), a ``StoredCollection/Section``, and the part that is specific to that section.
+  /// big-endian), a ``StoredCollection/RecordKind``, and the part that is specific to that section.
   case members = 8
   /// The collections whose members must be removed. See ``CollectionGarbageCollector``.
   case garbage = 9

@@ -58,7 +58,7 @@ public struct StoredValue: Hashable, Sendable {
   /// The fields before the payload. They can be read without copying the payload, which may be long.
   package struct Header {
     package var kind: Kind
-    /// Whether the payload in the record is the head of a ``PagedValue``.
+    /// Whether the payload in the record is the head of a ``PagedValueHead``.
     var isPaged = false
     var version: UInt64
     var expiry: UInt64?

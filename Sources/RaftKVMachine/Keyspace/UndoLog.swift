@@ -54,7 +54,7 @@ struct UndoLog: Sendable {
   }
 
   /// The length of the key of a table's latest packed action, and the ``round`` in which it was noted.
-  private struct LastActionOfTable {
+  private struct LastKeyLengthOfTable {
     var keyBytes = 0
     var round = 0
   }
@@ -64,8 +64,8 @@ struct UndoLog: Sendable {
   /// The number of actions from which it pays to shorten their keys.
   static var wholeActionsMax: Int { 32 }
   /// All logs start with the same arrays, so that creating one allocates nothing.
-  private static let emptyLanes = [LastActionOfTable](
-    repeating: LastActionOfTable(), count: StoredTable.allCases.count + 1)
+  private static let emptyLanes = [LastKeyLengthOfTable](
+    repeating: LastKeyLengthOfTable(), count: StoredTable.allCases.count + 1)
   private static let emptyKeys = Bytes(repeating: 0, count: emptyLanes.count * packedBytesMax)
 
   /// Whether changes are being recorded.
@@ -171,7 +171,7 @@ struct UndoLog: Sendable {
 
   private mutating func shorten(_ key: BorrowedBytes, former: BorrowedBytes?) {
     let lane = StoredTable(of: key)?.rawValue ?? 0
-    let previous = exchange(&lanes[Int(lane)], with: LastActionOfTable(keyBytes: key.count, round: round))
+    let previous = exchange(&lanes[Int(lane)], with: LastKeyLengthOfTable(keyBytes: key.count, round: round))
     let place = Int(lane) * Self.packedBytesMax
     laneKeys.lend { keys in
       let previousKey = keys.part(from: place, upTo: previous.keyBytes)

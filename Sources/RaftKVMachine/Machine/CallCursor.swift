@@ -2,7 +2,7 @@ import RaftCore
 
 extension KeyValueMachine {
   /// The calls of one command or query while they run, and their replies so far.
-  struct CallCursor: ~Copyable {
+  struct CallListExecution: ~Copyable {
     let calls: [KeyValueCall]
     /// The call that ran last. The next one replaces only the parts that differ, because each is a counted reference.
     private var latest: CommandCall

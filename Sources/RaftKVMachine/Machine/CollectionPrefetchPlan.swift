@@ -142,14 +142,14 @@ enum CollectionPrefetchPlan: Sendable {
       records.append(PrefetchRequest(key, further: follow))
     }
     guard collection.buckets.mayHold(memberBytes: name.count) else { return records }
-    let search = BucketSearch(
+    let search = BucketDepthSearch(
       for: name.lend(StoredCollection.place(of:)), in: collection.buckets, avoidsAbsent: true)
     return records + buckets(search, for: StoredCollection.key(ofMember: name).array, in: collection, follow)
   }
 
   /// An absent page leads nowhere. The command then waits for its bucket itself.
   private static func buckets(
-    _ search: BucketSearch, for key: Bytes, in collection: StoredCollection,
+    _ search: BucketDepthSearch, for key: Bytes, in collection: StoredCollection,
     _ follow: (@Sendable (Bytes) -> [PrefetchRequest])?
   ) -> [PrefetchRequest] {
     guard let number = search.number else { return [] }
@@ -158,7 +158,7 @@ enum CollectionPrefetchPlan: Sendable {
       guard let span = page.lend({ search.take($0) }) else {
         return buckets(search, for: key, in: collection, follow)
       }
-      let bucket = HashBucket(span: span, page: PageCopy(number: number, count: 0, bytes: page))
+      let bucket = CollectionMemberBucket(span: span, page: PageCopy(number: number, count: 0, bytes: page))
       let range = key.lend(bucket.range)
       return range.isEmpty ? [] : follow?(bucket.withEntry(at: range.lowerBound) { $0.value.array }) ?? []
     }

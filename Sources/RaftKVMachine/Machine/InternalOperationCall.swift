@@ -17,22 +17,22 @@ package enum InternalOperationCall: Hashable, Sendable {
   /// Changes those of some settings that were never set, with the same fields. It needs feature level 7.
   case start([SettingChange])
   /// Removes keys to make room.
-  case evict(Eviction)
+  case evict(EvictionBatch)
   /// Says that keys were read: their count (4 bytes), and the ``KeyRecency/digest(namespace:key:)`` of each (8 bytes).
   case used([UInt64])
-  /// A query for the ``Eviction`` that brings the data below a size (8 bytes). The reply is the word of its call, 0 if
+  /// A query for the ``EvictionBatch`` that brings the data below a size (8 bytes). The reply is the word of its call, 0 if
   /// none is needed, null if no key can be evicted, or ``undecided``.
   case victims(bytesMax: Int)
   /// Starts a ``KeyValueQuery/transaction(_:watched:)``: the number of watched keys (4 bytes), and each of them.
   case reads(watched: [WatchedKey])
   /// Answers a read of a JSON client.
-  indirect case query(ReadThroughLog)
+  indirect case query(LoggedReadQuery)
   /// Sets the most memory that one command may take (8 bytes); 0 for no limit. It needs feature level 9.
   case limitMemory(Int)
   /// Changes settings of namespaces: their count (4 bytes), and for each the namespace, the setting's raw value (1 byte), and the
   /// number or -1 (8 bytes). This and the next three need feature level 10.
-  case configure([NamespaceChange])
-  /// Removes keys from the namespaces that exceed their own limits, with the victims as in an ``Eviction``.
+  case configure([NamespaceSettingChange])
+  /// Removes keys from the namespaces that exceed their own limits, with the victims as in an ``EvictionBatch``.
   case evictFromNamespaces(NamespaceEviction)
   /// A query for that call. The reply is as for ``victims(bytesMax:)``.
   case namespaceVictims
@@ -56,7 +56,7 @@ package enum InternalOperationCall: Hashable, Sendable {
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
     guard call.namespace.isEmpty, let kind = call.kind else { return FeatureLevel.lowest }
-    if kind == queryKind, call.arguments.withWord(0, { $0.count > 2 && $0[2] == ReadThroughLog.rankKind }) {
+    if kind == queryKind, call.arguments.withWord(0, { $0.count > 2 && $0[2] == LoggedReadQuery.rankKind }) {
       return FeatureLevel.ofBackpressure
     }
     if kind == memoryKind { return FeatureLevel.ofBackpressure }
@@ -157,7 +157,7 @@ package enum InternalOperationCall: Hashable, Sendable {
         changes.append(SettingChange(setting, to: number))
       }
       return kind == startKind ? .start(changes) : .set(changes)
-    case 3: return .evict(try Eviction(from: &reader))
+    case 3: return .evict(try EvictionBatch(from: &reader))
     case 4, 15:
       var digests: [UInt64] = []
       for _ in 0..<(try reader.readCount(elementBytes: 8)) { digests.append(try reader.readUInt64()) }
@@ -167,14 +167,14 @@ package enum InternalOperationCall: Hashable, Sendable {
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
       return .reads(watched: watched)
-    case queryKind: return try ReadThroughLog.read(from: &reader).map { .query($0) }
+    case queryKind: return try LoggedReadQuery.read(from: &reader).map { .query($0) }
     case memoryKind: return .limitMemory(Int(clamping: try reader.readUInt64()))
     case 12:
-      var changes: [NamespaceChange] = []
+      var changes: [NamespaceSettingChange] = []
       for _ in 0..<(try reader.readCount(elementBytes: 13)) {
-        changes.append(try NamespaceChange(from: &reader))
+        changes.append(try NamespaceSettingChange(from: &reader))
       }
-      return changes.count <= NamespaceChange.countMax ? .configure(changes) : nil
+      return changes.count <= NamespaceSettingChange.countMax ? .configure(changes) : nil
     case 13: return .evictFromNamespaces(NamespaceEviction(victims: try EvictionKeyList(from: &reader)))
     case 14: return .namespaceVictims
     case 20: return .storeProvision(try SharedProvisionState(from: &reader))
@@ -199,11 +199,11 @@ package struct CallListFlags: OptionSet, Hashable, Sendable {
   package static let stopsAtWait = CallListFlags(rawValue: 4)
   /// Once the replies have ``ReplySizeLimit/pipelineBytes``, the work has ``WorkMeter/pipelineUnits``, or the entry has taken
   /// ``WorkMeter/entryMemoryBytes``, the calls after the current command or transaction neither run nor get a reply. If
-  /// earlier commands have taken that memory, or the ``ReplicatedMemoryLimit`` postpones the calls, there are no replies at all. It
+  /// earlier commands have taken that memory, or the ``ReplicatedCommandMemoryBudget`` postpones the calls, there are no replies at all. It
   /// needs feature level 9.
   package static let resumable = CallListFlags(rawValue: 8)
   /// The resumable calls were postponed, and their node has no other retry under way. The marks may be followed by a ceiling
-  /// (8 bytes), beyond which the ``ReplicatedMemoryLimit`` postpones the calls again.
+  /// (8 bytes), beyond which the ``ReplicatedCommandMemoryBudget`` postpones the calls again.
   package static let retry = CallListFlags(rawValue: 16)
   /// The resumable calls were postponed, and run at once within the small budget of ``WorkMeter/beginTrial()``. From the first
   /// command or transaction that exceeds it, they neither run nor get a reply.
@@ -211,7 +211,7 @@ package struct CallListFlags: OptionSet, Hashable, Sendable {
 }
 
 extension KeyValueCall {
-  /// The content of a ``InternalOperationCall/marks(_:)``, read without an allocation; nil for any other call.
+  /// The content of an ``InternalOperationCall/marks(_:)``, read without an allocation; nil for any other call.
   var marks: CallListFlags? {
     guard namespace.isEmpty, kind == 1 else { return nil }
     return arguments.withWord(0) { $0.count > 2 ? CallListFlags(rawValue: $0[2]) : nil }

@@ -2,7 +2,7 @@ import RaftCore
 
 import struct RaftSystem.ByteArrayBuilder
 
-// The mark of a transaction among other calls. It has the layout of a ``InternalOperationCall`` of kind 8, with the number of the
+// The mark of a transaction among other calls. It has the layout of an ``InternalOperationCall`` of kind 8, with the number of the
 // transaction's calls (4 bytes).
 
 extension KeyValueCall {

@@ -9,9 +9,9 @@ public struct KeyValueCall: ByteCodable, Hashable {
   public var arguments: Words {
     didSet { info = CommandTable.command(of: arguments) }
   }
-  /// Its command; nil if the name is unknown, as that of a ``InternalOperationCall`` or a ``PackedCallBatch`` is.
+  /// Its command; nil if the name is unknown, as that of an ``InternalOperationCall`` or a ``PackedCallBatch`` is.
   @usableFromInline package private(set) var info: CommandInfo?
-  /// Whether a query may answer it with a ``FlatReply``. This isn't part of its value.
+  /// Whether a query may answer it with a ``PackedStringListReply``. This isn't part of its value.
   let takesFlatReply: Bool
   /// Whether a command of only this call counts as ``CallListFlags/resumable``. A mark would add a twentieth to the cost of a
   /// script. It needs feature level 9.
@@ -59,7 +59,7 @@ extension KeyValueCall {
   /// Whether the command is known, and changes nothing.
   @inlinable package var isRead: Bool { info?.isWrite == false }
 
-  /// Whether it has the form of a ``InternalOperationCall``.
+  /// Whether it has the form of an ``InternalOperationCall``.
   @inlinable package var isReserved: Bool {
     if case .some = info { false } else { namespace.isEmpty && kind != nil }
   }

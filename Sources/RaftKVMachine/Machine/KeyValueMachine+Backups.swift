@@ -32,8 +32,8 @@ extension KeyValueMachine {
 }
 
 extension KeyValueMachine: MachineWithBackups {
-  package static var ownBackups: BackupStateAccess<Self> {
-    BackupStateAccess(
+  package static var ownBackups: BackupScheduleAccessors<Self> {
+    BackupScheduleAccessors(
       // Whoever asks for a backup has been checked. Without a mark, the log would refuse it unless `default` is an administrator.
       command: { $0 == .now ? Login.keyHolder.marking(.backup($0)) : .backup($0) }, query: .backups,
       state: { if case .backups(let state) = $0 { state } else { BackupState() } },

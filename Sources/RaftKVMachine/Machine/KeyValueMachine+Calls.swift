@@ -1,7 +1,7 @@
 import RaftCore
 import RaftStateMachine
 
-// The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``InternalOperationCall``.
+// The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or an ``InternalOperationCall``.
 
 extension KeyValueMachine {
   /// Runs those calls that the permissions allow; all if the permissions are nil.
@@ -82,7 +82,7 @@ extension KeyValueMachine {
       }
     }
     logContext = logContext.limited(to: userPermissions)
-    var cursor = CallCursor(calls, from: first, in: logContext, timedBy: startStopwatch())
+    var cursor = CallListExecution(calls, from: first, in: logContext, timedBy: startStopwatch())
     // All permissions are charged before any command.
     if let userPermissions { cursor.checkAll(against: userPermissions, &keyspace.meter) }
     guard areUnchanged(watched) else { return .changed }
@@ -91,7 +91,7 @@ extension KeyValueMachine {
       keyspace.reclaimExpired(limit: reclaimedWithCommand)
       keyspace.reclaimMembers(limit: membersWithCommand)
       keyspace.isFull = false
-      if isResumable, keyspace.meter.heldBytes >= ReplicatedMemoryLimit.countedBytesMin {
+      if isResumable, keyspace.meter.heldBytes >= ReplicatedCommandMemoryBudget.countedBytesMin {
         memory.note(keyspace.createdBytes, of: calls, in: &keyspace.backend)
       }
     }
@@ -122,7 +122,7 @@ extension KeyValueMachine {
     return true
   }
 
-  private mutating func pipeline(_ cursor: inout CallCursor, _ marks: CallListFlags) {
+  private mutating func pipeline(_ cursor: inout CallListExecution, _ marks: CallListFlags) {
     let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesGroups
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
     // Only connections set the mark.
@@ -148,7 +148,7 @@ extension KeyValueMachine {
 
   /// Runs the calls of an entry of version 0.2.
   @inline(never)
-  private mutating func pipelineByBytes(_ cursor: inout CallCursor) {
+  private mutating func pipelineByBytes(_ cursor: inout CallListExecution) {
     var budget = LegacyByteBudget()
     for call in cursor.calls {
       let reply =
@@ -176,7 +176,7 @@ extension KeyValueMachine {
   ///
   /// Counter-example to stopping at the limit: a transaction takes 100 from one account, adds many members to a set,
   /// and never gives the 100 to the other account.
-  private mutating func transact(_ cursor: inout CallCursor, upTo end: Int) -> PermissionDenial? {
+  private mutating func transact(_ cursor: inout CallListExecution, upTo end: Int) -> PermissionDenial? {
     let formerSettings = settings
     let firstCall = keyspace.history.trail?.calls.count ?? 0
     var denial: PermissionDenial?
@@ -198,7 +198,9 @@ extension KeyValueMachine {
 
   /// Answers the next call. Returns the reason if it, or a call in its bundle, is denied.
   @inline(__always)
-  private mutating func executeNext(of cursor: inout CallCursor, isInTransaction: Bool) -> PermissionDenial? {
+  private mutating func executeNext(of cursor: inout CallListExecution, isInTransaction: Bool)
+    -> PermissionDenial?
+  {
     if let denial = cursor.denial {
       cursor.add(.error(denial.text))
       return denial

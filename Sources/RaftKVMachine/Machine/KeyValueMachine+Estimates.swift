@@ -10,13 +10,13 @@ extension KeyValueMachine {
 
   /// Runs a read in the log, within a limit, although the node has found it short. Otherwise,
   /// another client makes the value huge, and every replica reads it a hundred times while all writes wait.
-  mutating func perform(_ read: ReadThroughLog, with userPermissions: UserPermissions?) -> KeyValueOutcome {
+  mutating func perform(_ read: LoggedReadQuery, with userPermissions: UserPermissions?) -> KeyValueOutcome {
     var allowance = QueryReadLimit(
-      bytes: keyspace.rules.hasBackpressure ? read.bytesMax : ReadThroughLog.plainBytesMax)
+      bytes: keyspace.rules.hasBackpressure ? read.bytesMax : LoggedReadQuery.plainBytesMax)
     guard allowance.covers(read.query, in: keyspace) else { return .changed }
     isReadingInLog = true
     defer { isReadingInLog = false }
-    return ReadThroughLog.outcome(of: answer(read.query, checking: userPermissions))
+    return LoggedReadQuery.outcome(of: answer(read.query, checking: userPermissions))
   }
 }
 
@@ -64,7 +64,7 @@ private struct QueryReadLimit {
     backend.lend(stored, upTo: StoredValue.headRange.count) { head, total in
       let header = StoredValue.Header(borrowed: head)
       (size, isCollection) = (total, header?.kind.isCollection == true)
-      if header?.isPaged == true { size += PagedValue(record: head.array)?.count ?? 0 }
+      if header?.isPaged == true { size += PagedValueHead(record: head.array)?.count ?? 0 }
     }
     guard take(size), isCollection else { return bytes >= 0 }
     var value: StoredValue?

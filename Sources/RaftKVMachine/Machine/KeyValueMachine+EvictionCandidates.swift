@@ -13,7 +13,7 @@ extension KeyValueMachine {
   func eviction(below bytesMax: Int) -> Reply {
     guard dataBytes > bytesMax else { return .integer(0) }
     let bytes = dataBytes - bytesMax + bytesMax / 100
-    var eviction = Eviction(revision: keyspace.revision, bytes: bytes, victims: [])
+    var eviction = EvictionBatch(revision: keyspace.revision, bytes: bytes, victims: [])
     let (scopes, recency) = (evictableScopes, use.recency)
     for (scope, policy) in scopes {
       let ranking = EvictionRanking(policy, recency, in: scope)

@@ -20,12 +20,12 @@ package final class KeyValueFastPaths: MachineFastPaths {
   /// Whether ticks may free the members of removed collections.
   package private(set) var hasGarbage = false
   package private(set) var historyBytes = 0
-  package private(set) var namespaces = NamespaceSummary.empty
+  package private(set) var namespaces = NamespaceSettingsCache.empty
   /// Whether any namespace exceeds its own limit, which each write asks.
   package private(set) var hasExcess = false
   /// While that is so, the namespaces in which ticks may free the members of removed collections.
   package private(set) var namespacesWithGarbage: [Bytes] = []
-  private var memory = ReplicatedMemoryLimit(in: NodeBackend())
+  private var memory = ReplicatedCommandMemoryBudget(in: NodeBackend())
   private var timer: SlowLogTimer?
   private var timerSlot: SlowLogTimerReference?
 
@@ -139,7 +139,7 @@ package final class KeyValueFastPaths: MachineFastPaths {
     machine.detached(in: view, for: long)
   }
 
-  package func correctTime(of machine: inout KeyValueMachine, to offset: TimeOffset) {
+  package func correctTime(of machine: inout KeyValueMachine, to offset: LogToWallClockOffset) {
     machine.keyspace.correctTime(to: offset)
   }
 
@@ -175,7 +175,7 @@ extension KeyValueMachine: MachineWithShortcuts {
     copy.keyspace.backend.longQuery = long
     // While the copy shared them, the next write would have to copy them.
     (copy.keyspace.history, copy.keyspace.messages) = (ChangeHistory(), ChangeHistory())
-    copy.keyspace.formerPages = ReplacedPages()
+    copy.keyspace.formerPages = StringPageHistory()
     return copy
   }
 }

@@ -6,7 +6,7 @@ import RaftStore
 // What operators read from a machine that was rebuilt from a backup, outside of any cluster.
 
 /// A key with its whole value.
-package struct KeyWithValue: Sendable {
+package struct DumpedKey: Sendable {
   package let namespace: Bytes
   package let name: Bytes
   /// The argument for RESTORE.
@@ -19,10 +19,10 @@ package struct KeyWithValue: Sendable {
   package let isDivisible: Bool
 
   /// The fields, if the value is a hash whose fields expire. Redis can't read such a dump.
-  package var expiringFields: [RDBItem]? { ExpiringHashDump.items(of: dump) }
+  package var expiringFields: [RDBValueItem]? { ExpiringHashDump.items(of: dump) }
 }
 
-extension KeyWithValue: ByteCodable {
+extension DumpedKey: ByteCodable {
   package func encode(into writer: inout ByteWriter) {
     for field in [namespace, name, json] { writer.write(field) }
     writer.write(expiry ?? 0)
@@ -40,7 +40,7 @@ extension KeyWithValue: ByteCodable {
 
 extension KeyValueMachine {
   /// Returns a view for reading, whose expiries and dumps have their dates as after a later clock correction.
-  package func dated(by offset: TimeOffset) -> KeyValueMachine {
+  package func dated(by offset: LogToWallClockOffset) -> KeyValueMachine {
     var view = self
     view.keyspace.timeOffset = offset
     return view
@@ -56,7 +56,7 @@ extension KeyValueMachine {
   }
 
   /// Returns a key with its value, whatever the users may read; nil if it is absent.
-  package func savedKey(_ key: Bytes, in namespace: Bytes) throws -> KeyWithValue? {
+  package func savedKey(_ key: Bytes, in namespace: Bytes) throws -> DumpedKey? {
     guard let head = savedHead(of: key, in: namespace) else { return nil }
     var view = keyspace
     (view.rules, view.meter) = (keyspace.rules.forReads, .offline)
@@ -70,14 +70,14 @@ extension KeyValueMachine {
       var copy = self
       if case .value(let text) = copy.answer(.get(namespace: namespace, key: key)) { json = text }
     }
-    return KeyWithValue(
+    return DumpedKey(
       namespace: namespace, name: key, dump: dump, json: json ?? [], expiry: head.expiry,
       isDivisible: head.kind != .json && head.kind != .bloomFilter)
   }
 
   /// Visits the keys that haven't expired, in the order of their namespaces. No limit on work applies.
   package func visitKeys(
-    in only: Bytes?, matching pattern: GlobPattern?, _ visit: (KeyWithValue) throws -> Void
+    in only: Bytes?, matching pattern: GlobPattern?, _ visit: (DumpedKey) throws -> Void
   )
     throws
   {

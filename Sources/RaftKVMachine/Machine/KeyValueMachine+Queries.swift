@@ -114,10 +114,10 @@ extension KeyValueMachine {
     }
     readContext = readContext.limited(to: userPermissions)
     return reading(in: calls.firstNamespace) { machine in
-      if calls.count == 1, calls[0].namespace.isEmpty, calls[0] == NamespaceSize.call,
+      if calls.count == 1, calls[0].namespace.isEmpty, calls[0] == NamespaceSizeReport.call,
         userPermissions?.needsLogin != true
       {
-        return .replies(isBrief ? [] : [NamespaceSize.reply(from: machine.keyspace)])
+        return .replies(isBrief ? [] : [NamespaceSizeReport.reply(from: machine.keyspace)])
       }
       let reserve = isBrief ? machine.briefUnits : 0
       if isBrief { machine.keyspace.meter.leave(min(2 * reserve, machine.keyspace.meter.unitsLeft)) }
@@ -131,7 +131,7 @@ extension KeyValueMachine {
   ///
   /// - Parameter reserve: The units that must be left after a call for its reply to count.
   private mutating func replies(to calls: [KeyValueCall], leaving reserve: Int) -> [Reply] {
-    var cursor = CallCursor(calls, from: 0, in: readContext, timedBy: startStopwatch())
+    var cursor = CallListExecution(calls, from: 0, in: readContext, timedBy: startStopwatch())
     var wasDenied = false
     // A brief read starts with most of its budget counted as used.
     let lastUnit = keyspace.meter.units + WorkMeter.pipelineUnits
@@ -174,7 +174,7 @@ extension KeyValueMachine {
       return .replies(reserve > 0 ? [] : [.error(keyspace.meter.refusal?.text ?? denial.text)])
     }
     guard areUnchanged(watched) else { return .versions([]) }
-    var cursor = CallCursor(calls, from: 1, in: readContext, timedBy: startStopwatch())
+    var cursor = CallListExecution(calls, from: 1, in: readContext, timedBy: startStopwatch())
     if let refusal = read(&cursor, upTo: calls.count) { cursor.replies = [.error(refusal.text)] }
     return .replies(keyspace.meter.unitsLeft < reserve ? [] : cursor.replies)
   }
@@ -194,7 +194,7 @@ extension KeyValueMachine {
   }
 
   /// Runs the calls of a transaction that the permissions allow as a whole. If they exceed a limit, it stops, and returns that error.
-  private mutating func read(_ cursor: inout CallCursor, upTo end: Int) -> CommandError? {
+  private mutating func read(_ cursor: inout CallListExecution, upTo end: Int) -> CommandError? {
     while cursor.position < end, !keyspace.meter.hasRefused {
       readNext(of: &cursor, isInTransaction: true)
     }
@@ -203,7 +203,7 @@ extension KeyValueMachine {
 
   /// Answers the next call if its user has no permission for it, and returns whether that is so.
   @inline(__always)
-  private mutating func denyNext(of cursor: inout CallCursor) -> Bool {
+  private mutating func denyNext(of cursor: inout CallListExecution) -> Bool {
     guard
       let denial = cursor.context.userPermissions?.denial(
         of: cursor.position, in: cursor.calls, &keyspace.meter)
@@ -215,7 +215,7 @@ extension KeyValueMachine {
   }
 
   @inline(__always)
-  private mutating func readNext(of cursor: inout CallCursor, isInTransaction: Bool) {
+  private mutating func readNext(of cursor: inout CallListExecution, isInTransaction: Bool) {
     if cursor.executeNext(on: &keyspace, isQuery: true) { return }
     let reply = read(other: cursor.calls[cursor.position], takesBundle: isInTransaction)
     cursor.add(reply)

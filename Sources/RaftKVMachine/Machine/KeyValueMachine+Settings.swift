@@ -50,7 +50,8 @@ extension KeyValueMachine {
   }
 
   /// Changes settings of namespaces. A user who is confined to some of them must not lift their limits.
-  mutating func change(namespaces changes: [NamespaceChange], with userPermissions: UserPermissions?) -> Reply
+  mutating func change(namespaces changes: [NamespaceSettingChange], with userPermissions: UserPermissions?)
+    -> Reply
   {
     do throws(PermissionDenial) {
       try userPermissions?.checkLogin()

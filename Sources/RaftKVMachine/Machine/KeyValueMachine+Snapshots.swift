@@ -29,7 +29,7 @@ extension KeyValueMachine {
     keyspace.loadTime()
     keyspace.loadNamespaces()
     users = UserTable(in: keyspace.backend)
-    (memory, renewable) = (ReplicatedMemoryLimit(in: keyspace.backend), LeasedKeys())
+    (memory, renewable) = (ReplicatedCommandMemoryBudget(in: keyspace.backend), OutageExtendedKeys())
     keepCounts()
   }
 }

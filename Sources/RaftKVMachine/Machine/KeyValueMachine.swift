@@ -28,8 +28,8 @@ public struct KeyValueMachine: StateMachine {
   package internal(set) var keyspace: Keyspace
   /// The users and their permissions.
   var users: UserTable
-  var memory: ReplicatedMemoryLimit
-  var renewable = LeasedKeys()
+  var memory: ReplicatedCommandMemoryBudget
+  var renewable = OutageExtendedKeys()
   var victims = EvictionKeyChooser()
   let use = KeyAccessTracker()
   let timerSlot = SlowLogTimerReference()
@@ -63,7 +63,7 @@ public struct KeyValueMachine: StateMachine {
   public init(backend: NodeBackend, history: ChangeHistory = ChangeHistory()) {
     keyspace = Keyspace(backend: backend)
     users = UserTable(in: backend)
-    memory = ReplicatedMemoryLimit(in: backend)
+    memory = ReplicatedCommandMemoryBudget(in: backend)
     readContext = logContext.forReads(with: use)
     keyspace.history = history
     keyspace.loadTime()
@@ -90,7 +90,7 @@ public struct KeyValueMachine: StateMachine {
     defer { entryBytes &+= keyspace.meter.heldBytes }
     if context.time > keyspace.time {
       let gap = context.time - keyspace.time
-      if gap >= LeasedKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
+      if gap >= OutageExtendedKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
       if context.time / 1_000 > keyspace.time / 1_000 {
         use.note(context.revision, atSeconds: context.time / 1_000)
       }
@@ -161,7 +161,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace.revision = revision
     victims = EvictionKeyChooser()
     keyspace.history.restart(after: revision)
-    keyspace.formerPages = ReplacedPages()
+    keyspace.formerPages = StringPageHistory()
     keyspace.messages = .forMessages
     keyspace.messages.forget(through: revision)
   }

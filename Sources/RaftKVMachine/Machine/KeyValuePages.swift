@@ -97,7 +97,7 @@ extension KeyPage {
       }
       reading.note(header, of: record.bytes)
       var whole = record.bytes
-      let size = PagedValue(record: whole)?.count ?? record.total
+      let size = PagedValueHead(record: whole)?.count ?? record.total
       if query.hasValues, size > Keyspace.eagerBytesMax {
         reading.hasMetLongValue = reading.isBrief
         guard !reading.isBrief, ValueJSONRenderer.makeRoom(for: size, beside: bytes, in: store.backend) else {
@@ -108,7 +108,7 @@ extension KeyPage {
       var value = StoredValue(
         kind: header.kind, payload: query.hasValues ? Bytes(whole[header.length...]) : [],
         expiry: header.expiry, version: header.version)
-      if query.hasValues, let paged = PagedValue(record: record.bytes) {
+      if query.hasValues, let paged = PagedValueHead(record: record.bytes) {
         value = paged.value(in: query.namespace, store.backend)
       } else if query.hasValues, header.kind.isCollection {
         value = ValueJSONRenderer.shown(value, namespace: query.namespace, key: key, units: &units, store)

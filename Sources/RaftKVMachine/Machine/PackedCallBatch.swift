@@ -5,7 +5,7 @@ import struct RaftSystem.ByteArrayBuilder
 /// Short calls of a long transaction, packed into one call. Counter-example to an object for each: a million SETs of
 /// 44 MB take 200 MB at every node before they have stored anything.
 ///
-/// Layout: the namespace of the calls, and one word. It starts like a ``InternalOperationCall`` of kind 6. Each call follows as
+/// Layout: the namespace of the calls, and one word. It starts like an ``InternalOperationCall`` of kind 6. Each call follows as
 /// the number of its words (1 byte), and each word as its length (1 byte) and its bytes. Outside of a transaction, or
 /// if it's malformed, it's an unknown command.
 ///

@@ -25,7 +25,7 @@ extension KeyValueCall {
     return Self(namespace: [], arguments: [InternalOperationCall.set(changes).word + writer.bytes])
   }
 
-  /// Returns that namespace of a ``InternalOperationCall/set(_:)`` with some changes; nil if it has none. Earlier versions ignore it.
+  /// Returns that namespace of an ``InternalOperationCall/set(_:)`` with some changes; nil if it has none. Earlier versions ignore it.
   func selectedNamespace(after changes: [SettingChange]) -> Bytes? {
     var reader = ByteReader(Bytes(arguments.slice(0).dropFirst(6 + 9 * changes.count)))
     return try? reader.readBytes()
@@ -39,7 +39,7 @@ extension KeyValueCommand {
   }
 
   /// Returns the same for the settings of namespaces.
-  package static func configure(_ changes: [NamespaceChange]) -> Self {
+  package static func configure(_ changes: [NamespaceSettingChange]) -> Self {
     .run([InternalOperationCall.configure(changes).call])
   }
 }

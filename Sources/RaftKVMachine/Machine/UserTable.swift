@@ -17,7 +17,7 @@ public struct UserTable: Sendable {
     }
   }
 
-  final class Identity: Sendable {}
+  final class TableVersionToken: Sendable {}
 
   private static let untouchedDefault = Entry(.untouchedDefault)
   private static let keyHolder: Entry = {
@@ -31,7 +31,7 @@ public struct UserTable: Sendable {
   private var entries: [Entry] = []
   private var bytes = 0
   /// An object that copies of the table share until one of them changes.
-  private(set) var identity = Identity()
+  private(set) var identity = TableVersionToken()
   private var defaultEntry = untouchedDefault
   /// Whether every connection has all permissions without a login.
   package private(set) var isOpen = true
@@ -147,7 +147,7 @@ public struct UserTable: Sendable {
     for (key, record) in records {
       if let record { backend.put(record, for: key) } else { backend.delete(key) }
     }
-    changed.identity = Identity()
+    changed.identity = TableVersionToken()
     self = changed
     return true
   }

@@ -27,7 +27,7 @@ package struct NamespaceSettings: Hashable, Sendable {
 }
 
 /// A new value for a setting of a namespace.
-package struct NamespaceChange: ByteCodable, Hashable {
+package struct NamespaceSettingChange: ByteCodable, Hashable {
   /// The most changes in one command. That is enough to reset all namespaces, and to give as many others settings.
   package static var countMax: Int { 2 * NamespaceSettings.supported.count * NamespaceSettings.countMax }
 

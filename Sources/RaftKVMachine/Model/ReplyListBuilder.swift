@@ -4,26 +4,26 @@ import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
 
 /// A list that takes the members or values which a command reads.
-protocol ByteStringList {
+protocol ByteStringCollector {
   mutating func add(_ item: some ByteString)
 }
 
-extension [Bytes]: ByteStringList {
+extension [Bytes]: ByteStringCollector {
   mutating func add(_ item: some ByteString) { append(item.array) }
 }
 
-/// Builds the reply that lists members or values. If its receiver takes a ``FlatReply``, a short list becomes one.
-struct ReplyListBuilder: ByteStringList {
+/// Builds the reply that lists members or values. If its receiver takes a ``PackedStringListReply``, a short list becomes one.
+struct ReplyListBuilder: ByteStringCollector {
   /// The size up to which a list stays flat. Connections encode a longer one in chunks.
   private static var flatBytesMax: Int { 64 << 10 }
 
-  private let shape: FlatReply.Shape
+  private let shape: PackedStringListReply.Shape
   private var isFlat: Bool
   private var flat = ByteBuffer()
   private var items: [Reply] = []
   private var pairs: [Reply.Pair] = []
 
-  init(_ shape: FlatReply.Shape, mayBeFlat: Bool) {
+  init(_ shape: PackedStringListReply.Shape, mayBeFlat: Bool) {
     (self.shape, isFlat) = (shape, mayBeFlat)
   }
 
@@ -62,7 +62,7 @@ struct ReplyListBuilder: ByteStringList {
 
   private mutating func add(reply item: consuming Reply) {
     if exchange(&isFlat, with: false) {
-      FlatReply(shape: shape, items: flat.take()).visit { bytes, isDouble in
+      PackedStringListReply(shape: shape, items: flat.take()).visit { bytes, isDouble in
         add(reply: isDouble ? .double(BorrowedBytes(bytes).text) : .bulk(Bytes(bytes)))
       }
     }
@@ -87,7 +87,7 @@ struct ReplyListBuilder: ByteStringList {
 /// The public ``Reply`` can't grow, so it travels as a verbatim text. Its format has more than the three bytes that a
 /// script can give. Each item has its length and whether it's a double (8 bytes each), so that ``Reply/bytes`` is the same
 /// for both forms.
-package struct FlatReply {
+package struct PackedStringListReply {
   /// The case of ``Reply`` that it stands for.
   package enum Shape: CaseIterable {
     case array, set, map, pairs
@@ -108,7 +108,7 @@ package struct FlatReply {
   fileprivate let items: Bytes
 }
 
-extension FlatReply {
+extension PackedStringListReply {
   /// Returns nil for an ordinary verbatim text.
   package init?(format: String, text: Bytes) {
     guard let shape = Shape.allCases.first(where: { $0.format == format }) else { return nil }

@@ -20,7 +20,7 @@ package enum ReplySizeLimit {
 }
 
 /// A limit on the bytes that one command gathers.
-struct ByteLimit {
+struct CommandByteLimit {
   let bytesMax: Int
   private let setting: ClusterSetting
   private let settings: ClusterSettings?

@@ -72,7 +72,7 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.4: work of real size
 
-  /// Whether a call can be a ``InternalOperationCall``. Before, it was an unknown command.
+  /// Whether a call can be an ``InternalOperationCall``. Before, it was an unknown command.
   var hasReservedCalls: Bool { level >= 6 }
   /// Whether the limits are ``ClusterSettings``. Before, they were constants, and memory had none.
   var takesLimitsFromSettings: Bool { level >= 6 }
@@ -104,7 +104,7 @@ struct Rules: Hashable, Sendable {
 
   /// Whether SET takes a ``ValueCondition``. Before, that was a syntax error.
   var comparesValues: Bool { level >= 7 }
-  /// Whether groups have a ``StreamConsumerIndex``, and XINFO tells when a consumer last got entries.
+  /// Whether groups have a ``StreamConsumerIndexKeys``, and XINFO tells when a consumer last got entries.
   var indexesConsumers: Bool { level >= 7 }
   /// Whether a group counts what it reads entry by entry, and its lag leaves out trimmed entries.
   var countsEachDelivery: Bool { level >= 7 }
@@ -150,7 +150,7 @@ struct Rules: Hashable, Sendable {
   var countsIndexes: Bool { level >= 8 }
   /// Whether OBJECT HELP describes what a node does. Before, it described Redis.
   var hasOwnHelp: Bool { level >= 8 }
-  /// Whether changing a part of a long string or Bloom filter makes it a ``PagedValue``. Before, all of it was rewritten.
+  /// Whether changing a part of a long string or Bloom filter makes it a ``PagedValueHead``. Before, all of it was rewritten.
   var pagesLongValues: Bool { level >= 8 }
   /// Whether memory that is only held during a call counts toward the limit, such as the lists of Lua's library.
   var countsPassingMemory: Bool { level >= 8 }
@@ -165,7 +165,7 @@ struct Rules: Hashable, Sendable {
 
   /// Whether replies have the details that version 0.6 left out, such as the descriptions and flags in FUNCTION LIST.
   var completesReplies: Bool { level >= 9 }
-  /// Whether a pipeline can stop once its replies are long or its entry has created much data, and a ``ReadThroughLog`` can have a rank.
+  /// Whether a pipeline can stop once its replies are long or its entry has created much data, and a ``LoggedReadQuery`` can have a rank.
   var hasBackpressure: Bool { level >= 9 }
   /// Whether collections that aren't packed get a tree, ticks convert the older ones, and commands avoid scans. Before,
   /// each member had a record. Reads follow the log in this, so that a leader proposes such ticks only when they work.
@@ -173,7 +173,7 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.8
 
-  /// Whether ``ReplicatedMemoryLimit`` counts the data that a command adds. Before, it also counted the copies for undoing, so a command
+  /// Whether ``ReplicatedCommandMemoryBudget`` counts the data that a command adds. Before, it also counted the copies for undoing, so a command
   /// that pops a long element seemed to create one.
   var countsNetGrowth: Bool { level >= 10 }
   /// Whether namespaces can have settings and a ``NamespaceRecord``, and the cluster LFU policies and more databases. Flushing a

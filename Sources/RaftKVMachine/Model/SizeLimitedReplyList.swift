@@ -4,7 +4,7 @@ import RaftCore
 struct SizeLimitedReplyList {
   private(set) var items: [Reply] = []
   private var bytes = 0
-  private let limit: ByteLimit
+  private let limit: CommandByteLimit
 
   init(_ meter: borrowing WorkMeter) { limit = meter.replyLimit }
 

@@ -165,16 +165,16 @@ package struct WorkMeter: Hashable, Sendable {
   }
 
   /// The limit on the reply to one command.
-  var replyLimit: ByteLimit { limit(limits.replyBytes, .replyLimit) }
+  var replyLimit: CommandByteLimit { limit(limits.replyBytes, .replyLimit) }
 
   /// The limit on what a command may gather in memory.
-  var memoryLimit: ByteLimit { limit(memoryBytesLeft, .workMemoryLimit) }
+  var memoryLimit: CommandByteLimit { limit(memoryBytesLeft, .workMemoryLimit) }
 
-  private func limit(_ bytes: Int, _ setting: ClusterSetting) -> ByteLimit {
+  private func limit(_ bytes: Int, _ setting: ClusterSetting) -> CommandByteLimit {
     guard totalBytesMax < .max, totalBytesLeft < bytes else {
-      return ByteLimit(bytesMax: bytes, setting, of: settings)
+      return CommandByteLimit(bytesMax: bytes, setting, of: settings)
     }
-    return ByteLimit(bytesMax: totalBytesLeft, ofTotal: totalBytesMax)
+    return CommandByteLimit(bytesMax: totalBytesLeft, ofTotal: totalBytesMax)
   }
 
   /// The memory that the running command may still take on the smallest member.
@@ -268,7 +268,7 @@ package struct WorkMeter: Hashable, Sendable {
     try charge(Self.commandUnits + words * Self.wordUnits)
   }
 
-  /// Notes the error of a command. If it's that of a ``ByteLimit``, later commands are rejected too.
+  /// Notes the error of a command. If it's that of a ``CommandByteLimit``, later commands are rejected too.
   mutating func note(_ error: CommandError) {
     if settings != nil, !hasRefused, Reply.error(error.text).isOverSetting {
       (refusal, hasRefused) = (error, true)

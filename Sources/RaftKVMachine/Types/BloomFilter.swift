@@ -182,9 +182,9 @@ package struct ScalableBloomFilter<Storage: EditableBytes> {
   ///
   /// - Returns: False if the filter can't have another part, or not one of this size.
   private mutating func addPart(errorRate: Double, capacity: UInt64) -> Bool {
-    let hashCount = BloomFilterSize.hashCount(errorRate: errorRate)
+    let hashCount = BloomFilterSizeCalculator.hashCount(errorRate: errorRate)
     guard parts.count < Self.partsMax,
-      let bitCount = BloomFilterSize.bitCount(errorRate: errorRate, capacity: capacity),
+      let bitCount = BloomFilterSizeCalculator.bitCount(errorRate: errorRate, capacity: capacity),
       Int(bitCount / 8) <= Self.longest - length - SubFilter.headerLength
     else { return false }
     let part = SubFilter(
@@ -208,7 +208,7 @@ extension ScalableBloomFilter: Equatable where Storage: Equatable {}
 
 /// Computes the size of a part. Logarithms use only the four basic operations, which every processor rounds
 /// in the same way.
-enum BloomFilterSize {
+enum BloomFilterSizeCalculator {
   private static let logarithmOfTwo = 0.693147180559945309417
 
   /// Returns the number of bits that each element sets. With half of all bits set, that number leads to the

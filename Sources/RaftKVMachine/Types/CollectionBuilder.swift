@@ -24,7 +24,7 @@ enum CollectionBuilder {
     if record.kind == .sortedSet {
       // The batch is often in order already.
       try buildOrder(of: distinct.count < batch.count ? distinct : batch, in: &record, &store)
-      if !record.lacksScoreRecords { try CollectionMemberRecords.fill(&record, with: distinct, &store) }
+      if !record.lacksScoreRecords { try UnorderedMemberStorage.fill(&record, with: distinct, &store) }
     } else if distinct.fitsTree, distinct.size <= treeBytesMax {
       var appender = TreeAppender()
       record.beginTree()
@@ -34,7 +34,7 @@ enum CollectionBuilder {
       try appender.finish(&record, &store)
     } else {
       record.recordCount = distinct.count
-      try CollectionMemberRecords.fill(&record, with: distinct, &store)
+      try UnorderedMemberStorage.fill(&record, with: distinct, &store)
     }
     return record
   }

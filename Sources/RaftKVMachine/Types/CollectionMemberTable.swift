@@ -28,12 +28,12 @@ struct CollectionMemberTable {
     }
     return try record.isPacked
       ? record.packed.find(member, &store.meter) != nil
-      : CollectionMemberRecords.contains(member, in: record, &store)
+      : UnorderedMemberStorage.contains(member, in: record, &store)
   }
 
   /// Reads the value after a packed member, in the form that the member's record would have.
   @inline(__always)
-  private static func value(_ row: inout PackedReader, of kind: StoredValue.Kind) -> Bytes {
+  private static func value(_ row: inout PackedItemReader, of kind: StoredValue.Kind) -> Bytes {
     switch kind {
     case .set: []
     case .sortedSet: InlineBytes(littleEndian: row.next().score.bitPattern).array
@@ -206,7 +206,8 @@ struct CollectionMemberTable {
   {
     guard !record.mayHaveLooseMembers, record.buckets.count > 0 else { return nil }
     try store.noteVisits(units: WorkMeter.lookupUnits, keptBytes: BucketTable.entryBytesMax)
-    let bucket = try BucketReader.bucket(BucketSearch(for: place, in: record.buckets), in: record, &store)
+    let bucket = try BucketReader.bucket(
+      BucketDepthSearch(for: place, in: record.buckets), in: record, &store)
     let offsets = bucket.offsets
     guard !offsets.isEmpty else { return nil }
     return bucket.withEntry(at: offsets[random.below(offsets.count)]) {

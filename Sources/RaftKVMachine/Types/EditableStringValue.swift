@@ -35,20 +35,24 @@ final class EditableStringValue: EditableBytes {
   private let record: Bytes
   private var whole: Bytes
   private let start: Int
-  private let pages: LoadedPages?
+  private let pages: StringPageWorkingSet?
 
   /// Reads the record of a key. An absent key has no bytes.
   init(_ key: some ByteString, in namespace: Bytes, _ store: inout Keyspace) throws(CommandError) {
     let found = try store.record(namespace: namespace, key: key)
     var (bytes, headerBytes) = (found?.bytes ?? [], found?.header.length ?? 0)
-    var paged = PagedValue(record: bytes)
+    var paged = PagedValueHead(record: bytes)
     if let single = paged, single.hasSinglePage {
       (bytes, headerBytes, paged) = (try store.singlePage(of: single, in: namespace), single.offset, nil)
     }
     let length = paged?.count ?? bytes.count - headerBytes
     (header, record, whole, start) = (found?.header, bytes, bytes, headerBytes)
     (count, formerCount) = (length, length)
-    if let paged { pages = LoadedPages(of: paged, in: namespace, store.backend) } else { pages = nil }
+    if let paged {
+      pages = StringPageWorkingSet(of: paged, in: namespace, store.backend)
+    } else {
+      pages = nil
+    }
   }
 
   subscript(offset: Int) -> UInt8 {
@@ -93,23 +97,24 @@ final class EditableStringValue: EditableBytes {
     if let pages {
       id = pages.value.id
       try pages.save(count: count, &store)
-    } else if formerCount > PagedValue.wholeBytesMax, store.rules.pagesLongValues {
+    } else if formerCount > PagedValueHead.wholeBytesMax, store.rules.pagesLongValues {
       try store.chargeForUndo(namespace, key)
       id = try store.nextCollectionID()
-      try addPages(after: PagedValue.prefix(of: id, in: namespace), &store)
+      try addPages(after: PagedValueHead.prefix(of: id, in: namespace), &store)
     } else {
       return try store.set(kind, whole[start...], expiry: header?.expiry, namespace: namespace, key: key)
     }
-    let paged = PagedValue(kind, expiry: header?.expiry, version: store.revision, id: id, count: count)
+    let paged = PagedValueHead(kind, expiry: header?.expiry, version: store.revision, id: id, count: count)
     try store.set(paged, isUpdate: true, namespace: namespace, key: key)
   }
 
   private func addPages(after prefix: Bytes, _ store: inout Keyspace) throws(CommandError) {
-    for number in PagedValue.pages(of: 0..<count) {
-      var content = whole[(start + number * PagedValue.pageBytes)...].prefix(PagedValue.pageBytes).array
-      content.extend(to: PagedValue.pageBytes)
+    for number in PagedValueHead.pages(of: 0..<count) {
+      var content = whole[(start + number * PagedValueHead.pageBytes)...].prefix(PagedValueHead.pageBytes)
+        .array
+      content.extend(to: PagedValueHead.pageBytes)
       // The command has paid for copying the whole value, which takes about as long as adding the records.
-      try store.addMember(PagedValue.stored(page: number, after: prefix), content, units: 0)
+      try store.addMember(PagedValueHead.stored(page: number, after: prefix), content, units: 0)
     }
   }
 }

@@ -33,7 +33,7 @@ package enum RDBValueEncoder {
   }
 
   /// The records of a snapshot, as the source of a tree.
-  private struct ScannedPages: PageSource {
+  private struct SnapshotPageSource: PageSource {
     let scan: Scan
     var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
 
@@ -51,13 +51,15 @@ package enum RDBValueEncoder {
 
   /// Writes a value from the records of a snapshot.
   package static func export(
-    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: LogToWallClockOffset,
+    to writer: RDBWriter,
     scan: @escaping Scan
   ) throws(CommandError) {
-    var pages = ScannedPages(scan: scan)
+    var pages = SnapshotPageSource(scan: scan)
     let record = StoredCollection(value, namespace: namespace, key: Bytes())
     try write(value, in: namespace, at: time, offset, to: writer) { prefix, visit throws(CommandError) in
-      guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1]) else {
+      guard let record, let section = StoredCollection.RecordKind(rawValue: prefix[record.restOffset - 1])
+      else {
         return
       }
       func pass(_ key: BorrowedBytes, _ value: BorrowedBytes) -> Bool {
@@ -73,7 +75,8 @@ package enum RDBValueEncoder {
 
   /// Writes what follows the type and the key. It leaves out the fields that have expired by `time`.
   static func write(
-    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: LogToWallClockOffset,
+    to writer: RDBWriter,
     scan: Items
   )
     throws(CommandError)
@@ -114,21 +117,21 @@ package enum RDBValueEncoder {
   }
 
   private static func write(
-    stream record: StoredCollection, _ offset: TimeOffset, to writer: RDBWriter, scan: Items
+    stream record: StoredCollection, _ offset: LogToWallClockOffset, to writer: RDBWriter, scan: Items
   )
     throws(CommandError)
   {
-    var stream = RDBStreamWriter(writer)
+    var stream = RDBStreamValueWriter(writer)
     try scan(record.stored(.order).array) { _, entry in stream.plan(bytes: entry.count) }
     try scan(record.stored(.order).array) { place, entry in
-      stream.add(StreamID(place.array).inRedis, StreamEntry.words(entry), bytes: entry.count)
+      stream.add(StreamID(place.array).inRedis, StreamEntryCodec.words(entry), bytes: entry.count)
     }
-    var (stored, groups) = ([StreamConsumerGroup](), [RDBStreamWriter.Group]())
+    var (stored, groups) = ([StreamConsumerGroup](), [RDBStreamValueWriter.Group]())
     try scan(record.stored(.groups).array) { name, value in
       stored.append(StreamConsumerGroup(name.array, value.array))
     }
     for group in stored {
-      var (pending, consumers) = ([StreamPendingEntry](), [RDBStreamWriter.Group.Consumer]())
+      var (pending, consumers) = ([StreamPendingEntry](), [RDBStreamValueWriter.Group.Consumer]())
       try scan(record.stored(.pending, group.prefix).array) {
         pending.append(StreamPendingEntry($0.array, $1.array))
       }

@@ -1,18 +1,18 @@
 import RaftCore
 
-/// The form in which an ``SortedIndexReader`` returns records.
-protocol SortedIndexItem {
+/// The form in which a ``SortedIndexReader`` returns records.
+protocol SortedIndexRecordDecodable {
   /// Copies what it needs of a record's place, and keeps the value.
   init(at place: BorrowedBytes, _ value: Bytes)
 }
 
-extension SortedIndexRecord: SortedIndexItem {
+extension SortedIndexRecord: SortedIndexRecordDecodable {
   init(at place: BorrowedBytes, _ value: Bytes) { self.init(place: place.array, value: value) }
 }
 
-extension ScoredMember: SortedIndexItem {}
+extension ScoredMember: SortedIndexRecordDecodable {}
 
-/// The list in which an ``SortedIndexReader`` returns records.
+/// The list in which a ``SortedIndexReader`` returns records.
 protocol SortedIndexResultList {
   init()
   var count: Int { get }
@@ -28,7 +28,7 @@ extension SortedIndexResultList {
   }
 }
 
-extension Array: SortedIndexResultList where Element: SortedIndexItem {
+extension Array: SortedIndexResultList where Element: SortedIndexRecordDecodable {
   mutating func add(at place: BorrowedBytes, _ value: Bytes) { append(Element(at: place, value)) }
 }
 
@@ -116,9 +116,9 @@ struct SortedIndexReader<List: SortedIndexResultList> {
   private struct SizeLimitedList {
     var list = List()
     private var bytes = 0
-    private let limit: ByteLimit
+    private let limit: CommandByteLimit
 
-    init(expecting count: Int, _ limit: ByteLimit) {
+    init(expecting count: Int, _ limit: CommandByteLimit) {
       self.limit = limit
       if count > 0 { list.reserveCapacity(min(count, 128)) }
     }

@@ -4,7 +4,7 @@ import RaftCore
 enum SortedSetRange {
   case ranks(Int64, Int64)
   case scores(lower: ScoreBound, upper: ScoreBound)
-  case texts(lower: TextBound, upper: TextBound)
+  case texts(lower: LexBound, upper: LexBound)
 
   var isOfRanks: Bool { if case .ranks = self { true } else { false } }
 
@@ -30,7 +30,7 @@ enum SortedSetRange {
     }
   }
 
-  enum TextBound {
+  enum LexBound {
     case start
     case end
     case text(Bytes, isIncluded: Bool)

@@ -131,7 +131,7 @@ struct StoredList: PackableCollectionType {
   }
 
   /// Adds the elements in a range of indices to a list.
-  func read(_ range: Range<Int>, into found: inout some ByteStringList, _ store: inout Keyspace)
+  func read(_ range: Range<Int>, into found: inout some ByteStringCollector, _ store: inout Keyspace)
     throws(CommandError)
   {
     if record.isPacked {

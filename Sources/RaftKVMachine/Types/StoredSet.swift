@@ -90,7 +90,7 @@ struct StoredSet: PackableCollectionType {
     }
     var batch = CollectionMemberBatch()
     for member in members { batch.add(member) }
-    try CollectionMemberRecords.remove(found: batch, from: &record, &store)
+    try UnorderedMemberStorage.remove(found: batch, from: &record, &store)
     record.count -= members.count
   }
 }

@@ -1,8 +1,8 @@
 import RaftCore
 import RaftStore
 
-/// Members ordered by score. They are packed in that order, or in an ``SortedIndexWriter``. Unless that is a single leaf,
-/// ``CollectionMemberRecords`` also have their scores.
+/// Members ordered by score. They are packed in that order, or in a ``SortedIndexWriter``. Unless that is a single leaf,
+/// ``UnorderedMemberStorage`` also have their scores.
 struct StoredSortedSet: PackableCollectionType {
   static var kind: StoredValue.Kind { .sortedSet }
   private(set) var record: StoredCollection
@@ -76,7 +76,7 @@ struct StoredSortedSet: PackableCollectionType {
     throws(CommandError)
   {
     let value = InlineBytes(littleEndian: member.score.bitPattern)
-    try CollectionMemberRecords.set(member.member, to: value, isAbsent: isAbsent, in: &record, &store)
+    try UnorderedMemberStorage.set(member.member, to: value, isAbsent: isAbsent, in: &record, &store)
   }
 
   @inline(never)
@@ -92,7 +92,7 @@ struct StoredSortedSet: PackableCollectionType {
       return
     }
     members.sortByHash()
-    try CollectionMemberRecords.fill(&record, with: members, &store)
+    try UnorderedMemberStorage.fill(&record, with: members, &store)
   }
 
   /// Turns each -0 into 0, if the set has stayed packed.
@@ -115,14 +115,14 @@ struct StoredSortedSet: PackableCollectionType {
       return
     }
     for member in members where !record.lacksScoreRecords {
-      try CollectionMemberRecords.remove(member.member, from: &record, &store)
+      try UnorderedMemberStorage.remove(member.member, from: &record, &store)
     }
     record.count -= members.count
     try SortedIndexWriter.remove(at: members.map(\.place), from: &record, &store)
   }
 
   /// Returns the members in a range of ranks, in order.
-  func members<List: ScoredMemberList>(
+  func members<List: ScoredMemberCollector>(
     ranked range: Range<Int>, as list: List.Type = [ScoredMember].self, _ store: inout Keyspace
   ) throws(CommandError) -> List {
     guard record.isPacked else { return try SortedIndexReader<List>(record).records(ranked: range, &store) }
@@ -188,7 +188,7 @@ struct StoredSortedSet: PackableCollectionType {
   /// have the same score. In other sets, the range starts with the first member that isn't below the lower
   /// text, and ends before the next one that is above the upper text.
   private func places(
-    from lower: SortedSetRange.TextBound, to upper: SortedSetRange.TextBound, _ store: inout Keyspace
+    from lower: SortedSetRange.LexBound, to upper: SortedSetRange.LexBound, _ store: inout Keyspace
   ) throws(CommandError) -> SortedIndexRange {
     guard let first = try members(ranked: 0..<1, &store).first,
       let last = try members(ranked: record.count - 1..<record.count, &store).first
@@ -230,7 +230,7 @@ struct StoredSortedSet: PackableCollectionType {
   ///   - isReversed: Whether the order is reversed. Ranks then count from the end.
   ///   - offset: The number of members to skip at the start. It's ignored for ranges of ranks.
   ///   - limit: The maximum number of members. It's also ignored for ranges of ranks.
-  func members<List: ScoredMemberList>(
+  func members<List: ScoredMemberCollector>(
     _ range: SortedSetRange, isReversed: Bool, offset: Int = 0, limit: Int = .max,
     as list: List.Type = [ScoredMember].self, _ store: inout Keyspace
   ) throws(CommandError) -> List {
@@ -331,7 +331,7 @@ struct StoredSortedSet: PackableCollectionType {
       rest = try CollectionBuilder.build(record, from: batch, &store)
       rest.isNew = true
     } else {
-      if !rest.lacksScoreRecords { try CollectionMemberRecords.remove(found: batch, from: &rest, &store) }
+      if !rest.lacksScoreRecords { try UnorderedMemberStorage.remove(found: batch, from: &rest, &store) }
       try TreeEditor.remove(ranks, from: &rest, &store)
     }
     try Self(rest).save(&store)

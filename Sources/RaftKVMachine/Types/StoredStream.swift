@@ -2,7 +2,7 @@ import RaftCore
 
 import struct RaftSystem.ByteArrayBuilder
 
-/// Entries in the order of their IDs, which only increase. They are in an ``SortedIndexWriter``.
+/// Entries in the order of their IDs, which only increase. They are in a ``SortedIndexWriter``.
 struct StoredStream: CollectionType {
   static var kind: StoredValue.Kind { .stream }
   private(set) var record: StoredCollection
@@ -51,7 +51,7 @@ struct StoredStream: CollectionType {
   /// Returns an entry in the format of clients, or nil if it was deleted.
   func reply(for id: StreamID, _ store: inout Keyspace) throws(CommandError) -> Reply? {
     guard let value = try entry(id, &store) else { return nil }
-    return try StreamEntry.reply(for: SortedIndexRecord(place: id.place, value: value), &store.meter)
+    return try StreamEntryCodec.reply(for: SortedIndexRecord(place: id.place, value: value), &store.meter)
   }
 
   /// Visits the place and the fields of each entry from an ID on, until `visit` returns false.

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// Access to strings, which are in the record of their key, or in the pages of a ``PagedValue``. String commands also
+/// Access to strings, which are in the record of their key, or in the pages of a ``PagedValueHead``. String commands also
 /// see a JSON text as a string.
 enum StoredString {
   /// The end of the valid bit positions, which is that of the longest string in Redis.

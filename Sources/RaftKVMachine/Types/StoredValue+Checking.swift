@@ -6,7 +6,7 @@ extension StoredValue {
   static func isReadable(_ bytes: Bytes) -> Bool {
     guard let header = Header(bytes) else { return false }
     if header.isPaged {
-      return bytes.count == header.length + PagedValue.headBytes && PagedValue(record: bytes) != nil
+      return bytes.count == header.length + PagedValueHead.headBytes && PagedValueHead(record: bytes) != nil
     }
     switch header.kind {
     case .string: return true

@@ -9,7 +9,7 @@ struct StreamConsumerGroup {
   var last: StreamID
   /// The number of entries that the group has received; nil if unknown.
   var read: UInt64?
-  /// The ID up to which the ``StreamConsumerIndex`` has the pending entries; nil if it has none. It has a record of its own.
+  /// The ID up to which the ``StreamConsumerIndexKeys`` has the pending entries; nil if it has none. It has a record of its own.
   var indexed: StreamID?
 
   init(_ name: Bytes, last: StreamID, read: UInt64?) {
@@ -90,7 +90,7 @@ extension StoredStream {
   }
 
   private func progressKey(of group: StreamConsumerGroup) -> InlineBytes {
-    record.stored(.pending, StreamConsumerIndex(of: group).progress)
+    record.stored(.pending, StreamConsumerIndexKeys(of: group).progress)
   }
 
   func groups(_ store: inout Keyspace) throws(CommandError) -> [StreamConsumerGroup] {
@@ -122,7 +122,7 @@ extension StoredStream {
   func remove(_ group: StreamConsumerGroup, _ store: inout Keyspace) throws(CommandError) {
     if store.rules.worksByPages {
       try store.removeMembers(in: .pending, of: record, prefix: group.prefix)
-      try store.removeMembers(in: .pending, of: record, prefix: StreamConsumerIndex(of: group).prefix)
+      try store.removeMembers(in: .pending, of: record, prefix: StreamConsumerIndexKeys(of: group).prefix)
       try store.removeMembers(in: .consumers, of: record, prefix: group.prefix)
       try store.removeMember(record.stored(.groups, group.name))
       return
@@ -198,7 +198,7 @@ extension StoredStream {
   }
 
   private func activityKey(of consumer: Bytes, _ group: StreamConsumerGroup) -> InlineBytes {
-    record.stored(.pending, StreamConsumerIndex(of: group).activity(of: consumer))
+    record.stored(.pending, StreamConsumerIndexKeys(of: group).activity(of: consumer))
   }
 
   /// Records a change to a group, for keyspace events and waiting clients.

@@ -128,7 +128,7 @@ struct StreamState {
 }
 
 /// The encoding of a stream entry, which is a list of fields with their values.
-enum StreamEntry {
+enum StreamEntryCodec {
   static func encoded(_ words: some Sequence<Bytes>) -> Bytes {
     var writer = ByteWriter()
     for word in words { writer.write(word) }

@@ -4,7 +4,7 @@ import struct RaftSystem.ByteArrayBuilder
 
 /// The entries that the consumers of a group have received but not acknowledged. After changes, call ``save(_:)``.
 ///
-/// A ``StreamConsumerIndex`` lists and counts them by consumer. Counter-example to filtering them all: a consumer dies with
+/// A ``StreamConsumerIndexKeys`` lists and counts them by consumer. Counter-example to filtering them all: a consumer dies with
 /// 100,000 entries, and each request of the others visits those.
 struct StreamPendingEntryList {
   /// The number of entries from before feature level 7 that one command adds to the index. Counter-example to adding
@@ -13,7 +13,7 @@ struct StreamPendingEntryList {
 
   private let record: StoredCollection
   private let prefix: Bytes
-  private let index: StreamConsumerIndex
+  private let index: StreamConsumerIndexKeys
   private var indexed: StreamID?
   /// The unsaved changes in the counts of consumers, and the positions of all but the first, which is usually alone.
   private var changes: [(consumer: Bytes, change: Int)] = []
@@ -21,7 +21,7 @@ struct StreamPendingEntryList {
 
   init(of group: StreamConsumerGroup, in stream: StoredStream) {
     (record, prefix, index, indexed) = (
-      stream.record, group.prefix, StreamConsumerIndex(of: group), group.indexed
+      stream.record, group.prefix, StreamConsumerIndexKeys(of: group), group.indexed
     )
   }
 

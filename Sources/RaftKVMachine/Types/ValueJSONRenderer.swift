@@ -95,7 +95,7 @@ enum ValueJSONRenderer {
       let records = try StoredStream(collection).entries.records(at: SortedIndexRange(), &store)
       try charge(texts: records.map(\.value), &store.meter)
       let entries = records.map { record in
-        (Bytes(StreamID(record.place).text.utf8), StreamEntry.pairs(record.value))
+        (Bytes(StreamID(record.place).text.utf8), StreamEntryCodec.pairs(record.value))
       }
       return Self.object(entries) { pairs, writer in
         guard let object = Self.object(pairs, { value, writer in writer.write(text: value) }) else {

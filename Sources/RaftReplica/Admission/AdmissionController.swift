@@ -73,7 +73,7 @@ struct AdmissionController: Sendable {
 
   /// Decides on a request. Unless it is rejected, the caller owes one ``release(_:)`` from its admission on.
   mutating func submit(
-    _ request: AdmissionRequest, from source: RequestSource, ticket: UInt64, deadline: Deadline
+    _ request: AdmissionRequest, from source: AdmissionClientID, ticket: UInt64, deadline: Deadline
   ) -> Verdict {
     let since = Ticks(now.rawValue - min(request.waitedTicks, now.rawValue))
     var waiter = Waiter(ticket: ticket, request: request, source: source, deadline: deadline, since: since)

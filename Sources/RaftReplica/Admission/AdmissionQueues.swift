@@ -19,7 +19,7 @@ struct AdmissionQueues: Sendable {
   struct Waiter: Sendable {
     let ticket: UInt64
     var request: AdmissionRequest
-    let source: RequestSource
+    let source: AdmissionClientID
     var deadline: Deadline
     let since: Ticks
 

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The sender of a request. Tenants take turns, then the addresses within a tenant, and then their clients.
-package struct RequestSource: Hashable, Sendable {
+package struct AdmissionClientID: Hashable, Sendable {
   package let tenant: UInt64
   package let address: UInt64
   /// The connection. Its writes keep their order.
@@ -12,17 +12,19 @@ package struct RequestSource: Hashable, Sendable {
   }
 
   /// The program that embeds the replica.
-  static var program: RequestSource { RequestSource(tenant: 0, address: 0, client: 0) }
+  static var program: AdmissionClientID { AdmissionClientID(tenant: 0, address: 0, client: 0) }
 }
 
 /// What a client's request takes from one wait to the next, so that it has one deadline.
 @usableFromInline
-package struct RequestWaitState: Sendable {
-  package let source: RequestSource
+package struct RequestDeadlineContext: Sendable {
+  package let source: AdmissionClientID
   /// The time at which it began, by a clock that stops while default deadlines pause.
   package let start: Ticks
 
-  package init(_ source: RequestSource, since start: Ticks) { (self.source, self.start) = (source, start) }
+  package init(_ source: AdmissionClientID, since start: Ticks) {
+    (self.source, self.start) = (source, start)
+  }
 }
 
 /// A request for a turn at the ``AdmissionController``.

@@ -5,7 +5,7 @@
 /// only connection of another.
 package struct ConnectionSheddingOrder<Client>: Sequence, IteratorProtocol {
   /// The reason to close connections. The worse it is, the more clients are at risk.
-  package enum Shortage: Hashable, Sendable {
+  package enum MemoryPressure: Hashable, Sendable {
     /// A request or a read waits for memory. Only stalled clients go.
     case workWaits
     /// A committed command has waited long. Only clients go that can be told why.
@@ -35,7 +35,7 @@ package struct ConnectionSheddingOrder<Client>: Sequence, IteratorProtocol {
   private var addresses: [(id: UInt64, bytes: Int, candidates: [Candidate])] = []
 
   /// - Parameter candidates: The clients. Of two that are alike, the later one goes first.
-  package init(_ candidates: [Candidate], in shortage: Shortage) {
+  package init(_ candidates: [Candidate], in shortage: MemoryPressure) {
     var others = candidates.filter { $0.bytes > 0 }.sorted { $0.bytes < $1.bytes }
     switch shortage {
     case .workWaits: (stalled, others) = (others.filter(\.isStalled), [])

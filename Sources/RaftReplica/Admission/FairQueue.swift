@@ -4,7 +4,7 @@ import DequeModule
 ///
 /// Otherwise, a hundred clients of one application would get a hundred times the share of another application's only client.
 struct FairQueue<Element: Equatable & Sendable>: Sendable {
-  private struct Group: Hashable {
+  private struct TenantAddressKey: Hashable {
     let tenant: UInt64
     let address: UInt64
 
@@ -14,18 +14,20 @@ struct FairQueue<Element: Equatable & Sendable>: Sendable {
   /// The tenants, and the addresses of each, in the order of their next turns. None of them is without an element.
   private var tenants: Deque<UInt64> = []
   private var addresses: [UInt64: Deque<UInt64>] = [:]
-  private var groups: [Group: Deque<Element>] = [:]
+  private var groups: [TenantAddressKey: Deque<Element>] = [:]
 
   var isEmpty: Bool { tenants.isEmpty }
 
   /// All elements, in an order that is the same in every run.
   var all: [Element] {
-    tenants.flatMap { tenant in (addresses[tenant] ?? []).flatMap { groups[Group(tenant, $0)] ?? [] } }
+    tenants.flatMap { tenant in
+      (addresses[tenant] ?? []).flatMap { groups[TenantAddressKey(tenant, $0)] ?? [] }
+    }
   }
 
   /// - Parameter isFirst: Whether it goes before the other elements of its address.
-  mutating func add(_ element: Element, from source: RequestSource, isFirst: Bool = false) {
-    let group = Group(source.tenant, source.address)
+  mutating func add(_ element: Element, from source: AdmissionClientID, isFirst: Bool = false) {
+    let group = TenantAddressKey(source.tenant, source.address)
     if addresses[source.tenant] == nil { tenants.append(source.tenant) }
     if groups[group] == nil { addresses[source.tenant, default: []].append(source.address) }
     if isFirst {
@@ -40,7 +42,7 @@ struct FairQueue<Element: Equatable & Sendable>: Sendable {
     guard let position = tenants.firstIndex(where: mayGo), case let tenant = tenants.remove(at: position),
       let address = addresses[tenant]?.popFirst()
     else { return nil }
-    let group = Group(tenant, address)
+    let group = TenantAddressKey(tenant, address)
     let element = groups[group]?.popFirst()
     if groups[group]?.isEmpty == true { groups[group] = nil } else { addresses[tenant]?.append(address) }
     if addresses[tenant]?.isEmpty == true { addresses[tenant] = nil } else { tenants.append(tenant) }
@@ -48,8 +50,8 @@ struct FairQueue<Element: Equatable & Sendable>: Sendable {
   }
 
   /// Removes an element. Nobody loses a turn by that.
-  mutating func remove(_ element: Element, from source: RequestSource) {
-    let group = Group(source.tenant, source.address)
+  mutating func remove(_ element: Element, from source: AdmissionClientID) {
+    let group = TenantAddressKey(source.tenant, source.address)
     guard let position = groups[group]?.firstIndex(of: element) else { return }
     groups[group]?.remove(at: position)
     guard groups[group]?.isEmpty == true else { return }

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The part of a node's load that only the server of its clients knows.
-package struct ClientServerLoad: Hashable, Sendable {
+package struct DataMemoryPressure: Hashable, Sendable {
   /// Whether the data is far beyond its limit while keys are evicted, or beyond it while removed members are reclaimed.
   package var isEvicting = false
   package var isReclaiming = false
@@ -27,7 +27,7 @@ struct NodeLoadSample: Hashable, Sendable {
   var isFlushBehind = false
   /// The time that slow disks and long links add to each commit.
   var delayTicks = 0
-  var server = ClientServerLoad()
+  var server = DataMemoryPressure()
 }
 
 /// The limits of the ``AdmissionController``, which follow from a replica's options.

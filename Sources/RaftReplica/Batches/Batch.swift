@@ -14,7 +14,7 @@ package enum OperationKind: UInt8, Sendable {
   case part = 4
   /// Changes the backup state that the replica keeps. The state machine never sees it.
   case backup = 5
-  /// Replaces the ``TimeOffset``.
+  /// Replaces the ``LogToWallClockOffset``.
   case timeOffset = 6
   /// Runs a command unless its idempotency key is known. An ``IdempotencyKeyHeader`` precedes the command.
   case keyedCommand = 7
@@ -29,7 +29,7 @@ package enum OperationKind: UInt8, Sendable {
 }
 
 /// The origin of a node's batches. Their numbers start at 1 in every term.
-struct BatchSource: Hashable, Sendable {
+struct BatchOriginID: Hashable, Sendable {
   /// The node whose clients sent the writes.
   var node: NodeID
   /// A random number that changes each time the node starts, and whenever it abandons batches without knowing
@@ -68,7 +68,7 @@ extension ByteWriter {
 
 extension Bytes {
   /// Writes the source and number of a batch into its header.
-  mutating func nameBatch(_ source: BatchSource, number: UInt64) {
+  mutating func nameBatch(_ source: BatchOriginID, number: UInt64) {
     _ = overwrite(from: WriteBatchFormat.sourceOffset) {
       $0.append(littleEndian: source.node.rawValue)
       $0.append(littleEndian: source.run)
@@ -82,7 +82,7 @@ extension Bytes {
   }
 
   /// Returns the number of a batch, or nil if it isn't from `source`.
-  func numberOfBatch(from source: BatchSource) -> UInt64? {
+  func numberOfBatch(from source: BatchOriginID) -> UInt64? {
     guard count >= WriteBatchFormat.headerBytes, self[0] == WriteBatchFormat.format,
       read(at: WriteBatchFormat.sourceOffset + 8) == source.run,
       read(at: WriteBatchFormat.sourceOffset) == source.node.rawValue
@@ -108,7 +108,7 @@ package struct BatchReader: Sendable {
   }
 
   /// The source of the batch; nil for an entry of version 0.2, which held a single operation.
-  let source: BatchSource?
+  let source: BatchOriginID?
   /// The node that received the operations from its clients.
   package var origin: NodeID? { source?.node }
   let number: UInt64
@@ -132,7 +132,7 @@ package struct BatchReader: Sendable {
       single = Operation(kind: kind, stamp: stamp, command: reader)
       (source, number) = (nil, 0)
     case WriteBatchFormat.format:
-      source = BatchSource(node: NodeID(try reader.readUInt64()), run: try reader.readUInt64())
+      source = BatchOriginID(node: NodeID(try reader.readUInt64()), run: try reader.readUInt64())
       number = try reader.readUInt64()
       time = try reader.readUInt64()
     default: throw MalformedBytes("batch format \(format), this version reads 1 and 2", offset: 0)

@@ -47,12 +47,12 @@ struct ForwardedBatchTracker: Sendable {
 
   private var term = Term.zero
   /// Only accessed by key, never iterated.
-  private var sources: [BatchSource: Source] = [:]
+  private var sources: [BatchOriginID: Source] = [:]
   private var members: [NodeID] = []
   private var configuredAt = LogIndex.zero
   private var removed: [(node: NodeID, at: LogIndex)] = []
   /// Accepted batches that can't be appended yet, in order.
-  private(set) var held: [(source: BatchSource, payload: Bytes)] = []
+  private(set) var held: [(source: BatchOriginID, payload: Bytes)] = []
   /// Entries whose nodes are waiting for them to be committed, in order.
   private var awaited: [(index: LogIndex, node: NodeID)] = []
 
@@ -78,7 +78,7 @@ struct ForwardedBatchTracker: Sendable {
   ///
   /// - Parameter bytesMax: The maximum number of bytes to hold per source. A node never sends more.
   mutating func takes(
-    _ source: BatchSource, _ number: UInt64, since: LogIndex, bytes: Int, bytesMax: Int
+    _ source: BatchOriginID, _ number: UInt64, since: LogIndex, bytes: Int, bytesMax: Int
   ) -> Bool {
     guard members.contains(source.node),
       !removed.contains(where: { $0.node == source.node && $0.at > since })
@@ -89,13 +89,13 @@ struct ForwardedBatchTracker: Sendable {
     return true
   }
 
-  mutating func hold(_ payload: Bytes, of source: BatchSource) {
+  mutating func hold(_ payload: Bytes, of source: BatchOriginID) {
     held.append((source, payload))
     sources[source]?.heldBytes += payload.count
   }
 
   /// Removes and returns the held batches, without those of nodes that were removed in the meantime.
-  mutating func takeHeld() -> [(source: BatchSource, payload: Bytes)] {
+  mutating func takeHeld() -> [(source: BatchOriginID, payload: Bytes)] {
     defer { held = [] }
     for (source, payload) in held { sources[source]?.heldBytes -= payload.count }
     return held.filter { members.contains($0.source.node) }

@@ -50,7 +50,7 @@ struct PendingClientWrites: Sendable {
   private let inflightBytes: Int
 
   /// The source of the batches being sent now.
-  private(set) var source: BatchSource
+  private(set) var source: BatchOriginID
   /// The index of the configuration that this node had applied when it sent the first batch of `source`.
   private(set) var since: LogIndex?
   /// The term in which the first batches were sent.
@@ -68,7 +68,7 @@ struct PendingClientWrites: Sendable {
   private(set) var bytes = 0
 
   init(node: NodeID, run: UInt64, queueBytes: Int) {
-    source = BatchSource(node: node, run: run)
+    source = BatchOriginID(node: node, run: run)
     inflightBytes = min(Self.inflightBytesMax, queueBytes / 4)
   }
 
@@ -127,7 +127,7 @@ struct PendingClientWrites: Sendable {
   /// Adds a part of a large command as a batch of its own.
   ///
   /// - Parameter write: The write if this is its last part. No client waits for any other.
-  mutating func addPart(of write: LargeWrites.Write?, bytes: Int, _ body: (inout ByteWriter) -> Void) {
+  mutating func addPart(of write: LargeWriteSplitter.Write?, bytes: Int, _ body: (inout ByteWriter) -> Void) {
     var batch = Batch(capacity: WriteBatchFormat.headerBytes + 2 * WriteBatchFormat.operationBytes + bytes)
     batch.isPart = true
     let kind: OperationKind = write?.pieces.isKeyed == true ? .keyedPart : .part

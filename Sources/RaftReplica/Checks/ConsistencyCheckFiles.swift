@@ -6,7 +6,7 @@ import RaftText
 /// The files of the checks in a node's directory. Version 0.3 ignores them.
 ///
 /// - `CHECKS` has one line: the node, its cluster, the checksum of the record, and the record in hexadecimal.
-/// - `HISTORY` has the same form, with a ``LogHistoryRecord``.
+/// - `HISTORY` has the same form, with a ``CommitFingerprintState``.
 /// - `aside-INDEX-TIME.snapshot` is a state that was replaced, in the format of a backup.
 struct ConsistencyCheckFiles: ConsistencyCheckStorage {
   let path: String
@@ -30,7 +30,7 @@ struct ConsistencyCheckFiles: ConsistencyCheckStorage {
   /// read is empty.
   func record() -> Bytes? {
     guard isDurable else { return nil }
-    guard let text = SystemFile.text(of: recordPath, upTo: Self.bytesMax) else {
+    guard let text = FileSystemCalls.text(of: recordPath, upTo: Self.bytesMax) else {
       return errno == ENOENT ? nil : []
     }
     let words = text.split { $0.isWhitespace }
@@ -76,7 +76,7 @@ struct ConsistencyCheckFiles: ConsistencyCheckStorage {
 }
 
 extension ConsistencyCheckFiles {
-  /// Creates the place for a node's ``LogHistoryRecord``. Returns nil if the node has no directory or no cluster.
+  /// Creates the place for a node's ``CommitFingerprintState``. Returns nil if the node has no directory or no cluster.
   init?(forHistoryIn path: String?, of node: NodeID, _ cluster: ClusterID?) {
     guard let path, let cluster else { return nil }
     self.init(path: path, node: node, cluster: cluster, isDurable: true, recordName: "HISTORY")

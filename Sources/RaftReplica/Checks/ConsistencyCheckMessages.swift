@@ -34,7 +34,7 @@ struct ConsistencyCheckEntry: Hashable, Sendable {
   func payload(from leader: NodeID, at time: UInt64) -> Bytes {
     var writer = ByteWriter(capacity: WriteBatchFormat.headerBytes)
     writer.beginBatch()
-    writer.bytes.nameBatch(BatchSource(node: leader, run: Self.run), number: isKept ? 1 : 0)
+    writer.bytes.nameBatch(BatchOriginID(node: leader, run: Self.run), number: isKept ? 1 : 0)
     writer.bytes.stampBatch(time: time)
     return writer.bytes
   }

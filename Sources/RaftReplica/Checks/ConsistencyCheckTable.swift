@@ -142,7 +142,7 @@ extension ConsistencyCheckTable: ByteCodable {
 }
 
 /// The knowledge about checks that a node keeps across restarts.
-struct ConsistencyCheckRecord: Hashable, Sendable {
+struct StoredConsistencyCheckState: Hashable, Sendable {
   var ledger = ConsistencyCheckTable()
   /// Whether this node was outvoted in the last check that had a majority and this node's digest.
   var isOutvoted = false
@@ -162,14 +162,14 @@ struct ConsistencyCheckRecord: Hashable, Sendable {
   }
 
   /// The part that is worth a write to the disk.
-  var lasting: ConsistencyCheckRecord {
+  var lasting: StoredConsistencyCheckState {
     var record = self
     record.ledger = ledger.conclusions
     return record
   }
 }
 
-extension ConsistencyCheckRecord: ByteCodable {
+extension StoredConsistencyCheckState: ByteCodable {
   func encode(into writer: inout ByteWriter) {
     writer.write(isOutvoted)
     judgedAt.encode(into: &writer)

@@ -24,7 +24,7 @@ final class StateHashingThread: Sendable {
       guard wanted.load(ordering: .relaxed) == number else { return }
       let start = thread.milliseconds
       let budget = thread.world == nil ? MemoryBudget.shared : nil
-      let work = SnapshotReadWork()
+      let work = FrozenStateWork()
       // A state in memory keeps every value that is replaced meanwhile, so its scan hurries when memory is short.
       let hurrying = state.view == nil ? budget : nil
       func hash() -> Result<Bytes, StoreError> {
@@ -46,7 +46,7 @@ final class StateHashingThread: Sendable {
   }
 
   private func wait(
-    until instant: UInt64, _ number: UInt64, _ work: SnapshotReadWork, within budget: MemoryBudget?
+    until instant: UInt64, _ number: UInt64, _ work: FrozenStateWork, within budget: MemoryBudget?
   )
     throws(StoreError)
   {

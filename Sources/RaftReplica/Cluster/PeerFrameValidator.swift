@@ -15,11 +15,11 @@ package enum PeerFrameValidator {
       while try batch.next() != nil {}
     case .clock: try read(ClockReading.self, frame)
     case .founded: try read(BootstrapNotice.self, frame)
-    case .health: try read(MemberHealth.self, frame)
+    case .health: try read(MemberHealthMessage.self, frame)
     case .join, .leave: try read(JoinRequest.self, frame)
     case .joinReply: try read(JoinReply.self, frame)
     case .removed: try read(RemovedNotice.self, frame)
-    case .stopPhase: try read(StopPhase.self, frame)
+    case .stopPhase: try read(SafeStopPhase.self, frame)
     case .check:
       var reader = frame.bodyReader()
       _ = try ConsistencyCheckMessage(from: &reader)
@@ -27,7 +27,7 @@ package enum PeerFrameValidator {
     case .countReceipt: try read(SubscriberCountAck.self, frame)
     case .deliveryQuery: try read(PubSubDeliveryQuery.self, frame)
     case .deliveryReport: try read(PubSubDeliveryReport.self, frame)
-    case .history: try read(LogHistoryMessage.self, frame)
+    case .history: try read(LogHistoryHandshake.self, frame)
     case .repair: try read(RepairMessage.self, frame)
     default: break
     }

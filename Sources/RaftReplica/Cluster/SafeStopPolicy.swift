@@ -2,12 +2,12 @@ import RaftCore
 import RaftTransport
 
 extension FrameKind {
-  /// A node that was told to stop sends its ``StopPhase``, until it has stopped.
+  /// A node that was told to stop sends its ``SafeStopPhase``, until it has stopped.
   static let stopPhase = FrameKind(rawValue: 56)
 }
 
 /// The progress of a node that was told to stop. A process never returns to an earlier phase.
-enum StopPhase: UInt8, ByteCodable, Sendable {
+enum SafeStopPhase: UInt8, ByteCodable, Sendable {
   /// The node serves until the cluster can do without it.
   case waiting = 1
   /// The node asks the leader to take its vote.
@@ -38,17 +38,17 @@ struct SafeStopPolicy: Sendable {
   private static let outageMilliseconds: UInt64 = 10_000
 
   /// This node's phase; nil until it is told to stop.
-  private(set) var phase: StopPhase?
+  private(set) var phase: SafeStopPhase?
   /// The reason why the cluster needs this node; nil if it doesn't. It remains if the wait has timed out.
   private(set) var obstacle: String?
   private var begunAt: UInt64 = 0
   /// The last time at which the cluster had a majority, or else ``begunAt``.
   private var majorityAt: UInt64 = 0
   private var resignedAt: UInt64?
-  private var others: [(node: NodeID, boot: UInt64, phase: StopPhase)] = []
+  private var others: [(node: NodeID, boot: UInt64, phase: SafeStopPhase)] = []
 
   /// Records the phase of another node's process.
-  mutating func note(_ phase: StopPhase, of node: NodeID, boot: UInt64) {
+  mutating func note(_ phase: SafeStopPhase, of node: NodeID, boot: UInt64) {
     others = others.filter { $0.node != node }.suffix(Configuration.memberLimit) + [(node, boot, phase)]
   }
 
@@ -91,7 +91,7 @@ struct SafeStopPolicy: Sendable {
     if isLate || obstacle == nil && !mayResign { phase = .going }
   }
 
-  private func phase(of member: NodeStatus.MemberStatus) -> StopPhase? {
+  private func phase(of member: NodeStatus.MemberStatus) -> SafeStopPhase? {
     others.first { $0.node == member.id }?.phase
   }
 

@@ -26,7 +26,7 @@ public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, Cust
   }
 }
 
-extension AnyTypedCommand: CommandUnion {
+extension AnyTypedCommand: CommandTypeListProvider {
   static var commandTypes: [(name: String, type: Any.Type)] { State.commands.map { ($0.name, $0) } }
 }
 
@@ -35,7 +35,7 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   private let name: String
   private let stored: any Encodable & Sendable & CustomStringConvertible
 
-  fileprivate init<Command: TypedCommand>(_ stored: StoredReply<Command>) {
+  fileprivate init<Command: TypedCommand>(_ stored: CodableCommandResult<Command>) {
     name = Command.name
     self.stored = stored
   }
@@ -44,7 +44,7 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   public func result<Command: TypedCommand<State>>(of type: Command.Type) -> Result<
     Command.Reply, Command.Failure
   >? {
-    (stored as? StoredReply<Command>)?.result
+    (stored as? CodableCommandResult<Command>)?.result
   }
 
   /// Returns the reply to a command of a type, or throws its refusal.
@@ -66,12 +66,12 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   }
 }
 
-private struct StoredReply<Command: TypedCommand>: Codable, Sendable, CustomStringConvertible {
+private struct CodableCommandResult<Command: TypedCommand>: Codable, Sendable, CustomStringConvertible {
   let result: Result<Command.Reply, Command.Failure>
 
   init(_ result: Result<Command.Reply, Command.Failure>) { self.result = result }
-  init(from decoder: any Decoder) throws { result = try StoredOutcome(from: decoder).value }
-  func encode(to encoder: any Encoder) throws { try StoredOutcome(result).encode(to: encoder) }
+  init(from decoder: any Decoder) throws { result = try CodableOutcomeWrapper(from: decoder).value }
+  func encode(to encoder: any Encoder) throws { try CodableOutcomeWrapper(result).encode(to: encoder) }
   var description: String { "\(result)" }
 }
 
@@ -91,9 +91,9 @@ extension TypedStateMachine {
 extension TypedCommand {
   func reply(applyingTo state: inout State, at context: ApplyContext) -> AnyTypedReply<State> {
     do throws(Failure) {
-      return AnyTypedReply(StoredReply<Self>(.success(try apply(to: &state, at: context))))
+      return AnyTypedReply(CodableCommandResult<Self>(.success(try apply(to: &state, at: context))))
     } catch {
-      return AnyTypedReply(StoredReply<Self>(.failure(error)))
+      return AnyTypedReply(CodableCommandResult<Self>(.failure(error)))
     }
   }
 
@@ -108,6 +108,7 @@ extension TypedCommand {
   fileprivate static func reply(in fields: KeyedDecodingContainer<IndexCodingKey>) throws -> AnyTypedReply<
     State
   > {
-    AnyTypedReply(try fields.decode(StoredReply<Self>.self, forKey: IndexCodingKey(stringValue: name)))
+    AnyTypedReply(
+      try fields.decode(CodableCommandResult<Self>.self, forKey: IndexCodingKey(stringValue: name)))
   }
 }

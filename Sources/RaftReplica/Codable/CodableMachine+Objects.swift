@@ -1,7 +1,7 @@
 // Counter-example to trusting the copy of a struct: its field is an object with a sum. The snapshot of entry 497 is written
 // while three more additions are applied, and after a restart, 500 additions read 503.
 
-extension CodableMachine: SharedObjectStateMachine {
+extension CodableMachine: DeepCopyableStateMachine {
   func unshared() -> Self {
     // If the state can't be encoded, the snapshot says why.
     guard Self.holdsObject(state, depth: 12),

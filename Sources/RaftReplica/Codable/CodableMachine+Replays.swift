@@ -1,6 +1,6 @@
 import RaftCore
 
-extension CodableMachine.Outcome: StructuredOutcome {
+extension CodableMachine.Outcome: FieldComparableOutcome {
   static func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool {
     guard let one = tree(one), let other = tree(other) else { return true }
     return one.mayEqual(other)
@@ -49,9 +49,9 @@ extension CodableValueTree {
     // A text may have been joined from a set.
     case (.string(let own), .string(let other)):
       return own.utf8.count == other.utf8.count
-        && OutcomeComparison.missingCount(of: own.utf8, in: other.utf8) == 0
+        && ReplayOutcomeComparison.missingCount(of: own.utf8, in: other.utf8) == 0
     case (.bytes(let own), .bytes(let other)):
-      return own.count == other.count && OutcomeComparison.missingCount(of: own, in: other) == 0
+      return own.count == other.count && ReplayOutcomeComparison.missingCount(of: own, in: other) == 0
     // The last digits of a sum depend on its order, and those of a function on the system's library.
     case (.double(let own), .double(let other)):
       return own == other || own.isNaN && other.isNaN || abs(own - other) <= min(abs(own), abs(other)) / 1e6

@@ -25,14 +25,14 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
     package var nameForOperators: String { nameOfCommand(value) }
 
-    public func encode(into writer: inout ByteWriter) { CodableBytes.write(value, into: &writer) }
+    public func encode(into writer: inout ByteWriter) { CodableValueCodec.write(value, into: &writer) }
 
     // Inlined into the conformance, it gets its own type from the caller instead of looking it up.
     @inline(__always)
     public init(from reader: inout ByteReader) throws(MalformedBytes) {
       var attempt: SharedDecodingState?
       // The limit keeps a peer from overflowing the stack.
-      value = try CodableBytes.read(State.Command.self, from: &reader, depth: 100, in: &attempt)
+      value = try CodableValueCodec.read(State.Command.self, from: &reader, depth: 100, in: &attempt)
       if let attempt { emptied = attempt.emptiedNames }
     }
   }
@@ -47,7 +47,9 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     public var description: String { String(describing: value) }
 
     public func encode(into writer: inout ByteWriter) {
-      if State.Outcome.self != Void.self { CodableBytes.write(StoredOutcome(value), into: &writer) }
+      if State.Outcome.self != Void.self {
+        CodableValueCodec.write(CodableOutcomeWrapper(value), into: &writer)
+      }
     }
 
     public init(from reader: inout ByteReader) throws(MalformedBytes) {
@@ -55,7 +57,9 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
         value = nothing
       } else {
         var attempt: SharedDecodingState?
-        value = try CodableBytes.read(StoredOutcome<State.Outcome>.self, from: &reader, in: &attempt).value
+        value = try CodableValueCodec.read(
+          CodableOutcomeWrapper<State.Outcome>.self, from: &reader, in: &attempt
+        ).value
       }
     }
   }
@@ -82,7 +86,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
     let coded = try CodableSnapshotEncoder.read(from: &reader)
     var attempt: SharedDecodingState? = SharedDecodingState()
-    let restored = try CodableBytes.decode(
+    let restored = try CodableValueCodec.decode(
       State.self, from: coded, at: 0, defaults: try? CodableValueTree(encoding: state), in: &attempt)
     // Counter-example to accepting whatever decodes: all fields of this machine are optional. It reads another
     // machine's state as empty, and its next snapshot loses that state for good.
@@ -100,7 +104,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 extension CodableMachine: SlowlyDecodingMachine {}
 
 /// The bytes of `Codable` values in logs and snapshots.
-private enum CodableBytes {
+private enum CodableValueCodec {
   /// Writes a value. If it can't be encoded, writes bytes that can't be read, so a command never enters the log.
   static func write(_ value: some Encodable, into writer: inout ByteWriter) {
     guard let coded = try? CodableValueTree(encoding: value) else {

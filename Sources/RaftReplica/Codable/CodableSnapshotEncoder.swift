@@ -58,7 +58,7 @@ struct CodableSnapshotEncoder {
     try write(CodableTreeEncoder.part(value, at: place(), isDeferring: true))
   }
 
-  private mutating func write(_ part: CodableTreeEncoder.Part) throws {
+  private mutating func write(_ part: CodableTreeEncoder.ChildValue) throws {
     switch part {
     case .done(let value): value.write(into: &buffer)
     case .deferred(let collection, let place): try collection.write(to: &self, at: place)

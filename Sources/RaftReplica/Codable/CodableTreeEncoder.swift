@@ -52,7 +52,7 @@ extension Dictionary: UnorderedCollection {
 
 /// A value that is being encoded. Containers write into it, also after nested ones were handed out.
 final class CodableTreeEncoder: Encoder {
-  enum Part {
+  enum ChildValue {
     case done(CodableValueTree)
     case open(CodableTreeEncoder)
     /// A collection that a ``CodableSnapshotEncoder`` encodes when it gets there.
@@ -73,10 +73,10 @@ final class CodableTreeEncoder: Encoder {
   private(set) var isFinished = false
   private var single: CodableValueTree?
   /// The value of another type that stands for this one, as in an optional.
-  private var wrapped: Part?
-  var fields: [(name: String, part: Part)] = []
+  private var wrapped: ChildValue?
+  var fields: [(name: String, part: ChildValue)] = []
   /// The elements of a list; nil for other values. They stay in `bytes` for as long as all are `UInt8`.
-  var elements: [Part]?
+  var elements: [ChildValue]?
   var bytes: Bytes = []
 
   init(at place: CodingPosition, isDeferring: Bool = false) {
@@ -87,7 +87,9 @@ final class CodableTreeEncoder: Encoder {
   var userInfo: [CodingUserInfoKey: Any] { .init() }
 
   /// The value, unless it consists of `elements` or `fields`.
-  var whole: Part? { single.map(Part.done) ?? wrapped ?? (bytes.isEmpty ? nil : .done(.bytes(bytes))) }
+  var whole: ChildValue? {
+    single.map(ChildValue.done) ?? wrapped ?? (bytes.isEmpty ? nil : .done(.bytes(bytes)))
+  }
 
   var value: CodableValueTree {
     if let whole { return whole.value }
@@ -99,7 +101,7 @@ final class CodableTreeEncoder: Encoder {
     return .fields(done)
   }
 
-  var sortedFields: [(name: String, part: Part)] {
+  var sortedFields: [(name: String, part: ChildValue)] {
     // By bytes, because the order of strings follows the Unicode version of the toolchain. The sort is stable, so of
     // two fields with one name, the later one stays.
     guard fields.count > 1 else { return fields }
@@ -113,7 +115,7 @@ final class CodableTreeEncoder: Encoder {
     return fields
   }
 
-  func add(_ part: Part, named name: String) {
+  func add(_ part: ChildValue, named name: String) {
     if fields.isEmpty { fields.reserveCapacity(4) }
     fields.append((name, part))
   }
@@ -121,7 +123,7 @@ final class CodableTreeEncoder: Encoder {
   /// Encodes a value. With `isDeferring`, the arrays, dictionaries and sets in it are left for a ``CodableSnapshotEncoder``.
   static func part<Value: Encodable>(
     _ value: Value, at place: @autoclosure () -> CodingPosition, isDeferring: Bool
-  ) throws -> Part {
+  ) throws -> ChildValue {
     guard isDeferring, Value.self != String.self, Value.self != Int.self, Value.self != Bytes.self else {
       return .done(try encode(value, at: place()))
     }
@@ -256,7 +258,7 @@ private struct UnkeyedTreeEncoder: UnkeyedEncodingContainer {
   var count: Int { draft.bytes.count + (draft.elements?.count ?? 0) }
   private var nextPlace: CodingPosition { .below(draft.place, IndexCodingKey(intValue: count)) }
 
-  private func append(_ part: CodableTreeEncoder.Part) {
+  private func append(_ part: CodableTreeEncoder.ChildValue) {
     if !draft.bytes.isEmpty {
       draft.elements = draft.bytes.map { .done(.natural(UInt64($0))) }
       draft.bytes = []

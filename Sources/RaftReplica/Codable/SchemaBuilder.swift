@@ -34,7 +34,7 @@ struct SchemaBuilder {
   }
 
   private mutating func node<Value: Decodable>(of type: Value.Type) -> CodableValueTree {
-    if let union = type as? any CommandUnion.Type {
+    if let union = type as? any CommandTypeListProvider.Type {
       return .fields(union.commandTypes.map { .init($0.name, add($0.type)) })
     }
     if let dictionary = type as? any DictionaryType.Type {
@@ -95,7 +95,7 @@ struct SchemaBuilder {
 }
 
 /// A type that is stored like an enum, but whose cases are other types.
-protocol CommandUnion {
+protocol CommandTypeListProvider {
   static var commandTypes: [(name: String, type: Any.Type)] { get }
 }
 

@@ -96,7 +96,7 @@ extension Applier: AnySnapshottableApplier {
     let files =
       state?.folder.map { "the state machine's files in \($0.place.path)" } ?? "the files of the state"
     let cause = last == .zero ? "were deleted or emptied" : "do not belong to this log"
-    return .corrupt("\(files) \(cause): \(reason). \(MachineFileOwnerCheck.adviceOnFiles)")
+    return .corrupt("\(files) \(cause): \(reason). \(MachineFileIdentityCheck.adviceOnFiles)")
   }
 
   /// Restores a snapshot from a store. Call this on an applier in its initial state.
@@ -104,7 +104,7 @@ extension Applier: AnySnapshottableApplier {
     _ snapshot: Snapshot, from store: some SnapshotStore
   ) throws(StoreError) {
     let state = state
-    let source = SnapshotSource(snapshot) { offset, count throws(StoreError) in
+    let source = SnapshotChunkReader(snapshot) { offset, count throws(StoreError) in
       // The chunks can be written early because nothing uses them before the progress record exists, which is
       // written last.
       state?.spillIfFull()

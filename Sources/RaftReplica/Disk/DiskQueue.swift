@@ -204,7 +204,7 @@ final class DiskQueue: @unchecked Sendable {
   ///
   /// - Parameter work: The means to cancel the copy; nil if it must be completed.
   func hold(
-    reading view: MachineStateView? = nil, as work: SnapshotReadWork? = nil,
+    reading view: MachineStateView? = nil, as work: FrozenStateWork? = nil,
     _ write: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot,
     then handler: @escaping @Sendable (Result<Snapshot, SnapshotCaptureFailure>) -> Void
   ) {
@@ -239,7 +239,7 @@ final class DiskQueue: @unchecked Sendable {
 
   /// Writes a draft in the background. Calls the handler on the loop.
   private func inBulk<Value: Sendable>(
-    _ draft: SnapshotDraft, reading view: MachineStateView?, as work: SnapshotReadWork?,
+    _ draft: SnapshotDraft, reading view: MachineStateView?, as work: FrozenStateWork?,
     _ body: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Value,
     then handler: @escaping @Sendable (Result<Value, StoreError>) -> Void
   ) {
@@ -250,7 +250,7 @@ final class DiskQueue: @unchecked Sendable {
       on: bulkQueue,
       {
         func write() -> Result<Value, StoreError> { Result { () throws(StoreError) in try body(draft) } }
-        return budget?.scanning(work ?? SnapshotReadWork(), bufferBytes: bufferBytes, write) ?? write()
+        return budget?.scanning(work ?? FrozenStateWork(), bufferBytes: bufferBytes, write) ?? write()
       }, then: handler)
   }
 

@@ -28,7 +28,7 @@ package enum DiskWorkItem: Sendable {
   /// Copies the state for another node's repair, as it is when the work begins.
   case lend
   /// Performs work for a check or a repair.
-  case check(ConsistencyCheckTask)
+  case check(ConsistencyCheckWorkItem)
 
   fileprivate var isBulk: Bool { if case .check(let task) = self { task.isBulk } else { false } }
 }
@@ -211,7 +211,7 @@ package enum DiskResult: ~Copyable, Sendable {
   /// The entries for a peer; none if the log no longer holds all of them.
   case fetched(ArraySlice<Entry<Bytes>>)
   /// The result of work for a check or a repair.
-  case checked(ConsistencyCheckTask.Outcome)
+  case checked(ConsistencyCheckWorkItem.Outcome)
   /// The task is complete and has no further result.
   case done
 

@@ -22,12 +22,12 @@ final class PrefetchThreadPool: Sendable {
 
   private struct Fetch {
     let record: PrefetchRequest
-    let cache: DeviceCache
+    let cache: StateCachePrefetcher
     let group: Group
     var result: FetchedRecord?
   }
 
-  private struct Work {
+  private struct PoolState {
     /// The keys that no thread has begun, in order.
     var keys: Deque<Bytes> = []
     /// The waiting fetches of these keys, and of those that a thread has. Counter-example to a thread for each fetch: 32
@@ -40,20 +40,22 @@ final class PrefetchThreadPool: Sendable {
   }
 
   private let loop: EventLoop
-  private let work = ContendedMutex(Work())
+  private let work = ContendedMutex(PoolState())
 
   init(beside loop: EventLoop) { self.loop = loop }
 
   /// Fetches as many of the records as the queue has room for, and then calls `done` on the loop. If that is none, it
   /// only returns false.
   @discardableResult
-  func add(_ records: [PrefetchRequest], to cache: DeviceCache, then done: (@Sendable () -> Void)? = nil)
+  func add(
+    _ records: [PrefetchRequest], to cache: StateCachePrefetcher, then done: (@Sendable () -> Void)? = nil
+  )
     -> Bool
   {
     add(records, to: cache, in: Group(done: done))
   }
 
-  private func add(_ records: [PrefetchRequest], to cache: DeviceCache, in group: Group) -> Bool {
+  private func add(_ records: [PrefetchRequest], to cache: StateCachePrefetcher, in group: Group) -> Bool {
     guard !records.isEmpty else { return false }
     let threadsMax = min(Self.threadsMax, cache.concurrentFetchesMax)
     let woken = work.withLock { work -> [SerialWorker]? in

@@ -9,7 +9,7 @@ import RaftStore
 package protocol AnyApplier: AnySnapshottableApplier {
   var last: EntryID { get }
   var time: UInt64 { get }
-  var timeOffset: TimeOffset { get }
+  var timeOffset: LogToWallClockOffset { get }
   var version: UInt32 { get set }
   var state: MachineState? { get }
   var failure: StoreError? { get }

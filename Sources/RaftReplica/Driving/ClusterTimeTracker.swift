@@ -121,7 +121,7 @@ struct ClusterTimeTracker: Sendable {
   /// The timestamps of the last proposal, and of the last applied command.
   private var lastProposed: UInt64 = 0
   private var lastApplied: UInt64 = 0
-  private(set) var offset = TimeOffset.zero
+  private(set) var offset = LogToWallClockOffset.zero
   /// The entry from which ``offset`` was taken at the start, before it was applied.
   private var offsetEntry = EntryID.zero
 
@@ -138,14 +138,15 @@ struct ClusterTimeTracker: Sendable {
   ///
   /// Counter-example to waiting until that entry is applied: the time was corrected by 60 days, and all nodes crash. The
   /// next leader takes its clock for the time of the log, and everything expires.
-  mutating func resume(_ stored: TimeOffset, at applied: LogIndex, of entries: [Entry<Bytes>]) {
+  mutating func resume(_ stored: LogToWallClockOffset, at applied: LogIndex, of entries: [Entry<Bytes>]) {
     offset = stored
     for entry in entries where entry.id.index > applied {
       guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
         continue
       }
       while var operation = try? batch.next() {
-        guard operation.kind == .timeOffset, let later = try? TimeOffset(from: &operation.command) else {
+        guard operation.kind == .timeOffset, let later = try? LogToWallClockOffset(from: &operation.command)
+        else {
           continue
         }
         (offset, offsetEntry) = (later, entry.id)
@@ -158,7 +159,7 @@ struct ClusterTimeTracker: Sendable {
   ///
   /// Counter-example to waiting for that entry's index: the entry was never committed. The next leader's log is shorter, and
   /// the cluster is idle, so this node keeps a correction that no other has.
-  mutating func adopt(_ applied: TimeOffset, at last: EntryID) {
+  mutating func adopt(_ applied: LogToWallClockOffset, at last: EntryID) {
     guard applied != offset, last.index >= offsetEntry.index || last.term > offsetEntry.term else { return }
     let time = proposalTime
     offset = applied

@@ -35,7 +35,7 @@ struct StateMachineActivity: Sendable {
   var chains = PartialLargeCommandSizes()
   /// An entry that another member had applied, and the time at which this node learned that.
   var goal = (index: LogIndex.zero, since: Ticks.zero)
-  var window = RecentlyAppliedEntries()
+  var window = ReplicationLagWindow()
   /// Whether the machine may get entries that this node hasn't written yet. Counter-example for one that lives in its own
   /// files: it commits entry 9, the node crashes, and its log ends with entry 8.
   var mayRunAhead = true
@@ -223,7 +223,9 @@ extension Driver {
     }
   }
 
-  private mutating func complete(_ ticket: UInt64, _ effect: AppliedEffect<AnyOutcome>, at revision: UInt64) {
+  private mutating func complete(
+    _ ticket: UInt64, _ effect: AppliedOperationResult<AnyOutcome>, at revision: UInt64
+  ) {
     let result: Result<WriteResult<AnyOutcome>, WriteFailure>
     switch effect {
     case .part: return core.largeWrites.startOver()

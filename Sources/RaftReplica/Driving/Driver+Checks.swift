@@ -9,7 +9,7 @@ extension Driver {
   ///   - shelf: The place for the record, and for states that are replaced.
   package mutating func resumeChecks(from record: Bytes?, on shelf: any ConsistencyCheckStorage) {
     let stored = record.map {
-      (try? ConsistencyCheckRecord(decoding: $0)) ?? ConsistencyCheckRecord(isOutvoted: true)
+      (try? StoredConsistencyCheckState(decoding: $0)) ?? StoredConsistencyCheckState(isOutvoted: true)
     }
     core.carryOut(core.checks.resume(from: stored, on: shelf))
     // The state may have been replaced just before the process ended.

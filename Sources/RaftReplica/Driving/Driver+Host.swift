@@ -16,7 +16,8 @@ extension Driver {
   @inline(__always)
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestWaitState?, encoded: Bytes?, isSurelyReadable: Bool, command: (inout ByteWriter) -> Void
+    on terms: RequestDeadlineContext?, encoded: Bytes?, isSurelyReadable: Bool,
+    command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
@@ -28,7 +29,7 @@ extension Driver {
   /// Accepts a write that is larger than an entry, and returns its ticket.
   mutating func submit(
     _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestWaitState?
+    on terms: RequestDeadlineContext?
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
@@ -36,7 +37,7 @@ extension Driver {
   }
 
   @inline(__always)
-  private mutating func deadline(in milliseconds: UInt64?, on terms: RequestWaitState?) -> Deadline {
+  private mutating func deadline(in milliseconds: UInt64?, on terms: RequestDeadlineContext?) -> Deadline {
     guard let terms else { return core.requestDeadline(in: milliseconds) }
     return core.requestDeadline(since: terms.start)
   }
@@ -168,7 +169,7 @@ extension Driver {
     core.node.allowForSlowFirstReplies()
   }
 
-  var timeOffset: TimeOffset { mutating get { core.time.offset } }
+  var timeOffset: LogToWallClockOffset { mutating get { core.time.offset } }
 
   /// The milliseconds by which the cluster's time is ahead of its members' clocks; nil if unknown.
   var timeError: Int64? { mutating get { core.time.error } }
@@ -202,12 +203,12 @@ extension Driver {
   var isStateInDoubt: Bool { mutating get { core.isWithdrawn && !core.history.isStopped } }
 
   /// The histories of nodes that weren't known to belong to the cluster when they sent them.
-  var earlyHistories: [(node: NodeID, boot: UInt64, note: LogHistoryMessage)] {
+  var earlyHistories: [(node: NodeID, boot: UInt64, note: LogHistoryHandshake)] {
     mutating get { core.history.early }
   }
 
   /// Continues from the record of an earlier process. Call this before any input.
-  mutating func resumeHistory(from record: LogHistoryRecord, on shelf: (any ConsistencyCheckStorage)?) {
+  mutating func resumeHistory(from record: CommitFingerprintState, on shelf: (any ConsistencyCheckStorage)?) {
     core.resumeHistory(from: record, on: shelf)
   }
 
@@ -217,7 +218,7 @@ extension Driver {
   /// Adds a history to ``earlyHistories``.
   mutating func holdHistory(_ frame: Frame, from peer: NodeID) { core.holdHistory(frame, from: peer) }
 
-  mutating func compareHistory(with note: LogHistoryMessage, of peer: NodeID, boot: UInt64) {
+  mutating func compareHistory(with note: LogHistoryHandshake, of peer: NodeID, boot: UInt64) {
     core.compareHistory(with: note, of: peer, boot: boot)
   }
 }

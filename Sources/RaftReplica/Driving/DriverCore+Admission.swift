@@ -8,7 +8,7 @@ extension DriverCore {
   /// Passes the current load to the controller.
   ///
   /// - Parameter server: The server's part of it; nil if the last sample stands.
-  mutating func sampleLoad(_ server: ClientServerLoad? = nil) {
+  mutating func sampleLoad(_ server: DataMemoryPressure? = nil) {
     var load = NodeLoadSample()
     (load.writeCount, load.writeBytes) = (writes.count, writes.bytes)
     (load.isSendingLargeWrite, load.largeWriteBytes) = (largeWrites.isSending, largeWrites.bytes)
@@ -21,7 +21,7 @@ extension DriverCore {
 
   // MARK: - One deadline
 
-  /// The time for ``RequestWaitState/start``.
+  /// The time for ``RequestDeadlineContext/start``.
   var requestClock: Ticks { mutating get { Ticks(now.ticks.rawValue &- UInt64(machine.allPausedTicks)) } }
 
   private var timeoutTicks: Int { mutating get { Int(deadline(in: nil).rawValue - now.ticks.rawValue) } }
@@ -52,7 +52,7 @@ extension DriverCore {
   // MARK: - The requests of a server
 
   /// Returns nil if the request is admitted. Otherwise, its ticket is admitted later, or completed with an error.
-  mutating func requestTurn(for request: AdmissionRequest, on terms: RequestWaitState) -> UInt64? {
+  mutating func requestTurn(for request: AdmissionRequest, on terms: RequestDeadlineContext) -> UInt64? {
     let (ticket, end) = (takeTicket(), endOfWaiting(for: request.bytes, since: terms.start))
     switch admission.submit(request, from: terms.source, ticket: ticket, deadline: Deadline(ticks: end)) {
     case .admit: return nil
@@ -87,7 +87,7 @@ extension DriverCore {
 
   /// A program's default deadline moves while any large write makes progress. That of a client ends its wait in any case,
   /// because the client can be told to try again.
-  mutating func requestTurn(for write: LargeWrites.Write, on terms: RequestWaitState?) {
+  mutating func requestTurn(for write: LargeWriteSplitter.Write, on terms: RequestDeadlineContext?) {
     var deadline = write.deadline
     if let terms { deadline = Deadline(ticks: endOfWaiting(for: write.pieces.bytes, since: terms.start)) }
     sampleLoad()
@@ -140,7 +140,7 @@ extension Driver {
     core.admission.admitsSmallWrite(of: client, besides: core.writes.count, writeBytes: core.writes.bytes)
   }
 
-  mutating func admits(_ kind: AdmissionRequest.Kind, of client: UInt64, under server: ClientServerLoad)
+  mutating func admits(_ kind: AdmissionRequest.Kind, of client: UInt64, under server: DataMemoryPressure)
     -> Bool
   {
     core.sampleLoad(server)
@@ -148,7 +148,7 @@ extension Driver {
   }
 
   mutating func requestTurn(
-    for request: AdmissionRequest, on terms: RequestWaitState, under server: ClientServerLoad
+    for request: AdmissionRequest, on terms: RequestDeadlineContext, under server: DataMemoryPressure
   )
     -> UInt64?
   {
@@ -157,7 +157,7 @@ extension Driver {
   }
 
   /// Admits the next request of a server that may go now, and returns its ticket.
-  mutating func admitNext(under server: ClientServerLoad) -> UInt64? {
+  mutating func admitNext(under server: DataMemoryPressure) -> UInt64? {
     core.sampleLoad(server)
     return core.admission.admitNext(of: [.smallWrite, .mediumWrite, .retry, .trial, .largeInput])?.ticket
   }

@@ -9,7 +9,7 @@ extension FrameKind {
 }
 
 /// The notice that a frame is arriving, for its sender.
-struct FrameArrivalReceipt: ByteCodable, Hashable, Sendable {
+struct PartialFrameNotice: ByteCodable, Hashable, Sendable {
   /// The term of the frame's receiver.
   var term: Term
   /// Whether the frame is on the link for snapshots and forwarded writes.
@@ -21,7 +21,7 @@ struct FrameArrivalReceipt: ByteCodable, Hashable, Sendable {
   }
 }
 
-extension FrameArrivalReceipt {
+extension PartialFrameNotice {
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(term: Term(try reader.readUInt64()), isBulk: try reader.readBool())
   }
@@ -40,11 +40,11 @@ extension DriverCore {
       resend.postpone(at: now.ticks)
     }
     send(
-      FrameArrivalReceipt(term: node.term, isBulk: arrival.trafficClass == .bulk), .receipt, .consensus,
+      PartialFrameNotice(term: node.term, isBulk: arrival.trafficClass == .bulk), .receipt, .consensus,
       to: peer)
   }
 
-  mutating func receive(_ receipt: FrameArrivalReceipt, from peer: NodeID) {
+  mutating func receive(_ receipt: PartialFrameNotice, from peer: NodeID) {
     guard receipt.term == node.term else { return }
     if node.isLeader {
       node.noteSignOfLife(of: peer, into: &outputs)

@@ -81,7 +81,7 @@ extension DriverCore {
   }
 
   /// Handles the result of a task.
-  mutating func didComplete(_ outcome: ConsistencyCheckTask.Outcome) {
+  mutating func didComplete(_ outcome: ConsistencyCheckWorkItem.Outcome) {
     switch outcome {
     case .digest(let entry, let digest): carryOut(checks.didHash(entry, digest, in: situation))
     case .copied(let snapshot): carryOut(lender.didCopy(snapshot))

@@ -5,7 +5,7 @@ import RaftTransport
 
 extension DriverCore {
   /// Continues from the record of an earlier process. Call this before any input.
-  mutating func resumeHistory(from record: LogHistoryRecord, on shelf: (any ConsistencyCheckStorage)?) {
+  mutating func resumeHistory(from record: CommitFingerprintState, on shelf: (any ConsistencyCheckStorage)?) {
     (history.record, history.shelf, history.unsavedFrom) = (record, shelf, node.baseIndex.next)
     if history.isStopped { stopServing() }
   }
@@ -36,7 +36,8 @@ extension DriverCore {
   mutating func tellHistory(to peer: NodeID) {
     extendFingerprints()
     let voters = node.configuration.isVoter(id) ? node.configuration.voters.count : 0
-    let note = LogHistoryMessage(record: history.record, voters: voters, denied: history.rival(peer)?.denied)
+    let note = LogHistoryHandshake(
+      record: history.record, voters: voters, denied: history.rival(peer)?.denied)
     send(note, .history, .consensus, to: peer)
   }
 
@@ -46,7 +47,7 @@ extension DriverCore {
   /// back, it takes that leader's entries without having compared the histories.
   mutating func holdHistory(_ frame: Frame, from peer: NodeID) {
     var reader = frame.bodyReader()
-    guard let note = try? LogHistoryMessage(from: &reader) else { return }
+    guard let note = try? LogHistoryHandshake(from: &reader) else { return }
     history.early.removeAll { $0.node == peer }
     if history.early.count == HistoryConflictDetector.earlyMax { history.early.removeFirst() }
     history.early.append((peer, frame.header.boot, note))
@@ -54,11 +55,11 @@ extension DriverCore {
 
   mutating func receiveHistory(_ frame: Frame, from peer: NodeID) throws(MalformedBytes) {
     var reader = frame.bodyReader()
-    let note = try LogHistoryMessage(from: &reader)
+    let note = try LogHistoryHandshake(from: &reader)
     compareHistory(with: note, of: peer, boot: frame.header.boot)
   }
 
-  mutating func compareHistory(with note: LogHistoryMessage, of peer: NodeID, boot: UInt64) {
+  mutating func compareHistory(with note: LogHistoryHandshake, of peer: NodeID, boot: UInt64) {
     history.early.removeAll { $0.node == peer }
     extendFingerprints()
     let (wasStopped, wasRival) = (history.isStopped, history.rival(peer) != nil)
@@ -105,7 +106,7 @@ extension DriverCore {
   }
 }
 
-extension CommitFingerprints {
+extension CommittedTermSpans {
   /// The node is `inout` only so that it isn't copied.
   fileprivate mutating func extend(with node: inout RaftNode<Bytes>) -> Bool {
     extend(from: node.baseIndex, through: node.commitIndex) {

@@ -13,7 +13,7 @@ extension DriverCore {
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestWaitState? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
+    on terms: RequestDeadlineContext? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     if let encoded, encoded.count - WriteBatchFormat.operationBytes > options.commandBytesMax {
@@ -40,7 +40,7 @@ extension DriverCore {
   /// Accepts a write that is known to be larger than an entry, and returns its ticket.
   mutating func submit(
     _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestWaitState? = nil
+    on terms: RequestDeadlineContext? = nil
   ) -> UInt64 {
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
@@ -68,7 +68,7 @@ extension DriverCore {
 
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
-  private mutating func submit(_ write: LargeWrites.Write, on terms: RequestWaitState?) {
+  private mutating func submit(_ write: LargeWriteSplitter.Write, on terms: RequestDeadlineContext?) {
     if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
@@ -209,11 +209,11 @@ extension DriverCore {
           _ = try BackupTable.change(in: operation.command, at: node.configuration.level)
         }
         if operation.kind == .timeOffset {
-          _ = try TimeOffset(body: operation.command, at: node.configuration.level)
+          _ = try LogToWallClockOffset(body: operation.command, at: node.configuration.level)
         }
         guard operation.kind == .part || operation.kind == .keyedPart else { continue }
         guard node.configuration.level >= FeatureLevel.ofChains else { return false }
-        _ = try LargeCommandChunk(operation.command)
+        _ = try LargeCommandPart(operation.command)
       }
       return true
     } catch {
@@ -310,7 +310,7 @@ extension DriverCore {
   }
 
   /// Completes large writes that are certain not to run, because their last part doesn't exist yet.
-  mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWrites.Write) -> Bool) {
+  mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWriteSplitter.Write) -> Bool) {
     for ticket in largeWrites.end(where: isDue) {
       admission.withdraw(ticket)
       endings.append((ticket, .notExecuted(reason)))

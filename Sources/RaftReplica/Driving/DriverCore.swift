@@ -33,7 +33,7 @@ struct DriverCore: Sendable {
   // Writes.
   var lastTicket: UInt64 = 0
   var writes: PendingClientWrites
-  var largeWrites: LargeWrites
+  var largeWrites: LargeWriteSplitter
   var resend = ResendTimer()
   /// The batches received from other nodes while this one leads.
   var intake = ForwardedBatchTracker()
@@ -103,7 +103,7 @@ struct DriverCore: Sendable {
     outputs = Outputs(isTracing: isTracing)
     disk = DiskTaskTracker(newest: recovered.snapshot, keepsLogBehindSnapshot: keepsLogBehindSnapshot)
     writes = PendingClientWrites(node: id, run: boot, queueBytes: options.transport.linkQueueBytesMax)
-    largeWrites = LargeWrites(boot: boot, options: options)
+    largeWrites = LargeWriteSplitter(boot: boot, options: options)
     admission = AdmissionController(AdmissionLimits(options))
     reads = LinearizableReadBatches(boot: boot)
     links = PeerLinkTable(options)
@@ -184,7 +184,7 @@ struct DriverCore: Sendable {
         var reader = frame.bodyReader()
         try receive(try ForwardedBatch(from: &reader), from: peer)
       case .beat: beat(from: peer)
-      case .receipt: receive(try decode(FrameArrivalReceipt.self, from: frame), from: peer)
+      case .receipt: receive(try decode(PartialFrameNotice.self, from: frame), from: peer)
       case .clock:
         let ahead = time.receive(try decode(ClockReading.self, from: frame), from: peer, on: node)
         if let ahead { effects.report(.clockDiffers(address: name(of: peer), milliseconds: ahead)) }

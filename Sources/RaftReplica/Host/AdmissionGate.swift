@@ -15,7 +15,7 @@ package final class AdmissionGate {
   package typealias Handler = (Result<Grant, ReplicaError>) -> Void
 
   /// Returns the server's part of the load. Call ``conditionsChanged()`` when it has fallen.
-  package var sampleServer: () -> ClientServerLoad = { ClientServerLoad() }
+  package var sampleServer: () -> DataMemoryPressure = { DataMemoryPressure() }
   /// The reason for which the write whose handler is running has waited until its deadline.
   package internal(set) var expiredWait: AdmissionWaitReason?
   private let context: HostContext
@@ -26,13 +26,13 @@ package final class AdmissionGate {
 
   init(_ context: HostContext) { self.context = context }
 
-  /// Returns a number for ``RequestSource/client``.
+  /// Returns a number for ``AdmissionClientID/client``.
   package func newClient() -> UInt64 {
     lastClient += 1
     return lastClient
   }
 
-  /// The current time for ``RequestWaitState/start``.
+  /// The current time for ``RequestDeadlineContext/start``.
   package var clock: Ticks { running?.driver.requestClock ?? .zero }
   package var figures: [AdmissionWaitTotals] { running?.driver.waitFigures ?? AdmissionWaitTotals.initial }
   /// Whether no request waits, and every grant has been returned.
@@ -55,7 +55,7 @@ package final class AdmissionGate {
   /// - Returns: The ticket for ``withdraw(_:)``; nil if the handler has run.
   @discardableResult
   package func request(
-    _ request: AdmissionRequest, on terms: RequestWaitState, then handler: @escaping Handler
+    _ request: AdmissionRequest, on terms: RequestDeadlineContext, then handler: @escaping Handler
   )
     -> UInt64?
   {

@@ -6,14 +6,14 @@ final class ClusterClockCorrector {
   private static var timeErrorMax: UInt64 { 2 * ClusterHealthVerdict.clockMillisecondsMax }
 
   private let context: HostContext
-  private let machine: any TypedMachineOperations
+  private let machine: any AnyMachineAdapter
 
-  init(_ context: HostContext, machine: any TypedMachineOperations) {
+  init(_ context: HostContext, machine: any AnyMachineAdapter) {
     self.context = context
     self.machine = machine
   }
 
-  var offset: TimeOffset { context.running?.driver.timeOffset ?? .zero }
+  var offset: LogToWallClockOffset { context.running?.driver.timeOffset ?? .zero }
 
   /// Returns the problem of the cluster's time, if this node leads.
   func problem(_ status: NodeStatus) -> Problem? {
@@ -41,12 +41,12 @@ final class ClusterClockCorrector {
 
   /// Returns the offset that sets the cluster's time of day to the clocks that most members agree on; nil if the time is
   /// right. Call this only while the state is current.
-  func correctedOffset() -> Result<TimeOffset?, ReplicaError> {
+  func correctedOffset() -> Result<LogToWallClockOffset?, ReplicaError> {
     guard let error = context.withDriver({ $0.areClocksSettled ? $0.timeError : nil }) ?? nil else {
       return .failure(.notExecuted(.notReady))
     }
     guard error.magnitude > ClusterHealthVerdict.clockMillisecondsMax else { return .success(nil) }
     // The entry has the whole offset. With a difference, two operators at once would correct the time twice.
-    return .success(TimeOffset(milliseconds: offset.milliseconds &- error))
+    return .success(LogToWallClockOffset(milliseconds: offset.milliseconds &- error))
   }
 }

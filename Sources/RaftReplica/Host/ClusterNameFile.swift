@@ -15,7 +15,7 @@ struct ClusterNameFile {
   ///
   /// - Throws: `StoreError` if the directory belongs to a cluster of another name.
   func claim(for name: String?, isMember: Bool) throws(StoreError) {
-    let text = SystemFile.text(of: path, upTo: ClusterName.bytesMax + 1)
+    let text = FileSystemCalls.text(of: path, upTo: ClusterName.bytesMax + 1)
     guard text != nil || errno == ENOENT else { throw .file(path, cannotBe: "read") }
     let stored = text?.split(whereSeparator: \.isWhitespace).first.map(String.init)
     if isMember, let stored {

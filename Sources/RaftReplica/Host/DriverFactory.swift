@@ -41,8 +41,9 @@ final class DriverFactory {
   }
 
   /// Gives a new driver its history and the files of its checks. Call this before any input.
-  func prepare(_ driver: inout Driver, in cluster: ClusterID?, history: LogHistoryRecord, space: VolumeSpace?)
-  {
+  func prepare(
+    _ driver: inout Driver, in cluster: ClusterID?, history: CommitFingerprintState, space: VolumeSpace?
+  ) {
     let identity = context.identity
     driver.adaptToRealLinks()
     driver.setVolumeSpace(space)

@@ -3,7 +3,7 @@ import RaftStore
 import RaftTransport
 
 /// The inputs that the parts of a ``ReplicaHost`` may give it.
-protocol HostInputs: AnyObject {
+protocol ReplicaHostAccess: AnyObject {
   func withDriver<Value>(_ input: (inout Driver) -> Value) -> Value?
   func withCluster<Value>(_ input: (inout ClusterMembership) -> Value) -> Value
   func scheduleFlush()
@@ -23,7 +23,7 @@ final class HostContext {
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void
   private let shutdown: ReplicaShutdown
-  private(set) weak var inputs: (any HostInputs)?
+  private(set) weak var inputs: (any ReplicaHostAccess)?
   /// The driver; nil while the node isn't in a cluster, and after it has stopped.
   private(set) var running: DriverBox?
   private(set) var identity: LocalIdentity
@@ -47,7 +47,7 @@ final class HostContext {
 
   // MARK: - Updates from the host
 
-  func attach(to host: any HostInputs) { inputs = host }
+  func attach(to host: any ReplicaHostAccess) { inputs = host }
 
   func driverDidChange(to running: DriverBox?) { self.running = running }
 

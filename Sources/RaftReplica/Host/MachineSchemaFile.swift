@@ -18,7 +18,9 @@ struct MachineSchemaFile {
   init?(in store: ReplicaStore, for outline: MachineSchema?, keepsState: Bool) throws(StoreError) {
     guard case .durable(let volume) = store else { return nil }
     let path = "\(volume.path)/MACHINE"
-    let stored = SystemFile.text(of: path, upTo: MachineSchema.bytesMax + 1).flatMap { MachineSchema($0) }
+    let stored = FileSystemCalls.text(of: path, upTo: MachineSchema.bytesMax + 1).flatMap {
+      MachineSchema($0)
+    }
     if let stored, outline.map({ !stored.fits($0) }) ?? keepsState {
       throw .failed(
         "the directory \(volume.path) belongs to the state machine \(stored), and this "

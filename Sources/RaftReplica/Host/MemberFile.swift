@@ -31,7 +31,7 @@ final class MemberFile: Sendable {
   init(at path: String, for own: String) throws(StoreError) {
     self.path = path
     self.own = own
-    guard let text = SystemFile.text(of: path, upTo: Self.bytesMax) else {
+    guard let text = FileSystemCalls.text(of: path, upTo: Self.bytesMax) else {
       guard errno == ENOENT || errno == ENOTDIR else { throw .file(path, cannotBe: "read") }
       (note, isDamaged) = (nil, false)
       return

@@ -6,11 +6,12 @@ import RaftTransport
 final class MemberHealthExchange {
   private let context: HostContext
   private let measurements: ReplicaMetricsStorage
-  private let space: DiskSpace
+  private let space: DiskSpaceMonitor
   private let readiness: ReadinessTracker
 
   init(
-    _ context: HostContext, measurements: ReplicaMetricsStorage, space: DiskSpace, readiness: ReadinessTracker
+    _ context: HostContext, measurements: ReplicaMetricsStorage, space: DiskSpaceMonitor,
+    readiness: ReadinessTracker
   ) {
     self.context = context
     self.measurements = measurements
@@ -22,13 +23,13 @@ final class MemberHealthExchange {
   func share(_ status: NodeStatus) {
     measurements.health.keep { id in status.members.contains { $0.id == id } }
     let lags = status.members.compactMap { member in
-      status.lag(of: member).map { MemberHealth.Lag(member: member.id, entries: $0) }
+      status.lag(of: member).map { MemberHealthMessage.Lag(member: member.id, entries: $0) }
     }
     let caughtUp = status.members.filter { $0.isCaughtUp == true && $0.snapshot == nil }.map(\.id)
     for member in status.members where member.id != context.identity.node && member.isReachable {
       let now = context.loop.nanoseconds
       let heard = measurements.health.peer(member.id)
-      let health = MemberHealth(
+      let health = MemberHealthMessage(
         time: now, echo: heard?.latest?.time ?? 0, heldNanoseconds: heard.map { now &- $0.receivedAt } ?? 0,
         traffic: measurements.traffic, space: space.volume, lags: lags,
         caughtUp: status.role == .leader ? caughtUp : nil)
@@ -43,7 +44,7 @@ final class MemberHealthExchange {
   func receiveHealth(_ frame: Frame, from peer: NodeID) {
     do throws(MalformedBytes) {
       var reader = frame.bodyReader()
-      let health = try MemberHealth(from: &reader)
+      let health = try MemberHealthMessage(from: &reader)
       measurements.health.take(health, from: peer, now: context.loop.nanoseconds)
       if health.caughtUp?.contains(context.identity.node) == true { readiness.didCatchUp() }
     } catch {

@@ -14,7 +14,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   let keepsLogBehindSnapshot: Bool
   /// The directory of the store; nil if it has none.
   let folder: String?
-  var history = LogHistoryRecord()
+  var history = CommitFingerprintState()
   private(set) var replayCheck: ReplayDeterminismCheck?
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
@@ -28,7 +28,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.kind = kind
     self.folder = folder
     var recovered: RecoveredState<Bytes>?
-    if var sparing = store as? any LazyLogStore {
+    if var sparing = store as? any LazilyRecoveringLogStore {
       recovered = try sparing.recover(isSparing: Machine.self is any StoredStateMachine.Type)
       store = sparing
     } else {
@@ -58,7 +58,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.store = store
     guard let recovered else { return }
     let stored = ConsistencyCheckFiles(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
-    history = LogHistoryRecord(stored, continuedBy: recovered, in: store)
+    history = CommitFingerprintState(stored, continuedBy: recovered, in: store)
   }
 
   /// Makes the replica record its outcomes in `files`, and compare those that they have, if the options ask for that.
@@ -71,7 +71,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     guard options.isCustomMachine, options.checksReplay, let files = files() else { return }
     let check = ReplayDeterminismCheck(
       in: files, of: identity.node, continuing: recovered,
-      build: BuildIdentity.of(Machine.self, in: program()),
+      build: MachineBuildFingerprint.of(Machine.self, in: program()),
       fileBytesMax: max(options.snapshotBytes, 1 << 20), tell: tell)
     replayCheck = check
     // The stored commit index lags by a write. Otherwise, the replica would be ready before it has compared its last outcomes.

@@ -18,7 +18,7 @@ final class PeerCommandSchemas: Sendable {
     let schema: CommandSchema
   }
 
-  private struct State {
+  private struct AllPeerSchemas {
     /// The peers, with the latest change last. One that isn't a member may be about to join.
     var peers: [Peer] = []
     var members: [NodeID] = []
@@ -30,7 +30,7 @@ final class PeerCommandSchemas: Sendable {
   private static let peersMax = 2 * Configuration.memberLimit
 
   private let own: CommandSchema
-  private let state = Mutex(State())
+  private let state = Mutex(AllPeerSchemas())
   /// It spares each command the lock, except during an upgrade.
   private let isMixed = Atomic(false)
 
@@ -49,7 +49,7 @@ final class PeerCommandSchemas: Sendable {
     }
     guard let directory else { return }
     let path = "\(directory)/SCHEMAS"
-    resume(from: SystemFile.text(of: path, upTo: 16 << 20) ?? "") { text in
+    resume(from: FileSystemCalls.text(of: path, upTo: 16 << 20) ?? "") { text in
       disk.use { _ throws(StoreError) in
         try PrivateFile.replace(path, with: text)
       } then: { result in
@@ -103,7 +103,7 @@ final class PeerCommandSchemas: Sendable {
     if state.withLock({ $0.members != members }) { update { $0.members = members } }
   }
 
-  private func update(_ change: (inout State) -> Void) {
+  private func update(_ change: (inout AllPeerSchemas) -> Void) {
     state.withLock { state in
       change(&state)
       state.differing = state.peers.filter { state.members.contains($0.id) && $0.schema != own }

@@ -15,9 +15,9 @@ struct PeerHeartbeats {
   private(set) var next: UInt64 = 0
   private var timer: LoopTimer?
   private let context: HostContext
-  private let space: DiskSpace
+  private let space: DiskSpaceMonitor
 
-  init(_ context: HostContext, space: DiskSpace) {
+  init(_ context: HostContext, space: DiskSpaceMonitor) {
     self.context = context
     self.space = space
   }

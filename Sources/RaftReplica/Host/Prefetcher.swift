@@ -9,7 +9,7 @@ package final class PrefetchState {
   package fileprivate(set) var isOn = false
   let pool: PrefetchThreadPool
   /// It is weak, because it would keep the database open after a snapshot has replaced that.
-  fileprivate weak var cache: DeviceCache?
+  fileprivate weak var cache: StateCachePrefetcher?
   /// The last entry whose records were asked for.
   fileprivate var through = LogIndex(0)
 
@@ -26,9 +26,9 @@ final class Prefetcher {
 
   private let context: HostContext
   private let readAhead: PrefetchState
-  private let machine: any TypedMachineOperations
+  private let machine: any AnyMachineAdapter
 
-  init(_ context: HostContext, readAhead: PrefetchState, machine: any TypedMachineOperations) {
+  init(_ context: HostContext, readAhead: PrefetchState, machine: any AnyMachineAdapter) {
     self.context = context
     self.readAhead = readAhead
     self.machine = machine
@@ -73,7 +73,7 @@ final class Prefetcher {
     if let cache = readAhead.cache { readAhead.pool.add(missing(records, in: cache, running), to: cache) }
   }
 
-  private func missing(_ records: [PrefetchRequest], in cache: DeviceCache, _ running: DriverBox)
+  private func missing(_ records: [PrefetchRequest], in cache: StateCachePrefetcher, _ running: DriverBox)
     -> [PrefetchRequest]
   {
     cache.missing(records, above: running.driver.isMachineBusy ? nil : running.driver.ownApplier.state)

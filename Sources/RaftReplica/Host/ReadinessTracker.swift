@@ -7,7 +7,7 @@ final class ReadinessTracker {
   typealias Handler = (Result<Void, ReplicaError>) -> Void
 
   /// The stages of a node's life in which it serves no requests.
-  struct Lifecycle {
+  struct NotReadyFlags {
     let isJoining: Bool
     let isReplaying: Bool
     let isRemoved: Bool
@@ -48,7 +48,7 @@ final class ReadinessTracker {
   }
 
   /// Calls the waiting handlers if the replica's readiness is known.
-  func endWaitsIfKnown(in lifecycle: Lifecycle) {
+  func endWaitsIfKnown(in lifecycle: NotReadyFlags) {
     guard let result = resultOfWaiting(in: lifecycle) else { return }
     for waiter in exchange(&waiters, with: []) {
       waiter.timer?.cancel()
@@ -66,7 +66,7 @@ final class ReadinessTracker {
   func whileCutOff(_ handler: @escaping () -> Void) { cutOffHandlers.append(handler) }
 
   /// Returns the reason not to send requests to this replica right now; nil if it can serve them.
-  func unreadyReason(in lifecycle: Lifecycle) -> String? {
+  func unreadyReason(in lifecycle: NotReadyFlags) -> String? {
     context.loop.preconditionOnLoop()
     if lifecycle.isStopping { return "the node is stopping" }
     if lifecycle.isRemoved { return "the node was removed from its cluster" }
@@ -123,7 +123,7 @@ final class ReadinessTracker {
   }
 
   /// Returns the result for callers that wait until the replica is ready; nil while it is still unknown.
-  private func resultOfWaiting(in lifecycle: Lifecycle) -> Result<Void, ReplicaError>? {
+  private func resultOfWaiting(in lifecycle: NotReadyFlags) -> Result<Void, ReplicaError>? {
     if lifecycle.isStopping || lifecycle.isRemoved { return .failure(.notExecuted(.stopping)) }
     guard let running = context.running, running.driver.hasLeader, !lifecycle.isReplaying,
       !lifecycle.isJoining

@@ -3,8 +3,8 @@ import RaftTransport
 // Whether the replica can serve requests, for the callers that wait for that.
 
 extension ReplicaHost {
-  var lifecycle: ReadinessTracker.Lifecycle {
-    ReadinessTracker.Lifecycle(
+  var lifecycle: ReadinessTracker.NotReadyFlags {
+    ReadinessTracker.NotReadyFlags(
       isJoining: cluster.around.isJoining, isReplaying: replay != nil, isRemoved: cluster.around.isGone,
       isStopping: shutdown.hasBegun, isOutnumbered: duplicates.isOutnumbered(by: cluster.formerVoters))
   }

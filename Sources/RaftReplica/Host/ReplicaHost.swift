@@ -10,7 +10,7 @@ import RaftTransport
 ///
 /// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
 /// point checks.
-final class ReplicaHost: HostInputs, @unchecked Sendable {
+final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
   typealias WriteHandler = (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
 
   let loop: EventLoop
@@ -48,8 +48,8 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   /// The number of earlier drivers. Each driver's tickets start over.
   private(set) var driversEnded = 0
   let shutdown = ReplicaShutdown()
-  let space: DiskSpace
-  let memory: ReplicaMemory
+  let space: DiskSpaceMonitor
+  let memory: ReplicaMemoryAccount
   /// The committed ``FeatureLevel`` as of the last flush.
   var committedLevel = FeatureLevel.lowest
   var dataPolicy = DataSizePolicy()
@@ -64,7 +64,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   /// The callers waiting for a read, by ticket.
   var readers = RequestTicketTable<PendingRead>()
   let readAhead: PrefetchState
-  let machine: any TypedMachineOperations
+  let machine: any AnyMachineAdapter
   /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
   var isMachineBusy = false
   /// Whether the last flush has left the committed entries for the next one.
@@ -87,18 +87,18 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   let context: HostContext
   let admission: AdmissionGate
   var heartbeats: PeerHeartbeats
-  let archivableLog: ArchivableLog
+  let archivableLog: ReplicaLogArchiveSource
   let certificates: CertificateMonitor
   let clock: ClusterClockCorrector
   let counts: SubscriberCountExchange
   let driverFactory: DriverFactory
   let duplicates: DuplicateNodeDetector
   let longReads: BackgroundQueryRunner
-  private let shedder: MemoryReclaimer
+  private let shedder: LowMemoryHandler
   let members: MemberAdministration
   let prefetcher: Prefetcher
   let readiness: ReadinessTracker
-  let recorder: ActivityRecorder
+  let recorder: RecentActivityRecorder
   let reporter: StatusReporter
   let safeStop: SafeStopCoordinator
   let schemas: PeerCommandSchemas?
@@ -108,7 +108,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
 
   var status: NodeStatus { reporter.status(in: cluster, dataPolicy: dataPolicy) }
   var isStopped: Bool { shutdown.isStopped }
-  var dataSize: DataSize { space.dataSize }
+  var dataSize: ReplicaDataUsage { space.dataSize }
 
   init<Machine>(
     opened: OpenedStore<Machine>, machine: TypedMachineAdapter<Machine>, address: String, peers: [String],
@@ -138,31 +138,32 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
     transport = DispatchTransport(loop: loop, options: options.transport, seed: random.next())
     self.memberFile = memberFile
     readAhead = PrefetchState(beside: loop)
-    memory = ReplicaMemory(on: loop)
-    space = DiskSpace(options, loop: loop, report: self.report)
+    memory = ReplicaMemoryAccount(on: loop)
+    space = DiskSpaceMonitor(options, loop: loop, report: self.report)
     context = HostContext(
       loop: loop, options: options, address: address, identity: cluster.identity, transport: transport,
       shutdown: shutdown, report: self.report)
     admission = AdmissionGate(context)
     heartbeats = PeerHeartbeats(context, space: space)
-    archivableLog = ArchivableLog(context, disk: disk, machine: machine, shutdown: shutdown)
+    archivableLog = ReplicaLogArchiveSource(context, disk: disk, machine: machine, shutdown: shutdown)
     certificates = CertificateMonitor(context)
     clock = ClusterClockCorrector(context, machine: machine)
     counts = SubscriberCountExchange(context, ownDeliveries: ownDeliveries)
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
     duplicates = DuplicateNodeDetector(context)
     longReads = BackgroundQueryRunner(loop: loop, budget: memory.budget)
-    shedder = MemoryReclaimer(context, budget: memory.budget)
+    shedder = LowMemoryHandler(context, budget: memory.budget)
     members = MemberAdministration(context, measurements: measurements)
     prefetcher = Prefetcher(context, readAhead: readAhead, machine: machine)
     readiness = ReadinessTracker(context)
-    recorder = ActivityRecorder(
+    recorder = RecentActivityRecorder(
       context, activity: activity, measurements: measurements, space: space, memory: memory,
       notable: observers.notable)
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
     schemas = PeerCommandSchemas(options, directory: opened.folder, disk: disk, notices: observers.checks)
     snapshots = SnapshotExporter(
-      context, shutdown: shutdown, held: HeldSnapshots(disk, loop: loop, notices: observers.checks))
+      context, shutdown: shutdown, held: SnapshotDownloadRegistry(disk, loop: loop, notices: observers.checks)
+    )
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
     health = MemberHealthExchange(context, measurements: measurements, space: space, readiness: readiness)
     reporter = StatusReporter(
@@ -216,7 +217,8 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, on terms: RequestWaitState? = nil, clients: Int = 1, encoded: Bytes? = nil,
+    within milliseconds: UInt64?, on terms: RequestDeadlineContext? = nil, clients: Int = 1,
+    encoded: Bytes? = nil,
     isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
@@ -243,7 +245,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
   /// Accepts a command that is larger than an entry.
   func write(
     _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestWaitState? = nil, then handler: @escaping WriteHandler
+    on terms: RequestDeadlineContext? = nil, then handler: @escaping WriteHandler
   ) {
     loop.preconditionOnLoop()
     guard refusal == nil, let running else {
@@ -255,7 +257,7 @@ final class ReplicaHost: HostInputs, @unchecked Sendable {
       pieces, session: session, level: level, version: version, within: milliseconds, on: terms)
     let many = pieces.count >= Self.manyChunks ? pieces : nil
     let waiter = WriteWaiter(begunAt: latestTime) { result in
-      if let many { SystemMemory.releaseLater(many) }
+      if let many { SystemAllocator.releaseLater(many) }
       handler(result)
     }
     writers.add(waiter, under: ticket)

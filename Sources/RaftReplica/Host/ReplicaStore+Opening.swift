@@ -51,14 +51,14 @@ extension ReplicaStore {
   private static func acceptReplay(in directory: String, code: String, as node: NodeID, at address: String)
     throws
   {
-    guard SystemOutcomeFile.exist(in: directory),
+    guard DiskOutcomeJournalFile.exist(in: directory),
       try Volume.open(VolumeOptions(path: directory)).identity()?.node.description == code
     else { return }
     let cluster = ClusterID(.random(in: 1 ... .max))
     _ = try ForcedQuorumRecovery.form(
       at: directory, NodeIdentity(node: node, cluster: cluster, address: address))
     // In the other order, a crash in between would leave a member of the old cluster that no longer notices the change.
-    try SystemOutcomeFile.remove(in: directory)
+    try DiskOutcomeJournalFile.remove(in: directory)
     StandardError.write(
       "raftnode: this replica accepts the new outcomes, and is the only voter of the new cluster \(cluster). "
         + "Start the others with empty directories")
@@ -101,7 +101,8 @@ extension ReplicaStore {
       }
       // Like the witness, it is no reason to refuse a directory on a full disk.
       opened.checkReplay(
-        in: directoryPath.flatMap { try? SystemOutcomeFile.pair(in: $0) }, of: BuildIdentity.ofProcess,
+        in: directoryPath.flatMap { try? DiskOutcomeJournalFile.pair(in: $0) },
+        of: MachineBuildFingerprint.ofProcess,
         options: replica
       ) { StandardError.write("raftnode: \($0)") }
       return opened

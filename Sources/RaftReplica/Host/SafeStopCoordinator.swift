@@ -53,7 +53,7 @@ final class SafeStopCoordinator {
 
   func receive(_ frame: Frame, from peer: NodeID) {
     do throws(MalformedBytes) {
-      let phase = try StopPhase(decoding: frame.body)
+      let phase = try SafeStopPhase(decoding: frame.body)
       safeStop.note(phase, of: peer, boot: frame.header.boot)
       if phase == .resigning { context.withCluster { $0.takeVote(of: peer) } }
     } catch {

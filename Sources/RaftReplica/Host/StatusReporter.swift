@@ -7,7 +7,7 @@ final class StatusReporter {
   private let context: HostContext
   private let measurements: ReplicaMetricsStorage
   private let disk: DiskQueue
-  private let space: DiskSpace
+  private let space: DiskSpaceMonitor
   private let clock: ClusterClockCorrector
   private let health: MemberHealthExchange
   private let duplicates: DuplicateNodeDetector
@@ -16,7 +16,7 @@ final class StatusReporter {
   private let timeouts: TimeoutTuner
 
   init(
-    _ context: HostContext, measurements: ReplicaMetricsStorage, disk: DiskQueue, space: DiskSpace,
+    _ context: HostContext, measurements: ReplicaMetricsStorage, disk: DiskQueue, space: DiskSpaceMonitor,
     clock: ClusterClockCorrector, health: MemberHealthExchange, duplicates: DuplicateNodeDetector,
     safeStop: SafeStopCoordinator, certificates: CertificateMonitor, timeouts: TimeoutTuner
   ) {

@@ -1,14 +1,14 @@
 import RaftCore
 import RaftTransport
 
-/// The links and the timer of ``LocalSubscriberCounts``, ``PeerSubscriberCounts``, ``LocalPubSubDeliveries`` and ``PeerPubSubDeliveries``. An idle node sends no
+/// The links and the timer of ``SubscriberCountBroadcaster``, ``PeerSubscriberCounts``, ``LocalPubSubDeliveries`` and ``PeerPubSubDeliveryWaiters``. An idle node sends no
 /// frames.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 final class SubscriberCountExchange: @unchecked Sendable {
-  let ownCounts = LocalSubscriberCounts()
+  let ownCounts = SubscriberCountBroadcaster()
   let peerCounts = PeerSubscriberCounts()
-  let peerDeliveries = PeerPubSubDeliveries()
+  let peerDeliveries = PeerPubSubDeliveryWaiters()
   private let context: HostContext
   private let ownDeliveries: LocalPubSubDeliveries
 

@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 
 /// The few steps of a replica's shell that depend on the type of its state machine.
-protocol TypedMachineOperations: AnyObject, Sendable {
+protocol AnyMachineAdapter: AnyObject, Sendable {
   var hasShortcuts: Bool { get }
   /// Whether the machine keeps the backup state itself.
   var hasOwnBackups: Bool { get }
@@ -35,8 +35,8 @@ protocol TypedMachineOperations: AnyObject, Sendable {
   )
 }
 
-/// The one ``TypedMachineOperations``. It is `@unchecked Sendable` because the shortcuts are confined to the replica's loop.
-final class TypedMachineAdapter<Machine: StateMachine>: TypedMachineOperations, @unchecked Sendable {
+/// The one ``AnyMachineAdapter``. It is `@unchecked Sendable` because the shortcuts are confined to the replica's loop.
+final class TypedMachineAdapter<Machine: StateMachine>: AnyMachineAdapter, @unchecked Sendable {
   let shortcuts = Machine.makeKnownShortcuts()
   let changes = ObserverBroadcaster<AppliedCommand<Machine.Command, Machine.Outcome>>()
   let ownBackups = Machine.knownBackups

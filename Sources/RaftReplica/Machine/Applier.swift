@@ -18,7 +18,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The time of the last applied command. It is part of the replicated state, so that time never runs
   /// backward for commands.
   package private(set) var time: UInt64 = 0
-  package private(set) var timeOffset = TimeOffset.zero
+  package private(set) var timeOffset = LogToWallClockOffset.zero
   /// The last ``Revision`` that was assigned.
   package private(set) var revision = Revision.zero
   /// The cluster's ``FeatureLevel`` as of the last applied entry.
@@ -45,7 +45,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
   private let hasShortcuts = Machine.makeKnownShortcuts() != nil
 
-  package typealias Effect = AppliedEffect<Machine.Outcome>
+  package typealias Effect = AppliedOperationResult<Machine.Outcome>
 
   /// Creates an applier with a machine in its initial state.
   package init(_ machine: Machine, options: ReplicaOptions) {
@@ -107,7 +107,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   /// Does the same on a node that may already have the command of a chain.
   mutating func next(knowing known: CachedLargeCommand?) throws(MalformedBytes) -> (
-    stamp: SessionStamp, effect: AppliedEffect<AnyOutcome>
+    stamp: SessionStamp, effect: AppliedOperationResult<AnyOutcome>
   )? {
     guard let operation = try batch?.next() else {
       last = underway
@@ -146,7 +146,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   ///   afterwards, so the same value has two versions.
   private mutating func run(
     _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: CachedLargeCommand?
-  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
+  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
     switch operation.kind {
     case .openSession:
       revision = next
@@ -181,14 +181,14 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   @inline(never)
   private mutating func correctTime(_ body: ByteReader) throws(MalformedBytes) {
-    store(try TimeOffset(body: body, at: level))
+    store(try LogToWallClockOffset(body: body, at: level))
     Machine.makeKnownShortcuts()?.correctTime(of: &machine, to: timeOffset)
   }
 
   @inline(never)
   private mutating func run(
     part operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: CachedLargeCommand?
-  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
+  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
     var isWhole = false
     guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
       return isWhole ? .unreadable : .part
@@ -198,7 +198,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   @inline(never)
   private mutating func run(keyed operation: BatchReader.Operation, as next: Revision, at index: LogIndex)
-    throws(MalformedBytes) -> AppliedEffect<AnyOutcome>
+    throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome>
   {
     guard level >= FeatureLevel.ofIdempotencyKeys, let node = batch?.origin else {
       throw MalformedBytes(
@@ -206,7 +206,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     }
     var reader = operation.command
     if operation.kind == .keyedPart {
-      guard var parts = try chains.add(LargeCommandChunk(reader), from: node, at: time, in: state) else {
+      guard var parts = try chains.add(LargeCommandPart(reader), from: node, at: time, in: state) else {
         return .part
       }
       reader = ByteReader(LargeCommandAssembler.join(&parts))
@@ -257,7 +257,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       throw MalformedBytes(
         "a part of a large command is not allowed at feature level \(level)", offset: body.offset)
     }
-    let part = try LargeCommandChunk(body)
+    let part = try LargeCommandPart(body)
     guard var parts = try chains.add(part, from: node, at: time, in: state) else { return nil }
     isWhole = true
     if let known, known.node == node, known.chain == part.chain, let own = known.command as? Machine.Command {
@@ -270,7 +270,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   private mutating func run(
     _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex,
     isKeyed: Bool = false
-  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
+  ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
     switch sessions.judge(operation.stamp, at: index) {
     case .expired: return .sessionExpired
     case .answer(let outcome): return .repeated(outcome)
@@ -354,7 +354,7 @@ extension Applier {
       throw MalformedBytes(
         "the snapshot ends at entry \(self.last), but entry \(last) was expected", offset: 1)
     }
-    if let offset = head.timeOffset { store(TimeOffset(milliseconds: offset)) }
+    if let offset = head.timeOffset { store(LogToWallClockOffset(milliseconds: offset)) }
     guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber,
       head.timeOffset == nil || level >= FeatureLevel.ofTimeOffsets,
       !head.hasBackups || level >= FeatureLevel.ofReplicaBackups,
@@ -380,7 +380,7 @@ extension Applier {
   private static var sessionMark: UInt8 { 2 }
   private static var offsetKey: Bytes { [5] }
 
-  private mutating func store(_ offset: TimeOffset) {
+  private mutating func store(_ offset: LogToWallClockOffset) {
     timeOffset = offset
     state?.setOwn(offset.encoded(), for: Self.offsetKey)
   }
@@ -407,7 +407,7 @@ extension Applier {
         try chains.load(from: state)
         try backups.load(from: state)
         try idempotency.load(from: state)
-        if let record = state.own(Self.offsetKey) { timeOffset = try TimeOffset(decoding: record) }
+        if let record = state.own(Self.offsetKey) { timeOffset = try LogToWallClockOffset(decoding: record) }
       } catch {
         throw .corrupt("the record of the last applied entry is damaged: \(error)")
       }
@@ -460,7 +460,7 @@ extension Applier {
   func frozen() -> (applier: Applier, view: MachineStateView?)? {
     precondition(isBetweenEntries, "a copy holds whole entries")
     var copy = self
-    if let own = (machine as? any SharedObjectStateMachine)?.unshared() as? Machine { copy.machine = own }
+    if let own = (machine as? any DeepCopyableStateMachine)?.unshared() as? Machine { copy.machine = own }
     guard let state, let stored = machine as? any StoredStateMachine else { return (copy, nil) }
     guard let view = state.view(), let machine = stored.frozen(in: view) as? Machine else { return nil }
     copy.machine = machine

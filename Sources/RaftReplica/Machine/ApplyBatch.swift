@@ -17,14 +17,14 @@ package struct ApplyBatch: Sendable {
   var begunCount = 0
   var endedCount = 0
   /// The effects of the operations of this node's batches, in order, each with its entry's place and the revision after it.
-  var effects: [(place: Int, revision: UInt64, effect: AppliedEffect<AnyOutcome>)] = []
+  var effects: [(place: Int, revision: UInt64, effect: AppliedOperationResult<AnyOutcome>)] = []
   /// The reason why the entry after the complete ones can't be read.
   var fault: MalformedBytes?
 
   /// The applier's values after the work.
   var last = EntryID.zero
   var time: UInt64 = 0
-  var timeOffset = TimeOffset.zero
+  var timeOffset = LogToWallClockOffset.zero
   var isBetweenEntries = true
   var dataBytes = 0
   /// The sizes of the stored state's recent changes, and of the parts that wait; nil if the state isn't stored.

@@ -12,7 +12,7 @@ struct LargeCommandAssembler: Sendable {
   /// The first byte of the table's keys in a stored state.
   private static let mark: UInt8 = 3
 
-  private struct Head: ByteCodable {
+  private struct BufferMetadata: ByteCodable {
     let node: UInt64
     let chain: UInt64
     /// The log time of the latest part.
@@ -37,7 +37,7 @@ struct LargeCommandAssembler: Sendable {
   }
 
   private struct Buffer: Sendable {
-    var head: Head
+    var head: BufferMetadata
     var parts: [Bytes] = []
     var bytes = 0
 
@@ -67,13 +67,14 @@ struct LargeCommandAssembler: Sendable {
   /// - Parameter state: The stored state, which gets the same changes.
   /// - Returns: The parts of the command, if this one has completed it.
   mutating func add(
-    _ part: LargeCommandChunk, from node: NodeID, at time: UInt64, in state: MachineState?
+    _ part: LargeCommandPart, from node: NodeID, at time: UInt64, in state: MachineState?
   ) throws(MalformedBytes) -> [Bytes]? {
     let place = buffers.firstIndex { $0.head.node >= node.rawValue } ?? buffers.count
     let hasBuffer = place < buffers.count && buffers[place].head.node == node.rawValue
     if part.offset == 0 {
       if hasBuffer { _ = remove(at: place, in: state) }
-      buffers.insert(Buffer(head: Head(node: node.rawValue, chain: part.chain, time: time)), at: place)
+      buffers.insert(
+        Buffer(head: BufferMetadata(node: node.rawValue, chain: part.chain, time: time)), at: place)
     } else if !hasBuffer || buffers[place].head.chain != part.chain || buffers[place].bytes != part.offset {
       return nil
     }
@@ -156,7 +157,7 @@ struct LargeCommandAssembler: Sendable {
     for (key, value) in records {
       if let last = buffers.last, key == last.head.key(last.parts.count + 1) {
         buffers[buffers.count - 1].append(value)
-      } else if let head = try? Head(decoding: value), key == head.key(0) {
+      } else if let head = try? BufferMetadata(decoding: value), key == head.key(0) {
         buffers.append(Buffer(head: head))
       } else {
         throw MalformedBytes("a part of a large command is missing", offset: 0)

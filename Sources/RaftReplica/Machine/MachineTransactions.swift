@@ -13,7 +13,7 @@ package protocol MachineTransactions<Command, Outcome>: AnyObject, Sendable {
   func commit()
 }
 
-/// A state machine that needs a `MachineDirectory`.
+/// A state machine that needs a `DurableMachineStateDevice`.
 package protocol DirectoryBackedMachine: StoredStateMachine {
   /// Its ``MachineTransactions``; nil until it is kept in a state.
   var opened: AnyObject? { get }
@@ -35,7 +35,7 @@ extension StateMachine {
 final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
   let machine: Machine
   private let state: MachineState
-  private let folder: MachineDirectory
+  private let folder: DurableMachineStateDevice
   private var isInTransaction = false
   /// Whether the files had a state when they were opened.
   private let hadState: Bool
@@ -49,18 +49,18 @@ final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransaction
     var opened: Machine? = try Self.calling("open its files", in: path) { try open(path) }
     if folder.clusters != nil {
       try Self.calling("run", in: path) {
-        try MachineFileOwnerCheck.expectOwnFiles(of: &opened, in: path, open)
+        try MachineFileIdentityCheck.expectOwnFiles(of: &opened, in: path, open)
       }
     }
     guard let machine = opened else { preconditionFailure("a check that passes leaves the machine open") }
     (self.machine, dataBytes) = (machine, machine.dataBytes)
     let records = try Self.calling("read its records", in: path, machine.records)
-    hadState = records.contains { $0.key != MachineFileOwnerCheck.key }
+    hadState = records.contains { $0.key != MachineFileIdentityCheck.key }
     if let clusters = folder.clusters {
-      try MachineFileOwnerCheck.expect(
-        records.first { $0.key == MachineFileOwnerCheck.key }?.value, among: clusters, in: path)
+      try MachineFileIdentityCheck.expect(
+        records.first { $0.key == MachineFileIdentityCheck.key }?.value, among: clusters, in: path)
     }
-    folder.attach(records.filter { $0.key != MachineFileOwnerCheck.key }) { () throws(StoreError) in
+    folder.attach(records.filter { $0.key != MachineFileIdentityCheck.key }) { () throws(StoreError) in
       try Self.calling("sync", in: path, machine.sync)
     }
     // Counter-example to trusting what was found: a killed process has left commits in the page cache. The log is
@@ -79,7 +79,7 @@ final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransaction
     if hadState {
       let reason = "\(Machine.self) finds data in the new directory \(folder.place.path)"
       state.fail(
-        .failed(FatalFailureCause.machine.label("\(reason); \(MachineFileOwnerCheck.adviceOnPaths)")))
+        .failed(FatalFailureCause.machine.label("\(reason); \(MachineFileIdentityCheck.adviceOnPaths)")))
     }
     try change("restore a snapshot", cause: .machine) { try machine.restore(from: next) }
   }
@@ -88,7 +88,7 @@ final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransaction
     state.spill()
     var changes = folder.takeChanges()
     if !hasNamedCluster, let cluster = folder.clusters?.current {
-      changes.append((MachineFileOwnerCheck.key, Bytes(cluster.utf8)))
+      changes.append((MachineFileIdentityCheck.key, Bytes(cluster.utf8)))
       hasNamedCluster = true
     }
     for (key, value) in changes {

@@ -57,7 +57,8 @@ package struct BufferLimits {
       Self(memory: memory, disk: nil).fit(&options)
       return store
     }
-    let limits = Self(memory: memory, disk: SystemDisk.space(at: existingDirectory(at: volume.path))?.total)
+    let limits = Self(
+      memory: memory, disk: PlatformFileOperations.space(at: existingDirectory(at: volume.path))?.total)
     limits.fit(&options)
     limits.fit(&volume)
     return .durable(volume)

@@ -166,7 +166,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// `ConfigurationChange.useLeaseReads`. Default false.
   public var foundsWithLeaseReads = false
   /// The server for operators, which RaftServer's `servesOperators` sets.
-  package var operatorService: OperatorService?
+  package var operatorService: OperatorServiceHook?
   /// The seed that, with the replica's address, decides its random timeouts; nil takes one from the system. A replica's ID is
   /// always random. To repeat a whole run, use `TestCluster` of RaftTesting.
   public var seed: UInt64?

@@ -8,7 +8,7 @@ package protocol BackupSource: ObservableReplica {
   /// The addresses of the nodes that would bootstrap the cluster again.
   var initialPeers: [String] { get }
   var proposalTime: UInt64 { get }
-  var timeOffset: TimeOffset { get }
+  var timeOffset: LogToWallClockOffset { get }
   var isLeader: Bool { get }
   var isStopped: Bool { get }
   /// Whether the free space of the node's directory has yet to be measured.
@@ -25,7 +25,7 @@ package protocol BackupSource: ObservableReplica {
 
   /// The backup schedule and results, as far as this node has applied them.
   var appliedBackups: Result<BackupState, ReplicaError> { get }
-  var appliedLog: any AppliedLog { get }
+  var appliedLog: any LogArchiveSource { get }
   func changeBackups(
     _ change: BackupChange, within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, ReplicaError>) -> Void)

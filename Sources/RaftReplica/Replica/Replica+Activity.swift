@@ -1,9 +1,9 @@
 extension Replica {
   package var recentActivity: RecentActivity { host.activity }
-  package var ownCounts: LocalSubscriberCounts { host.counts.ownCounts }
+  package var ownCounts: SubscriberCountBroadcaster { host.counts.ownCounts }
   package var peerCounts: PeerSubscriberCounts { host.counts.peerCounts }
   package var ownDeliveries: LocalPubSubDeliveries { host.ownDeliveries }
-  package var peerDeliveries: PeerPubSubDeliveries { host.counts.peerDeliveries }
+  package var peerDeliveries: PeerPubSubDeliveryWaiters { host.counts.peerDeliveries }
 
   /// The lines for a log that name flushes, and changes of settings, users and members.
   package var notableLines: AsyncStream<String> {

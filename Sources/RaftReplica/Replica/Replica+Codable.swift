@@ -63,7 +63,7 @@ extension Replica {
 extension CodableMachine {
   /// Throws if no replica can run the machine.
   package static func checkTypes() throws {
-    guard StoredOutcome<State.Outcome>.isPossible else {
+    guard CodableOutcomeWrapper<State.Outcome>.isPossible else {
       throw ReplicaOptionsError(
         faults: [
           "\(State.self).apply returns \(State.Outcome.self), which must be Codable, Void, or a Result of those"

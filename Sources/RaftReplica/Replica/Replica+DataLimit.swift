@@ -18,7 +18,7 @@ extension Replica {
   }
 
   /// The size of the data, and its limit. The object stays the same for the life of the replica.
-  package var dataSize: DataSize { host.dataSize }
+  package var dataSize: ReplicaDataUsage { host.dataSize }
 
   /// The state machine's own limit, for the status.
   package var dataPolicy: DataSizePolicy {

@@ -4,7 +4,7 @@ import RaftSystem
 import RaftTransport
 
 extension Replica {
-  package var memory: ReplicaMemory { host.memory }
+  package var memory: ReplicaMemoryAccount { host.memory }
 
   /// The most that one command may take on the smallest member, and whether all members have reported theirs. It is nil
   /// without a budget. Use this on ``loop``.

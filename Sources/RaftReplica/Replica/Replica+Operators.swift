@@ -2,8 +2,8 @@ import RaftCore
 import RaftTransport
 
 extension Replica: OperatorReplicaAccess {
-  /// Starts the options' ``OperatorService``, if any. It gets the connections that the program declines.
-  func addingOperators(to clients: OperatorService.Accept?) -> OperatorService.Accept? {
+  /// Starts the options' ``OperatorServiceHook``, if any. It gets the connections that the program declines.
+  func addingOperators(to clients: OperatorServiceHook.Accept?) -> OperatorServiceHook.Accept? {
     guard let service = host.options.operatorService else { return clients }
     let operators = service.start(self) { [notices = host.observers.checks] in notices.send($0) }
     return { clients?($0, $1) ?? operators($0, $1) }
@@ -19,7 +19,7 @@ extension Replica: OperatorReplicaAccess {
   package var isStopped: Bool { host.isStopped }
   package var isStateInDoubt: Bool { host.snapshots.isStateInDoubt }
   package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups(of: access) }
-  package var appliedLog: any AppliedLog { host.archivableLog }
+  package var appliedLog: any LogArchiveSource { host.archivableLog }
   package var awaitsSpace: Bool { host.space.isAwaited }
 
   package var isTestingBackups: Bool {
@@ -63,7 +63,7 @@ extension Replica: OperatorReplicaAccess {
       command: { change.encode(into: &$0) }, then: { finish($0.map { _ in }.mapError(\.withoutKey)) })
   }
 
-  package var timeOffset: TimeOffset { host.clock.offset }
+  package var timeOffset: LogToWallClockOffset { host.clock.offset }
 
   package func correctTime(then handler: @escaping (Result<Void, ReplicaError>) -> Void) {
     proposeTimeCorrection { [self] result in

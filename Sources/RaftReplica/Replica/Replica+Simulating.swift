@@ -6,7 +6,7 @@ import RaftTransport
 // For a simulator, which has one thread and so can't await anything. Call all of this on the loop.
 
 extension Replica {
-  /// Starts a replica on the loop of a `LoopEnvironment`, with a store that is open.
+  /// Starts a replica on the loop of a `SimulatedLoopEnvironment`, with a store that is open.
   ///
   /// - Parameter budget: The memory that the node's clients share. Commands and long reads don't draw from it, because they
   ///   would block the only thread.

@@ -369,7 +369,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
   @usableFromInline
   package func submit(
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
-    on terms: RequestWaitState?, then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
+    on terms: RequestDeadlineContext?,
+    then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
   ) {
     guard rejection(of: command) == nil else { return done(.failure(.notExecuted(.notSupportedYet))) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))

@@ -2,18 +2,18 @@ import Dispatch
 import RaftCore
 import Synchronization
 
-/// Keeps a node's applied position in its ``ApplyingFile``, so that `raftnode recover --before` can tell whether it would cut
+/// Keeps a node's applied position in its ``ApplyCrashMarkerFile``, so that `raftnode recover --before` can tell whether it would cut
 /// off acknowledged writes. The stored state can't tell, because it is flushed rarely.
 ///
 /// The position lags by a fraction of a second. Use it on the replica's loop.
 struct AppliedIndexRecorder {
   /// The file, and whether a write is under way. A stalled disk must neither block the loop nor pile up writes.
   private final class Writer: Sendable {
-    let file: ApplyingFile
+    let file: ApplyCrashMarkerFile
     let queue = DispatchQueue(label: "raftnode.applied")
     let isBusy = Atomic(false)
 
-    init(_ file: ApplyingFile) { self.file = file }
+    init(_ file: ApplyCrashMarkerFile) { self.file = file }
   }
 
   private static var intervalMilliseconds: UInt64 { 100 }
@@ -25,7 +25,7 @@ struct AppliedIndexRecorder {
 
   /// Returns nil if the file can't be opened.
   init?(in folder: String) {
-    guard let file = try? ApplyingFile(in: folder) else { return nil }
+    guard let file = try? ApplyCrashMarkerFile(in: folder) else { return nil }
     (writer, noted) = (Writer(file), file[.applied]?.entry ?? .zero)
   }
 
@@ -34,7 +34,7 @@ struct AppliedIndexRecorder {
     guard now >= due, entry > noted, !writer.isBusy.exchange(true, ordering: .acquiring) else { return }
     (noted, due) = (entry, now + Self.intervalMilliseconds)
     writer.queue.async { [writer] in
-      writer.file[.applied] = OperationInProgress(entry: entry, position: 0, revision: 0)
+      writer.file[.applied] = ApplyingOperationMarker(entry: entry, position: 0, revision: 0)
       writer.isBusy.store(false, ordering: .releasing)
     }
   }

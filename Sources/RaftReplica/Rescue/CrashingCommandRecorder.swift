@@ -9,13 +9,13 @@ import RaftText
 ///
 /// It is `@unchecked Sendable` because, like its applier, it is used by one thread at a time.
 final class CrashingCommandRecorder: @unchecked Sendable {
-  private let file: ApplyingFile
+  private let file: ApplyCrashMarkerFile
   /// The last entry that needs a witness.
   let end: LogIndex
   private let tell: (String) -> Void
-  private var fatal: OperationInProgress?
-  private var suspect: OperationInProgress?
-  private var current = OperationInProgress(entry: .zero, position: 0, revision: 0)
+  private var fatal: ApplyingOperationMarker?
+  private var suspect: ApplyingOperationMarker?
+  private var current = ApplyingOperationMarker(entry: .zero, position: 0, revision: 0)
   private var isRunning = false
 
   /// Reports the operation that has ended earlier runs, if there is one. Returns nil if the file can't be opened.
@@ -27,7 +27,7 @@ final class CrashingCommandRecorder: @unchecked Sendable {
   ///   - tell: Writes a line before it returns. Counter-example to an event: the process traps again before a task has
   ///     logged it.
   init?(in folder: String, applied: LogIndex, end: LogIndex, tell: @escaping (String) -> Void) {
-    guard let file = try? ApplyingFile(in: folder) else { return nil }
+    guard let file = try? ApplyCrashMarkerFile(in: folder) else { return nil }
     fatal = file.furthest(after: applied)
     suspect = file[.current] ?? file[.suspect]
     let marked = [fatal, suspect].compactMap { $0?.entry.index }.max() ?? .zero
@@ -40,7 +40,7 @@ final class CrashingCommandRecorder: @unchecked Sendable {
     tell(file.wasApplied(fatal) ? Self.notice(of: fatal) : Self.advice(on: fatal, in: folder))
   }
 
-  private static func notice(of mark: OperationInProgress) -> String {
+  private static func notice(of mark: ApplyingOperationMarker) -> String {
     """
     this node has repeatedly stopped while it replayed \(mark.title), and now tries that command again. \
     The node has applied it before, so the command is not at fault. If the node was killed, let it finish the replay. \
@@ -48,7 +48,7 @@ final class CrashingCommandRecorder: @unchecked Sendable {
     """
   }
 
-  private static func advice(on mark: OperationInProgress, in folder: String) -> String {
+  private static func advice(on mark: ApplyingOperationMarker, in folder: String) -> String {
     var resolved = [CChar](repeating: 0, count: Int(PATH_MAX))
     let path = resolved.withUnsafeMutableBufferPointer {
       realpath(folder, $0.baseAddress).map { String(cString: $0) }
@@ -66,12 +66,12 @@ final class CrashingCommandRecorder: @unchecked Sendable {
   /// Notes the next operation of an entry. That comes before its decoding, which can trap too.
   func willRun(in entry: EntryID, as revision: Revision) {
     let position = entry == current.entry ? current.position + 1 : 0
-    current = OperationInProgress(entry: entry, position: position, revision: revision.number)
+    current = ApplyingOperationMarker(entry: entry, position: position, revision: revision.number)
     (file[.current], isRunning) = (current, true)
   }
 
   func didDecode(_ command: Any) {
-    current.name = Bytes(nameOfCommand(command).utf8.prefix(OperationInProgress.nameBytesMax))
+    current.name = Bytes(nameOfCommand(command).utf8.prefix(ApplyingOperationMarker.nameBytesMax))
     file[.current] = current
   }
 

@@ -3,10 +3,10 @@ import RaftStore
 import RaftSystem
 
 /// The outcome that a command had when a replica first applied it.
-struct RecordedOutcome {
+struct OutcomeJournalRecord {
   let entry: EntryID
   let revision: UInt64
-  /// The ``BuildIdentity`` of the program that applied it.
+  /// The ``MachineBuildFingerprint`` of the program that applied it.
   let build: UInt32
   let bytes: Bytes
 
@@ -31,7 +31,7 @@ struct OutcomeJournal {
     var bytes = 0
     var lastIndex = LogIndex.zero
 
-    init(_ file: any OutcomeFile, visit: (RecordedOutcome) -> Void) {
+    init(_ file: any OutcomeFile, visit: (OutcomeJournalRecord) -> Void) {
       self.file = file
       let contents = file.read()
       var reader = ByteReader(contents)
@@ -57,7 +57,7 @@ struct OutcomeJournal {
   /// Opens the journal, and passes each of its outcomes to `visit`, in no particular order.
   init(
     in files: (any OutcomeFile, any OutcomeFile), build: UInt32, fileBytesMax: Int,
-    visit: (RecordedOutcome) -> Void
+    visit: (OutcomeJournalRecord) -> Void
   ) {
     (current, former) = (Segment(files.0, visit: visit), Segment(files.1, visit: visit))
     if current.lastIndex < former.lastIndex { swap(&current, &former) }
@@ -65,17 +65,17 @@ struct OutcomeJournal {
   }
 
   private static func readBlock(of contents: Bytes, from reader: inout ByteReader) throws(MalformedBytes)
-    -> [RecordedOutcome]?
+    -> [OutcomeJournalRecord]?
   {
     let start = reader.offset
     var body = try reader.readPart()
     let checksum = FastChecksum.crc32c(contents, in: start..<reader.offset)
     guard try reader.readUInt32() == checksum else { return nil }
     let build = try body.readUInt32()
-    var outcomes: [RecordedOutcome] = []
+    var outcomes: [OutcomeJournalRecord] = []
     while body.remaining > 0 {
       outcomes.append(
-        RecordedOutcome(
+        OutcomeJournalRecord(
           entry: try EntryID(from: &body), revision: try body.readUInt64(), build: build,
           bytes: try body.readBytes()))
     }
@@ -113,7 +113,7 @@ struct OutcomeJournal {
 }
 
 /// The file `OUTCOMES-1` or `OUTCOMES-2` in a replica's directory. Earlier releases ignore them.
-final class SystemOutcomeFile: OutcomeFile {
+final class DiskOutcomeJournalFile: OutcomeFile {
   private static let names = ["OUTCOMES-1", "OUTCOMES-2"]
   private let descriptor: Int32
 
@@ -137,10 +137,10 @@ final class SystemOutcomeFile: OutcomeFile {
     try VolumeDirectory.syncDirectory(directory)
   }
 
-  func read() -> Bytes { SystemFile.contents(from: descriptor, upTo: .max) ?? [] }
+  func read() -> Bytes { FileSystemCalls.contents(from: descriptor, upTo: .max) ?? [] }
 
   func write(_ bytes: Bytes, at offset: Int) -> Bool {
-    SystemFile.write(bytes[...], at: UInt64(offset), to: descriptor)
+    FileSystemCalls.write(bytes[...], at: UInt64(offset), to: descriptor)
   }
 
   func truncate(to count: Int) { _ = ftruncate(descriptor, off_t(count)) }

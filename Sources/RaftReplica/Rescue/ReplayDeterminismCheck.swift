@@ -26,7 +26,7 @@ package final class ReplayDeterminismCheck: @unchecked Sendable {
 
   private var journal: OutcomeJournal
   /// The recorded outcomes whose commands haven't run yet, with the next one at the end.
-  private var expected: [RecordedOutcome]
+  private var expected: [OutcomeJournalRecord]
   private let build: UInt32
   private let advice: String
   private let tell: (String) -> Void
@@ -44,7 +44,7 @@ package final class ReplayDeterminismCheck: @unchecked Sendable {
     build: UInt32, fileBytesMax: Int, tell: @escaping (String) -> Void
   ) {
     let end = log.map { $0.entries.last?.id ?? $0.base } ?? .zero
-    var expected: [RecordedOutcome] = []
+    var expected: [OutcomeJournalRecord] = []
     journal = OutcomeJournal(in: files, build: build, fileBytesMax: fileBytesMax) { outcome in
       let entry = outcome.entry
       guard let log, entry.index > max(log.appliedIndex, log.base.index) else { return }
@@ -94,7 +94,7 @@ package final class ReplayDeterminismCheck: @unchecked Sendable {
     }
     removeExpected()
     guard recorded.build != build || !hasWarned,
-      OutcomeComparison.differs(outcome, from: recorded.bytes, as: type)
+      ReplayOutcomeComparison.differs(outcome, from: recorded.bytes, as: type)
     else { return }
     // The outcomes may be secret.
     let finding = "returns another outcome for revision \(revision) (\(name())) than before the crash"

@@ -4,7 +4,7 @@ import RaftJSON
 /// The figures of the whole cluster during the last hour, as one node has heard them.
 struct ClusterMetricsHistory {
   /// The figures of a reachable member.
-  struct Member {
+  struct MemberSample {
     var address: String
     var load: ProcessLoad?
     var freeBytes: UInt64?
@@ -19,7 +19,7 @@ struct ClusterMetricsHistory {
     var writeMicroseconds: UInt64 = 0
     var readMicroseconds: UInt64 = 0
     var dataBytes = 0
-    var members: [Member] = []
+    var members: [MemberSample] = []
   }
 
   static let intervalMilliseconds: UInt64 = 10_000
@@ -28,10 +28,11 @@ struct ClusterMetricsHistory {
   private var points: Deque<Point> = []
 
   /// The members in the latest second.
-  var members: [Member] { points.last?.members ?? [] }
+  var members: [MemberSample] { points.last?.members ?? [] }
 
   /// Records one second. `now` is in milliseconds of a monotonic clock.
-  mutating func record(_ traffic: [ClientTraffic], _ members: [Member], dataBytes: Int, at now: UInt64) {
+  mutating func record(_ traffic: [ClientTraffic], _ members: [MemberSample], dataBytes: Int, at now: UInt64)
+  {
     let number = now / Self.intervalMilliseconds
     var point = points.last?.number == number ? points.removeLast() : Point(number: number)
     while let first = points.first, first.number + Self.pointsMax <= number { points.removeFirst() }

@@ -11,7 +11,7 @@ struct DirectoryUsage {
   /// Counter-example to asking for the free space only afterwards: a compaction removes files that were just counted.
   init(at path: String, space: (String) -> VolumeSpace? = { VolumeSpace(at: $0) }) {
     let before = space(path)
-    bytes = SystemFile.sizes(in: path, depth: 4)?.bytes ?? 0
+    bytes = FileSystemCalls.sizes(in: path, depth: 4)?.bytes ?? 0
     self.space = [before, space(path)].compactMap { $0 }.min { $0.freeBytes < $1.freeBytes }
   }
 }

@@ -33,7 +33,7 @@ package struct MemoryUsage: Sendable {
   mutating func measureProcess(in budget: MemoryBudget) {
     limit = budget.bytes
     (commands, snapshots) = (budget.commandBytes + budget[.reads], budget[.snapshots])
-    guard let sizes = SystemUsage.memory else { return }
+    guard let sizes = ProcessResourceUsage.memory else { return }
     (resident, code) = (sizes.resident, sizes.files)
     free = Self.freeBytes(among: sizes.resident - sizes.files)
   }
@@ -43,10 +43,10 @@ package struct MemoryUsage: Sendable {
   /// Returns the resident memory that the allocator holds for reuse. Finding it blocks every allocation, so it takes at most
   /// a hundredth of the time.
   private static func freeBytes(among anonymous: Int) -> Int {
-    guard anonymous <= SystemMemory.walkedBytesMax else { return 0 }
+    guard anonymous <= SystemAllocator.walkedBytesMax else { return 0 }
     return lastFree.withLock { last in
       let begin = SystemClock.milliseconds
-      guard begin >= last.next, let heap = SystemMemory.heap else { return last.bytes }
+      guard begin >= last.next, let heap = SystemAllocator.heap else { return last.bytes }
       last = (max(anonymous - heap.usedBytes, 0), begin + 100 * (SystemClock.milliseconds - begin))
       return last.bytes
     }

@@ -1,8 +1,8 @@
 import RaftCore
 
-/// This node's copies of the ``LocalSubscriberCounts`` of its peers. Use it on the loop.
+/// This node's copies of the ``SubscriberCountBroadcaster`` of its peers. Use it on the loop.
 package final class PeerSubscriberCounts {
-  private final class Copy {
+  private final class PeerEntry {
     let peer: NodeID
     var table = SubscriberCountTable()
     /// The number of the latest update.
@@ -18,7 +18,7 @@ package final class PeerSubscriberCounts {
   /// The number of beats for which an update counts as recent.
   static let recentBeats = 10
 
-  private var copies: [Copy] = []
+  private var copies: [PeerEntry] = []
   private var observers: [(Bytes) -> Void] = []
 
   /// Whether no peer has a count, not even a silent one.
@@ -64,7 +64,7 @@ package final class PeerSubscriberCounts {
   func take(_ update: SubscriberCountUpdate, from peer: NodeID) -> SubscriberCountAck {
     if update.previous == 0 {
       drop(peer)
-      copies.append(Copy(of: peer))
+      copies.append(PeerEntry(of: peer))
     }
     guard let copy = copies.first(where: { $0.peer == peer }),
       copy.number == update.previous || copy.number == update.number

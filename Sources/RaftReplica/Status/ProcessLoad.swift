@@ -38,12 +38,12 @@ struct ProcessLoadSampler {
   /// Returns a new measurement if one is due. `now` is in milliseconds.
   mutating func measure(at now: UInt64) -> ProcessLoad? {
     if let last, now < last.milliseconds + (load == nil ? 500 : 4_500) { return nil }
-    let time = SystemUsage.microseconds
+    let time = ProcessResourceUsage.microseconds
     let used = Int(clamping: time.user + time.system)
     load = last.map {
       ProcessLoad(
         thousandths: UInt64(clamping: used - $0.usedMicroseconds) / (now - $0.milliseconds),
-        residentBytes: UInt64(clamping: SystemUsage.residentBytes))
+        residentBytes: UInt64(clamping: ProcessResourceUsage.residentBytes))
     }
     last = (now, used)
     return load

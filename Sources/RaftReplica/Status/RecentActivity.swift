@@ -2,7 +2,7 @@
 package final class RecentActivity {
   let journal = RecentEventJournal()
   var timeline = ClusterMetricsHistory()
-  var ledger = AuditEventAttribution() { didSet { awaitsAuthor = ledger.isWaiting } }
+  var ledger = AuditClientAddressMatcher() { didSet { awaitsAuthor = ledger.isWaiting } }
   /// The gauge of the process; nil in a simulation, whose runs must not depend on the real one.
   var gauge: ProcessLoadSampler? = ProcessLoadSampler()
   /// Whether a change waits for the address of its client. Servers ask after every write.

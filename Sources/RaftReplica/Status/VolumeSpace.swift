@@ -30,7 +30,7 @@ public struct VolumeSpace: Hashable, Sendable {
 
   /// Measures the file system that contains `path`. Returns nil if the system doesn't provide the numbers.
   init?(at path: String) {
-    guard let space = SystemDisk.space(at: path) else { return nil }
+    guard let space = PlatformFileOperations.space(at: path) else { return nil }
     (freeBytes, bytes) = (space.free, space.total)
   }
 }

@@ -22,7 +22,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
   }
 
   /// Returns the last entry of a span that is stored, even if the cluster doesn't know that yet.
-  func stored(of span: BackupHistory.ArchivedLogRange) -> LogIndex {
+  func stored(of span: LogArchiveAndRetention.ArchivedLogRange) -> LogIndex {
     guard let last, last.span == span.id else { return LogIndex(span.stored) }
     return max(LogIndex(span.stored), last.isStored ? last.through : last.after)
   }
@@ -32,7 +32,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
   /// A repeated segment keeps its end, and so its name. Counter-example to adding the newer entries: only the step after
   /// the upload fails, and each attempt leaves a longer copy.
   func upload(
-    after: LogIndex, of span: BackupHistory.ArchivedLogRange, from replica: any BackupSource,
+    after: LogIndex, of span: LogArchiveAndRetention.ArchivedLogRange, from replica: any BackupSource,
     then handler: @escaping (Result<BackupHistoryChange, BackupError>) -> Void
   ) {
     let repeated = last?.span == span.id && last?.after == after ? last?.through : nil
@@ -51,7 +51,9 @@ final class ArchiveUploadQueue: @unchecked Sendable {
     }
   }
 
-  private func put(_ entries: [Entry<Bytes>], of span: BackupHistory.ArchivedLogRange, isForOldReaders: Bool)
+  private func put(
+    _ entries: [Entry<Bytes>], of span: LogArchiveAndRetention.ArchivedLogRange, isForOldReaders: Bool
+  )
     -> Result<BackupHistoryChange, BackupError>
   {
     guard let end = entries.last?.id.index else {

@@ -158,7 +158,7 @@ final class BackupAttempt: @unchecked Sendable {
 }
 
 /// An answer that another thread is waiting for.
-package final class BackupThreadReply<Value: Sendable>: Sendable {
+package final class BlockingReplyFuture<Value: Sendable>: Sendable {
   private let result = Mutex<Result<Value, ReplicaError>?>(nil)
   private let isGiven = DispatchSemaphore(value: 0)
 

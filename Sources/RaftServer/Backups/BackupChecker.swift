@@ -66,7 +66,7 @@ final class BackupChecker: @unchecked Sendable {
 
   /// Looks at the destination, and at all of it if the check has no due time. This runs on the worker.
   private static func complete(
-    _ check: BackupVerificationResult, of claim: RestorabilityScan.ReportedContents,
+    _ check: BackupVerificationResult, of claim: RestorabilityScan.ReportedBackupProgress,
     on lane: DestinationChecks
   )
     -> BackupVerificationResult
@@ -92,7 +92,7 @@ final class BackupChecker: @unchecked Sendable {
   }
 
   private func report(
-    _ check: BackupVerificationResult, of history: BackupHistory, on lane: DestinationChecks,
+    _ check: BackupVerificationResult, of history: LogArchiveAndRetention, on lane: DestinationChecks,
     after duration: UInt64
   ) {
     guard let replica, !replica.isStopped else { return }
@@ -113,12 +113,12 @@ final class BackupChecker: @unchecked Sendable {
 
 extension BackupState {
   /// Returns what the destination should have; nil until the schedule has stored something that can be restored.
-  func claim(at now: UInt64) -> RestorabilityScan.ReportedContents? {
+  func claim(at now: UInt64) -> RestorabilityScan.ReportedBackupProgress? {
     guard let history, let next, let success, !isPaused else { return nil }
     let audit = history.audit ?? BackupVerificationState()
     // The writer is also unknown after an upgrade, but then no backup is under way.
     guard audit.writer != nil || audit.check != nil || run == nil && next > now else { return nil }
-    var claim = RestorabilityScan.ReportedContents(backup: success.name)
+    var claim = RestorabilityScan.ReportedBackupProgress(backup: success.name)
     if let span = storedSpan {
       guard span.from > 0, span.stored > span.start else { return nil }
       (claim.stored, claim.from) = (span.stored, audit.isConfirmed ? span.from : nil)
@@ -132,7 +132,7 @@ extension BackupState {
   }
 
   /// Returns a check that hasn't read anything yet.
-  func beginCheck(of claim: RestorabilityScan.ReportedContents, by node: String, at now: UInt64)
+  func beginCheck(of claim: RestorabilityScan.ReportedBackupProgress, by node: String, at now: UInt64)
     -> BackupVerificationResult
   {
     let former = history?.audit?.check

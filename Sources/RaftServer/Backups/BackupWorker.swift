@@ -3,7 +3,7 @@ import RaftBackup
 import RaftTransport
 
 /// A simulated system in which a replica may make backups.
-package protocol BackupEnvironment: LoopEnvironment {
+package protocol SimulatedBackupEnvironment: SimulatedLoopEnvironment {
   var backups: (any SimulatedBackupSystem)? { get }
 }
 
@@ -31,7 +31,7 @@ package final class BackupWorker: Sendable {
     queue = isInBackground ? nil : DispatchQueue(label: label)
   }
 
-  private var world: (any SimulatedBackupSystem)? { (loop.world as? any BackupEnvironment)?.backups }
+  private var world: (any SimulatedBackupSystem)? { (loop.world as? any SimulatedBackupEnvironment)?.backups }
 
   func async(_ job: @escaping @Sendable () -> Void) {
     if let world { return world.run(on: self, job) }
@@ -55,7 +55,7 @@ package final class BackupWorker: Sendable {
   func ask<Value: Sendable>(
     _ question: @escaping @Sendable (@escaping (Result<Value, ReplicaError>) -> Void) -> Void
   ) -> Result<Value, ReplicaError> {
-    let answer = BackupThreadReply<Value>()
+    let answer = BlockingReplyFuture<Value>()
     func send(then resume: @escaping @Sendable () -> Void) {
       loop.async {
         question { result in

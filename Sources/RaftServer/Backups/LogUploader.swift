@@ -92,7 +92,9 @@ final class LogUploader: @unchecked Sendable {
   }
 
   /// Begins a span. The first one continues an earlier backup, if the log still reaches back to it.
-  private func begin(_ history: BackupHistory, in range: ClosedRange<LogIndex>, of cluster: ClusterID) {
+  private func begin(
+    _ history: LogArchiveAndRetention, in range: ClosedRange<LogIndex>, of cluster: ClusterID
+  ) {
     guard replica?.isLeader == true else { return }
     var start = range.upperBound.rawValue
     if history.span.cluster == cluster.rawValue {
@@ -107,7 +109,7 @@ final class LogUploader: @unchecked Sendable {
     report(.begin(span: history.span.id, cluster: cluster.rawValue, after: start))
   }
 
-  private func fail(_ span: BackupHistory.ArchivedLogRange, _ reason: String) {
+  private func fail(_ span: LogArchiveAndRetention.ArchivedLogRange, _ reason: String) {
     waitsUntil = loop.milliseconds + Self.retryMilliseconds
     guard let replica, replica.isLeader, replica.latestBackups?.history?.failure == "" else { return }
     tell("log archiving failed: \(reason)", true)

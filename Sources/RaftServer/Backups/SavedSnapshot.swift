@@ -163,11 +163,11 @@ package struct SavedSnapshot {
     return applier
   }
 
-  private func source(spilling state: MachineState?) throws(StoreError) -> SnapshotSource {
+  private func source(spilling state: MachineState?) throws(StoreError) -> SnapshotChunkReader {
     let next: Chunks
     do { next = try open() } catch { throw .failed("\(error)") }
     var pending: Bytes = []
-    return SnapshotSource(bytes: bytes) { _, count throws(StoreError) in
+    return SnapshotChunkReader(bytes: bytes) { _, count throws(StoreError) in
       // The chunks can be written early because nothing uses them before the progress record exists, which is
       // written last.
       state?.spillIfFull()

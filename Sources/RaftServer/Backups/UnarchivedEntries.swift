@@ -13,7 +13,7 @@ final class UnarchivedEntries: @unchecked Sendable {
   private static var retryMilliseconds: UInt64 { 1_000 }
 
   private let lane: ArchiveUploadQueue
-  private let span: BackupHistory.ArchivedLogRange
+  private let span: LogArchiveAndRetention.ArchivedLogRange
   private let end: LogIndex
   private let since: UInt64
   /// The time of the next upload; nil while this node leaves the entries to others.

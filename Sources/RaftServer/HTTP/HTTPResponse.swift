@@ -63,7 +63,7 @@ package struct HTTPResponse {
 
 extension HTTPResponse {
   /// Creates the response for a connection that the node closes.
-  package init(closing refusal: ClientDisconnectReason) {
+  package init(closing refusal: ClientRefusalReason) {
     switch refusal {
     case .tooManyClients: self.init(.unavailable, "this node has reached its limit of clients")
     case .plainText: self.init(.forbidden, "this node takes encrypted connections only; use https")

@@ -3,10 +3,10 @@ import RaftSystem
 extension PrometheusText {
   /// Writes the standard metrics of this process.
   mutating func writeOwnProcess() {
-    let time = SystemUsage.microseconds
+    let time = ProcessResourceUsage.microseconds
     writeProcess(
-      microseconds: time.user &+ time.system, residentBytes: SystemUsage.residentBytes,
-      files: SystemUsage.openFiles,
+      microseconds: time.user &+ time.system, residentBytes: ProcessResourceUsage.residentBytes,
+      files: ProcessResourceUsage.openFiles,
       filesMax: OpenFileLimit.current?.now)
   }
 

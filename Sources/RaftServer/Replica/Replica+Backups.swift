@@ -34,7 +34,9 @@ extension Replica {
     let copy: HeldSnapshot = try await ask { [self] in holdCurrentSnapshot(then: $0) }
     defer { loop.async { [self] in releaseSnapshot(copy.id) } }
     let head = copy.head(takenAt: loop.run { timeOffset.date(of: proposalTime) })
-    let file = try await onFileThread { SharedSnapshotWriter(writer: try SnapshotFileWriter(path, head)) }
+    let file = try await onFileThread {
+      SendableSnapshotWriterBox(writer: try SnapshotFileWriter(path, head))
+    }
     while case let offset = file.writer.bytes, offset < copy.bytes {
       let piece: Bytes? = try await ask { [self] in readSnapshot(copy.id, from: offset, then: $0) }
       guard let piece, !piece.isEmpty else { throw ReplicaError.notExecuted(.deadline) }
@@ -138,7 +140,7 @@ extension SavedSnapshot {
 }
 
 /// `@unchecked Sendable`: one task awaits each use of the writer before the next.
-private struct SharedSnapshotWriter: @unchecked Sendable {
+private struct SendableSnapshotWriterBox: @unchecked Sendable {
   let writer: SnapshotFileWriter
 }
 

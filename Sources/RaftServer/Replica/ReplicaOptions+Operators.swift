@@ -8,13 +8,13 @@ extension ReplicaOptions {
   /// <doc:OperatingYourCluster>.
   public var servesOperators: Bool {
     get { operatorService != nil }
-    set { operatorService = newValue ? OperatorService(start: Self.serveOperators) : nil }
+    set { operatorService = newValue ? OperatorServiceHook(start: Self.serveOperators) : nil }
   }
 
   @Sendable
   private static func serveOperators(
     of replica: AnyObject, notify: @escaping @Sendable (CheckNotice) -> Void
-  ) -> OperatorService.Accept {
+  ) -> OperatorServiceHook.Accept {
     guard let replica = replica as? any OperatorReplicaAccess else {
       preconditionFailure("only a replica starts the service")
     }

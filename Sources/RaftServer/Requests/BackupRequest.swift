@@ -112,7 +112,7 @@ extension BackupRequest {
   private static func test(
     _ place: String?, from replica: any OperatorReplicaAccess, answer: @escaping Answer,
     refuse: @escaping @Sendable (RequestRefusal) -> Void,
-    _ steps: @escaping @Sendable (BackupDestinationTest) throws(BackupError) -> BackupReply
+    _ steps: @escaping @Sendable (BackupDestinationProbe) throws(BackupError) -> BackupReply
   ) {
     guard let place = place ?? replica.latestBackups?.schedule?.place else {
       return refuse(RequestRefusal(.badBackup, "there is no schedule: name the destination to test in 'to'"))
@@ -124,7 +124,7 @@ extension BackupRequest {
     let worker = BackupWorker(label: "raftnode.backup.test", beside: replica.loop)
     worker.async {
       let result = Result { () throws(BackupError) in
-        try steps(BackupDestinationTest(of: try worker.open(place)))
+        try steps(BackupDestinationProbe(of: try worker.open(place)))
       }
       replica.loop.async {
         replica.isTestingBackups = false

@@ -88,7 +88,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
   func refusePlainText(on connection: StreamConnection) { turnAway(.plainText) }
   func closed(_ connection: StreamConnection, reason: String) { endReceiving() }
 
-  private func turnAway(_ refusal: ClientDisconnectReason) {
+  private func turnAway(_ refusal: ClientRefusalReason) {
     // A refusal would claim that a request which is already running has no effect.
     guard timer != nil else { return connection.close(refusal.reason) }
     refuse(RequestRefusal(closing: refusal), or: HTTPResponse(closing: refusal))

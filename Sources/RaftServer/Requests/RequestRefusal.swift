@@ -117,7 +117,7 @@ package struct RequestRefusal: Error, Hashable, Sendable {
   package static let unknownType = Bytes(#""error""#.utf8)
 
   /// Creates the error for a connection that the node closes.
-  package init(closing refusal: ClientDisconnectReason) {
+  package init(closing refusal: ClientRefusalReason) {
     switch refusal {
     case .tooManyClients: self.init(.tooManyConnections, refusal.reason)
     case .plainText: self.init(.tlsRequired, refusal.reason)

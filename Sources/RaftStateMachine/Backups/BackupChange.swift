@@ -170,7 +170,7 @@ extension BackupState {
   /// Counter-example to continuing: every backup contains its own unfinished run. A trial restore finishes that run
   /// within seconds, and writes into the bucket of the cluster that is still in use.
   package mutating func pause() -> Schedule? {
-    history = history.map { BackupHistory(place: $0.place, span: .init(id: 0)) }
+    history = history.map { LogArchiveAndRetention(place: $0.place, span: .init(id: 0)) }
     guard let schedule else { return nil }
     (next, run, failure) = (.max, nil, nil)
     return schedule

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// A change to the ``BackupHistory``. Most name the span that their sender knew.
+/// A change to the ``LogArchiveAndRetention``. Most name the span that their sender knew.
 package enum BackupHistoryChange: ByteCodable, Hashable, Sendable {
   /// Replaces a span with one that begins after an entry.
   case begin(span: UInt64, cluster: UInt64, after: UInt64)

@@ -7,8 +7,10 @@ extension DurableStore {
   ///
   /// - Throws: ``StoreError/corrupt(_:)`` if the record is damaged.
   public func identity() throws(StoreError) -> NodeIdentity? {
-    guard let stored = try consensus.get(StoredKey.identity) else { return nil }
-    return try StoredRecord.read(StoredKey.identity, stored, "the record of the node's identity") {
+    guard let stored = try consensus.get(ReplicaRecordKeys.identity) else { return nil }
+    return try ChecksummedValueFormat.read(
+      ReplicaRecordKeys.identity, stored, "the record of the node's identity"
+    ) {
       reader throws(MalformedBytes) in try NodeIdentity(from: &reader)
     }
   }
@@ -18,13 +20,15 @@ extension DurableStore {
   /// - Throws: ``StoreError``.
   public mutating func setIdentity(_ identity: NodeIdentity) throws(StoreError) {
     try expectNoFailure()
-    batch.put(StoredRecord.write(StoredKey.identity) { identity.encode(into: &$0) }, for: StoredKey.identity)
+    batch.put(
+      ChecksummedValueFormat.write(ReplicaRecordKeys.identity) { identity.encode(into: &$0) },
+      for: ReplicaRecordKeys.identity)
     try commitBatch()
     try tellStatesOfCluster()
   }
 
   func tellStatesOfCluster() throws(StoreError) {
-    if let home = states as? any ClusterStateStorage, let cluster = try identity()?.cluster {
+    if let home = states as? any ClusterBoundStateStorage, let cluster = try identity()?.cluster {
       try home.enter(cluster)
     }
   }

@@ -3,12 +3,12 @@ import RaftCore
 // Recovery after a restart, and the checks on what it finds.
 
 /// A store that can leave the commands of its log on the device when it recovers.
-package protocol LazyLogStore: LogStore, SnapshotStore {
+package protocol LazilyRecoveringLogStore: LogStore, SnapshotStore {
   /// Like ``LogStore/recover()``. If `isSparing` and the store keeps a state, the entries come without their commands.
   mutating func recover(isSparing: Bool) throws(StoreError) -> RecoveredState<Bytes>?
 }
 
-extension DurableStore: LazyLogStore {
+extension DurableStore: LazilyRecoveringLogStore {
   /// Reads the contents of both stores, and removes anything that a crash left unfinished.
   ///
   /// - Throws: ``StoreError/corrupt(_:)`` naming the damage. If a log has a hole, or ends before its own last
@@ -57,15 +57,16 @@ extension DurableStore: LazyLogStore {
 
   /// Handles a store without a log. In that case, nothing else may be in it either.
   private mutating func recoverNothing() throws(StoreError) -> RecoveredState<Bytes>? {
-    var isEmpty = try consensus.get(StoredKey.state) == nil
-    try consensus.scan(from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) { _, _ in
+    var isEmpty = try consensus.get(ReplicaRecordKeys.state) == nil
+    try consensus.scan(from: ReplicaRecordKeys.entry(.zero), to: ReplicaRecordKeys.entriesEnd) { _, _ in
       isEmpty = false
       return false
     }
     guard isEmpty else { throw .corrupt("the record of the log's first index is missing") }
     // Chunks are stored only after the log has been created durably. If there are chunks, a log has been
     // lost.
-    try data.scan(from: StoredKey.piece(generation: 0, offset: 0), to: StoredKey.chunksEnd) { _, _ in
+    try data.scan(from: ReplicaRecordKeys.piece(generation: 0, offset: 0), to: ReplicaRecordKeys.chunksEnd) {
+      _, _ in
       isEmpty = false
       return false
     }
@@ -79,14 +80,15 @@ extension DurableStore: LazyLogStore {
     var entries: [Entry<Bytes>] = []
     var fault: StoreError?
     try consensus.scan(
-      from: StoredKey.entry(lower), to: upper.map(StoredKey.entry) ?? StoredKey.entriesEnd
+      from: ReplicaRecordKeys.entry(lower),
+      to: upper.map(ReplicaRecordKeys.entry) ?? ReplicaRecordKeys.entriesEnd
     ) { key, record in
       do throws(StoreError) {
-        let name = StoredKey.index(of: key).map { "entry \($0)" } ?? "the key of an entry"
-        var entry = try StoredRecord.read(key, record, name) { reader throws(MalformedBytes) in
+        let name = ReplicaRecordKeys.index(of: key).map { "entry \($0)" } ?? "the key of an entry"
+        var entry = try ChecksummedValueFormat.read(key, record, name) { reader throws(MalformedBytes) in
           try Entry<Bytes>(from: &reader)
         }
-        guard entry.id.index == StoredKey.index(of: key) else {
+        guard entry.id.index == ReplicaRecordKeys.index(of: key) else {
           throw .corrupt("\(name) holds entry \(entry.id)")
         }
         if !withCommands, case .payload = entry.content { entry.content = .empty }

@@ -97,13 +97,13 @@ extension DurableStore: SnapshotStore {
 
   private mutating func beginReception(
     _ piece: InstallSnapshot, _ isOfFiles: Bool
-  ) throws(StoreError) -> SnapshotReceiver {
-    if isOfFiles, let home = states as? any DatabaseStateStorage {
-      return SnapshotReceiver(
+  ) throws(StoreError) -> SnapshotReceiveState {
+    if isOfFiles, let home = states as? any FileSnapshotStateStorage {
+      return SnapshotReceiveState(
         progress: SnapshotReceiveProgress(piece), files: try home.receive(bytes: piece.bytes))
     }
     lastGeneration += 1
-    return SnapshotReceiver(progress: SnapshotReceiveProgress(piece), generation: lastGeneration)
+    return SnapshotReceiveState(progress: SnapshotReceiveProgress(piece), generation: lastGeneration)
   }
 
   /// Finishes a complete snapshot. Returns whether it matches the announcement.
@@ -128,7 +128,7 @@ extension DurableStore: SnapshotStore {
   ///
   /// - Throws: ``StoreError``.
   public mutating func receivedState(_ snapshot: Snapshot) throws(StoreError) -> MachineState? {
-    guard let home = states as? any DatabaseStateStorage, let folder = reception?.folder,
+    guard let home = states as? any FileSnapshotStateStorage, let folder = reception?.folder,
       reception?.progress.fingerprint == snapshot.fingerprint
     else { return nil }
     lastState += 1
@@ -237,7 +237,7 @@ extension DurableStore: SnapshotStore {
     configurations = []
     lastIndex = snapshot.last.index
     commitIndex = max(commitIndex, snapshot.last.index)
-    batch.deleteRange(from: StoredKey.entry(.zero), to: StoredKey.entriesEnd)
+    batch.deleteRange(from: ReplicaRecordKeys.entry(.zero), to: ReplicaRecordKeys.entriesEnd)
     putBase()
   }
 
@@ -262,11 +262,12 @@ extension DurableStore: SnapshotStore {
     lastGeneration = base.generation
     if base.generation > 0 {
       batch.deleteRange(
-        from: StoredKey.piece(generation: 0, offset: 0),
-        to: StoredKey.piece(generation: base.generation, offset: 0))
+        from: ReplicaRecordKeys.piece(generation: 0, offset: 0),
+        to: ReplicaRecordKeys.piece(generation: base.generation, offset: 0))
     }
     batch.deleteRange(
-      from: StoredKey.piece(generation: base.generation + 1, offset: 0), to: StoredKey.chunksEnd)
+      from: ReplicaRecordKeys.piece(generation: base.generation + 1, offset: 0),
+      to: ReplicaRecordKeys.chunksEnd)
     try change { stores throws(StoreError) in try stores.data.apply(stores.batch) }
     batch.removeAll()
   }
@@ -298,10 +299,10 @@ extension DurableStore: SnapshotStore {
     _ bytes: Bytes, generation: UInt64, offset: UInt64, _ chunkBytesMax: Int, into data: inout Backend
   ) throws(StoreError) {
     for start in stride(from: 0, to: bytes.count, by: chunkBytesMax) {
-      let key = StoredKey.piece(generation: generation, offset: offset + UInt64(start))
+      let key = ReplicaRecordKeys.piece(generation: generation, offset: offset + UInt64(start))
       let content = bytes[start..<min(bytes.count, start + chunkBytesMax)]
       var piece = WriteBatch()
-      piece.put(StoredRecord.write(key) { $0.writeRaw(content) }, for: key)
+      piece.put(ChecksummedValueFormat.write(key) { $0.writeRaw(content) }, for: key)
       try data.apply(piece)
     }
   }
@@ -319,8 +320,8 @@ extension DurableStore: SnapshotStore {
   private static func removal(of generation: UInt64) -> WriteBatch {
     var removal = WriteBatch()
     removal.deleteRange(
-      from: StoredKey.piece(generation: generation, offset: 0),
-      to: StoredKey.piece(generation: generation + 1, offset: 0))
+      from: ReplicaRecordKeys.piece(generation: generation, offset: 0),
+      to: ReplicaRecordKeys.piece(generation: generation + 1, offset: 0))
     return removal
   }
 
@@ -329,12 +330,12 @@ extension DurableStore: SnapshotStore {
   ) throws(StoreError) {
     var fault: StoreError?
     try data.scan(
-      from: StoredKey.piece(generation: generation, offset: offset),
-      to: StoredKey.piece(generation: generation + 1, offset: 0)
+      from: ReplicaRecordKeys.piece(generation: generation, offset: offset),
+      to: ReplicaRecordKeys.piece(generation: generation + 1, offset: 0)
     ) { key, record in
       do throws(StoreError) {
-        let place = StoredKey.place(of: key)?.offset ?? 0
-        let piece = try StoredRecord.read(
+        let place = ReplicaRecordKeys.place(of: key)?.offset ?? 0
+        let piece = try ChecksummedValueFormat.read(
           key, record, "the chunk at offset \(place) of snapshot \(generation)"
         ) {
           reader throws(MalformedBytes) in try reader.readRaw(reader.remaining)

@@ -35,7 +35,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   var held: [(generation: UInt64, snapshot: Snapshot)] = []
   /// Snapshots that consist of the files of a state.
   var folders: [(folder: SnapshotFolder, snapshot: Snapshot)] = []
-  var reception: SnapshotReceiver?
+  var reception: SnapshotReceiveState?
   var lastGeneration: UInt64 = 0
   /// The location of the state machine's states, or nil if it starts from snapshots.
   let states: (any StateHome)?
@@ -117,7 +117,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
       try checkFit(write, entries, installing: snapshot, base: base.base.index, last: lastIndex)
       if let snapshot { try install(snapshot) }
       if write.after < lastIndex {
-        batch.deleteRange(from: StoredKey.entry(write.after.next), to: StoredKey.entriesEnd)
+        batch.deleteRange(from: ReplicaRecordKeys.entry(write.after.next), to: ReplicaRecordKeys.entriesEnd)
         configurations.removeAll { $0.index > write.after }
       }
       lastIndex = write.through
@@ -158,7 +158,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     base.baseConfiguration = configurations.last { $0.index <= index } ?? base.baseConfiguration
     configurations.removeAll { $0.index <= index }
     base.base = last.id
-    batch.deleteRange(from: StoredKey.entry(.zero), to: StoredKey.entry(index.next))
+    batch.deleteRange(from: ReplicaRecordKeys.entry(.zero), to: ReplicaRecordKeys.entry(index.next))
     putBase()
     try change { stores throws(StoreError) in try stores.consensus.apply(stores.batch) }
     batch.removeAll()
@@ -220,12 +220,16 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     writes += 1
     let record = HardStateRecord(
       hardState: hardState, lastIndex: lastIndex, commitIndex: commitIndex, writes: writes)
-    batch.put(StoredRecord.write(StoredKey.state) { record.encode(into: &$0) }, for: StoredKey.state)
+    batch.put(
+      ChecksummedValueFormat.write(ReplicaRecordKeys.state) { record.encode(into: &$0) },
+      for: ReplicaRecordKeys.state)
   }
 
   mutating func putBase() {
     let record = base
-    batch.put(StoredRecord.write(StoredKey.base) { record.encode(into: &$0) }, for: StoredKey.base)
+    batch.put(
+      ChecksummedValueFormat.write(ReplicaRecordKeys.base) { record.encode(into: &$0) },
+      for: ReplicaRecordKeys.base)
   }
 
   /// Records the position of an entry if it holds a configuration.
@@ -239,9 +243,9 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
 
   mutating func put(_ entry: Entry<Bytes>) {
     note(entry)
-    let key = StoredKey.entry(entry.id.index)
+    let key = ReplicaRecordKeys.entry(entry.id.index)
     let capacity = Self.entryBytes + Int(entry.bytes)
-    batch.put(StoredRecord.write(key, capacity: capacity) { entry.encode(into: &$0) }, for: key)
+    batch.put(ChecksummedValueFormat.write(key, capacity: capacity) { entry.encode(into: &$0) }, for: key)
   }
 
   /// Applies the gathered changes, and syncs them if they are essential.
@@ -288,7 +292,7 @@ final class FirstStoreFailure: Sendable {
   }
 }
 
-/// The value of ``StoredKey/state``.
+/// The value of ``ReplicaRecordKeys/state``.
 struct HardStateRecord: ByteCodable {
   var hardState: HardState
   /// The index of the last entry. It reveals whether the end of the log is missing.
@@ -321,14 +325,14 @@ struct HardStateRecord: ByteCodable {
 
   /// Returns the record in a consensus store, or nil if it has none.
   static func read(in consensus: some OrderedView) throws(StoreError) -> HardStateRecord? {
-    guard let stored = try consensus.get(StoredKey.state) else { return nil }
-    return try StoredRecord.read(StoredKey.state, stored, "the record of term and vote") {
+    guard let stored = try consensus.get(ReplicaRecordKeys.state) else { return nil }
+    return try ChecksummedValueFormat.read(ReplicaRecordKeys.state, stored, "the record of term and vote") {
       reader throws(MalformedBytes) in try HardStateRecord(from: &reader)
     }
   }
 }
 
-/// The value of ``StoredKey/base``.
+/// The value of ``ReplicaRecordKeys/base``.
 struct LogBaseRecord: ByteCodable {
   /// The entry before the first retained one.
   var base: EntryID
@@ -370,8 +374,10 @@ struct LogBaseRecord: ByteCodable {
 
   /// Returns the record in a consensus store, or nil if it has none.
   static func read(in consensus: some OrderedView) throws(StoreError) -> LogBaseRecord? {
-    guard let stored = try consensus.get(StoredKey.base) else { return nil }
-    return try StoredRecord.read(StoredKey.base, stored, "the record of the log's first index") {
+    guard let stored = try consensus.get(ReplicaRecordKeys.base) else { return nil }
+    return try ChecksummedValueFormat.read(
+      ReplicaRecordKeys.base, stored, "the record of the log's first index"
+    ) {
       reader throws(MalformedBytes) in try LogBaseRecord(from: &reader)
     }
   }

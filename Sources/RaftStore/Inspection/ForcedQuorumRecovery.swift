@@ -64,7 +64,7 @@ extension DurableStore {
       guard cut > base.base.index, cut <= lastIndex else {
         throw .corrupt("the log does not hold entry \(cut)")
       }
-      batch.deleteRange(from: StoredKey.entry(cut), to: StoredKey.entriesEnd)
+      batch.deleteRange(from: ReplicaRecordKeys.entry(cut), to: ReplicaRecordKeys.entriesEnd)
       configurations.removeAll { $0.index >= cut }
       lastIndex = last?.id.index ?? LogIndex(cut.rawValue - 1)
       commitIndex = min(commitIndex, lastIndex)
@@ -86,7 +86,9 @@ extension DurableStore {
     let id = EntryID(term: hardState.term, index: lastIndex)
     put(Entry(id: id, content: .configuration(new), bytes: UInt32(new.encoded().count)))
     putState(hardState)
-    batch.put(StoredRecord.write(StoredKey.identity) { identity.encode(into: &$0) }, for: StoredKey.identity)
+    batch.put(
+      ChecksummedValueFormat.write(ReplicaRecordKeys.identity) { identity.encode(into: &$0) },
+      for: ReplicaRecordKeys.identity)
     try commitBatch()
     synced?.note(writes)
     return id

@@ -220,7 +220,7 @@ package final class SnapshotFileReader {
   private static func read(
     _ count: Int, from descriptor: Int32, _ path: String
   ) throws(VolumeOperationError) -> Bytes {
-    guard let content = SystemFile.read(count, from: descriptor) else {
+    guard let content = FileSystemCalls.read(count, from: descriptor) else {
       throw .failed("the file \(path) cannot be read: \(systemReason())")
     }
     return content

@@ -89,9 +89,9 @@ package struct VolumeCheck {
     }
   }
 
-  private mutating func openChunks() -> ChunkFileStore? {
+  private mutating func openChunks() -> SnapshotChunkFileStore? {
     do throws(StoreError) {
-      return try ChunkFileStore(in: FileSystemSegmentDirectory(path: "\(folder.path)/snapshots"))
+      return try SnapshotChunkFileStore(in: FileSystemSegmentDirectory(path: "\(folder.path)/snapshots"))
     } catch {
       report.note(error)
       return nil
@@ -135,13 +135,13 @@ package struct VolumeCheck {
 
   private mutating func readRecords(in consensus: any OrderedView) {
     tell("records of the node")
-    report.identity = read(StoredKey.identity, "the record of the node's identity", in: consensus) {
+    report.identity = read(ReplicaRecordKeys.identity, "the record of the node's identity", in: consensus) {
       reader throws(MalformedBytes) in try NodeIdentity(from: &reader)
     }
-    base = read(StoredKey.base, "the record of the log's first index", in: consensus) {
+    base = read(ReplicaRecordKeys.base, "the record of the log's first index", in: consensus) {
       reader throws(MalformedBytes) in try LogBaseRecord(from: &reader)
     }
-    state = read(StoredKey.state, "the record of term and vote", in: consensus) {
+    state = read(ReplicaRecordKeys.state, "the record of term and vote", in: consensus) {
       reader throws(MalformedBytes) in try HardStateRecord(from: &reader)
     }
     report.hardState = state?.hardState
@@ -167,7 +167,7 @@ package struct VolumeCheck {
   ) -> Content? {
     do throws(StoreError) {
       guard let stored = try database.get(key) else { return nil }
-      return try StoredRecord.read(key, stored, name, content)
+      return try ChecksummedValueFormat.read(key, stored, name, content)
     } catch {
       report.note(error)
       return nil
@@ -177,13 +177,15 @@ package struct VolumeCheck {
   private mutating func checkLog(in consensus: any OrderedView) {
     guard let base else { return }
     var log = LogGapChecker(from: base.base)
-    scan(consensus, "entries of the log", from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) {
+    scan(
+      consensus, "entries of the log", from: ReplicaRecordKeys.entry(.zero), to: ReplicaRecordKeys.entriesEnd
+    ) {
       check, key, record throws(StoreError) in
-      let name = StoredKey.index(of: key).map { "entry \($0)" } ?? "the key of an entry"
-      let entry = try StoredRecord.read(key, record, name) { reader throws(MalformedBytes) in
+      let name = ReplicaRecordKeys.index(of: key).map { "entry \($0)" } ?? "the key of an entry"
+      let entry = try ChecksummedValueFormat.read(key, record, name) { reader throws(MalformedBytes) in
         try Entry<Bytes>(from: &reader)
       }
-      guard entry.id.index == StoredKey.index(of: key) else {
+      guard entry.id.index == ReplicaRecordKeys.index(of: key) else {
         throw .corrupt("\(name) holds entry \(entry.id)")
       }
       check.report.entries.count += 1
@@ -199,13 +201,16 @@ package struct VolumeCheck {
 
   private mutating func checkOtherRecords(in consensus: any OrderedView) {
     if base == nil, state == nil, report.isSound {
-      scan(consensus, "entries of the log", from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) {
+      scan(
+        consensus, "entries of the log", from: ReplicaRecordKeys.entry(.zero),
+        to: ReplicaRecordKeys.entriesEnd
+      ) {
         check, _, _ throws(StoreError) in
         check.report.note("there are entries, but the record of the log's first index is missing")
       }
     }
-    let known = [StoredKey.state, StoredKey.base, StoredKey.identity]
-    for (lower, upper) in [(Bytes(), StoredKey.entry(.zero)), (StoredKey.entriesEnd, nil)] {
+    let known = [ReplicaRecordKeys.state, ReplicaRecordKeys.base, ReplicaRecordKeys.identity]
+    for (lower, upper) in [(Bytes(), ReplicaRecordKeys.entry(.zero)), (ReplicaRecordKeys.entriesEnd, nil)] {
       scan(consensus, "records of the node", from: lower, to: upper) { check, key, _ throws(StoreError) in
         guard !known.contains(key) else { return }
         check.report.note("\(check.folder.path)/consensus holds a record with an unknown key: \(key)")
@@ -295,15 +300,15 @@ package struct VolumeCheck {
     var isWhole = true
     let named = base?.snapshot == nil ? nil : base?.generation
     scan(snapshots, "snapshot chunks", from: [], to: nil) { check, key, record throws(StoreError) in
-      guard let place = StoredKey.place(of: key), StoredKey.isChunk(key) else {
+      guard let place = ReplicaRecordKeys.place(of: key), ReplicaRecordKeys.isChunk(key) else {
         throw .corrupt("\(check.folder.path)/snapshots holds a record with an unknown key: \(key)")
       }
       // A power failure may have torn the file of an unfinished snapshot.
       if check.folder.format == .files, place.generation != named {
-        strays += UInt64(record.count - StoredRecord.headerBytes)
+        strays += UInt64(record.count - ChecksummedValueFormat.headerBytes)
         return
       }
-      let piece = try StoredRecord.read(
+      let piece = try ChecksummedValueFormat.read(
         key, record, "the chunk at offset \(place.offset) of snapshot \(place.generation)"
       ) { reader throws(MalformedBytes) in try reader.readRaw(reader.remaining) }
       guard place.generation == named else {

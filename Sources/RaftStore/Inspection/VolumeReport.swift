@@ -11,7 +11,7 @@ package struct VolumeReport: Sendable {
   }
 
   /// A directory and the size of its files.
-  package struct Files: Hashable, Sendable {
+  package struct DirectorySize: Hashable, Sendable {
     package var name: String
     package var count: Int
     package var bytes: UInt64
@@ -45,7 +45,7 @@ package struct VolumeReport: Sendable {
   /// The newest configuration and its position in the log.
   package var configuration: IndexedConfiguration?
   /// The number and size of the files, by directory.
-  package var files: [Files] = []
+  package var files: [DirectorySize] = []
   /// Observations that are not defects.
   package var notes: [String] = []
   package var defects: [Defect] = []

@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// A long value is a chunk of its own, which shares its memory with the state. One growing array would instead take up to
 /// three times the size of the data.
-final class MemorySnapshot: ReclaimableMemory {
+final class MemorySnapshot: ReclaimableMemoryOwner {
   private struct Content {
     var chunks: [(offset: Int, bytes: Bytes)] = []
     var count = 0

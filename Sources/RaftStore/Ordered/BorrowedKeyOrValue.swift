@@ -135,6 +135,6 @@ extension Array {
 
   /// Starts to fetch an element into the processor's cache.
   func prefetch(at position: Int) {
-    if let address { SystemMemory.prefetch(address + position * MemoryLayout<Element>.stride, bytes: 64) }
+    if let address { SystemAllocator.prefetch(address + position * MemoryLayout<Element>.stride, bytes: 64) }
   }
 }

@@ -18,7 +18,7 @@ extension OrderedTree {
     // Asking a page whether it's a leaf would already wait for it.
     var (first, depth) = (root.content, 0)
     while !first.isLeaf { (first, depth) = (first.child(at: 0), depth + 1) }
-    typealias Search = (key: UnsafeRawBufferPointer, leaf: PageContent)
+    typealias Search = (key: UnsafeRawBufferPointer, leaf: InMemoryPageView)
     withUnsafeTemporaryAllocation(byteCount: MemoryBackend.warmedMax * Self.warmedKeyBytes, alignment: 1) {
       keys in
       withUnsafeTemporaryAllocation(of: Search.self, capacity: MemoryBackend.warmedMax) { searches in
@@ -29,7 +29,7 @@ extension OrderedTree {
           for _ in 0..<depth {
             search.leaf = search.leaf.child(at: search.leaf.childPosition(of: search.key))
           }
-          SystemMemory.prefetch(search.leaf.header, bytes: 640)
+          SystemAllocator.prefetch(search.leaf.header, bytes: 640)
           searches.initializeElement(at: place, to: search)
           start = end
         }

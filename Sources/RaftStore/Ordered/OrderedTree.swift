@@ -4,7 +4,7 @@ import RaftSystem
 /// A B+tree of bytes with value semantics. Copies share their pages, and a change copies only the path from the
 /// root to the changed leaf. A snapshot of a million pairs is therefore just one pointer, and causes no pause.
 struct OrderedTree: Sendable {
-  private(set) var root = TreePage()
+  private(set) var root = InMemoryTreePage()
 
   /// The number of pairs.
   ///
@@ -73,19 +73,19 @@ struct OrderedTree: Sendable {
   /// - Complexity: O(log n). Another thread does the work of freeing the memory.
   mutating func remove(from lower: Bytes, to upper: Bytes) {
     guard compare(lower, upper) < 0 else { return }
-    var discarded: [TreePage] = []
+    var discarded: [InMemoryTreePage] = []
     lower.withUnsafeBytes { lower in
       upper.withUnsafeBytes { root.remove(from: lower, to: $0, into: &discarded) }
     }
     mendRoot()
     // Counter-example to freeing them here: a million long values take a tenth of a second. Counter-example to
     // freeing a few with each later change: a node that is idle after `FLUSHALL` keeps them forever.
-    if !discarded.isEmpty { SystemMemory.releaseLater(discarded) }
+    if !discarded.isEmpty { SystemAllocator.releaseLater(discarded) }
   }
 
   private mutating func mendRoot() {
     while root.content.isOverfull {
-      root = TreePage(above: root)
+      root = InMemoryTreePage(above: root)
       root.splitChild(at: 0)
     }
     while root.content.count == 0, !root.content.isLeaf { root = root.child(at: 0) }
@@ -93,7 +93,7 @@ struct OrderedTree: Sendable {
   }
 }
 
-extension PageContent {
+extension InMemoryPageView {
   private static var countMax: Int { 128 }
   private static var sizeMax: Int { 8_192 }
 
@@ -115,7 +115,7 @@ extension PageContent {
   /// Returns the place of a key, or nil if it's absent. If `path` doesn't lead there, a search replaces it.
   @inline(__always)
   fileprivate func find(_ key: UnsafeRawBufferPointer, along path: inout TreePath) -> (
-    leaf: PageContent, position: Int
+    leaf: InMemoryPageView, position: Int
   )? {
     var (page, rest, depth) = (self, path, 0)
     while let position = rest.first, position <= page.count {
@@ -176,7 +176,7 @@ extension PageContent {
 }
 
 // A change may leave a page too full or too empty. Its parent then mends it.
-extension TreePage {
+extension InMemoryTreePage {
   /// Adds, replaces or removes the pair at the end of a path that was just found.
   fileprivate mutating func put(
     _ value: BorrowedKeyOrValue?, for key: UnsafeRawBufferPointer, along path: TreePath, isFound: Bool
@@ -193,7 +193,8 @@ extension TreePage {
 
   /// Cuts off the children between the two bounds, and continues in the children that hold a bound.
   fileprivate mutating func remove(
-    from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?, into discarded: inout [TreePage]
+    from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?,
+    into discarded: inout [InMemoryTreePage]
   ) {
     let (first, last) = content.positions(from: lower, to: upper)
     guard !content.isLeaf else { return remove(first..<last) }

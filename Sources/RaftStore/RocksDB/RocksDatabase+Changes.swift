@@ -57,7 +57,7 @@ extension RocksDatabase {
   }
 
   /// The chunks of a value that was only replaced start no compaction, which would follow every write of a long value.
-  private func noteRemovals(by changes: UnflushedStateChanges, _ records: ChunkedWriteBatch) {
+  private func noteRemovals(by changes: UnflushedStateChanges, _ records: ChunkedValueWriteBatch) {
     guard !changes.removed.isEmpty else { return }
     for range in records.removed { noteRemoval(from: range.lower, to: range.upper) }
   }
@@ -83,7 +83,7 @@ extension RocksDatabase {
   }
 
   /// Writes and syncs a table file. Its removed ranges cover only older files, not its own pairs.
-  private func writeTable(of changes: ChunkedWriteBatch, to file: String, _ kind: TableKind)
+  private func writeTable(of changes: ChunkedValueWriteBatch, to file: String, _ kind: SSTFileKind)
     throws(StoreError)
   {
     let options: OpaquePointer = rocksdb_options_create()

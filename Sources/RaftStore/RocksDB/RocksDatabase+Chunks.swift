@@ -41,8 +41,10 @@ extension RocksDatabase {
   }
 
   /// Prepares the records for some changes, and notes their sizes. Only one thread at a time may call it.
-  func records(for changes: UnflushedStateChanges, mayChunk: Bool) throws(StoreError) -> ChunkedWriteBatch {
-    var records = ChunkedWriteBatch(changes, chunkingFrom: mayChunk ? chunkedBytesMin : nil)
+  func records(for changes: UnflushedStateChanges, mayChunk: Bool) throws(StoreError)
+    -> ChunkedValueWriteBatch
+  {
+    var records = ChunkedValueWriteBatch(changes, chunkingFrom: mayChunk ? chunkedBytesMin : nil)
     if try mayHaveChunks() { try records.removeObsoleteChunks(in: View(self)) }
     if records.hasChunks { hasChunks.withLock { $0 = true } }
     compactor.longestRecord.note(bytes: records.longestPairBytes)

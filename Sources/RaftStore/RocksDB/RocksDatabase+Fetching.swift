@@ -39,7 +39,7 @@ extension RocksDatabase: CacheableStateDevice {
     return max((cacheBytes + recordBytes) / compactor.longestRecord.bytes, 1)
   }
 
-  package func source(of read: () -> Void) -> ReadStorageTier {
+  package func source(of read: () -> Void) -> SlowestTierRead {
     let files = FileReadCounter()
     let (before, used) = (files.bytes, SystemClock.nanoseconds(CLOCK_THREAD_CPUTIME_ID))
     let begin = SystemClock.nanoseconds(CLOCK_MONOTONIC)

@@ -21,7 +21,7 @@ extension RocksDatabase {
     /// The length from which a value of a state may be a ``ChunkedValue``.
     package var chunkedBytesMin = 2 << 20
     /// The function that measures the disk of a directory, in bytes.
-    var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
+    var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { PlatformFileOperations.space(at: $0) }
     /// The text that follows each report of damage.
     var remedy =
       ". To replace the damaged data, move this node's directory aside, start the "

@@ -5,7 +5,7 @@ import RaftCRocksDB
 
 extension RocksDatabase {
   /// The kinds of table files.
-  enum TableKind {
+  enum SSTFileKind {
     /// A file that may stay. Its index and filter come in parts, which the cache holds, so that they take no more memory
     /// as the data grows.
     ///
@@ -20,7 +20,7 @@ extension RocksDatabase {
   }
 
   /// Sets the format of table files.
-  static func setTables(of options: OpaquePointer, kind: TableKind) {
+  static func setTables(of options: OpaquePointer, kind: SSTFileKind) {
     let table = rocksdb_block_based_options_create()
     // Nodes send each other these files, so all versions of the library must write what 7.8 reads.
     // Counter-example to its defaults: a leader built with 9.9 sends format 6, and the follower stops.

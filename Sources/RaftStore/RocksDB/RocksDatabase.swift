@@ -31,8 +31,8 @@ package final class RocksDatabase: @unchecked Sendable {
   let place: DatabaseDirectory
   /// The location for copies of its files, or nil if none are made.
   let copies: SnapshotDirectories?
-  let compactor: Compactor
-  /// The tombstones that a ``ErrorCheckedScan`` of the current contents has passed again. Counter-example to counting them as
+  let compactor: RocksCompactor
+  /// The tombstones that an ``ErrorCheckedScan`` of the current contents has passed again. Counter-example to counting them as
   /// skipped: all those of a stretch seem to lie at its end, and each stretch leaves a removed range that holds nothing.
   let repeatedTombstones = Atomic<UInt64>(0)
 
@@ -92,7 +92,7 @@ package final class RocksDatabase: @unchecked Sendable {
       Self.destroy(options, writing: [writing, writingSynced], reading: reading, batch)
       throw Self.adding(settings.remedy, to: error)
     }
-    compactor = Compactor(of: handle, at: path, settings, limits: limits)
+    compactor = RocksCompactor(of: handle, at: path, settings, limits: limits)
     DatabaseExitLock.install()
     if !settings.hasLog, !settings.isReadOnly { loadLongestRecord() }
   }
@@ -378,7 +378,7 @@ extension RocksDatabase {
     for case .deleteRange(let lower, let upper) in batch.operations { noteRemoval(from: lower, to: upper) }
   }
 
-  /// Starts to free space in the background; see ``Compactor/start(keeping:)``.
+  /// Starts to free space in the background; see ``RocksCompactor/start(keeping:)``.
   func reclaimSpace(keeping liveBytes: Int? = nil) { compactor.start(keeping: liveBytes) }
 
   func mergeTinyFiles() { compactor.mergeTinyFiles() }

@@ -93,7 +93,7 @@ struct RocksLogFileInspector {
     let descriptor = open(file, O_WRONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw .file(file, cannotBe: "opened") }
     defer { close(descriptor) }
-    guard ftruncate(descriptor, off_t(offset)) == 0, SystemDisk.sync(descriptor) == 0 else {
+    guard ftruncate(descriptor, off_t(offset)) == 0, PlatformFileOperations.sync(descriptor) == 0 else {
       throw .file(file, cannotBe: "cut")
     }
   }
@@ -128,7 +128,7 @@ struct RocksLogFileInspector {
   }
 
   private static func contents(of file: String) throws(StoreError) -> Bytes {
-    guard let content = SystemFile.contents(of: file) else { throw .file(file, cannotBe: "read") }
+    guard let content = FileSystemCalls.contents(of: file) else { throw .file(file, cannotBe: "read") }
     return content
   }
 }

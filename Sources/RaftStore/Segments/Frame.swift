@@ -106,7 +106,7 @@ enum ZeroByteScanner {
 }
 
 /// A change in a frame. A value is named by its place in the segment.
-enum SegmentFrameChange {
+enum SegmentFrameOperation {
   case put(key: Bytes, value: Range<Int>)
   case delete(key: Bytes)
   case deleteRange(lower: Bytes, upper: Bytes)
@@ -164,7 +164,7 @@ struct EncodedSegmentFrame {
   private mutating func add(_ operation: WriteBatch.Operation, to writer: inout ByteWriter) {
     switch operation {
     case .put(let key, let value):
-      writer.write(SegmentFrameChange.putKind)
+      writer.write(SegmentFrameOperation.putKind)
       writer.write(key)
       writer.write(UInt32(value.count))
       valueOffsets.append(end + writer.count)
@@ -177,10 +177,10 @@ struct EncodedSegmentFrame {
       end += whole.count
       writer.writeRaw(value[whole.upperBound...])
     case .delete(let key):
-      writer.write(SegmentFrameChange.deleteKind)
+      writer.write(SegmentFrameOperation.deleteKind)
       writer.write(key)
     case .deleteRange(let lower, let upper):
-      writer.write(SegmentFrameChange.deleteRangeKind)
+      writer.write(SegmentFrameOperation.deleteRangeKind)
       writer.write(lower)
       writer.write(upper)
     }

@@ -49,12 +49,12 @@ struct SegmentContents {
   }
 
   /// Visits the changes of all sound frames, in order.
-  func replay(_ visit: (SegmentFrameChange) throws(StoreError) -> Void) throws(StoreError) {
+  func replay(_ visit: (SegmentFrameOperation) throws(StoreError) -> Void) throws(StoreError) {
     for body in bodies {
       var reader = ByteReader(bytes, in: body)
       while reader.remaining > 0 {
-        let change: SegmentFrameChange
-        do { change = try SegmentFrameChange(from: &reader) } catch {
+        let change: SegmentFrameOperation
+        do { change = try SegmentFrameOperation(from: &reader) } catch {
           throw .corrupt("\(path) is damaged: \(error)")
         }
         try visit(change)

@@ -16,7 +16,7 @@ package protocol SegmentDirectory: Sendable {
   func read(_ name: String, _ range: Range<Int>) throws(StoreError) -> Bytes
 
   /// Opens a file for writing. If it `isNew`, it is created, and its name must be unused.
-  func open(_ name: String, isNew: Bool) throws(StoreError) -> any SegmentFile
+  func open(_ name: String, isNew: Bool) throws(StoreError) -> any WritableSegmentFile
 
   func rename(_ name: String, to new: String) throws(StoreError)
 
@@ -27,7 +27,7 @@ package protocol SegmentDirectory: Sendable {
 }
 
 /// A file that is open for writing.
-package protocol SegmentFile: AnyObject, Sendable {
+package protocol WritableSegmentFile: AnyObject, Sendable {
   func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError)
 
   /// Makes the contents and the length durable.
@@ -52,18 +52,19 @@ package struct FileSystemSegmentDirectory: SegmentDirectory {
     var status = stat()
     guard fstat(descriptor, &status) == 0 else { throw .file(file, cannotBe: "read") }
     let wanted = range.clamped(to: 0..<Int(status.st_size))
-    guard let bytes = SystemFile.read(wanted.count, at: UInt64(wanted.lowerBound), from: descriptor) else {
+    guard let bytes = FileSystemCalls.read(wanted.count, at: UInt64(wanted.lowerBound), from: descriptor)
+    else {
       throw .file(file, cannotBe: "read")
     }
     return bytes
   }
 
-  package func open(_ name: String, isNew: Bool) throws(StoreError) -> any SegmentFile {
+  package func open(_ name: String, isNew: Bool) throws(StoreError) -> any WritableSegmentFile {
     let file = "\(path)/\(name)"
     let flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (isNew ? O_CREAT | O_EXCL : 0)
     let descriptor = RaftSystem.open(file, flags, 0o600)
     guard descriptor >= 0 else { throw .file(file, cannotBe: isNew ? "created" : "opened") }
-    return OpenSegment(descriptor, path: file)
+    return DiskSegmentFile(descriptor, path: file)
   }
 
   package func rename(_ name: String, to new: String) throws(StoreError) {
@@ -80,7 +81,7 @@ package struct FileSystemSegmentDirectory: SegmentDirectory {
 }
 
 /// `@unchecked Sendable` because its log uses it from one thread at a time.
-private final class OpenSegment: SegmentFile, @unchecked Sendable {
+private final class DiskSegmentFile: WritableSegmentFile, @unchecked Sendable {
   private let descriptor: Int32
   private let path: String
   private var lastSync = SystemClock.milliseconds
@@ -94,13 +95,13 @@ private final class OpenSegment: SegmentFile, @unchecked Sendable {
 
   func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError) {
     unsyncedBytes += bytes.count
-    guard SystemFile.write(bytes, at: UInt64(offset), to: descriptor) else {
+    guard FileSystemCalls.write(bytes, at: UInt64(offset), to: descriptor) else {
       throw .file(path, cannotBe: "written")
     }
   }
 
   func sync() throws(StoreError) {
-    guard SystemDisk.syncData(descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
+    guard PlatformFileOperations.syncData(descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
     preferSmallPages()
   }
 
@@ -116,7 +117,7 @@ private final class OpenSegment: SegmentFile, @unchecked Sendable {
     }
     guard lastSync - before > 100 else { return }
     // A read for a peer can bring large pages back, so this is repeated.
-    if quietSyncs % 64 == 0 { SystemDisk.dropCache(of: descriptor) }
+    if quietSyncs % 64 == 0 { PlatformFileOperations.dropCache(of: descriptor) }
     quietSyncs += 1
   }
 }

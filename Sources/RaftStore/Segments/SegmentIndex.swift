@@ -20,7 +20,7 @@ struct SegmentIndex {
   mutating func put(
     _ value: @autoclosure () -> Bytes, for key: Bytes, segment: UInt64, bytes: Range<Int>
   ) throws(StoreError) {
-    if StoredKey.isEntry(key), let index = StoredKey.index(of: key) {
+    if ReplicaRecordKeys.isEntry(key), let index = ReplicaRecordKeys.index(of: key) {
       if let last = places.last?.index, index <= last { throw .gap(last: last, first: index) }
       return places.append(RecordLocation(index: index, segment: segment, bytes: bytes))
     }
@@ -49,7 +49,11 @@ struct SegmentIndex {
     var (low, high) = (0, places.count)
     while low < high {
       let middle = (low + high) / 2
-      if compare(StoredKey.entry(places[middle].index), key) < 0 { low = middle + 1 } else { high = middle }
+      if compare(ReplicaRecordKeys.entry(places[middle].index), key) < 0 {
+        low = middle + 1
+      } else {
+        high = middle
+      }
     }
     return low
   }

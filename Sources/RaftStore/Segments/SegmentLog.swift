@@ -35,7 +35,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     // These come last, so that a copy that is cut later also lacks the count of writes, which reveals it.
     var records: [(key: Bytes, value: Bytes)] = []
     try source.scan(from: [], to: nil) { key, value in
-      guard StoredKey.isEntry(key) else {
+      guard ReplicaRecordKeys.isEntry(key) else {
         records.append((key, value))
         return true
       }
@@ -199,7 +199,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
       let bytes = try folder.read(name, span)
       guard bytes.count == span.count else { throw .corrupt("\(folder.path)/\(name) has been truncated") }
       for place in run {
-        let key = StoredKey.entry(place.index)
+        let key = ReplicaRecordKeys.entry(place.index)
         while let record = records.first, compare(record.key, key) < 0 {
           guard visit(record.key, record.value) else { return }
           records.removeFirst()

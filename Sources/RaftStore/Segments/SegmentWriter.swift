@@ -12,7 +12,7 @@ struct SegmentWriter {
 
   let head: SegmentHeader
   /// The file; nil if this segment takes no more frames.
-  private let file: (any SegmentFile)?
+  private let file: (any WritableSegmentFile)?
   /// The offset after the last frame.
   private(set) var end: Int
   private var durable: Int
@@ -76,7 +76,7 @@ struct SegmentWriter {
     durable = end
   }
 
-  private mutating func addZeros(to file: any SegmentFile) throws(StoreError) {
+  private mutating func addZeros(to file: any WritableSegmentFile) throws(StoreError) {
     let target = (length + min(length, Self.zerosMax) + Self.zerosMin) / Self.zerosMin * Self.zerosMin
     while length < target {
       let count = min(target - length, ZeroByteScanner.block.count)

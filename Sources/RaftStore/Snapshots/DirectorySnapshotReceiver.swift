@@ -96,7 +96,7 @@ final class DirectorySnapshotReceiver: @unchecked Sendable {
 
 /// A snapshot that a store is receiving. It is either a stream of values, stored as chunks of a generation,
 /// or the files of a database.
-struct SnapshotReceiver: Sendable {
+struct SnapshotReceiveState: Sendable {
   var progress: SnapshotReceiveProgress
   var generation: UInt64 = 0
   var files: DirectorySnapshotReceiver?

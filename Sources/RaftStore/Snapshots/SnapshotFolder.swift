@@ -238,7 +238,7 @@ package final class OpenedFile {
   }
 
   package func read(from offset: UInt64, _ count: Int) throws(StoreError) -> Bytes {
-    guard let bytes = SystemFile.read(count, at: offset, from: descriptor) else {
+    guard let bytes = FileSystemCalls.read(count, at: offset, from: descriptor) else {
       throw .file(path, cannotBe: "read")
     }
     guard bytes.count == count else { throw .failed("the file \(path) cannot be read: it ends too early") }

@@ -4,7 +4,7 @@ import RaftSystem
 /// A key of a state, in memory that is valid only during the call that passes it. On the device, it's a byte for
 /// its owner, followed by the owner's key.
 struct BorrowedStateKey {
-  enum Owner: UInt8 {
+  enum KeyPrefixByte: UInt8 {
     case node, machine
     /// The owner of the state machine's numbers. Scans of the other keys never reach them.
     case counts
@@ -28,7 +28,7 @@ struct BorrowedStateKey {
   /// The hash for a ``KeyHashIndex``.
   let hash: UInt32
 
-  init(_ owner: Owner, _ content: UnsafeRawBufferPointer) {
+  init(_ owner: KeyPrefixByte, _ content: UnsafeRawBufferPointer) {
     (mark, self.content, hash) = (owner.rawValue, content, KeyHashIndex.hash(content))
   }
 
@@ -44,7 +44,7 @@ struct BorrowedStateKey {
 
   /// Returns the stored form of the end of a scan. Nil stands for the end of all keys of the state machine.
   static func machineEnd(_ upper: Bytes?) -> Bytes {
-    upper.map(Owner.machine.stored) ?? Owner.counts.stored([])
+    upper.map(KeyPrefixByte.machine.stored) ?? KeyPrefixByte.counts.stored([])
   }
 
   /// Returns the owner's key.

@@ -4,7 +4,7 @@ extension MachineState {
   /// The database for quick scans, if there is one.
   var unchecked: (any OrderedView)? {
     #if RocksDB
-    database.map { SinglePassDatabaseView(database: $0) }
+    database.map { UncheckedDatabaseView(database: $0) }
     #else
     nil
     #endif
@@ -27,7 +27,7 @@ extension MachineState {
     #if RocksDB
     guard let database else { return }
     let cursor = RocksCursor(database, at: nil, before: BorrowedStateKey.machineEnd(upper), fillsCache: false)
-    cursor.seek(BorrowedStateKey.Owner.machine.stored(lower))
+    cursor.seek(BorrowedStateKey.KeyPrefixByte.machine.stored(lower))
     while cursor.isValid {
       if isWanted(cursor.pairBytes), let key = cursor.key {
         guard let value = try? cursor.value(upTo: length), visit(BorrowedStateKey.content(of: key), value)

@@ -13,14 +13,16 @@ extension MachineState {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     scanStored(
-      from: BorrowedStateKey.Owner.machine.stored(lower), to: BorrowedStateKey.machineEnd(upper), upTo: length
+      from: BorrowedStateKey.KeyPrefixByte.machine.stored(lower), to: BorrowedStateKey.machineEnd(upper),
+      upTo: length
     ) { visit(BorrowedStateKey.content(of: $0), $1) }
   }
 
   /// Visits the owner's pairs with `lower <= key < upper` in ascending order.
   package func scanOwn(from lower: Bytes, to upper: Bytes, _ visit: (Bytes, Bytes) -> Bool) {
     scanStored(
-      from: BorrowedStateKey.Owner.node.stored(lower), to: BorrowedStateKey.Owner.node.stored(upper),
+      from: BorrowedStateKey.KeyPrefixByte.node.stored(lower),
+      to: BorrowedStateKey.KeyPrefixByte.node.stored(upper),
       upTo: .max
     ) {
       visit(BorrowedStateKey.content(of: $0), $1.bytes)

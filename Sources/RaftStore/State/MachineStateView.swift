@@ -23,13 +23,13 @@ public final class MachineStateView: @unchecked Sendable {
   public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
     guard failure == nil else { return nil }
     for layer in layers {
-      let change = BorrowedStateKey.Owner.machine.withKey(key) {
+      let change = BorrowedStateKey.KeyPrefixByte.machine.withKey(key) {
         layer.withChange(to: $0) { $0?.part(range) }
       }
       if let change { return change }
     }
     do throws(StoreError) {
-      return try view.part(range, of: BorrowedStateKey.Owner.machine.stored(key))
+      return try view.part(range, of: BorrowedStateKey.KeyPrefixByte.machine.stored(key))
     } catch {
       failure = error
       return nil
@@ -46,7 +46,9 @@ public final class MachineStateView: @unchecked Sendable {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     guard failure == nil else { return }
-    let (lower, upper) = (BorrowedStateKey.Owner.machine.stored(lower), BorrowedStateKey.machineEnd(upper))
+    let (lower, upper) = (
+      BorrowedStateKey.KeyPrefixByte.machine.stored(lower), BorrowedStateKey.machineEnd(upper)
+    )
     do throws(StoreError) {
       try LayeredScan(layers: layers, base: view, length: length).run(from: lower, to: upper) {
         visit(BorrowedStateKey.content(of: $0), $1)

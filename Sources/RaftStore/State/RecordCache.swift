@@ -27,7 +27,7 @@ final class RecordCache: Sendable {
 
   deinit {
     // A snapshot replaces the state on the loop, which must not wait until gigabytes are freed.
-    if parts.count > 32 { SystemMemory.releaseLater(parts) }
+    if parts.count > 32 { SystemAllocator.releaseLater(parts) }
   }
 
   /// A number that changes after each write to the device. Take it before reading from there.

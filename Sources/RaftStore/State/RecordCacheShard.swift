@@ -3,8 +3,8 @@ import RaftCore
 /// A part of a ``RecordCache``. It is small enough for any operation on all of its records to be brief.
 struct RecordCacheShard: Sendable {
   private struct Record {
-    var key = ByteArena.Location()
-    var value = ByteArena.Location()
+    var key = KeyValueArena.Location()
+    var value = KeyValueArena.Location()
     var hash: UInt32 = 0
     /// The number of ``removals`` that are older than the value.
     var age: UInt8 = 0
@@ -22,7 +22,7 @@ struct RecordCacheShard: Sendable {
   private var records: [Record] = []
   /// The places of dropped records, which still name the memory that they had.
   private var unused: [Int32] = []
-  private var arena = ByteArena()
+  private var arena = KeyValueArena()
   private var index = KeyHashIndex()
   /// The position of the last candidate for eviction. A new record takes the place of an evicted one, so it stays for a
   /// whole round.

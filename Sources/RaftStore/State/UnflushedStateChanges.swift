@@ -7,8 +7,8 @@ import RaftCore
 struct UnflushedStateChanges: Sendable {
   private struct Pair {
     /// The key on the device.
-    var key = ByteArena.Location()
-    var value = ByteArena.Location()
+    var key = KeyValueArena.Location()
+    var value = KeyValueArena.Location()
     var hash: UInt32 = 0
     var isUsed = false
     var hasValue = false
@@ -19,7 +19,7 @@ struct UnflushedStateChanges: Sendable {
   }
 
   private var pairs: [Pair] = []
-  private var arena = ByteArena()
+  private var arena = KeyValueArena()
   private var index = KeyHashIndex()
   /// The positions of unused pairs.
   private var unused: [Int32] = []
@@ -193,7 +193,7 @@ struct UnflushedStateChanges: Sendable {
   private var isWasteful: Bool { arena.wasted > (128 << 10) + arena.bytes / 2 + 8 * pairs.count }
 
   private mutating func repack() {
-    let former = exchange(&arena, with: ByteArena())
+    let former = exchange(&arena, with: KeyValueArena())
     for place in pairs.indices where pairs[place].isUsed {
       let pair = pairs[place]
       pairs[place].key = former.withBytes(at: pair.key) { arena.add($0) }

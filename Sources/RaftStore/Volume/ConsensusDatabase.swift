@@ -26,8 +26,9 @@ enum ConsensusDatabase {
     guard let state = try HardStateRecord.read(in: database) else { return true }
     guard let base = try LogBaseRecord.read(in: database) else { return false }
     var last = base.base.index
-    try database.scan(from: StoredKey.entry(last.next), to: StoredKey.entriesEnd, upTo: 0) { key, _ in
-      guard StoredKey.index(of: key) == last.next else { return false }
+    try database.scan(from: ReplicaRecordKeys.entry(last.next), to: ReplicaRecordKeys.entriesEnd, upTo: 0) {
+      key, _ in
+      guard ReplicaRecordKeys.index(of: key) == last.next else { return false }
       last = last.next
       return true
     }

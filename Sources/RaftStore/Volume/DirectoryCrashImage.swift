@@ -13,7 +13,7 @@ package struct DirectoryCrashImage: Sendable {
     for name in try VolumeDirectory.names(in: path) {
       if VolumeDirectory.isDirectory("\(path)/\(name)") {
         folders.append((name, try DirectoryCrashImage(of: "\(path)/\(name)")))
-      } else if let content = SystemFile.contents(of: "\(path)/\(name)") {
+      } else if let content = FileSystemCalls.contents(of: "\(path)/\(name)") {
         files.append((name, content))
       } else {
         throw .file("\(path)/\(name)", cannotBe: "read")

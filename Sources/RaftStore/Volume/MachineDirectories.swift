@@ -3,7 +3,7 @@ import RaftSystem
 import Synchronization
 
 /// The states of a machine that lives in its own files, each in a directory of the volume: `machine-1`, and so on.
-final class MachineDirectories: ClusterStateStorage {
+final class MachineDirectories: ClusterBoundStateStorage {
   static let prefix = "machine-"
 
   private let volume: VolumeDirectory
@@ -11,11 +11,11 @@ final class MachineDirectories: ClusterStateStorage {
   private let opened = Mutex<[WeakReference]>([])
 
   private struct WeakReference {
-    weak var place: DirectoryInUse?
+    weak var place: OpenGenerationDirectory?
   }
 
   /// A directory in use. It keeps the volume locked.
-  private final class DirectoryInUse: GenerationDirectory {
+  private final class OpenGenerationDirectory: MachineFilesDirectory {
     let path: String
     let isObsolete = Atomic(false)
     private let volume: VolumeDirectory
@@ -36,7 +36,7 @@ final class MachineDirectories: ClusterStateStorage {
 
   func enter(_ cluster: ClusterID) throws(StoreError) {
     let path = "\(volume.path)/CLUSTERS"
-    let text = SystemFile.text(of: path)
+    let text = FileSystemCalls.text(of: path)
     // Counter-example to starting a new list: after a recovery, the machine's own files pass for another cluster's.
     guard text != nil || errno == ENOENT else { throw .file(path, cannotBe: "read") }
     var names = (text ?? "").split(separator: "\n").map(String.init)
@@ -48,10 +48,10 @@ final class MachineDirectories: ClusterStateStorage {
   }
 
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
-    let place = DirectoryInUse("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
+    let place = OpenGenerationDirectory("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
     try VolumeDirectory.makePrivateDirectory(place.path)
     opened.withLock { $0.append(WeakReference(place: place)) }
-    return MachineDirectory(place, clusters: clusters)
+    return DurableMachineStateDevice(place, clusters: clusters)
   }
 
   func removeAll(but generation: UInt64) throws(StoreError) {

@@ -26,11 +26,11 @@ package final class SequentialFileWriter {
   deinit { close(descriptor) }
 
   package func append(_ bytes: ArraySlice<UInt8>) throws(StoreError) {
-    try note(bytes.count, SystemFile.write(bytes, to: descriptor))
+    try note(bytes.count, FileSystemCalls.write(bytes, to: descriptor))
   }
 
   package func append(_ bytes: UnsafeRawBufferPointer) throws(StoreError) {
-    try note(bytes.count, SystemFile.write(bytes, to: descriptor))
+    try note(bytes.count, FileSystemCalls.write(bytes, to: descriptor))
   }
 
   private func note(_ count: Int, _ isWritten: Bool) throws(StoreError) {
@@ -43,12 +43,12 @@ package final class SequentialFileWriter {
   /// other files, which clients are waiting for, would queue up behind a gigabyte. This guarantees nothing,
   /// and may fail.
   private func beginSync() {
-    SystemDisk.beginSync(descriptor, from: begun, bytes: bytes - begun)
+    PlatformFileOperations.beginSync(descriptor, from: begun, bytes: bytes - begun)
     begun = bytes
   }
 
   package func sync() throws(StoreError) {
-    guard SystemDisk.sync(descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
+    guard PlatformFileOperations.sync(descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
   }
 
   /// Gives the file the owner, the group and the permissions of another one.

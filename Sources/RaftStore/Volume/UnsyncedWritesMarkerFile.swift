@@ -39,7 +39,8 @@ package final class UnsyncedWritesMarkerFile: Sendable {
     guard descriptor >= 0 else { throw .file(path, cannotBe: "written") }
     defer { RaftSystem.close(descriptor) }
     let bytes = Bytes(boot.utf8)
-    guard write(descriptor, bytes, bytes.count) == bytes.count, SystemDisk.sync(descriptor) == 0 else {
+    guard write(descriptor, bytes, bytes.count) == bytes.count, PlatformFileOperations.sync(descriptor) == 0
+    else {
       throw .file(path, cannotBe: "written")
     }
     try VolumeDirectory.syncDirectory(folder)
@@ -69,6 +70,6 @@ package final class UnsyncedWritesMarkerFile: Sendable {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { return nil }
     defer { RaftSystem.close(descriptor) }
-    return String(decoding: SystemFile.read(64, from: descriptor) ?? [], as: UTF8.self)
+    return String(decoding: FileSystemCalls.read(64, from: descriptor) ?? [], as: UTF8.self)
   }
 }

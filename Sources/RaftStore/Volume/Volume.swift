@@ -132,7 +132,7 @@ extension DurableStore<RocksBackend> {
 }
 
 /// The states of a node's state machine, each in its own database: `data-1`, and so on.
-private final class StateDirectories: DatabaseStateStorage {
+private final class StateDirectories: FileSnapshotStateStorage {
   private let folder: VolumeDirectory
   private let options: VolumeOptions
   private let copies: SnapshotDirectories

@@ -157,7 +157,7 @@ package final class VolumeDirectory: @unchecked Sendable {
 
   /// Returns the process that claims to hold the lock.
   private static func owner(in descriptor: Int32) -> String {
-    let owner = String(decoding: SystemFile.read(32, from: descriptor) ?? [], as: UTF8.self).prefix {
+    let owner = String(decoding: FileSystemCalls.read(32, from: descriptor) ?? [], as: UTF8.self).prefix {
       $0.isNumber
     }
     return owner.isEmpty ? "another process" : "process \(owner)"
@@ -203,7 +203,7 @@ package final class VolumeDirectory: @unchecked Sendable {
   }
 
   private static func contents(of file: String) throws(StoreError) -> String? {
-    if let text = SystemFile.text(of: file, upTo: 256) { return text }
+    if let text = FileSystemCalls.text(of: file, upTo: 256) { return text }
     guard errno == ENOENT else { throw .file(file, cannotBe: "read") }
     return nil
   }
@@ -219,7 +219,7 @@ package final class VolumeDirectory: @unchecked Sendable {
 
   /// Returns the names of the items in a directory, sorted.
   package static func names(in path: String) throws(StoreError) -> [String] {
-    guard let names = SystemFile.names(in: path) else {
+    guard let names = FileSystemCalls.names(in: path) else {
       throw .failed("the directory \(path) cannot be read: \(systemReason())")
     }
     return names.sorted()
@@ -247,7 +247,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
     guard descriptor >= 0 else { throw .failed("the directory \(path) cannot be opened: \(systemReason())") }
     defer { close(descriptor) }
-    guard SystemDisk.sync(descriptor) == 0 else {
+    guard PlatformFileOperations.sync(descriptor) == 0 else {
       throw .failed("the directory \(path) cannot be synced: \(systemReason())")
     }
   }
@@ -280,7 +280,7 @@ extension VolumeDirectory {
 
   /// Returns the number and total size of the files in a directory, without subdirectories.
   static func sizes(in path: String) throws(StoreError) -> (count: Int, bytes: UInt64) {
-    guard let sizes = SystemFile.sizes(in: path, depth: 0) else {
+    guard let sizes = FileSystemCalls.sizes(in: path, depth: 0) else {
       throw .failed("the directory \(path) cannot be read: \(systemReason())")
     }
     return sizes

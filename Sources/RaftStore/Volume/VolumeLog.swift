@@ -5,15 +5,15 @@ import Synchronization
 /// a ``SegmentLog`` in later formats.
 package final class VolumeLog: Sendable {
   private enum Storage {
-    case database(any LogDatabase)
+    case database(any LegacyLogDatabase)
     case segments(SegmentLog)
   }
 
-  private let volume: any LogVolume
+  private let volume: any LogVolumeAccess
   private let storage: Mutex<Storage>
 
   /// Opens the store, unless it is damaged or lacks synced writes.
-  package init(in volume: any LogVolume, _ synced: any SyncedWriteCount) throws(StoreError) {
+  package init(in volume: any LogVolumeAccess, _ synced: any SyncedWriteCount) throws(StoreError) {
     let opened: Storage
     switch volume.format {
     case .database: opened = .database(try Self.openDatabase(in: volume, synced))
@@ -24,8 +24,8 @@ package final class VolumeLog: Sendable {
   }
 
   private static func openDatabase(
-    in volume: any LogVolume, _ synced: any SyncedWriteCount
-  ) throws(StoreError) -> any LogDatabase {
+    in volume: any LogVolumeAccess, _ synced: any SyncedWriteCount
+  ) throws(StoreError) -> any LegacyLogDatabase {
     if volume.hasLogDirectory { try expectDatabase(in: volume.logDirectory, volume) }
     try volume.checkDatabase(against: synced)
     // Any segments are left from an interrupted move, and may have filled the disk.
@@ -34,7 +34,7 @@ package final class VolumeLog: Sendable {
   }
 
   private static func openSegments(
-    in volume: any LogVolume, _ synced: any SyncedWriteCount
+    in volume: any LogVolumeAccess, _ synced: any SyncedWriteCount
   ) throws(StoreError) -> SegmentLog {
     let folder = volume.logDirectory
     let log = try SegmentLog(in: folder, segmentBytes: volume.segmentBytes) { log, end throws(StoreError) in
@@ -47,7 +47,7 @@ package final class VolumeLog: Sendable {
     return log
   }
 
-  private static func expectDatabase(in folder: any SegmentDirectory, _ volume: any LogVolume)
+  private static func expectDatabase(in folder: any SegmentDirectory, _ volume: any LogVolumeAccess)
     throws(StoreError)
   {
     let names = try folder.names()

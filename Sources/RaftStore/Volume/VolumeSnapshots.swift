@@ -2,15 +2,15 @@ import RaftCore
 import Synchronization
 
 /// The data store of a volume, in the directory `snapshots`. It is a RocksDB database in formats 1 and 2, and
-/// ``ChunkFileStore`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
+/// ``SnapshotChunkFileStore`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
 package final class VolumeSnapshots: Sendable {
-  private let volume: any LogVolume
+  private let volume: any LogVolumeAccess
   private let folder: any SegmentDirectory
   private let storage: Mutex<any OrderedStore>
 
   /// Opens the store, and removes what an interrupted move has left.
   package init(
-    in volume: any LogVolume, _ folder: any SegmentDirectory,
+    in volume: any LogVolumeAccess, _ folder: any SegmentDirectory,
     openDatabase: () throws(StoreError) -> any OrderedStore
   ) throws(StoreError) {
     let opened: any OrderedStore
@@ -18,16 +18,16 @@ package final class VolumeSnapshots: Sendable {
       // The former process may have ended before the new format was durable.
       try volume.syncMark()
       try ConsensusDatabase.remove(from: folder)
-      opened = try ChunkFileStore(in: folder)
+      opened = try SnapshotChunkFileStore(in: folder)
     } else {
       // Without the database, the files are the only snapshots.
-      let hasChunks = try !ChunkFileStore.numbers(in: folder).isEmpty
+      let hasChunks = try !SnapshotChunkFileStore.numbers(in: folder).isEmpty
       if hasChunks, try !folder.names().contains("CURRENT") {
         throw .corrupt(
           "\(volume.path)/VOLUME says format \(volume.format.rawValue), and \(folder.path) holds the files of format 3: "
             + "VOLUME has been replaced by an old copy, or \(folder.path)/CURRENT is missing")
       }
-      try ChunkFileStore.remove(from: folder)
+      try SnapshotChunkFileStore.remove(from: folder)
       opened = try openDatabase()
     }
     self.volume = volume
@@ -42,12 +42,12 @@ package final class VolumeSnapshots: Sendable {
     try log.moveToSegments()
     guard log.isInSegments else { return }
     let hasMoved = try storage.withLock { storage throws(StoreError) in
-      guard !(storage is ChunkFileStore) else { return false }
-      let files: ChunkFileStore
+      guard !(storage is SnapshotChunkFileStore) else { return false }
+      let files: SnapshotChunkFileStore
       do throws(StoreError) {
-        files = try ChunkFileStore(copying: storage, to: folder)
+        files = try SnapshotChunkFileStore(copying: storage, to: folder)
       } catch {
-        try? ChunkFileStore.remove(from: folder)
+        try? SnapshotChunkFileStore.remove(from: folder)
         // The database is intact, so a disk without room for the copy needn't stop the node.
         guard case .failed = error else { throw error }
         return false

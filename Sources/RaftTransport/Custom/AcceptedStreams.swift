@@ -3,11 +3,11 @@ import RaftCore
 /// The links that peers have dialed to a ``StreamTransport``, each an ``InboundLink`` on a stream. Use it on the loop.
 final class AcceptedStreams {
   private final class AcceptedLink {
-    let stream: LinkStream
+    let stream: CustomNetworkConnection
     var link: InboundLink
     var timer: LoopTimer?
 
-    init(_ stream: LinkStream, _ link: InboundLink) {
+    init(_ stream: CustomNetworkConnection, _ link: InboundLink) {
       self.stream = stream
       self.link = link
     }
@@ -25,7 +25,7 @@ final class AcceptedStreams {
   }
 
   /// Waits for a hello on a new stream. If there are too many, one that isn't a member's makes room.
-  func add(_ stream: LinkStream, as identity: LocalIdentity) {
+  func add(_ stream: CustomNetworkConnection, as identity: LocalIdentity) {
     let options = context.options
     if all.count >= options.peerConnectionsMax {
       let stranger =

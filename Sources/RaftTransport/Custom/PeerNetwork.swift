@@ -20,7 +20,7 @@ public protocol PeerNetwork: Sendable {
 
 /// Speaks the protocol between replicas on a connection of a ``PeerNetwork``.
 public struct LinkRunner: Sendable {
-  let open: @Sendable () -> LinkStream
+  let open: @Sendable () -> CustomNetworkConnection
 
   /// Returns when the connection has ended or failed, or should be closed.
   ///

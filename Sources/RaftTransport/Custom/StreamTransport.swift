@@ -20,7 +20,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
   private var running: RunningState?
   private var identity: LocalIdentity?
   private var addresses: [String] = []
-  private var dialed: [DialedStream] = []
+  private var dialed: [OutboundLinkDriver] = []
 
   /// Creates a transport that neither listens nor dials yet.
   public init(_ network: some PeerNetwork) { self.network = network }
@@ -45,7 +45,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
   ) async throws -> Task<Void, Never> {
     let first = try await network.listen(at: context.address)
     let link = LinkRunner { [self] in
-      let stream = LinkStream(on: context.loop)
+      let stream = CustomNetworkConnection(on: context.loop)
       context.loop.async { [self] in
         guard let running, let identity else { return stream.close() }
         running.accepted.add(stream, as: identity)
@@ -116,7 +116,8 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
     guard let identity, let context = running?.context else { return }
     for address in addresses where !dialed.contains(where: { $0.address == address }) {
       dialed += TrafficClass.allCases.map {
-        DialedStream(to: address, hello: Hello(identity: identity, trafficClass: $0), over: network, context)
+        OutboundLinkDriver(
+          to: address, hello: Hello(identity: identity, trafficClass: $0), over: network, context)
       }
     }
   }

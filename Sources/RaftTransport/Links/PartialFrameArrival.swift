@@ -10,7 +10,7 @@ package struct PartialFrameArrival: Sendable {
 }
 
 /// Limits the rate of one link's arrivals, and measures how long a frame takes.
-struct FrameArrivalMonitor {
+struct PartialFrameTimer {
   private static let intervalMilliseconds: UInt64 = 20
   /// The most that one pause counts. Counter-example: a process is suspended in the middle of a frame, and then
   /// blames the link.

@@ -24,7 +24,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   /// An empty list, kept for its memory.
   private var spareEffects: [InboundLink.Effect] = []
   private var timer: LoopTimer?
-  private var arrivals = FrameArrivalMonitor()
+  private var arrivals = PartialFrameTimer()
   private var idleClock = ConnectionIdleTimer()
   private var isOver = false
   /// Whether a TLS handshake is in progress.
@@ -66,7 +66,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   func closeIfIdle(for seconds: Int) {
     guard share == .clients, connection.isOpen else { return }
     let awaitsOutput =
-      connection.pendingBytes > 0 || (connection.handler as? any ClientStreamHandler)?.awaitsOutput == true
+      connection.pendingBytes > 0
+      || (connection.handler as? any TimeoutExemptStreamHandler)?.awaitsOutput == true
     let isInUse = awaitsOutput && !connection.isOutputStalled
     if idleClock.sample(lastInput: connection.lastInput, isInUse: isInUse) >= seconds {
       connection.drop(.idleTimeout)

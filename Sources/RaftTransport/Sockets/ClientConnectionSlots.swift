@@ -4,13 +4,13 @@
 /// Counter-example to rejecting every new client when all places are taken: ten thousand idle connections
 /// from one machine keep everyone else out for as long as they like.
 struct ClientConnectionSlots {
-  private struct Origin {
+  private struct AddressConnections {
     var links: [AcceptedConnection] = []
     /// The position at which the next search for an idle connection begins.
     var next = 0
   }
 
-  private var origins: [UInt64: Origin] = [:]
+  private var origins: [UInt64: AddressConnections] = [:]
   private(set) var count = 0
 
   /// The maximum number of connections to examine when looking for one that has been idle for long. If there
@@ -19,7 +19,7 @@ struct ClientConnectionSlots {
 
   mutating func insert(_ link: AcceptedConnection) {
     link.place = origins[link.connection.origin]?.links.count ?? 0
-    origins[link.connection.origin, default: Origin()].links.append(link)
+    origins[link.connection.origin, default: AddressConnections()].links.append(link)
     count += 1
   }
 

@@ -60,7 +60,9 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   private var reserve: [AcceptedConnection] = []
   /// The number of connections that the process has descriptors for.
   private var room = Int.max
-  private var shares: ConnectionQuotas { ConnectionQuotas(room: room, links: outbound.count, options) }
+  private var shares: PeerClientConnectionQuotas {
+    PeerClientConnectionQuotas(room: room, links: outbound.count, options)
+  }
   package var clientConnectionsMax: Int { shares.clients }
   /// The number of rejected connections, by reason.
   public internal(set) var refusals = ConnectionRefusals()

@@ -12,7 +12,7 @@ import RaftSystem
 public final class EventLoop: @unchecked Sendable {
   private let thread: LoopThread
   /// The replacement for the system; nil outside of simulations.
-  package let world: (any LoopEnvironment)?
+  package let world: (any SimulatedLoopEnvironment)?
   /// The buffer that sockets read into. All connections of the loop share it, so 10,000 idle clients cost
   /// nothing.
   let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: EventLoop.readBytesMax, alignment: 16)
@@ -28,11 +28,11 @@ public final class EventLoop: @unchecked Sendable {
   }
 
   /// Creates a loop without a thread, which `world` runs.
-  package init(in world: any LoopEnvironment) {
+  package init(in world: any SimulatedLoopEnvironment) {
     (thread, self.world) = (LoopThread(label: "", world: world), world)
   }
 
-  /// Handles sockets, timers and posted work once, for a ``LoopEnvironment``. Returns the time until the next turn is due, in
+  /// Handles sockets, timers and posted work once, for a ``SimulatedLoopEnvironment``. Returns the time until the next turn is due, in
   /// milliseconds.
   package func turn() -> UInt64 { thread.turnInWorld() }
 
@@ -64,7 +64,7 @@ public final class EventLoop: @unchecked Sendable {
   public func run<Result, Failure: Error>(_ body: () throws(Failure) -> Result) throws(Failure) -> Result {
     if isCurrent { return try body() }
     return try withoutActuallyEscaping(body) { (body) throws(Failure) -> Result in
-      let blockingCall = BlockingCall(body)
+      let blockingCall = BlockingCrossThreadCall(body)
       thread.post { blockingCall.run() }
       world?.turnForCaller()
       return try blockingCall.wait()

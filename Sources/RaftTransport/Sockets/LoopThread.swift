@@ -26,7 +26,7 @@ final class LoopThread: @unchecked Sendable {
   }
 
   private let label: String
-  private let world: (any LoopEnvironment)?
+  private let world: (any SimulatedLoopEnvironment)?
   let poller: SocketPoller
   var timers = TimerHeap()
   private let mailbox = ContendedMutex(Mailbox())
@@ -50,7 +50,7 @@ final class LoopThread: @unchecked Sendable {
   private static let waitMax: UInt64 = 60_000
 
   /// Starts a thread that appears as `label` in a debugger, unless a world runs the loop.
-  init(label: String, world: (any LoopEnvironment)? = nil) {
+  init(label: String, world: (any SimulatedLoopEnvironment)? = nil) {
     (self.label, self.world) = (label, world)
     poller = SocketPoller(world ?? SocketEventQueueFactory.makeQueue())
     if world == nil { SystemThread.startOrBorrow(label: label) { self.runAsFirst() } }

@@ -2,7 +2,7 @@ import RaftSystem
 import Synchronization
 
 /// The receiver of warnings about the system's resolver, which all transports of a process share.
-package enum ResolverWarnings {
+package enum ResolverWarningSink {
   private static let receiver = Mutex<(@Sendable (String) -> Void)?>(nil)
 
   /// Sets the receiver. It is called on a loop, so it must not block.
@@ -20,7 +20,7 @@ package enum ResolverWarnings {
 final class NameResolver: @unchecked Sendable {
   typealias Answer = Result<[SocketAddress], TransportError>
 
-  private final class Name {
+  private final class HostLookupState {
     /// The last answer, for as long as the resolver is slow or unreachable.
     var known: [SocketAddress]?
     var waiters: [Waiter] = []
@@ -38,7 +38,7 @@ final class NameResolver: @unchecked Sendable {
   private let loop: EventLoop
   private let ask: @Sendable (Endpoint) -> Answer
   private let warn: @Sendable (String) -> Void
-  private var names: [Endpoint: Name] = [:]
+  private var names: [Endpoint: HostLookupState] = [:]
   private var lastNumber = 0
 
   /// The wait for a new answer, if there is an earlier one.
@@ -51,7 +51,7 @@ final class NameResolver: @unchecked Sendable {
   private static let namesMax = 256
 
   init(
-    loop: EventLoop, warn: @escaping @Sendable (String) -> Void = ResolverWarnings.warn,
+    loop: EventLoop, warn: @escaping @Sendable (String) -> Void = ResolverWarningSink.warn,
     ask: @escaping @Sendable (Endpoint) -> Answer = NameResolver.askSystem
   ) {
     (self.loop, self.warn, self.ask) = (loop, warn, ask)
@@ -66,7 +66,7 @@ final class NameResolver: @unchecked Sendable {
   func resolve(_ endpoint: Endpoint, completion: @escaping (Answer) -> Void) {
     loop.preconditionOnLoop()
     if names[endpoint] == nil, names.count >= Self.namesMax { names = names.filter { $1.lookUp != nil } }
-    guard let name = names[endpoint] ?? (names.count < Self.namesMax ? Name() : nil),
+    guard let name = names[endpoint] ?? (names.count < Self.namesMax ? HostLookupState() : nil),
       name.lookUp != nil || start(endpoint, name)
     else {
       return completion(.failure(.cannotResolve(host: endpoint.host, reason: "there is no thread left")))
@@ -78,7 +78,7 @@ final class NameResolver: @unchecked Sendable {
     name.waiters.append(Waiter(number: lastNumber, timer: timer, completion: completion))
   }
 
-  private func start(_ endpoint: Endpoint, _ name: Name) -> Bool {
+  private func start(_ endpoint: Endpoint, _ name: HostLookupState) -> Bool {
     let isStarted = SystemThread.start { [self] in
       let answer = ask(endpoint)
       loop.async { self.finish(endpoint, answer) }

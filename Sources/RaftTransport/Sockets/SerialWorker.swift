@@ -33,7 +33,7 @@ package final class SerialWorker: Sendable {
 
   /// Runs `body` after all earlier jobs, and waits for its result.
   package func run<Value>(_ body: @escaping () -> Value) -> Value {
-    let blockingCall = BlockingCall<Value, Never>(body)
+    let blockingCall = BlockingCrossThreadCall<Value, Never>(body)
     if add({ blockingCall.run() }) { runFirst(in: nil) }
     return blockingCall.wait()
   }
@@ -48,12 +48,12 @@ package final class SerialWorker: Sendable {
   }
 
   /// Runs the first job on the calling thread, and leaves any others to the worker's.
-  func runFirst(in world: (any LoopEnvironment)?) {
+  func runFirst(in world: (any SimulatedLoopEnvironment)?) {
     if runNext() { wake(in: world) }
   }
 
   /// Leaves the jobs to the worker's thread, or to the world that simulates it.
-  func wake(in world: (any LoopEnvironment)?) {
+  func wake(in world: (any SimulatedLoopEnvironment)?) {
     if let world { return world.offload(to: label, firstJob(in: world)) }
     alarm.signal()
     if jobs.withLock({ exchange(&$0.hasThread, with: true) }) { return }
@@ -95,7 +95,7 @@ extension SerialWorker {
   }
 
   /// Returns a call of ``runFirst(in:)`` that a world makes later, or never.
-  func firstJob(in world: (any LoopEnvironment)?) -> Job {
+  func firstJob(in world: (any SimulatedLoopEnvironment)?) -> Job {
     let claim = FirstJobClaim(self)
     return {
       claim.isUsed.store(true, ordering: .relaxed)

@@ -13,7 +13,7 @@ package enum SocketCallResult {
 }
 
 /// The system calls on a TCP socket, given its file descriptor. None of them block. If the socket's loop has a
-/// ``LoopEnvironment``, that gets the calls instead.
+/// ``SimulatedLoopEnvironment``, that gets the calls instead.
 enum Socket {
   /// Configures a socket to send small responses at once, and to detect a vanished other end.
   static func prepare(_ descriptor: Int32, keepAliveSeconds: Int) {

@@ -327,7 +327,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// A stall is tolerated only while the client can finish writing. Otherwise, both sides could wait for each other forever.
   private var toleratesStall: Bool {
     (!isReadingPaused || hasInputEnded)
-      && (handler as? any ClientStreamHandler)?.mayLeaveRepliesUnread == true
+      && (handler as? any TimeoutExemptStreamHandler)?.mayLeaveRepliesUnread == true
   }
 
   private func stopAwaitingWritability() {

@@ -28,7 +28,7 @@ public protocol StreamHandler: AnyObject {
 }
 
 /// A handler that exempts its client from some timeouts.
-package protocol ClientStreamHandler: StreamHandler {
+package protocol TimeoutExemptStreamHandler: StreamHandler {
   /// Whether the client may leave its replies unread for any time.
   var mayLeaveRepliesUnread: Bool { get }
   /// Whether the client waits for replies or messages, so that its silence doesn't mean that it's idle.

@@ -118,7 +118,7 @@ public struct ClusterKey: Sendable {
     let certificate = try issue.sign(nodeKey, by: (authority, key))
     return try TLSContext(
       showing: [certificate] + [bridge].compactMap { $0 }, key: nodeKey, trusting: trusted, revoked: revoked,
-      renewal: TLSContext.Renewal { try? context(hosts: hosts, revoked: revoked) })
+      renewal: TLSContext.RenewedContextFactory { try? context(hosts: hosts, revoked: revoked) })
   }
 
   /// Issues a certificate and private key for a node that does not get the cluster's key.

@@ -4,7 +4,7 @@ import RaftSystem
 
 extension TLSContext {
   /// The way to a new certificate from the same key.
-  struct Renewal: Sendable {
+  struct RenewedContextFactory: Sendable {
     let issuedAt = TLSContext.now
     let make: @Sendable () -> TLSContext?
   }

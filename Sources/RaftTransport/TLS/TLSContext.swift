@@ -38,7 +38,7 @@ public final class TLSContext: @unchecked Sendable {
   /// The further certificates to present. Only an initializer sets them.
   private(set) var intermediates: [Certificate] = []
   /// The way to a new certificate; nil if it was issued elsewhere. Only an initializer sets it.
-  private(set) var renewal: Renewal?
+  private(set) var renewal: RenewedContextFactory?
 
   private init(
     _ certificate: Certificate?, trusting authorities: [Certificate], revoked: RevokedCertificates
@@ -84,7 +84,7 @@ public final class TLSContext: @unchecked Sendable {
 
   convenience init(
     showing chain: [Certificate], key: PrivateKey, trusting authorities: [Certificate],
-    revoked: RevokedCertificates, renewal: Renewal? = nil
+    revoked: RevokedCertificates, renewal: RenewedContextFactory? = nil
   ) throws(TLSError) {
     guard let certificate = chain.first else { throw TLSError("it holds no certificate") }
     guard key.fits(certificate) else {

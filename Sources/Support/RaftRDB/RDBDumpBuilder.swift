@@ -8,7 +8,7 @@ package struct RDBDumpBuilder {
   private static let memberBytes = 64
 
   /// The items so far.
-  package private(set) var items: [RDBItem] = []
+  package private(set) var items: [RDBValueItem] = []
   private let kind: RDBKind
   private var bytes = 0
 
@@ -19,7 +19,7 @@ package struct RDBDumpBuilder {
   }
 
   /// Adds an item, and returns whether the value is still fit for a dump.
-  package mutating func take(_ item: RDBItem) -> Bool {
+  package mutating func take(_ item: RDBValueItem) -> Bool {
     items.append(item)
     switch item {
     case .element(let member), .scored(let member, _): bytes += member.count

@@ -10,7 +10,7 @@ struct RDBStreamReader {
 
   let input: RDBInput
   let type: RDBType
-  let emit: (RDBItem) throws -> Void
+  let emit: (RDBValueItem) throws -> Void
 
   /// The entries so far.
   private struct Entries {
@@ -18,7 +18,7 @@ struct RDBStreamReader {
     var count: UInt64 = 0
   }
 
-  private struct PendingDelivery {
+  private struct ConsumerGroupPendingEntry {
     let id: RDBStreamID
     let time: UInt64
     /// The number of deliveries. It's negative once a consumer has claimed the entry.
@@ -96,9 +96,9 @@ struct RDBStreamReader {
     let (name, last) = (try input.string(), try id())
     let read = has(.streamWithCounts) ? try input.length() : input.isLenient ? estimate(last) ?? .max : .max
     try emit(.group(name, last: last, read: read > Int64.max ? nil : read))
-    var deliveries: [PendingDelivery] = []
+    var deliveries: [ConsumerGroupPendingEntry] = []
     for _ in 0..<(try input.length()) {
-      let next = PendingDelivery(
+      let next = ConsumerGroupPendingEntry(
         id: try rawID(), time: try input.time(), count: Int64(clamping: try input.length()))
       if next.id <= deliveries.last?.id ?? .zero { try input.reject(Self.damaged) }
       if deliveries.count < Self.pendingMax {
@@ -120,7 +120,7 @@ struct RDBStreamReader {
     if input.omission == nil, deliveries.contains(where: { $0.count >= 0 }) { try input.reject(Self.damaged) }
   }
 
-  private func claim(_ id: RDBStreamID, among deliveries: inout [PendingDelivery]) throws {
+  private func claim(_ id: RDBStreamID, among deliveries: inout [ConsumerGroupPendingEntry]) throws {
     guard input.omission == nil else { return }
     var (low, high) = (0, deliveries.count)
     while low < high {

@@ -41,7 +41,7 @@ package struct RDBToCommandConverter {
 
   private func words(_ text: String) -> [Bytes] { text.utf8.split(separator: 0x20).map { Bytes($0) } }
 
-  package mutating func take(_ item: RDBItem) throws {
+  package mutating func take(_ item: RDBValueItem) throws {
     switch item {
     case .string(let value):
       try send(
@@ -88,7 +88,7 @@ package struct RDBToCommandConverter {
 
   // MARK: - Streams
 
-  private mutating func take(ofStream item: RDBItem) throws {
+  private mutating func take(ofStream item: RDBValueItem) throws {
     switch item {
     case .entry(let id, let fields):
       try addPlaceholders(before: id)

@@ -4,7 +4,7 @@ import RaftCore
 struct RDBValueReader {
   let input: RDBInput
   let isLenient: Bool
-  let take: (RDBItem) throws -> Void
+  let take: (RDBValueItem) throws -> Void
 
   func read(_ type: RDBType) throws {
     (input.omission, input.isLenient) = (nil, isLenient)
@@ -23,14 +23,14 @@ struct RDBValueReader {
     if let reason = input.omission { try take(.skipped(reason)) }
   }
 
-  private func emit(_ item: RDBItem) throws { if input.omission == nil { try take(item) } }
+  private func emit(_ item: RDBValueItem) throws { if input.omission == nil { try take(item) } }
 
   /// Reads a count, and repeats `body` that often. Each round consumes input, so a false count ends with the input.
   private func repeating(_ body: () throws -> Void) throws {
     for _ in 0..<(try input.length()) { try body() }
   }
 
-  private func unpack(_ layout: ListpackReader.Layout, _ item: (inout ListpackReader) throws -> RDBItem)
+  private func unpack(_ layout: ListpackReader.Layout, _ item: (inout ListpackReader) throws -> RDBValueItem)
     throws
   {
     try input.unpack { bytes in
@@ -59,7 +59,7 @@ struct RDBValueReader {
   }
 
   private func readScores(_ type: RDBType) throws {
-    func scored(_ member: Bytes, _ score: Double?) throws -> RDBItem {
+    func scored(_ member: Bytes, _ score: Double?) throws -> RDBValueItem {
       if score?.isNaN != false { try input.reject(.damaged("a score is not a number")) }
       return .scored(member, score ?? 0)
     }

@@ -15,7 +15,7 @@ final class AvailableMemoryProbe: Sendable {
   ///   them. Otherwise, 160 MiB of scattered blocks would pass for room, and `ulimit -d` would refuse a value of 40 MiB.
   func covers(_ wanted: Int, largeBytes: Int) -> Bool {
     func covers(reusing heapBytes: Int) -> Bool {
-      guard let sizes = SystemUsage.memory else { return true }
+      guard let sizes = ProcessResourceUsage.memory else { return true }
       let unmapped = limits.data - sizes.data
       return unmapped >= largeBytes && unmapped + heapBytes >= wanted
         && limits.resident - sizes.resident >= max(wanted, largeBytes)
@@ -28,12 +28,12 @@ final class AvailableMemoryProbe: Sendable {
   ///
   /// This blocks every allocation while it walks the heap, so it takes at most a twentieth of the time.
   private func reclaim() -> Int {
-    guard SystemUsage.residentBytes <= SystemMemory.walkedBytesMax else { return 0 }
+    guard ProcessResourceUsage.residentBytes <= SystemAllocator.walkedBytesMax else { return 0 }
     return heap.withLock { heap in
       let begin = SystemClock.milliseconds
       guard begin >= heap.next else { return heap.freeBytes }
-      SystemMemory.returnFreed()
-      heap.freeBytes = SystemMemory.heap?.freeBytes ?? 0
+      SystemAllocator.returnFreed()
+      heap.freeBytes = SystemAllocator.heap?.freeBytes ?? 0
       heap.next = begin + max(20 * (SystemClock.milliseconds - begin), 25)
       return heap.freeBytes
     }

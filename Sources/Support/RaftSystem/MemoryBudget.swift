@@ -20,7 +20,7 @@ package final class MemoryBudget: Sendable {
   }
 
   package static let shared = MemoryBudget(of: MemoryLimit())
-  private static let currentRead = TaskLocal<SnapshotReadWork?>(wrappedValue: nil)
+  private static let currentRead = TaskLocal<FrozenStateWork?>(wrappedValue: nil)
   /// The size from which a value needs a claim.
   private static var claimedBytesMin: Int { 2 << 20 }
   /// The time that other work gets to end by itself before it is cancelled, and then to free its memory, in milliseconds.
@@ -48,7 +48,7 @@ package final class MemoryBudget: Sendable {
   private let longestValue = Atomic(0)
   /// The time at which work was last cancelled, in milliseconds.
   private let lastShedding = Atomic(Int.min / 2)
-  private let frozen = Mutex<[(work: SnapshotReadWork, loadsValues: Bool)]>([])
+  private let frozen = Mutex<[(work: FrozenStateWork, loadsValues: Bool)]>([])
   private let spares = ReclaimableMemoryList()
   private let lastResorts = ReclaimableMemoryList()
 
@@ -94,7 +94,7 @@ package final class MemoryBudget: Sendable {
   /// Whether the next allocation of a command or read would probably fail.
   package var isCritical: Bool { isExhausted || !gauge(0, largeBytes()) }
 
-  /// Whether ``ReclaimableMemory`` must give up instead of growing.
+  /// Whether ``ReclaimableMemoryOwner`` must give up instead of growing.
   package var needsSpareMemory: Bool { commandWait != nil || isExhausted }
 
   /// Returns whether work that holds some bytes may go on. Its next allocation can be a few times as large.
@@ -128,10 +128,10 @@ package final class MemoryBudget: Sendable {
   package var hasWaitingReads: Bool { waitingReads.load(ordering: .relaxed) > 0 }
 
   /// Lets a committed command take some memory once, if waiting hasn't made room. The oldest offer goes first.
-  package func offer(_ memory: any ReclaimableMemory) { spares.add(memory) }
+  package func offer(_ memory: any ReclaimableMemoryOwner) { spares.add(memory) }
 
   /// Lets a committed command ask for some memory whenever it would otherwise crash.
-  package func offer(asLastResort memory: any ReclaimableMemory) { lastResorts.add(memory) }
+  package func offer(asLastResort memory: any ReclaimableMemoryOwner) { lastResorts.add(memory) }
 
   // MARK: - Committed commands
 
@@ -195,7 +195,7 @@ package final class MemoryBudget: Sendable {
   ///
   /// - Parameter bufferBytes: The size of the write buffers that it keeps alive; nil if the state is in memory. A scan of the
   ///   disk loads each value without a claim, so all other work leaves room for one.
-  package func scanning<Result>(_ work: SnapshotReadWork, bufferBytes: Int?, _ body: () -> Result) -> Result {
+  package func scanning<Result>(_ work: FrozenStateWork, bufferBytes: Int?, _ body: () -> Result) -> Result {
     change(.snapshots, by: bufferBytes ?? 0)
     defer { change(.snapshots, by: -(bufferBytes ?? 0)) }
     frozen.withLock { $0.append((work, loadsValues: bufferBytes != nil)) }
@@ -206,14 +206,14 @@ package final class MemoryBudget: Sendable {
   /// Runs a long read on this thread once unread replies leave room for another one. It doesn't run if it is cancelled first.
   ///
   /// Call ``end(_:)`` once its answer is encoded, which the read's last claim also covers.
-  package func reading(_ read: SnapshotReadWork, _ body: () -> Void) {
+  package func reading(_ read: FrozenStateWork, _ body: () -> Void) {
     frozen.withLock { $0.append((read, loadsValues: false)) }
     wait(as: read) { self[.replies] < bytes / 16 || isFree(min(bytes / 4, 768 << 20)) }
     if !read.isCancelled { Self.currentRead.withValue(read, operation: body) }
   }
 
   /// Returns the memory that some work has drawn or claimed.
-  package func end(_ work: SnapshotReadWork) {
+  package func end(_ work: FrozenStateWork) {
     frozen.withLock { $0.removeAll { $0.work === work } }
     change(.reads, by: -work.heldBytes.load(ordering: .relaxed))
   }
@@ -246,7 +246,7 @@ package final class MemoryBudget: Sendable {
     return true
   }
 
-  private func wait(as read: SnapshotReadWork, until isOver: () -> Bool) {
+  private func wait(as read: FrozenStateWork, until isOver: () -> Bool) {
     guard !read.isCancelled, !isOver() else { return }
     waitingReads.add(1, ordering: .relaxed)
     defer { waitingReads.subtract(1, ordering: .relaxed) }

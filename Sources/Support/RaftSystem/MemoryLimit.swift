@@ -22,7 +22,7 @@ package struct MemoryLimit {
   }
 
   private var processLimits: [Int] {
-    (SystemFile.text(of: "\(root)proc/self/limits") ?? "").split(separator: "\n").filter {
+    (FileSystemCalls.text(of: "\(root)proc/self/limits") ?? "").split(separator: "\n").filter {
       $0.hasPrefix("Max data size")
     }
     .compactMap { $0.split(separator: " ").dropFirst(3).first.flatMap { Int($0) } }.filter { $0 > 0 }
@@ -30,7 +30,8 @@ package struct MemoryLimit {
 
   /// The limits of the groups that the process belongs to. The groups above them limit the process as well.
   private var groupLimits: [Int] {
-    (SystemFile.text(of: "\(root)proc/self/cgroup") ?? "").split(separator: "\n").flatMap { line -> [Int] in
+    (FileSystemCalls.text(of: "\(root)proc/self/cgroup") ?? "").split(separator: "\n").flatMap {
+      line -> [Int] in
       let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
       guard fields.count == 3 else { return [] }
       // Version 2 has a single hierarchy without a name. Version 1 has a separate one for memory.
@@ -52,7 +53,7 @@ package struct MemoryLimit {
     let names = path.split(separator: "/")
     return (0...names.count).compactMap { count in
       let group = names.prefix(count).map { "/\($0)" }.joined()
-      let lines = (SystemFile.text(of: "\(folder)\(group)/\(file)") ?? "").split(separator: "\n")
+      let lines = (FileSystemCalls.text(of: "\(folder)\(group)/\(file)") ?? "").split(separator: "\n")
       // Only this line shows the limit of a parent that a container can't see, such as its task on Amazon ECS.
       let inherited = lines.first { $0.hasPrefix("hierarchical_memory_limit ") }?.split(separator: " ").last
       let text = inherited ?? lines.first

@@ -10,7 +10,7 @@ package enum SystemBootIdentity {
     guard sysctlbyname("kern.bootsessionuuid", &bytes, &count, nil, 0) == 0 else { return nil }
     return String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
     #else
-    return SystemFile.text(of: "/proc/sys/kernel/random/boot_id", upTo: 64)
+    return FileSystemCalls.text(of: "/proc/sys/kernel/random/boot_id", upTo: 64)
     #endif
   }
 }

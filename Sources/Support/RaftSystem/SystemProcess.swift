@@ -33,7 +33,7 @@ package enum SystemProcess {
     posix_spawnattr_setsigmask(&attributes, &signals)
     posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
     if let input { posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO) }
-    let kept = SystemEnvironment.bytes.filter { entry in
+    let kept = EnvironmentVariables.bytes.filter { entry in
       !variables.keys.contains { entry.starts(with: "\($0)=".utf8) }
     }
     let words = copies(of: arguments)
@@ -91,9 +91,9 @@ package enum SystemProcess {
     guard sysctl(&name, 3, &list, &size, nil, 0) == 0 else { return [] }
     return list.prefix(size / stride).map { ($0.kp_proc.p_pid, $0.kp_eproc.e_ppid) }
     #else
-    return (SystemFile.names(in: "/proc") ?? []).compactMap { name in
+    return (FileSystemCalls.names(in: "/proc") ?? []).compactMap { name in
       // The line is `ID (NAME) STATE PARENT …`, and the name may contain anything.
-      guard let id = pid_t(name), let line = SystemFile.contents(of: "/proc/\(name)/stat", upTo: 128),
+      guard let id = pid_t(name), let line = FileSystemCalls.contents(of: "/proc/\(name)/stat", upTo: 128),
         let end = line.lastIndex(of: UInt8(ascii: ")"))
       else { return nil }
       let digits = line[end...].dropFirst(4).prefix { $0 != UInt8(ascii: " ") }

@@ -18,7 +18,7 @@ package struct ImportCommand: OperatorCommand {
     help: ArgumentHelp(
       "A snapshot file; a backup destination; an RDB or append-only file, also in gzip; an appendonlydir; "
         + "- for standard input; or redis://[[USER]:PASSWORD@]HOST[:PORT], with rediss:// for TLS. "
-        + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file(),
+        + "The password can also be in \(RedisSourceURL.passwordVariable)."), completion: .file(),
     transform: ArgumentParsing.path)
   var source: String
 
@@ -60,7 +60,7 @@ package struct ImportCommand: OperatorCommand {
   package init() {}
 
   package func validate() throws {
-    guard try !oneShard || RedisSource(source) != nil else {
+    guard try !oneShard || RedisSourceURL(source) != nil else {
       throw UsageError("--one-shard needs a server: redis://HOST:PORT")
     }
     guard !oneShard || !follow && !compare else {
@@ -73,7 +73,7 @@ package struct ImportCommand: OperatorCommand {
     }
     let hasRedisOptions = follow || compare || flush || sourceAuthority ?? sourceCertificate != nil
     if try backup.check(source, hasRedisOptions: hasRedisOptions) { return }
-    let server = try RedisSource(source)
+    let server = try RedisSourceURL(source)
     guard server != nil || !follow else { throw UsageError("--follow needs a server: redis://HOST:PORT") }
     guard !compare || !follow && !flush else {
       throw UsageError(
@@ -88,7 +88,7 @@ package struct ImportCommand: OperatorCommand {
     if BackupImport.takes(source) { return try backup.perform(from: source, into: node) }
     let line = ProgressLine()
     defer { line.end() }
-    var server = try RedisSource(source)
+    var server = try RedisSourceURL(source)
     try server?.secure(authority: sourceAuthority, certificate: sourceCertificate)
     let isComplete: Bool
     if let server {

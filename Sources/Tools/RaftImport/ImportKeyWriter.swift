@@ -81,8 +81,8 @@ final class ImportKeyWriter {
     if missing[key.database]?.remove(key.hashValue) != nil { named.insert(key) }
     try target.send([Self.delete, key.name], for: key)
     guard let dump else { return }
-    guard ImportMemory.fits(bytes: dump.count) else {
-      return report(key, "it is too large for \(ImportMemory.title)")
+    guard ImportMemoryLimit.fits(bytes: dump.count) else {
+      return report(key, "it is too large for \(ImportMemoryLimit.title)")
     }
     guard let value = DumpedValue(dump) else { return report(key, "its dump has an unknown type or format") }
     var pendingIDs: [RDBStreamID] = []
@@ -148,7 +148,7 @@ final class ImportKeyWriter {
     for item in packer.take()?.items ?? [] { try take(item) }
   }
 
-  private func take(_ item: RDBItem) throws {
+  private func take(_ item: RDBValueItem) throws {
     if let isFit = packer?.take(item) { return isFit ? () : try beginCommands() }
     guard case .skipped(let reason) = item else { return try current?.commands.take(item) ?? () }
     if let key = current.take()?.key { report(key, reason) }

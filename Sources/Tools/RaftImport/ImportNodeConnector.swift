@@ -16,7 +16,9 @@ struct ImportNodeConnector {
   /// Connects to the first node that answers, or to its leader, and logs in.
   mutating func connect(count: Int) throws(NodeError) -> [RedisConnection] {
     guard !endpoints.isEmpty else { throw .senseless("--ip names no node") }
-    var (nodes, failover) = (NodeSelector(endpoints.map(\.description)), Failover(isRepeatable: true))
+    var (nodes, failover) = (
+      NodeSelector(endpoints.map(\.description)), RequestFailoverState(isRepeatable: true)
+    )
     return try NodeRequestClient.withNode(among: &nodes, &failover) { address throws(NodeError) in
       try connect(to: address, count: count)
     }
@@ -53,12 +55,14 @@ struct ImportNodeConnector {
 
   private static func open(_ endpoint: Endpoint, seconds: Int) throws(NodeError) -> RedisConnection {
     let link = try RedisConnection(to: endpoint, NodeTLSSettings.session(to: endpoint), seconds: seconds)
-    let login = Password.login.map { [Bytes("AUTH".utf8), Bytes($0.user.utf8), Bytes($0.password.utf8)] }
+    let login = PasswordInput.login.map {
+      [Bytes("AUTH".utf8), Bytes($0.user.utf8), Bytes($0.password.utf8)]
+    }
     guard let failure = try link.ask(login ?? [Bytes](command: "PING")).failure else { return link }
     if failure.hasPrefix("TRYAGAIN") { throw .unreachable(link.address, .other(failure)) }
     let advice =
       failure.hasPrefix("NOAUTH")
-      ? ". Add --user NAME, and set the password in \(Password.variable)"
+      ? ". Add --user NAME, and set the password in \(PasswordInput.variable)"
       : failure.hasPrefix("ERR") && NodeTLSSettings.context == nil
         ? ". If the cluster has a key, add --key FILE" : ""
     throw .notInTime("\(link.address) refuses the connection: \(failure)\(advice)")

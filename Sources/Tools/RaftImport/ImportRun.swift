@@ -26,14 +26,14 @@ struct ImportRun {
       && !data.isPartial
   }
 
-  func take(_ server: RedisSource) throws -> Bool {
+  func take(_ server: RedisSourceURL) throws -> Bool {
     let source = try ImportSourceShards(
       server, ImportSourceRetrier(seconds: command.node.patience, announce: target.announce), line)
     do {
       guard command.follow || command.compare else { return try copy(source) }
       try source.addOtherShards()
       return command.follow ? try follow(source) : try compare { try $0.compare(source) }
-    } catch is ImportSourceProbe.Redirection {
+    } catch is ImportSourceQueryClient.Redirection {
       throw NodeError.notInTime(
         "\(ImportSourceShards.slotsMove); run the command again when they have arrived. `redis-cli --cluster fix` ends a move that is stuck"
       )
@@ -96,7 +96,7 @@ struct ImportRun {
       let scans = try target.usableDatabases(source.databaseCount).map { ($0, [Bytes](command: "SCAN 0")) }
       for answer in try target.run(scans) { try answer.granted("SCAN in the cluster") }
     }
-    let following = ImportSourceFollower(
+    let following = ImportCutoverMonitor(
       source, try loadAndKeepFeeds(source), loader, line, isJSON: command.node.json)
     return try following.run() && loader.isComplete
   }

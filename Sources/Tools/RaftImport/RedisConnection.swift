@@ -8,7 +8,7 @@ import RaftTransport
 /// long pipeline blocks neither side.
 final class RedisConnection {
   let address: String
-  var input = ImportMemory.parser(passesOn: false)
+  var input = ImportMemoryLimit.parser(passesOn: false)
   /// The time when bytes last moved, or were first expected, in milliseconds.
   private(set) var activeAt = SystemClock.milliseconds
 
@@ -95,7 +95,7 @@ final class RedisConnection {
   /// Returns the next answer that has arrived.
   func answer() throws(NodeError) -> Reply? {
     do { return try input.next() } catch {
-      throw ImportMemory.refusal(after: error, of: address) ?? unreadable
+      throw ImportMemoryLimit.refusal(after: error, of: address) ?? unreadable
     }
   }
 
@@ -106,7 +106,7 @@ final class RedisConnection {
     let start = SystemClock.milliseconds
     while true {
       do { if let value = try take(&input) { return value } } catch {
-        throw ImportMemory.refusal(after: error, of: address) ?? unreadable
+        throw ImportMemoryLimit.refusal(after: error, of: address) ?? unreadable
       }
       if try exchange() { continue }
       try checkSilence(since: start)

@@ -45,12 +45,12 @@ package struct MemoryReleasePolicy: Sendable {
     let rule = Mutex(MemoryReleasePolicy())
     let queue = DispatchQueue(label: "raftnode.memory")
     return ThrottledTask(following: replica, period: 2_000) {
-      let (status, resident) = (replica.currentStatus, SystemUsage.residentBytes)
+      let (status, resident) = (replica.currentStatus, ProcessResourceUsage.residentBytes)
       let (data, progress) = (status.store == .memory ? status.dataBytes : 0, status.appliedIndex.rawValue)
       guard rule.withLock({ $0.isDue(resident: resident, data: data, progress: progress) }) else { return }
       queue.async {
-        SystemMemory.returnFreed()
-        let resident = SystemUsage.residentBytes
+        SystemAllocator.returnFreed()
+        let resident = ProcessResourceUsage.residentBytes
         rule.withLock { $0.didReturn(resident: resident, data: data) }
       }
     }

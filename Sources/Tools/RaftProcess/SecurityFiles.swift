@@ -45,7 +45,7 @@ package struct SecurityFiles: Hashable, Sendable {
 
   /// Returns the bytes of the files. Callers compare them to detect changes.
   package func contents() throws(UsageError) -> [Bytes] {
-    try paths.map(FileContent.smallFile)
+    try paths.map(WholeFileReader.smallFile)
   }
 
   private var paths: [String] {

@@ -23,7 +23,7 @@ struct IgnoredRestoreReporter: Sendable {
 
   func follow(_ replica: KeyValueReplica) async {
     guard let path else { return }
-    let stored = SystemFile.text(of: path)
+    let stored = FileSystemCalls.text(of: path)
     // An empty node may still get a source that takes effect.
     while stored == nil, source == nil, await replica.status().clusterID == nil {
       guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }

@@ -14,7 +14,7 @@ import RaftOperator
 /// Values are fingerprints, which never leave the replicated state.
 struct ProvisionHistory: ByteCodable, Equatable {
   /// One fingerprint for each subject, or for each of its passwords.
-  typealias Fingerprints = [ProvisionDeclaration: Set<UInt64>]
+  typealias Fingerprints = [ProvisionItemKey: Set<UInt64>]
 
   /// The number of values that are remembered for each subject.
   static let valuesMax = 32
@@ -23,26 +23,26 @@ struct ProvisionHistory: ByteCodable, Equatable {
   private static let format: UInt8 = 2
 
   /// How a copy came to its value.
-  private enum Origin: UInt8 {
+  private enum ValueOrigin: UInt8 {
     case joined = 1
     case edited = 2
     /// It had the value already when another one took effect.
     case outdated = 3
   }
 
-  private struct MemberCopy: Equatable {
+  private struct MemberDeclaredValue: Equatable {
     /// The fingerprint; 0 if the line was dropped.
     var value: UInt64
-    var origin: Origin
+    var origin: ValueOrigin
     /// The passwords that make up the value.
-    var passwords: [UInt64: Origin] = [:]
+    var passwords: [UInt64: ValueOrigin] = [:]
   }
 
-  private struct Entry: Equatable {
+  private struct UserOrSettingHistory: Equatable {
     /// The values that have taken effect. The last one is current.
     var values: [UInt64] = []
     /// The copies that declare the subject or once did, by the address of their member.
-    var copies: [String: MemberCopy] = [:]
+    var copies: [String: MemberDeclaredValue] = [:]
     /// The passwords of the current value.
     var passwords: [UInt64] = []
     /// The passwords that only earlier values had, in the order of their revocation.
@@ -56,7 +56,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
         return !copies.values.contains { $0.value == 0 ? $0.origin != .outdated : !isInEffect && isNew($0) }
       }
       // Outdated copies also agree once the only member with the new value has been removed, which is no rollback.
-      func allAgree(_ origin: (MemberCopy) -> Origin?) -> Bool {
+      func allAgree(_ origin: (MemberDeclaredValue) -> ValueOrigin?) -> Bool {
         let origins = copies.values.map(origin)
         return !origins.contains(nil) && (isInEffect || origins.contains { $0 != .outdated })
       }
@@ -65,9 +65,11 @@ struct ProvisionHistory: ByteCodable, Equatable {
         && (isNew(own) || allAgree { $0.value == own.value ? $0.origin : nil })
     }
 
-    private func isNew(_ copy: MemberCopy) -> Bool { copy.origin == .edited && !values.contains(copy.value) }
+    private func isNew(_ copy: MemberDeclaredValue) -> Bool {
+      copy.origin == .edited && !values.contains(copy.value)
+    }
 
-    mutating func makeCurrent(_ own: MemberCopy) {
+    mutating func makeCurrent(_ own: MemberDeclaredValue) {
       guard values.last != own.value else { return }
       values = (values.filter { $0 != own.value } + [own.value]).suffix(ProvisionHistory.valuesMax)
       revoked = (revoked + passwords).filter { own.passwords[$0] == nil }.suffix(ProvisionHistory.valuesMax)
@@ -82,29 +84,29 @@ struct ProvisionHistory: ByteCodable, Equatable {
   }
 
   /// The salt of all fingerprints.
-  private(set) var salt = PasswordDigests.random(16)
+  private(set) var salt = PasswordHashing.random(16)
   private var cluster = ""
   /// The addresses of the members that have a file.
   private(set) var members: Set<String> = []
-  private var entries: [ProvisionDeclaration: Entry] = [:]
+  private var entries: [ProvisionItemKey: UserOrSettingHistory] = [:]
 
   init() {}
 
   /// Notes what a member's copy declares, and forgets the copies of former members.
-  mutating func note(_ copy: Fingerprints, of node: ProvisioningNodeRole) {
+  mutating func note(_ copy: Fingerprints, of node: ProvisioningNodeInfo) {
     // After a restore or recovery, the other addresses may have any files, and a password in the backup must not outlast them.
     keep(
       cluster == node.cluster
         ? members.intersection(node.members + [node.address]) : members.intersection([node.address]))
     cluster = node.cluster
-    let origin: Origin = members.insert(node.address).inserted ? .joined : .edited
+    let origin: ValueOrigin = members.insert(node.address).inserted ? .joined : .edited
     for subject in Set(copy.keys).union(entries.keys) {
       let (parts, former) = (copy[subject] ?? [], entries[subject]?.copies[node.address])
       let value = parts.isEmpty ? 0 : parts.reduce(0, &+) | 1
       guard former?.value ?? 0 != value else { continue }
-      var noted = MemberCopy(value: value, origin: origin)
+      var noted = MemberDeclaredValue(value: value, origin: origin)
       for part in parts where subject.isPassword { noted.passwords[part] = former?.passwords[part] ?? origin }
-      entries[subject, default: Entry()].copies[node.address] = noted
+      entries[subject, default: UserOrSettingHistory()].copies[node.address] = noted
     }
     let undeclared = entries.filter { $0.value.copies.values.allSatisfy { $0.value == 0 } }.keys.sorted()
     // Users come first, and matter most.
@@ -123,16 +125,16 @@ struct ProvisionHistory: ByteCodable, Equatable {
   /// Returns whether the value that was noted for a member may become the current one.
   ///
   /// - Parameter isInEffect: Whether the cluster has that value already, for example by a command.
-  func admits(_ subject: ProvisionDeclaration, from address: String, isInEffect: Bool) -> Bool {
+  func admits(_ subject: ProvisionItemKey, from address: String, isInEffect: Bool) -> Bool {
     entries[subject]?.admits(from: address, isInEffect: isInEffect) ?? true
   }
 
-  mutating func makeCurrent(_ subject: ProvisionDeclaration, from address: String) {
+  mutating func makeCurrent(_ subject: ProvisionItemKey, from address: String) {
     if let own = entries[subject]?.copies[address] { entries[subject]?.makeCurrent(own) }
   }
 
   /// Returns the subjects for which other copies have the current value and a member's copy doesn't, with those members.
-  func newerCopies(than address: String) -> [ProvisionDeclaration: [String]] {
+  func newerCopies(than address: String) -> [ProvisionItemKey: [String]] {
     entries.compactMapValues { entry in
       guard let current = entry.values.last, entry.copies[address]?.value != current else { return nil }
       let holders = entry.copies.filter { $0.value.value == current }.keys
@@ -141,7 +143,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
   }
 
   /// Returns the members whose copies have another value for a subject, or have dropped it.
-  func members(disagreeingWith address: String, on subject: ProvisionDeclaration) -> [String] {
+  func members(disagreeingWith address: String, on subject: ProvisionItemKey) -> [String] {
     let copies = entries[subject]?.copies ?? [:]
     return Array(copies.filter { $0.value.value != copies[address]?.value }.keys)
   }
@@ -189,8 +191,8 @@ struct ProvisionHistory: ByteCodable, Equatable {
     for _ in 0..<(try reader.readCount(elementBytes: 4)) { addresses.append(try reader.readString()) }
     members = Set(addresses)
     for _ in 0..<(try reader.readCount(elementBytes: 17)) {
-      let subject = try ProvisionDeclaration(from: &reader)
-      var entry = Entry(values: try Self.list(from: &reader))
+      let subject = try ProvisionItemKey(from: &reader)
+      var entry = UserOrSettingHistory(values: try Self.list(from: &reader))
       if subject.isPassword {
         entry.passwords = try Self.list(from: &reader)
         entry.revoked = try Self.list(from: &reader)
@@ -201,7 +203,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
           throw MalformedBytes("an unknown member", offset: reader.offset)
         }
         let origin = try Self.origin(from: &reader)
-        var copy = MemberCopy(value: try reader.readUInt64(), origin: origin)
+        var copy = MemberDeclaredValue(value: try reader.readUInt64(), origin: origin)
         for _ in 0..<(subject.isPassword ? try reader.readCount(elementBytes: 9) : 0) {
           let origin = try Self.origin(from: &reader)
           copy.passwords[try reader.readUInt64()] = origin
@@ -218,8 +220,8 @@ struct ProvisionHistory: ByteCodable, Equatable {
     return list
   }
 
-  private static func origin(from reader: inout ByteReader) throws(MalformedBytes) -> Origin {
-    guard let origin = Origin(rawValue: try reader.readUInt8()) else {
+  private static func origin(from reader: inout ByteReader) throws(MalformedBytes) -> ValueOrigin {
+    guard let origin = ValueOrigin(rawValue: try reader.readUInt8()) else {
       throw MalformedBytes("an unknown origin", offset: reader.offset)
     }
     return origin

@@ -15,11 +15,11 @@ import RaftTransport
 actor ProvisionReconciler {
   struct Outcome {
     /// What the file has just changed; nil if no part of it was applied in this run.
-    var changed: Set<ProvisionDeclaration>?
+    var changed: Set<ProvisionItemKey>?
     /// Whether the file, or all of it but the users, waits for the other copies to agree.
     var isHeld = false
     /// The subjects in which the file differs from the cluster, or from newer copies.
-    var differing: Set<ProvisionDeclaration> = []
+    var differing: Set<ProvisionItemKey> = []
     /// The addresses of the members whose copies differ in those.
     var otherNodes: [String] = []
     /// Whether anonymous clients have all permissions.
@@ -32,9 +32,9 @@ actor ProvisionReconciler {
   private struct Changes {
     var users: [UserChange] = []
     var settings: [SettingChange] = []
-    var namespaces: [NamespaceChange] = []
+    var namespaces: [NamespaceSettingChange] = []
     var backups: [BackupChange] = []
-    var subjects: Set<ProvisionDeclaration> = []
+    var subjects: Set<ProvisionItemKey> = []
     var isOpen = false
   }
 
@@ -49,7 +49,7 @@ actor ProvisionReconciler {
     var applies: Bool { appliesUsers || appliesRest }
     var writes: Bool { applies || record != nil }
     /// The subjects that applying changes.
-    var applied: Set<ProvisionDeclaration> {
+    var applied: Set<ProvisionItemKey> {
       changes.subjects.filter { $0.isOfUser ? appliesUsers : appliesRest }
     }
   }
@@ -84,7 +84,7 @@ actor ProvisionReconciler {
   /// - Parameter afterUsers: Runs once the users are applied, even if a setting then fails.
   /// - Returns: Nil if the node can't compare at the moment, and has nothing to apply.
   func run(afterUsers: @Sendable () async -> Void = {}) async throws -> Outcome? {
-    var changed: Set<ProvisionDeclaration>?
+    var changed: Set<ProvisionItemKey>?
     while true {
       let node = await cluster.provisionedNode()
       // Nearly every run finds nothing to do, and shouldn't need the leader for that.
@@ -118,7 +118,7 @@ actor ProvisionReconciler {
     }
   }
 
-  private func plan(for node: ProvisioningNodeRole, _ consistency: ReadConsistency) async throws -> Plan {
+  private func plan(for node: ProvisioningNodeInfo, _ consistency: ReadConsistency) async throws -> Plan {
     // A copy is recorded before it is applied, so the record is read last. Otherwise, this node could see another's new password
     // without its copy, and undo it.
     var plan = Plan(changes: try await changes(consistency))
@@ -127,7 +127,7 @@ actor ProvisionReconciler {
     let isWronglyOpen = file.restrictsDefault && plan.changes.isOpen
     plan.appliesUsers = usersAppliedTo != node.cluster || isWronglyOpen
     plan.appliesRest = appliedTo != node.cluster || isWronglyOpen
-    var others: [ProvisionDeclaration: [String]] = [:]
+    var others: [ProvisionItemKey: [String]] = [:]
     if node.level >= SharedProvisionState.level {
       let record = try await cluster.provisionRecord(consistency)
       let stored = try? ProvisionHistory(decoding: record.content)
@@ -180,7 +180,7 @@ actor ProvisionReconciler {
       let salt = salt + subject.encoded()
       for content in contents {
         let compute = { @Sendable in
-          PasswordDigests.fingerprint(of: content.bytes, salt: salt, isSecret: content.isSecret)
+          PasswordHashing.fingerprint(of: content.bytes, salt: salt, isSecret: content.isSecret)
         }
         var value = fingerprints[salt + content.bytes]
         if value == nil { value = content.isSecret ? try await BlockingWork.run(compute) : compute() }

@@ -19,7 +19,7 @@ actor Provisioner {
   private let logger: Logger
   /// Whether the cluster is open by a newer file, so that this node admits anonymous clients against its own.
   private var admitsAnonymous = false
-  private var differences = ProvisionDifferences()
+  private var differences = ProvisionDifferenceReporter()
   private var note: String?
   /// Whether logins no longer have to satisfy the file too.
   private var acceptsStoredUsers = false
@@ -139,7 +139,7 @@ actor Provisioner {
 
   private func report(_ outcome: ProvisionReconciler.Outcome) async {
     if let changed = outcome.changed {
-      if !changed.isEmpty { logger.notice("--provision: changed \(ProvisionDeclaration.text(of: changed))") }
+      if !changed.isEmpty { logger.notice("--provision: changed \(ProvisionItemKey.text(of: changed))") }
       if !outcome.isHeld { logger.info("the cluster matches \(file.path)") }
       // A misspelled `user remove default` is valid, and removes nobody.
       if !file.users.isEmpty, outcome.isOpen {

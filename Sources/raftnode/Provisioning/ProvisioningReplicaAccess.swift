@@ -4,7 +4,7 @@ import RaftKVMachine
 import RaftServer
 
 /// A node's position in its cluster.
-struct ProvisioningNodeRole: Sendable {
+struct ProvisioningNodeInfo: Sendable {
   var address: String
   /// The cluster's ID.
   var cluster: String
@@ -15,15 +15,15 @@ struct ProvisioningNodeRole: Sendable {
 
 /// The parts of a replica that provisioning needs.
 protocol ProvisioningReplicaAccess: Sendable {
-  func provisionedNode() async -> ProvisioningNodeRole
+  func provisionedNode() async -> ProvisioningNodeInfo
   func answer(_ query: KeyValueQuery, _ consistency: ReadConsistency) async throws -> KeyValueAnswer
   func outcome(of command: KeyValueCommand) async throws -> KeyValueOutcome
 }
 
 extension Replica: ProvisioningReplicaAccess where Machine == KeyValueMachine {
-  func provisionedNode() async -> ProvisioningNodeRole {
+  func provisionedNode() async -> ProvisioningNodeInfo {
     let status = await status()
-    return ProvisioningNodeRole(
+    return ProvisioningNodeInfo(
       address: status.address, cluster: status.clusterID?.description ?? "",
       members: status.members.map(\.address),
       level: status.level)

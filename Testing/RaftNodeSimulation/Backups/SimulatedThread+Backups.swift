@@ -1,5 +1,5 @@
 import RaftServer
 
-extension SimulatedThread: BackupEnvironment {
+extension SimulatedThread: SimulatedBackupEnvironment {
   package var backups: (any SimulatedBackupSystem)? { system.backups as? any SimulatedBackupSystem }
 }

@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 
 /// A real directory that is removed when it is no longer used.
-final class ScratchDirectory: GenerationDirectory {
+final class ScratchDirectory: MachineFilesDirectory {
   let path: String
 
   init(_ image: DirectoryCrashImage = DirectoryCrashImage(), in parent: String) throws(StoreError) {
@@ -26,7 +26,7 @@ final class SimulatedDirectories: StateHome, @unchecked Sendable {
   private var random: RandomSource
   private var places: [(generation: UInt64, place: Place)] = []
 
-  private final class Place: GenerationDirectory, @unchecked Sendable {
+  private final class Place: MachineFilesDirectory, @unchecked Sendable {
     unowned let home: SimulatedDirectories
     let folder: ScratchDirectory
     /// The files at the last sync, and at some later moment.
@@ -73,7 +73,7 @@ final class SimulatedDirectories: StateHome, @unchecked Sendable {
       if let left { left } else { try Place(DirectoryCrashImage(), synced: DirectoryCrashImage(), in: self) }
     places.removeAll { $0.generation == generation }
     places.append((generation, place))
-    return MachineDirectory(place)
+    return DurableMachineStateDevice(place)
   }
 
   func removeAll(but generation: UInt64) { places.removeAll { $0.generation != generation } }

@@ -36,7 +36,7 @@ final class SimulatedDevice: @unchecked Sendable {
 
     /// Loses the last durable entry of a log. Returns whether there was one.
     func loseLastEntry() -> Bool {
-      guard let key = records.last(where: { StoredKey.isEntry($0.key) })?.key else { return false }
+      guard let key = records.last(where: { ReplicaRecordKeys.isEntry($0.key) })?.key else { return false }
       synced.delete(key)
       live.delete(key)
       return true

@@ -88,7 +88,7 @@ private final class SimulatedStateStorage: StateHome, @unchecked Sendable {
 }
 
 /// An area in the place of a RocksDB database, for a state or for a log of format 1.
-final class SimulatedDatabase: CacheableStateDevice, LogDatabase, @unchecked Sendable {
+final class SimulatedDatabase: CacheableStateDevice, LegacyLogDatabase, @unchecked Sendable {
   private let device: SimulatedDevice
   private let area: SimulatedDevice.OrderedArea
   private var loads = 0
@@ -127,7 +127,7 @@ final class SimulatedDatabase: CacheableStateDevice, LogDatabase, @unchecked Sen
     return true
   }
 
-  func source(of read: () -> Void) -> ReadStorageTier {
+  func source(of read: () -> Void) -> SlowestTierRead {
     read()
     return .slowFile
   }

@@ -6,7 +6,7 @@ import RaftStoreConformance
 /// writes, and a directory for the segments. An area of the device stands for the database of format 1.
 ///
 /// `@unchecked Sendable` because a simulation runs on one thread.
-final class SimulatedVolume: LogVolume, SyncedWriteCount, @unchecked Sendable {
+final class SimulatedVolume: LogVolumeAccess, SyncedWriteCount, @unchecked Sendable {
   /// A fault that waits for the move into segments, which is too short to be hit by chance.
   enum MoveFault {
     /// The power fails after this many steps of the move.
@@ -128,7 +128,7 @@ final class SimulatedVolume: LogVolume, SyncedWriteCount, @unchecked Sendable {
     try synced.expectAll(in: database.live, "the database")
   }
 
-  func openDatabase() throws(StoreError) -> any LogDatabase {
+  func openDatabase() throws(StoreError) -> any LegacyLogDatabase {
     for name in Self.databaseFiles where folder.files[name] == nil { _ = try folder.open(name, isNew: true) }
     try folder.sync()
     return SimulatedDatabase(device, database)

@@ -7,7 +7,7 @@ import RaftTransport
 /// The thread of one production `EventLoop`, with the system calls that it makes.
 ///
 /// `@unchecked Sendable` because calls from other threads go through the ``TaskScheduler``.
-package final class SimulatedThread: LoopEnvironment, @unchecked Sendable {
+package final class SimulatedThread: SimulatedLoopEnvironment, @unchecked Sendable {
   package let system: SimulatedSystem
   private let timeline: SimulationTimeline
   /// The feature that its turns count as, if it is a thread for long work.

@@ -46,5 +46,5 @@ enum ProcessorTime {
   }
 
   /// Ends the process with a signal after the given additional processor time. With 0, there is no limit.
-  static func limit(milliseconds: Int) { SystemUsage.limitProcessorTime(milliseconds: milliseconds) }
+  static func limit(milliseconds: Int) { ProcessResourceUsage.limitProcessorTime(milliseconds: milliseconds) }
 }

@@ -169,14 +169,14 @@ struct BloomFilterTests {
     for (number, logarithm) in [
       (0.5, -0.6931471805599453), (0.01, -4.605170185988091), (0.75, -0.2876820724517809),
     ] {
-      #expect(abs(BloomFilterSize.logarithm(number) - logarithm) < 1e-15 * 8)
+      #expect(abs(BloomFilterSizeCalculator.logarithm(number) - logarithm) < 1e-15 * 8)
     }
-    #expect(BloomFilterSize.hashCount(errorRate: 0.01) == 7)
-    #expect(BloomFilterSize.hashCount(errorRate: 0.001) == 10)
-    #expect(BloomFilterSize.hashCount(errorRate: 0.99) == 1)
-    #expect(BloomFilterSize.bitCount(errorRate: 0.01, capacity: 1000) == 9609)
-    #expect(BloomFilterSize.bitCount(errorRate: 0.99, capacity: 1) == 2)
-    #expect(BloomFilterSize.bitCount(errorRate: 0.01, capacity: .max) == nil)
+    #expect(BloomFilterSizeCalculator.hashCount(errorRate: 0.01) == 7)
+    #expect(BloomFilterSizeCalculator.hashCount(errorRate: 0.001) == 10)
+    #expect(BloomFilterSizeCalculator.hashCount(errorRate: 0.99) == 1)
+    #expect(BloomFilterSizeCalculator.bitCount(errorRate: 0.01, capacity: 1000) == 9609)
+    #expect(BloomFilterSizeCalculator.bitCount(errorRate: 0.99, capacity: 1) == 2)
+    #expect(BloomFilterSizeCalculator.bitCount(errorRate: 0.01, capacity: .max) == nil)
   }
 
   @Test("Bytes that are not a filter are not read as one")

@@ -172,7 +172,7 @@ struct HostileCommandTests {
   private func started(_ text: String) -> RESPConnection {
     let connection = RESPConnection(id: 1)
     connection.received(Bytes(text.utf8), at: 0)
-    _ = connection.next { ServerInfo() }
+    _ = connection.next { NodeInfoFields() }
     return connection
   }
 
@@ -181,7 +181,7 @@ struct HostileCommandTests {
     let connection = started("BLMOVE a b LEFT LEFT 1\r\n")
     connection.answer(.success(.replies([.null])))
     connection.wake()
-    _ = connection.next { ServerInfo() }
+    _ = connection.next { NodeInfoFields() }
     connection.advance(to: 2_000, isReading: true)
     #expect(connection.nextDeadline == nil)
     connection.answer(.success(.replies([.wrongType])))
@@ -229,7 +229,7 @@ struct HostileCommandTests {
   @Test("A transaction describes the node only so often")
   func describingTransaction() {
     let connection = started("MULTI\r\n" + times(513, "SLOWLOG LEN\r\n") + "EXEC\r\n")
-    while connection.hasMore { _ = connection.next { ServerInfo() } }
+    while connection.hasMore { _ = connection.next { NodeInfoFields() } }
     connection.answer(.success(.replies([.ok])))
     let output = String(decoding: connection.takeOutput(), as: UTF8.self)
     #expect(output.hasSuffix(":0\r\n-\(CommandError.tooMuchWork.text)\r\n"))
@@ -250,10 +250,10 @@ struct HostileCommandTests {
     let refusal = Reply.error(CommandError.answersTooLong.text)
     connection.answer(.success(.replies([.ok, refusal, refusal, refusal])))
     for _ in 0..<2 {
-      _ = connection.next { ServerInfo() }
+      _ = connection.next { NodeInfoFields() }
       connection.answer(.success(.replies([.null])))
     }
-    guard case .write? = connection.next({ ServerInfo() }) else {
+    guard case .write? = connection.next({ NodeInfoFields() }) else {
       Issue.record("the last step is no write")
       return
     }
@@ -274,7 +274,7 @@ struct HostileCommandTests {
   func readsAfterFailure() {
     let connection = started("SET a 1\r\n" + times(20, "GET a\r\n"))
     connection.answer(.failure(.notExecuted(.noLeader)))
-    let step = connection.next { ServerInfo() }
+    let step = connection.next { NodeInfoFields() }
     var count = 0
     if case .read(let calls)? = step { count = calls.count }
     #expect(count == 20)

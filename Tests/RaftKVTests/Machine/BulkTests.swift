@@ -280,7 +280,7 @@ struct BulkTests {
       // The level, the last entry, the time, and no sessions.
       let snapshot: Bytes = [8] + Bytes(repeating: 0, count: 32) + log.snapshot
       var file = Bytes()
-      _ = try RDBExport(try SnapshotRecords(next: { $0 == 0 ? snapshot : [] }), output: { file += $0 })
+      _ = try RDBExport(try IndexedSnapshotFile(next: { $0 == 0 ? snapshot : [] }), output: { file += $0 })
       // The order differs, and with it the checksum.
       return file.dropLast(8).sorted()
     }

@@ -77,7 +77,7 @@ struct ClusterSettingTests {
     log.apply(.users(users.map { UserChange(name: $0.name, expected: 0, user: $0) }))
     log.set(.workLimit, 1)
     #expect(log.machine.settings == ClusterSettings())
-    let eviction = Eviction(revision: log.revision, bytes: 1, victims: [])
+    let eviction = EvictionBatch(revision: log.revision, bytes: 1, victims: [])
     #expect(log.apply(.run([InternalOperationCall.evict(eviction).call])) == .done)
   }
 

@@ -32,7 +32,7 @@ extension MachineLog {
   }
 
   fileprivate var evicted: [Int] {
-    events.filter { $0.command == Eviction.eventName }.compactMap {
+    events.filter { $0.command == EvictionBatch.eventName }.compactMap {
       Int(String(decoding: $0.key.dropFirst(), as: UTF8.self))
     }
   }
@@ -106,7 +106,7 @@ struct EvictionTests {
       log.run("SET \(key) v EX 100")
       return WatchedKey(namespace: MachineLog.namespace, key: Bytes(key.utf8), version: log.revision)
     }
-    let eviction = Eviction(revision: log.revision, bytes: 4_400, victims: victims)
+    let eviction = EvictionBatch(revision: log.revision, bytes: 4_400, victims: victims)
     log.apply(.run([InternalOperationCall.evict(eviction).call]))
     #expect(log.run("DBSIZE") == .integer(Int64(20 - evicted)))
   }

@@ -41,7 +41,7 @@ private final class ColdDevice: CacheableStateDevice {
     return true
   }
 
-  func source(of read: () -> Void) -> ReadStorageTier {
+  func source(of read: () -> Void) -> SlowestTierRead {
     let before = misses.withLock { $0.count }
     read()
     guard misses.withLock({ $0.count }) > before else { return .memory }
@@ -59,7 +59,7 @@ private final class ColdDevice: CacheableStateDevice {
   func view() -> any OrderedView { self }
 }
 
-extension DeviceCache {
+extension StateCachePrefetcher {
   /// Fetches the missing records, and all that they lead to. Returns the number of fetches.
   @discardableResult
   fileprivate func fetchAll(_ wanted: [PrefetchRequest]) -> Int {

@@ -83,7 +83,7 @@ struct KeyUseTests {
     log.run(["SET k v", "@1 SET k v"])
     log.ask(["GET k", "@1 GET k", "GET k"])
     log.run("@1 SET logged v")
-    log.apply(try #require(ReadThroughLog(.get(namespace: [0x31], key: Bytes("logged".utf8)))).command)
+    log.apply(try #require(LoggedReadQuery(.get(namespace: [0x31], key: Bytes("logged".utf8)))).command)
     #expect(log.machine.use.takeReads {} == [KeyRecency.digest(namespace: [0x31], key: [0x6B])])
   }
 

@@ -43,10 +43,10 @@ struct MachineLog {
   /// Changes settings of a namespace, given as in `maxmemory=1000 maxmemory-policy=`.
   @discardableResult
   mutating func configure(_ namespace: String, _ settings: String) -> KeyValueOutcome {
-    let changes = settings.split(separator: " ").compactMap { pair -> NamespaceChange? in
+    let changes = settings.split(separator: " ").compactMap { pair -> NamespaceSettingChange? in
       let words = pair.split(separator: "=")
       return ClusterSetting(named: String(words[0])).map { setting in
-        NamespaceChange(
+        NamespaceSettingChange(
           setting, of: Bytes(namespace.utf8),
           to: words.count > 1 ? try? setting.number(of: Bytes(words[1].utf8)) : nil)
       }

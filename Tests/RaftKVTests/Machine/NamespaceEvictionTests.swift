@@ -20,7 +20,7 @@ extension MachineLog {
   fileprivate var keyCounts: [Int] { (1...3).map { machine.keyspace.count(namespace: Bytes("\($0)".utf8)) } }
 
   fileprivate var evicted: [Int] {
-    events.filter { $0.command == Eviction.eventName }.compactMap {
+    events.filter { $0.command == EvictionBatch.eventName }.compactMap {
       Int(String(decoding: $0.key.dropFirst(), as: UTF8.self))
     }
   }

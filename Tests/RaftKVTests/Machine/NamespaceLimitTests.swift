@@ -131,8 +131,8 @@ struct NamespaceLimitTests {
   @Test("only so many namespaces have settings, and a change beyond that has no effect")
   func countLimit() {
     var log = MachineLog()
-    func changes(_ numbers: Range<Int>, to limit: Int?) -> [NamespaceChange] {
-      numbers.map { NamespaceChange(.dataLimit, of: Bytes("n\($0)".utf8), to: limit) }
+    func changes(_ numbers: Range<Int>, to limit: Int?) -> [NamespaceSettingChange] {
+      numbers.map { NamespaceSettingChange(.dataLimit, of: Bytes("n\($0)".utf8), to: limit) }
     }
     let count = NamespaceSettings.countMax
     #expect(log.apply(.configure(changes(0..<count, to: 9))) == .replies([.ok]))
@@ -147,7 +147,7 @@ struct NamespaceLimitTests {
   @Test(
     "the new settings need level 10, and do nothing below it",
     arguments: [
-      KeyValueCommand.configure([NamespaceChange(.dataLimit, of: [0x31], to: 1)]),
+      KeyValueCommand.configure([NamespaceSettingChange(.dataLimit, of: [0x31], to: 1)]),
       .set([SettingChange(.databases, to: 64)]), .set([SettingChange(.evictionPolicy, to: 6)]),
       .run([InternalOperationCall.start([SettingChange(.databases, to: 64)]).call]),
     ])

@@ -30,7 +30,7 @@ struct PageInvariants {
     if !holds { throw Fault(text: text()) }
   }
 
-  private func records(in section: StoredCollection.Section) -> [(key: Bytes, valueBytes: Int)] {
+  private func records(in section: StoredCollection.RecordKind) -> [(key: Bytes, valueBytes: Int)] {
     var found: [(key: Bytes, valueBytes: Int)] = []
     let prefix = collection.stored(section).array
     backend.scan(from: prefix, to: prefix.afterAllWithPrefix, upTo: 0) {

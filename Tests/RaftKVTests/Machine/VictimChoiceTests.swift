@@ -21,7 +21,7 @@ extension MachineLog {
   /// Evicts a part of the data, and returns the prefixes of the victims.
   fileprivate mutating func evictedPrefixes(percent: Int) -> Set<String> {
     evict(below: machine.dataBytes * (100 - percent) / 100)
-    let keys = events.filter { $0.command == Eviction.eventName }.map(\.key)
+    let keys = events.filter { $0.command == EvictionBatch.eventName }.map(\.key)
     return Set(keys.map { String(decoding: $0.prefix { $0 != UInt8(ascii: ":") }, as: UTF8.self) })
   }
 }

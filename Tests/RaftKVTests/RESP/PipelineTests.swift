@@ -36,9 +36,9 @@ struct PipelineTests {
     let connection = Client().connection
     connection.received(Bytes("\(earlier)\r\n\(reader)\r\n".utf8), at: 0)
     var readingCount = 0
-    func facts() -> ServerInfo {
+    func facts() -> NodeInfoFields {
       readingCount += 1
-      return ServerInfo()
+      return NodeInfoFields()
     }
     #expect(connection.next(facts) != nil && readingCount == 0)
     connection.answer(.success(.replies([.ok])))
@@ -171,7 +171,7 @@ struct PipelineTests {
 
   private func begin(_ text: String, on client: Client) {
     client.connection.received(Bytes(text.utf8), at: 0)
-    #expect(client.connection.next { ServerInfo() } != nil)
+    #expect(client.connection.next { NodeInfoFields() } != nil)
   }
 }
 

@@ -19,7 +19,7 @@ struct RESPConnectionTests {
     /// The time in milliseconds.
     var now: UInt64 = 1_000
     var steps: [RESPReplicaOperation] = []
-    var facts = ServerInfo()
+    var facts = NodeInfoFields()
     /// The largest number of bytes sent at once.
     var largestChunk = 0
     var largestHeldBytes = 0
@@ -361,9 +361,10 @@ struct RESPConnectionTests {
   func failures() {
     let client = Client()
     client.connection.received(bytes("SET a 1\r\nSET b 1\r\nGET a\r\n"), at: 0)
-    #expect(client.connection.next { ServerInfo() } != nil)
+    #expect(client.connection.next { NodeInfoFields() } != nil)
     client.connection.answer(.failure(.unknown(.snapshot)))
-    #expect(client.connection.next { ServerInfo() } != nil, "the read behind the writes is asked by itself")
+    #expect(
+      client.connection.next { NodeInfoFields() } != nil, "the read behind the writes is asked by itself")
     client.connection.answer(.failure(.notExecuted(.noLeader)))
     let lines = String(decoding: client.connection.takeOutput(), as: UTF8.self).split(separator: "\r\n")
     #expect(lines.map { $0.prefix(9) } == ["-UNKNOWN ", "-UNKNOWN ", "-TRYAGAIN"])
@@ -422,7 +423,7 @@ struct RESPConnectionTests {
     connection.received(Bytes((first + String(repeating: "PING\r\n", count: 1_000)).utf8), at: 0)
     var (turns, answers) = (0, 0)
     repeat {
-      #expect(connection.next { ServerInfo() } == nil)
+      #expect(connection.next { NodeInfoFields() } == nil)
       let output = connection.takeOutput()
       #expect(output.count <= 64 * 7)
       (turns, answers) = (turns + 1, answers + output.count / 7)

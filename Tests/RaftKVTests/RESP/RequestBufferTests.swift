@@ -86,7 +86,7 @@ struct RequestBufferTests {
     "a key that two clients of a step name is always noticed, also among thousands",
     arguments: [10, 400, 5_000])
   func claims(count: Int) {
-    var (claims, falseAlarms) = (KeyConflictDetector(), 0)
+    var (claims, falseAlarms) = (WriteGroupConflictDetector(), 0)
     for step in 0..<3 {
       claims.beginClient(isFirst: true)
       for number in 0..<count { Bytes("key:\(step):\(number)".utf8).withUnsafeBytes { claims.claim($0) } }

@@ -52,7 +52,7 @@ struct ServerKindTests {
       (0, "COMMAND DOCS SET", "name nx type pure-token token NX"),
     ])
     await stage.stop()
-    #expect([1_023, 1_024, 3 << 19].map(ServerInfo.text) == ["1023B", "1.00K", "1.50M"])
+    #expect([1_023, 1_024, 3 << 19].map(NodeInfoFields.text) == ["1023B", "1.00K", "1.50M"])
   }
 
   @Test("every command and subcommand has a synopsis")

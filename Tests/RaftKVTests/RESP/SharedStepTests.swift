@@ -166,7 +166,8 @@ struct SharedStepTests {
     #expect([1, 2].map { stage.replies(to: $0, isOpen: false) } == [error, error])
     #expect(stage.replies(to: 3, isOpen: false) == error)
     stage.send([5: ["SUBSCRIBE news"]])
-    #expect(stage.replies(to: 5, isOpen: false) == "-TRYAGAIN not executed: \(LeaderOutage.reason)\r\n")
+    #expect(
+      stage.replies(to: 5, isOpen: false) == "-TRYAGAIN not executed: \(LeaderOutageMonitor.reason)\r\n")
     #expect(stage.ask(4, "PING") == "+PONG\r\n")
     // The login may be right by now, but the operator still hears of it.
     #expect(stage.ask(4, "AUTH stranger guess").hasPrefix("-TRYAGAIN"))

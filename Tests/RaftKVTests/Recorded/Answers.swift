@@ -80,9 +80,10 @@ enum Answers {
     }
   }
 
-  /// Returns the ordinary form of a ``FlatReply``, and any other reply as it is.
+  /// Returns the ordinary form of a ``PackedStringListReply``, and any other reply as it is.
   private static func unflattened(_ reply: Reply) -> Reply {
-    guard case .verbatim(let format, let text) = reply, let flat = FlatReply(format: format, text: text)
+    guard case .verbatim(let format, let text) = reply,
+      let flat = PackedStringListReply(format: format, text: text)
     else {
       return reply
     }

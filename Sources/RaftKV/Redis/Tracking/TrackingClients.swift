@@ -5,7 +5,7 @@ import RaftTransport
 /// The clients of a node that have a cache. This is the shell around a ``TrackingTable``.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-final class TrackingClients: ChangeFollower, @unchecked Sendable {
+final class TrackingClients: ChangeFeedSubscriber, @unchecked Sendable {
   private(set) var table: TrackingTable
   weak var clients: SharedRedisClientState?
   /// The feed runs ahead of that of waiting clients, which must not see a change before the replies that precede it.

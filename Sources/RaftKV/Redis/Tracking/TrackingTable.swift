@@ -13,7 +13,7 @@ struct TrackingTable {
     let keys: [Bytes]?
   }
 
-  private struct Cache {
+  private struct ClientCacheState {
     var options = TrackingOptions()
     /// The permissions under which it was filled; nil for all.
     var userPermissions: UserPermissions?
@@ -36,7 +36,7 @@ struct TrackingTable {
 
   private let bytesMax: Int
   private(set) var bytes = 0
-  private var caches: [UInt64: Cache] = [:]
+  private var caches: [UInt64: ClientCacheState] = [:]
   private var readers: [Bytes: Set<UInt64>] = [:]
   /// The clients of each prefix, by its length.
   private var listeners: [Int: [Bytes: Set<UInt64>]] = [:]
@@ -70,7 +70,7 @@ struct TrackingTable {
       due.remove(client)
       return
     }
-    caches[client, default: Cache(userPermissions: userPermissions)].options = options
+    caches[client, default: ClientCacheState(userPermissions: userPermissions)].options = options
     renew(userPermissions, of: client)
   }
 

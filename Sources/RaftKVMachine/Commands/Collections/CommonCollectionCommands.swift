@@ -35,7 +35,7 @@ private struct MemberScanOptions {
 enum CommonCollectionCommands {
   /// Returns the reply with all members of a set, or with the fields or values of a hash.
   static func list(
-    _ shape: FlatReply.Shape, members: Bool = true, values: Bool = false, for call: CommandCall,
+    _ shape: PackedStringListReply.Shape, members: Bool = true, values: Bool = false, for call: CommandCall,
     _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     var list = ReplyListBuilder(shape, mayBeFlat: call.mayReplyFlat)

@@ -41,7 +41,7 @@ enum FieldExpiryCommands {
 
   /// Parses an argument as an expiry. Without a `start`, it is a date.
   static func time(
-    _ call: CommandCall, at index: Int, unit: UInt64, from start: UInt64?, _ offset: TimeOffset
+    _ call: CommandCall, at index: Int, unit: UInt64, from start: UInt64?, _ offset: LogToWallClockOffset
   ) throws(CommandError)
     -> UInt64
   {

@@ -19,7 +19,9 @@ enum HashFieldGetSetExCommands {
     /// Whether all fields must exist, or none; nil if there is no condition.
     var mustExist: Bool?
 
-    init(_ call: CommandCall, hasValues: Bool, now: UInt64, _ offset: TimeOffset) throws(CommandError) {
+    init(_ call: CommandCall, hasValues: Bool, now: UInt64, _ offset: LogToWallClockOffset)
+      throws(CommandError)
+    {
       let (wordForTime, width) = hasValues ? ("KEEPTTL", 2) : ("PERSIST", 1)
       var index = 2
       while index < call.count {

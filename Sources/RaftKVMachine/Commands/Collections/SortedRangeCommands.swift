@@ -108,7 +108,7 @@ enum SortedRangeCommands {
     }
   }
 
-  private static func members<List: ScoredMemberList>(
+  private static func members<List: ScoredMemberCollector>(
     _ request: RangeRequest, in set: StoredSortedSet, _ store: inout Keyspace
   ) throws(CommandError) -> List {
     guard request.offset >= 0 else { return List() }
@@ -121,7 +121,7 @@ enum SortedRangeCommands {
     _ call: CommandCall, _ request: RangeRequest, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     guard let set = try SortedSetCommands.sortedSet(call, &store) else { return .array([]) }
-    let found: ScoredMemberReply = try members(request, in: set, &store)
+    let found: PackedScoredMembers = try members(request, in: set, &store)
     return try found.reply(
       hasScores: request.hasScores, mayBeFlat: call.mayReplyFlat, by: call.rules, &store.meter)
   }
@@ -195,7 +195,7 @@ extension SortedSetRange {
     switch kind {
     case .ranks: self = .ranks(try call.integer(lower), try call.integer(upper))
     case .scores: self = .scores(lower: try ScoreBound(low), upper: try ScoreBound(high))
-    case .texts: self = .texts(lower: try TextBound(low), upper: try TextBound(high))
+    case .texts: self = .texts(lower: try LexBound(low), upper: try LexBound(high))
     }
   }
 }

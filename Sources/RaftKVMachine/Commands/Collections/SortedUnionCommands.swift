@@ -42,7 +42,7 @@ enum SortedUnionCommands {
   }
 
   /// The arguments of such a command, starting with the number of keys.
-  private struct JoinRequest {
+  private struct SetOperationArguments {
     var keys: [Bytes] = []
     var weights: [Double] = []
     var rule = ScoreAggregate.sum
@@ -87,9 +87,9 @@ enum SortedUnionCommands {
   /// Redis.
   private static func request(
     _ call: CommandCall, from first: Int, _ joining: SetOperation, _ store: inout Keyspace
-  ) throws(CommandError) -> JoinRequest {
+  ) throws(CommandError) -> SetOperationArguments {
     let keys = try call.keysToJoin(first)
-    do throws(CommandError) { return try JoinRequest(keys, call, from: first, joining) } catch {
+    do throws(CommandError) { return try SetOperationArguments(keys, call, from: first, joining) } catch {
       for key in keys {
         let kind = try store.header(namespace: call.namespace, key: key)?.kind
         guard [nil, .set, .sortedSet].contains(kind) else { throw .wrongType }
@@ -129,7 +129,7 @@ enum SortedUnionCommands {
 
   /// Returns the result in the order of hashes.
   private static func joined(
-    _ joining: SetOperation, _ request: JoinRequest, _ call: CommandCall, _ store: inout Keyspace
+    _ joining: SetOperation, _ request: SetOperationArguments, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> CollectionMemberBatch {
     var sets: [StoredCollection?] = []
     for key in request.keys { sets.append(try input(key, call, &store)) }
@@ -206,7 +206,7 @@ enum SortedUnionCommands {
       for key in keys { sets.append(try input(key, call, &store)) }
       return .integer(Int64(try CollectionMemberTable.countCommon(in: sets, upTo: limit, &store)))
     }
-    let members = try joined(.intersection, JoinRequest(keys), call, &store)
+    let members = try joined(.intersection, SetOperationArguments(keys), call, &store)
     let (limit, count) = (try call.limit(keys.count + 2), members.count)
     return .integer(Int64(limit == 0 ? count : min(count, limit)))
   }

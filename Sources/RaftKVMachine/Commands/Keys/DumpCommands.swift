@@ -55,7 +55,7 @@ package enum DumpCommands {
     }
   }
 
-  private static let streamSections: [StoredCollection.Section] = [.order, .groups, .consumers, .pending]
+  private static let streamSections: [StoredCollection.RecordKind] = [.order, .groups, .consumers, .pending]
 
   /// Returns the state of a stream, and then the section, key and value of each of its records.
   private static func parts(ofStream stream: StoredCollection, _ store: inout Keyspace) throws(CommandError)

@@ -31,9 +31,9 @@ package enum ExpiringHashDump {
   }
 
   /// Returns the fields in a node's reply to DUMP; nil if it has another format.
-  package static func items(of dump: Bytes) -> [RDBItem]? {
+  package static func items(of dump: Bytes) -> [RDBValueItem]? {
     guard dump.starts(with: mark), dump.count > mark.count + 8 else { return nil }
-    var (items, reader) = ([RDBItem](), ByteReader(dump, in: mark.count..<dump.count - 8))
+    var (items, reader) = ([RDBValueItem](), ByteReader(dump, in: mark.count..<dump.count - 8))
     while reader.remaining > 0 {
       guard let field = try? reader.readBytes(), let value = try? reader.readBytes(),
         let time = try? reader.readUInt64()

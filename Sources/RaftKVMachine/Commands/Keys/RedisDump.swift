@@ -15,7 +15,7 @@ enum RedisDump {
     if let record, record.isPacked { try store.meter.charge(record.packed.units(copying: record.count)) }
     try RDBValueEncoder.write(value, in: call.namespace, at: store.time, store.timeOffset, to: writer) {
       prefix, visit throws(CommandError) in
-      guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1])
+      guard let record, let section = StoredCollection.RecordKind(rawValue: prefix[record.restOffset - 1])
       else { return }
       let lower = Bytes(prefix.dropFirst(record.restOffset))
       var (units, bytes) = (0, 0)
@@ -26,7 +26,7 @@ enum RedisDump {
         bytes += value.count + 1
         try limit.check(bytes)
         // Each word of a stream entry is packed on its own, and may be empty.
-        units += section == .order ? StreamEntry.wordCount(value) * 2 * WorkMeter.wordUnits : 0
+        units += section == .order ? StreamEntryCodec.wordCount(value) * 2 * WorkMeter.wordUnits : 0
         guard units <= unitsLeft else { return false }
         visit(rest.part(from: lower.count), value)
         return true

@@ -24,19 +24,19 @@ struct RestoreValueBuilder {
     }
   }
 
-  mutating func take(_ item: RDBItem, _ store: inout Keyspace) throws(CommandError) {
+  mutating func take(_ item: RDBValueItem, _ store: inout Keyspace) throws(CommandError) {
     guard try !postpone(item, &store) else { return }
     try finish(&store)
     try add(item, &store)
   }
 
   /// Keeps an item that can be stored together with others, and returns whether it has.
-  private mutating func postpone(_ item: RDBItem, _ store: inout Keyspace) throws(CommandError) -> Bool {
+  private mutating func postpone(_ item: RDBValueItem, _ store: inout Keyspace) throws(CommandError) -> Bool {
     switch item {
     case .element(let element) where record?.kind == .list: return try append(element, at: .empty, &store)
     case .entry(let id, let words) where record?.changesByPages(by: store.rules) == true:
       return try StreamID(id).inlinePlace.borrow { place throws(CommandError) in
-        try append(StreamEntry.encoded(words), at: place, &store)
+        try append(StreamEntryCodec.encoded(words), at: place, &store)
       }
     case .element(let member):
       guard try holdInBatch(member.count, &store) else { return false }
@@ -95,7 +95,7 @@ struct RestoreValueBuilder {
 
   private mutating func isNew(_ member: Bytes) -> Bool { members?.insert(member).inserted ?? false }
 
-  private mutating func add(_ item: RDBItem, _ store: inout Keyspace) throws(CommandError) {
+  private mutating func add(_ item: RDBValueItem, _ store: inout Keyspace) throws(CommandError) {
     switch (item, record) {
     case (.skipped(let reason), _): throw CommandError("ERR the dump can't be restored: \(reason)")
     case (.string(let value), _):
@@ -131,11 +131,12 @@ struct RestoreValueBuilder {
     }
   }
 
-  private mutating func add(_ item: RDBItem, to stream: inout StoredStream, _ store: inout Keyspace)
+  private mutating func add(_ item: RDBValueItem, to stream: inout StoredStream, _ store: inout Keyspace)
     throws(CommandError)
   {
     switch item {
-    case .entry(let id, let words): try stream.append(StreamEntry.encoded(words), as: StreamID(id), &store)
+    case .entry(let id, let words):
+      try stream.append(StreamEntryCodec.encoded(words), as: StreamID(id), &store)
     case .streamState(let last, let deleted, let added):
       var state = StreamState()
       (state.last, state.deleted, state.added) = (StreamID(last), StreamID(deleted), added)

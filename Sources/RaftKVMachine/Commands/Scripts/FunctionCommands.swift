@@ -5,7 +5,7 @@ import RaftStore
 import struct RaftSystem.ByteArrayBuilder
 
 /// A function registered by a library.
-struct ScriptFunction {
+struct RegisteredLuaFunction {
   let name: Bytes
   let body: LuaValue
   let flags: [Bytes]
@@ -337,7 +337,7 @@ enum FunctionCommands {
 
   /// Runs a stored library as FCALL does, because only its text has the descriptions and all flags.
   private static func registrations(of library: Bytes, _ call: CommandCall, _ store: inout Keyspace)
-    throws(CommandError) -> [ScriptFunction]
+    throws(CommandError) -> [RegisteredLuaFunction]
   {
     try store.meter.charge(WorkMeter.lookupUnits)
     let text = store.backend.get(StoredTable.libraries.prefix + library) ?? []

@@ -202,7 +202,7 @@ enum RedisLuaAPI {
     guard let host = run.host as? ScriptHost else { return [] }
     // A script can repeat a flag any number of times.
     if flags.count > ScriptHeader.flags.count { flags = ScriptHeader.flags.filter { flags.contains($0) } }
-    var function = ScriptFunction(name: text, body: body, flags: flags)
+    var function = RegisteredLuaFunction(name: text, body: body, flags: flags)
     if host.keepsDescriptions, case .table(let table) = arguments[0] {
       function.description = table[.text("description")].bytes
     }

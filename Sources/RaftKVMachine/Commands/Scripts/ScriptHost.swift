@@ -12,7 +12,7 @@ final class ScriptHost: LuaMemoryHost {
   /// The protocol version that determines the types of replies.
   var version = 2
   /// The functions that the library has registered so far.
-  private(set) var registered: [ScriptFunction] = []
+  private(set) var registered: [RegisteredLuaFunction] = []
   /// The names of those after the first ``searchedCount``, to find duplicates without a long search.
   private var laterNames: Set<Bytes> = []
   private static let searchedCount = 32
@@ -91,7 +91,7 @@ final class ScriptHost: LuaMemoryHost {
   }
 
   /// Adds a function of the library. Returns false if its name is taken.
-  func register(_ function: ScriptFunction) -> Bool {
+  func register(_ function: RegisteredLuaFunction) -> Bool {
     for place in 0..<min(registered.count, Self.searchedCount) where registered[place].name == function.name {
       return false
     }

@@ -123,7 +123,7 @@ enum StreamCommands {
     guard found != nil || makesStream else { return .null }
     var stream = try found.orNew(call.key, in: call.namespace, &store)
     let id = try request.id(after: stream.state.last, at: store.date)
-    try stream.append(StreamEntry.encoded(call.arguments, from: index + 1), as: id, &store)
+    try stream.append(StreamEntryCodec.encoded(call.arguments, from: index + 1), as: id, &store)
     if try trim(&stream, trimming, &store) > 0 { store.command = "xadd|xtrim" }
     try stream.save(&store)
     return id.reply
@@ -205,7 +205,7 @@ enum StreamCommands {
       isReversed
       ? try stream.entries.lastRecords(at: places, limit: limit, &store)
       : try stream.entries.records(at: places, limit: limit, &store)
-    return .array(try StreamEntry.replies(for: found, &store.meter))
+    return .array(try StreamEntryCodec.replies(for: found, &store.meter))
   }
 
   // MARK: - Deleting

@@ -99,7 +99,7 @@ enum StreamInfoCommands {
           ]))
     }
     let records = try stream.entries.records(at: SortedIndexRange(), limit: limit, &store)
-    let entries = try StreamEntry.replies(for: records, &store.meter)
+    let entries = try StreamEntryCodec.replies(for: records, &store.meter)
     let left: [Reply] = [.bulk("groups"), .bulk("first-entry"), .bulk("last-entry")]
     return try facts(of: stream, &store).filter { !left.contains($0.key) } + [
       .init(.bulk("entries"), .array(entries)), .init(.bulk("groups"), .array(groups)),
@@ -112,7 +112,7 @@ enum StreamInfoCommands {
     let state = stream.state
     let first = try stream.entries.records(at: SortedIndexRange(), limit: 1, &store).first
     let last = try stream.entries.lastRecords(at: SortedIndexRange(), limit: 1, &store).first
-    let ends = try StreamEntry.replies(for: [first, last].compactMap { $0 }, &store.meter)
+    let ends = try StreamEntryCodec.replies(for: [first, last].compactMap { $0 }, &store.meter)
     return [
       .init(.bulk("length"), .integer(Int64(stream.count))),
       // Redis describes its tree here. This implementation has none, and reports a node for every 512
@@ -145,7 +145,7 @@ enum StreamInfoCommands {
 }
 
 extension StreamPendingEntry {
-  fileprivate func reply(hasConsumer: Bool, _ offset: TimeOffset) -> Reply {
+  fileprivate func reply(hasConsumer: Bool, _ offset: LogToWallClockOffset) -> Reply {
     .array(
       [.bulk(id.text)] + (hasConsumer ? [.bulk(consumer)] : [])
         + [.integer(Int64(clamping: offset.date(of: time))), .integer(Int64(clamping: count))])

@@ -64,7 +64,7 @@ enum StreamPendingCommands {
     /// Whether it has all options, like the claims that Redis sends to its replicas.
     var isReplicated: Bool { isForced && showsNumbers && time != nil && count != nil && last != nil }
 
-    init(_ call: CommandCall, at now: UInt64, _ offset: TimeOffset) throws(CommandError) {
+    init(_ call: CommandCall, at now: UInt64, _ offset: LogToWallClockOffset) throws(CommandError) {
       var index = 5
       while index < call.count, let id = try? StreamID(call.arguments.slice(index)) {
         ids.append(id)

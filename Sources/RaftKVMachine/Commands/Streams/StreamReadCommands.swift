@@ -10,7 +10,7 @@ enum StreamReadCommands {
   ]
 
   /// The arguments of both commands.
-  struct StreamRequest {
+  struct XReadArguments {
     var limit = Int.max
     /// The time to wait in milliseconds; nil for no wait.
     var timeout: UInt64?
@@ -65,7 +65,7 @@ enum StreamReadCommands {
   }
 
   private static func answer(
-    _ found: [Reply.Pair], _ request: StreamRequest, waitingFrom ids: [String]
+    _ found: [Reply.Pair], _ request: XReadArguments, waitingFrom ids: [String]
   ) -> Reply {
     guard found.isEmpty else { return .streams(found) }
     return request.timeout == nil ? .nullArray : .waiting(from: ids)
@@ -73,7 +73,7 @@ enum StreamReadCommands {
 
   private static func readStreams(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
-    let request = try StreamRequest(call)
+    let request = try XReadArguments(call)
     var (found, ids) = ([Reply.Pair](), [String]())
     for (place, key) in request.keys.enumerated() {
       let word = call.arguments.slice(request.first + place)
@@ -90,7 +90,7 @@ enum StreamReadCommands {
       let records = try stream.entries.records(
         at: SortedIndexRange(lower: next.place), limit: request.limit, &store)
       if !records.isEmpty {
-        found.append(.init(.bulk(key), .array(try StreamEntry.replies(for: records, &store.meter))))
+        found.append(.init(.bulk(key), .array(try StreamEntryCodec.replies(for: records, &store.meter))))
       }
     }
     return answer(found, request, waitingFrom: ids)
@@ -108,7 +108,7 @@ enum StreamReadCommands {
 
   private static func readForGroup(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
-    let request = try StreamRequest(call)
+    let request = try XReadArguments(call)
     guard let (name, consumer) = request.group else { throw .syntax }
     var bytesLeft = deliveryBytesMax
     var (found, ids) = ([Reply.Pair](), [String]())
@@ -138,7 +138,7 @@ enum StreamReadCommands {
       }
       try give(records, hasEarlier: hasEarlier, to: consumer, of: group, stream, request, &store)
       try stream.see(consumer, of: group, isServed: !request.isAcknowledged, &store)
-      found.append(.init(.bulk(key), .array(try StreamEntry.replies(for: records, &store.meter))))
+      found.append(.init(.bulk(key), .array(try StreamEntryCodec.replies(for: records, &store.meter))))
     }
     return answer(found, request, waitingFrom: ids)
   }
@@ -151,7 +151,7 @@ enum StreamReadCommands {
 
   /// Returns the entries that a group gets next. The first one of a delivery is included whatever its size.
   private static func nextEntries(
-    of group: StreamConsumerGroup, _ stream: StoredStream, _ request: StreamRequest, _ bytesLeft: inout Int,
+    of group: StreamConsumerGroup, _ stream: StoredStream, _ request: XReadArguments, _ bytesLeft: inout Int,
     _ store: inout Keyspace
   ) throws(CommandError) -> (records: [SortedIndexRecord], hasEarlier: Bool?) {
     guard bytesLeft >= 0, let next = group.last.next else { return ([], nil) }
@@ -159,7 +159,7 @@ enum StreamReadCommands {
     var records: [SortedIndexRecord] = []
     var words = 0
     let hasEarlier = try stream.visitEntries(from: next, &store) { place, value in
-      let count = StreamEntry.wordCount(value)
+      let count = StreamEntryCodec.wordCount(value)
       words += count
       let isFirst = bytesLeft == deliveryBytesMax
       bytesLeft -= overhead + value.count + count * Reply.overheadBytes
@@ -176,7 +176,7 @@ enum StreamReadCommands {
   private static func give(
     _ records: [SortedIndexRecord], hasEarlier: Bool?, to consumer: Bytes, of group: StreamConsumerGroup,
     _ stream: StoredStream,
-    _ request: StreamRequest, _ store: inout Keyspace
+    _ request: XReadArguments, _ store: inout Keyspace
   ) throws(CommandError) {
     var (group, pending) = (group, StreamPendingEntryList(of: group, in: stream))
     let ids = records.map { StreamID($0.place) }
@@ -194,7 +194,7 @@ enum StreamReadCommands {
   /// deliveries at which the application sets it aside.
   private static func history(
     of consumer: Bytes, after start: StreamID, _ group: StreamConsumerGroup, _ stream: StoredStream,
-    _ request: StreamRequest, _ store: inout Keyspace
+    _ request: XReadArguments, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     guard let next = start.next else { return .array([]) }
     var pending = StreamPendingEntryList(of: group, in: stream)

@@ -217,7 +217,7 @@ enum BitOperationCommands {
   {
     guard store.rules.worksByPages, fields.count <= 8,
       let (header, count) = try StoredString.measure(call.key, in: call.namespace, &store),
-      count > PagedValue.wholeBytesMax
+      count > PagedValueHead.wholeBytesMax
     else { return nil }
     return try fields.map { field throws(CommandError) in
       let start = field.offset / 8

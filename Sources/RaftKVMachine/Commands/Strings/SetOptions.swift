@@ -85,7 +85,9 @@ struct SetOptions {
 
   /// Returns the expiry of the value if the options set one.
   @inline(__always)
-  func expiry(for call: CommandCall, at time: UInt64, _ offset: TimeOffset) throws(CommandError) -> UInt64? {
+  func expiry(for call: CommandCall, at time: UInt64, _ offset: LogToWallClockOffset) throws(CommandError)
+    -> UInt64?
+  {
     guard let (form, index) = deadline else { return nil }
     let expiry = try Self.expiry(wordAt: index, form.unit, isRelative: form.isRelative, for: call, at: time)
     return form.isRelative ? expiry : offset.logTime(of: expiry)

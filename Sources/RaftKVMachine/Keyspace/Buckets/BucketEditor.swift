@@ -53,7 +53,7 @@ enum BucketEditor {
   {
     var (rest, absent) = (0..<batch.count, [Int]())
     while !rest.isEmpty, collection.buckets.count > 0 {
-      let search = BucketSearch(for: batch.place(at: rest.lowerBound), in: collection.buckets)
+      let search = BucketDepthSearch(for: batch.place(at: rest.lowerBound), in: collection.buckets)
       var bucket = try BucketReader.bucket(search, in: collection, &store)
       let rows = rest.prefix { batch.place(at: $0) < bucket.span.end }
       var kept = bucket
@@ -118,7 +118,7 @@ enum BucketEditor {
   }
 
   private static func split(
-    _ full: HashBucket, in collection: inout StoredCollection, _ store: inout Keyspace
+    _ full: CollectionMemberBucket, in collection: inout StoredCollection, _ store: inout Keyspace
   )
     throws(CommandError)
   {
@@ -131,20 +131,21 @@ enum BucketEditor {
       try add(moved, as: upper, to: &collection, &store)
       try store.rewrite(&bucket.page, of: &collection, as: kept)
       let (span, bytes) = kept.count > moved.count ? (lower, kept) : (upper, moved)
-      bucket = HashBucket(span: span, page: PageCopy(number: span.number, count: 0, bytes: bytes))
+      bucket = CollectionMemberBucket(span: span, page: PageCopy(number: span.number, count: 0, bytes: bytes))
     }
   }
 
   /// Merges a bucket that has shrunk. The last one goes with the last entry, because an empty collection leaves no garbage mark.
   private static func merge(
-    _ shrunk: HashBucket, in collection: inout StoredCollection, _ store: inout Keyspace
+    _ shrunk: CollectionMemberBucket, in collection: inout StoredCollection, _ store: inout Keyspace
   )
     throws(CommandError)
   {
     var bucket = shrunk
     while bucket.page.bytes.count <= BucketTable.underfullBytes, bucket.span.depth > 0 {
       let sibling = bucket.span.sibling
-      let other = try BucketReader.bucket(BucketSearch(startingAt: sibling.start), in: collection, &store)
+      let other = try BucketReader.bucket(
+        BucketDepthSearch(startingAt: sibling.start), in: collection, &store)
       guard other.span == sibling,
         bucket.page.bytes.count + other.page.bytes.count <= BucketTable.mergedBytesMax
       else { return }
@@ -155,7 +156,7 @@ enum BucketEditor {
       try store.removeMember(collection.stored(page: upper.number))
       try store.rewrite(&lower, of: &collection, as: bytes)
       collection.buckets.count -= 1
-      bucket = HashBucket(span: sibling.parent, page: lower)
+      bucket = CollectionMemberBucket(span: sibling.parent, page: lower)
     }
     guard bucket.span.depth == 0, bucket.page.bytes.count == 1 else { return }
     try store.removeMember(collection.stored(page: bucket.page.number))

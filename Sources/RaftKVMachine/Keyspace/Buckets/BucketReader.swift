@@ -18,35 +18,37 @@ enum BucketReader {
 
   /// Returns the bucket that covers the hash at the start of a key.
   static func bucket(for key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource)
-    throws(CommandError) -> HashBucket
+    throws(CommandError) -> CollectionMemberBucket
   {
     try bucket(try search(for: key, in: collection, &source), in: collection, &source)
   }
 
-  static func bucket(_ search: BucketSearch, in collection: StoredCollection, _ source: inout some PageSource)
-    throws(CommandError) -> HashBucket
+  static func bucket(
+    _ search: BucketDepthSearch, in collection: StoredCollection, _ source: inout some PageSource
+  )
+    throws(CommandError) -> CollectionMemberBucket
   {
     var bytes = exchange(&source.spareLeaf.bytes, with: [])
     bytes.removeAll(keepingCapacity: true)
     let span = try find(search, in: collection, &source) { bytes.append(contentsOf: $0.elements) }
     source.spareLeaf = PageCopy(number: span.number, count: 0, bytes: bytes)
-    return HashBucket(span: span, page: source.spareLeaf)
+    return CollectionMemberBucket(span: span, page: source.spareLeaf)
   }
 
   @inline(__always)
   private static func search(
     for key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource
   )
-    throws(CommandError) -> BucketSearch
+    throws(CommandError) -> BucketDepthSearch
   {
     try source.noteVisits(units: WorkMeter.lookupUnits / 2 + key.count, keptBytes: 0)
-    return BucketSearch(for: StoredCollection.place(atStartOf: key), in: collection.buckets)
+    return BucketDepthSearch(for: StoredCollection.place(atStartOf: key), in: collection.buckets)
   }
 
   /// Lends the page at which a search ends, and returns its span.
   @inline(__always)
   private static func find(
-    _ start: BucketSearch, in collection: StoredCollection, _ source: inout some PageSource,
+    _ start: BucketDepthSearch, in collection: StoredCollection, _ source: inout some PageSource,
     _ read: (BorrowedBytes) -> Void
   ) throws(CommandError) -> BucketHashRange {
     var (search, span) = (start, BucketHashRange?.none)
@@ -68,7 +70,7 @@ enum BucketReader {
     _ body: TreeReader.Visitor
   ) throws(CommandError) -> Bool {
     guard collection.buckets.count > 0 else { return true }
-    var search = BucketSearch(for: StoredCollection.place(atStartOf: lower), in: collection.buckets)
+    var search = BucketDepthSearch(for: StoredCollection.place(atStartOf: lower), in: collection.buckets)
     var (isFirst, isWanted) = (true, true)
     while true {
       let bucket = try bucket(search, in: collection, &source)
@@ -85,7 +87,7 @@ enum BucketReader {
       }
       try source.noteVisits(units: count * WorkMeter.visitUnits + bytes, keptBytes: bytes)
       guard isWanted, bucket.span.end < StoredCollection.placesEnd else { return isWanted }
-      (search, isFirst) = (BucketSearch(startingAt: bucket.span.end), false)
+      (search, isFirst) = (BucketDepthSearch(startingAt: bucket.span.end), false)
     }
   }
 }

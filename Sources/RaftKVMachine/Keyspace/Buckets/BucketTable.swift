@@ -4,7 +4,7 @@ import struct RaftSystem.ByteArrayBuilder
 
 /// The hash table of a large hash or set, or of the scores of a sorted set, as the record of its key describes it.
 ///
-/// Short members share pages, the ``HashBucket``s, so that a command for many of them touches few records. Unlike in a tree, a
+/// Short members share pages, the ``CollectionMemberBucket``s, so that a command for many of them touches few records. Unlike in a tree, a
 /// command for one member writes a single short page. Every other member is *loose*: it has a record of its own.
 ///
 /// The limits here decide stored bytes, so changing one needs a feature level.

@@ -243,7 +243,7 @@ enum TreeReader {
 
   /// Visits the part of a section that the tree holds, from a key on. Returns whether to go on with the section's records.
   static func visit(
-    _ section: StoredCollection.Section, of collection: StoredCollection, from lower: BorrowedBytes,
+    _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: BorrowedBytes,
     below upper: BorrowedBytes? = nil,
     loadsValues: Bool = true, _ source: inout some PageSource, _ body: Visitor
   ) throws(CommandError) -> Bool {

@@ -123,7 +123,7 @@ struct CollectionLayoutMigrator {
     }
     budget -= Self.scanCost
     try short.visit(0..<short.count) { _, key, value throws(CommandError) in
-      _ = try CollectionMemberRecords.set(
+      _ = try UnorderedMemberStorage.set(
         key.part(from: StoredCollection.hashBytes), to: value, isAbsent: false, in: &collection, &store)
     }
     collection.buckets.unconvertedPlace = next < StoredCollection.placesEnd ? next : 0

@@ -18,7 +18,7 @@ struct ConsistencyCheckInputs {
   let tickMilliseconds: Int
   /// The time in the log.
   let time: UInt64
-  var timeOffset = TimeOffset.zero
+  var timeOffset = LogToWallClockOffset.zero
   let term: Term
   let applied: EntryID
   let configuration: Configuration

@@ -16,7 +16,7 @@ struct ConsistencyChecker: Sendable {
   let intervalMilliseconds: UInt64?
   /// Whether a difference has consequences, besides being reported.
   let isEnforced: Bool
-  private(set) var record = ConsistencyCheckRecord()
+  private(set) var record = StoredConsistencyCheckState()
   /// The place for the record and for replaced states; nil if there is none.
   private(set) var shelf: (any ConsistencyCheckStorage)?
   /// The check whose digest this node is computing.
@@ -59,7 +59,7 @@ struct ConsistencyChecker: Sendable {
   var settleMilliseconds: UInt64 { min(30_000, intervalMilliseconds ?? 0) }
 
   /// Continues from the record of an earlier process.
-  mutating func resume(from stored: ConsistencyCheckRecord?, on shelf: any ConsistencyCheckStorage)
+  mutating func resume(from stored: StoredConsistencyCheckState?, on shelf: any ConsistencyCheckStorage)
     -> [ConsistencyCheckAction]
   {
     self.shelf = shelf
@@ -181,7 +181,7 @@ struct ConsistencyChecker: Sendable {
   }
 
   /// Returns the consequences of a new difference, and of a new verdict on this node.
-  private func verdicts(since before: ConsistencyCheckRecord) -> [ConsistencyCheckAction] {
+  private func verdicts(since before: StoredConsistencyCheckState) -> [ConsistencyCheckAction] {
     var actions: [ConsistencyCheckAction] = []
     if let round = record.ledger.differing, round.entry != before.ledger.differing?.entry {
       actions.append(.notify(.difference, "the states of the members differ at entry \(round.entry.index)"))

@@ -10,13 +10,13 @@ struct HistoryConflictDetector: Sendable {
     let index: LogIndex
     let isStopped: Bool
     let isVoter: Bool
-    /// See ``LogHistoryMessage/denied``.
+    /// See ``LogHistoryHandshake/denied``.
     let denied: EntryID?
     /// The time from which it counts as absent.
     let until: Ticks
   }
 
-  var record = LogHistoryRecord()
+  var record = CommitFingerprintState()
   /// The place for the record; nil if there is none.
   var shelf: (any ConsistencyCheckStorage)?
   /// The first index that the stored record may say too little about. Until that is compacted, the log has the facts.
@@ -26,7 +26,7 @@ struct HistoryConflictDetector: Sendable {
   var nextNote = Ticks.zero
   private(set) var rivals: [ConflictingPeer] = []
   /// The latest notes of nodes that aren't known to belong to the cluster yet.
-  var early: [(node: NodeID, boot: UInt64, note: LogHistoryMessage)] = []
+  var early: [(node: NodeID, boot: UInt64, note: LogHistoryHandshake)] = []
   static let earlyMax = 64
 
   var isStopped: Bool { record.stoppedAt != nil }
@@ -48,7 +48,7 @@ struct HistoryConflictDetector: Sendable {
   ///
   /// - Parameter written: The end of this node's log, if it leads.
   mutating func compare(
-    _ note: LogHistoryMessage, from peer: NodeID, boot: UInt64, written: EntryID?, voters: Int, now: Ticks,
+    _ note: LogHistoryHandshake, from peer: NodeID, boot: UInt64, written: EntryID?, voters: Int, now: Ticks,
     until: Ticks
   ) {
     rivals.removeAll { $0.node == peer }

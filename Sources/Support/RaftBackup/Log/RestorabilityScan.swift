@@ -7,7 +7,7 @@ import RaftSystem
 /// at once, and those of the others in turn.
 package final class RestorabilityScan {
   /// The things that the writers have reported.
-  package struct ReportedContents: Sendable {
+  package struct ReportedBackupProgress: Sendable {
     /// The name of the last backup.
     let backup: String
     /// The last stored entry; nil if no log is stored.
@@ -16,12 +16,12 @@ package final class RestorabilityScan {
     package var from: UInt64?
     /// The results of the former check, which another member may have made.
     package var checked: UInt64 = 0
-    package var former = Finding()
+    package var former = ScanResult()
 
     package init(backup: String) { self.backup = backup }
   }
 
-  package struct Finding: Hashable, Sendable {
+  package struct ScanResult: Hashable, Sendable {
     /// The time of the log at the oldest backup that leads to the last stored entry; 0 if none does.
     package var from: UInt64 = 0
     /// The difference from the claim; empty if there is none.
@@ -63,8 +63,9 @@ package final class RestorabilityScan {
   /// Compares a claim with the destination.
   ///
   /// - Parameter isFull: Whether to list the whole directory, and not only what follows the former check.
-  package func check(_ claim: ReportedContents, in store: any BackupStore, isFull: Bool) throws(BackupError)
-    -> Finding
+  package func check(_ claim: ReportedBackupProgress, in store: any BackupStore, isFull: Bool)
+    throws(BackupError)
+    -> ScanResult
   {
     do throws(BackupError) {
       let finding = try look(at: claim, in: store, isFull: isFull)
@@ -76,8 +77,9 @@ package final class RestorabilityScan {
     return try look(at: claim, in: store, isFull: true)
   }
 
-  private func look(at claim: ReportedContents, in store: any BackupStore, isFull: Bool) throws(BackupError)
-    -> Finding
+  private func look(at claim: ReportedBackupProgress, in store: any BackupStore, isFull: Bool)
+    throws(BackupError)
+    -> ScanResult
   {
     if isFull {
       let names = try store.names(below: cluster)
@@ -95,7 +97,8 @@ package final class RestorabilityScan {
 
   // MARK: - Contents
 
-  private func readNewObjects(of claim: ReportedContents, in store: any BackupStore) throws(BackupError) {
+  private func readNewObjects(of claim: ReportedBackupProgress, in store: any BackupStore) throws(BackupError)
+  {
     if let name = listing.backups.last?.description, name != lastBackup {
       _ = try read(name, in: store)
       lastBackup = name
@@ -157,10 +160,12 @@ package final class RestorabilityScan {
 
   // MARK: - The chain
 
-  private func judge(_ claim: ReportedContents, in store: any BackupStore) throws(BackupError) -> Finding {
+  private func judge(_ claim: ReportedBackupProgress, in store: any BackupStore) throws(BackupError)
+    -> ScanResult
+  {
     let backups = listing.backups.map(\.description)
     let start = claim.stored.map { listing.start(ofChainTo: $0, without: damaged) } ?? 0
-    var finding = Finding()
+    var finding = ScanResult()
     let base = start == claim.stored ? nil : try oldest(of: backups, from: start, in: store)
     if let base { finding.from = max(base.logTime, 1) }
     finding.needsBackup = finding.from == 0

@@ -6,7 +6,7 @@ import RaftCore
 /// check that elements are closed in the right order.
 package struct S3ResponseXML {
   /// A text, with the names of its enclosing elements from the root inward.
-  package struct Entry: Hashable {
+  package struct TextElement: Hashable {
     package var path: [String]
     package var text: String
   }
@@ -14,7 +14,7 @@ package struct S3ResponseXML {
   /// The name of the root element, or an empty string if there is none.
   package private(set) var root = ""
   /// All elements that contain text, in order.
-  package private(set) var entries: [Entry] = []
+  package private(set) var entries: [TextElement] = []
   /// Whether the root element is closed.
   package private(set) var isWhole = false
   private static let depthMax = 16
@@ -27,7 +27,7 @@ package struct S3ResponseXML {
         let end = content[position...].firstIndex(of: UInt8(ascii: "<")) ?? content.count
         let text = content[position..<end]
         if !path.isEmpty, text.contains(where: { $0 > 0x20 }) {
-          entries.append(Entry(path: path, text: Self.decoded(text)))
+          entries.append(TextElement(path: path, text: Self.decoded(text)))
         }
         position = end
         continue

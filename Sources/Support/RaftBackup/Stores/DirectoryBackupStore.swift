@@ -82,13 +82,13 @@ final class DirectoryBackupStore: BackupStore {
   private func entries(inCluster folder: String) throws(BackupError) -> [String] {
     // IDs are long, so a neighbor such as `cache` is no obstacle.
     let (path, isCluster) = (file(folder), folder.count > 10 && ClusterID(folder) != nil)
-    if let names = SystemFile.names(in: path) { return names }
+    if let names = FileSystemCalls.names(in: path) { return names }
     guard !isCluster || errno == ENOTDIR || errno == ENOENT else { throw Self.failure("read", path) }
     return []
   }
 
   private func entries(of path: String) throws(BackupError) -> [String] {
-    guard let names = SystemFile.names(in: path) else { throw Self.failure("read", path) }
+    guard let names = FileSystemCalls.names(in: path) else { throw Self.failure("read", path) }
     return names
   }
 
@@ -103,7 +103,7 @@ final class DirectoryBackupStore: BackupStore {
     defer { close(descriptor) }
     let total = try length(of: name)
     while true {
-      guard let bytes = SystemFile.read(1 << 20, from: descriptor) else {
+      guard let bytes = FileSystemCalls.read(1 << 20, from: descriptor) else {
         throw Self.failure("read", file(name))
       }
       guard !bytes.isEmpty else { return }
@@ -115,7 +115,7 @@ final class DirectoryBackupStore: BackupStore {
     for name in (try? entries(of: file(folder))) ?? [] where name.hasSuffix(Self.draftSuffix) {
       var facts = stat()
       let path = file("\(folder)/\(name)")
-      guard stat(path, &facts) == 0, SystemDisk.changedAt(facts) + 86_400 < now else { continue }
+      guard stat(path, &facts) == 0, PlatformFileOperations.changedAt(facts) + 86_400 < now else { continue }
       unlink(path)
     }
   }

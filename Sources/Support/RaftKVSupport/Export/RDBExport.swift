@@ -28,7 +28,7 @@ package struct RDBExport {
   ///   - omit: Receives each such filter or hash, with the reason.
   ///   - output: Receives the file in chunks.
   package init(
-    _ records: SnapshotRecords, only: Bytes? = nil, isForLaterServers: Bool = false,
+    _ records: IndexedSnapshotFile, only: Bytes? = nil, isForLaterServers: Bool = false,
     omit: (RDBKey, String) -> Void = { _, _ in },
     output: @escaping (Bytes) throws -> Void
   ) throws {
@@ -38,9 +38,13 @@ package struct RDBExport {
     }
     writer.isForLaterServers = isForLaterServers
     var (time, selected) = (UInt64(0), Int?.none)
-    var offset = TimeOffset.zero
+    var offset = LogToWallClockOffset.zero
     try records.scan(StoredTable.time.prefix) {
-      if $0.isEmpty { time = try UInt64(decoding: $1) } else { offset = try TimeOffset(decoding: $1) }
+      if $0.isEmpty {
+        time = try UInt64(decoding: $1)
+      } else {
+        offset = try LogToWallClockOffset(decoding: $1)
+      }
     }
     let databaseCount = try Self.databaseCount(in: records)
     try records.scan(StoredTable.libraries.prefix) { _, text in
@@ -51,7 +55,7 @@ package struct RDBExport {
       if let failure { throw failure }
       guard let (namespace, key) = KeyLayout.split(StoredTable.values.prefix + rest),
         let value = try StoredValue(encoded: record)
-          ?? PagedValue(record: record)?.value(in: namespace, scan: { try records.scan($0, $1) })
+          ?? PagedValueHead(record: record)?.value(in: namespace, scan: { try records.scan($0, $1) })
       else { throw VolumeOperationError.unfit("the copy of the data has a damaged key") }
       guard value.expiry ?? .max > time, only ?? namespace == namespace else { return }
       guard let database = only == nil ? NumberedDatabases.number(of: namespace, among: databaseCount) : 0
@@ -83,7 +87,7 @@ package struct RDBExport {
     if let failure { throw failure }
   }
 
-  private static func databaseCount(in records: SnapshotRecords) throws -> Int {
+  private static func databaseCount(in records: IndexedSnapshotFile) throws -> Int {
     var count = NumberedDatabases.count
     try records.scan(StoredTable.settings.prefix + [ClusterSetting.databases.rawValue]) { _, value in
       count = Int(clamping: try UInt64(decoding: value))
@@ -97,8 +101,8 @@ package struct RDBExport {
   }
 
   private static func write(
-    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset,
-    from records: SnapshotRecords,
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: LogToWallClockOffset,
+    from records: IndexedSnapshotFile,
     to writer: RDBWriter
   ) throws(VolumeOperationError) {
     do throws(CommandError) {

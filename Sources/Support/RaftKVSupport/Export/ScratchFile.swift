@@ -10,7 +10,7 @@ package final class ScratchFile {
   private let space: (String) -> (free: UInt64, total: UInt64)?
 
   /// Creates the file in `TMPDIR`, or else in `/var/tmp`. The directory `/tmp` is often in memory.
-  package init(space: @escaping (String) -> (free: UInt64, total: UInt64)? = SystemDisk.space)
+  package init(space: @escaping (String) -> (free: UInt64, total: UInt64)? = PlatformFileOperations.space)
     throws(VolumeOperationError)
   {
     self.space = space
@@ -31,13 +31,15 @@ package final class ScratchFile {
     {
       throw failure("written", "after \(bytes >> 20) MiB, its disk is almost full")
     }
-    guard SystemFile.write(content, at: bytes, to: descriptor) else { throw failure("written") }
+    guard FileSystemCalls.write(content, at: bytes, to: descriptor) else { throw failure("written") }
     bytes += UInt64(content.count)
   }
 
   /// Returns up to `count` bytes; none at the end of the file.
   package func read(_ count: Int, at offset: UInt64) throws(VolumeOperationError) -> Bytes {
-    guard let content = SystemFile.read(count, at: offset, from: descriptor) else { throw failure("read") }
+    guard let content = FileSystemCalls.read(count, at: offset, from: descriptor) else {
+      throw failure("read")
+    }
     return content
   }
 

@@ -121,7 +121,7 @@ package struct DeclaredUser: Sendable {
     // An unchanged password keeps its salt. Otherwise, every restart of a node would change the user.
     let known = digests.map { current?.password(sha256: $0) }
     // A login takes one hash for each salt.
-    let salt = known.compactMap { $0?.salt }.first ?? PasswordDigests.random(PasswordHash.saltBytes)
+    let salt = known.compactMap { $0?.salt }.first ?? PasswordHashing.random(PasswordHash.saltBytes)
     for (digest, stored) in zip(digests, known) {
       guard let hash = stored ?? PasswordHash(sha256: digest, salt: salt) else {
         throw CommandError(ACLRuleError.noMemory.text)

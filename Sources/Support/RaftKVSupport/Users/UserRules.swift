@@ -117,7 +117,7 @@ extension User {
   /// Adds a password. All passwords of a user share a salt, so duplicates are detected, and a login needs
   /// only one digest.
   private mutating func add(sha256: Bytes) throws(ACLRuleError) {
-    let salt = passwords.last?.salt ?? PasswordDigests.random(PasswordHash.saltBytes)
+    let salt = passwords.last?.salt ?? PasswordHashing.random(PasswordHash.saltBytes)
     guard let password = PasswordHash(sha256: sha256, salt: salt) else { throw .noMemory }
     try add(password)
   }
@@ -151,7 +151,7 @@ extension User {
         tried.append(hashed)
       }
       if tried.contains(where: {
-        $0.salt == password.salt && PasswordDigests.areEqual($0.digest, password.digest)
+        $0.salt == password.salt && PasswordHashing.areEqual($0.digest, password.digest)
       }) {
         return password
       }

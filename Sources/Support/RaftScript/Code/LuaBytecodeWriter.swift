@@ -6,7 +6,7 @@ import RaftCore
 final class LuaBytecodeWriter {
   private(set) var instructions: [LuaInstruction] = []
   private(set) var constants: [LuaValue] = []
-  private(set) var titles: [LuaValueDescription?] = []
+  private(set) var titles: [LuaVariableDescription?] = []
   private(set) var functions: [LuaFunctionCode] = []
   private(set) var registerCount: Int
   /// The number of registers for local variables.

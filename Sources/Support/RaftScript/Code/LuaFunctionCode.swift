@@ -21,7 +21,7 @@ final class LuaFunctionCode {
   }
 
   /// The parts that every call needs. Copying them counts no references, so the code must outlive the copy.
-  struct Layout {
+  struct UnretainedCallInfo {
     let instructions: UnsafeMutablePointer<LuaInstruction>
     let constants: UnsafeMutablePointer<LuaValue>
     let parameterCount: Int
@@ -34,9 +34,9 @@ final class LuaFunctionCode {
     let depth: Int
   }
 
-  let layout: Layout
+  let layout: UnretainedCallInfo
   let captures: [Capture]
-  let titles: [LuaValueDescription?]
+  let titles: [LuaVariableDescription?]
   let functions: [LuaFunctionCode]
   private let constantCount: Int
 
@@ -45,7 +45,7 @@ final class LuaFunctionCode {
     for variable in parameters { code.declare(variable, from: variable.slot) }
     code.breakable { body.write(code) }
     code.add(.finish)
-    layout = Layout(
+    layout = UnretainedCallInfo(
       instructions: Self.copy(code.instructions), constants: Self.copy(code.constants),
       parameterCount: parameters.count, takesRest: takesRest, slotCount: slotCount,
       registerCount: code.registerCount, depth: body.depth)

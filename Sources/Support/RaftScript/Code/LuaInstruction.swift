@@ -62,7 +62,7 @@ struct LuaInstruction {
   var target: Int32
   let left: Int32
   let right: Int32
-  /// The number of the first ``LuaValueDescription`` for messages, unless the operation says otherwise.
+  /// The number of the first ``LuaVariableDescription`` for messages, unless the operation says otherwise.
   let detail: Int32
   let line: Int32
   /// The first register that isn't in use. Functions that run in the meantime put their own registers there.
@@ -72,10 +72,10 @@ struct LuaInstruction {
 }
 
 /// The name of a value in messages.
-struct LuaValueDescription {
-  enum Kind: String { case local, upvalue, global, field, method }
+struct LuaVariableDescription {
+  enum VariableKind: String { case local, upvalue, global, field, method }
 
-  let kind: Kind
+  let kind: VariableKind
   let name: Bytes
 
   var text: String {

@@ -30,14 +30,14 @@ package final class LuaLibrary: @unchecked Sendable {
   package init(_ edition: BehaviorVersion = .second, adding additions: [(name: String, table: LuaTable)] = [])
   {
     self.edition = edition
-    let strings = Self.table(LuaStrings.functions)
+    let strings = Self.table(LuaStringLibrary.functions)
     self.strings = .table(strings)
     Self.fill(globals, LuaBaseLibrary.functions)
     globals["string"] = self.strings
-    globals["table"] = .table(Self.table(LuaTables.functions))
+    globals["table"] = .table(Self.table(LuaTableLibrary.functions))
     globals["math"] = .table(Self.table(LuaMath.functions))
     globals["bit"] = .table(Self.table(LuaBitLibrary.functions))
-    globals["struct"] = .table(Self.table(LuaStructs.functions))
+    globals["struct"] = .table(Self.table(LuaStructLibrary.functions))
     globals["cmsgpack"] = .table(Self.table(MessagePack.functions))
     let json = Self.table(LuaJSON.functions)
     json["null"] = .null
@@ -61,7 +61,7 @@ package final class LuaLibrary: @unchecked Sendable {
       if case .table(let table) = globals[name] { table } else { LuaTable() }
     }
     Self.fill(globals, LuaBaseLibrary.laterFunctions)
-    Self.fill(library("table"), LuaTables.laterFunctions)
+    Self.fill(library("table"), LuaTableLibrary.laterFunctions)
     Self.fill(library("math"), LuaRoundedMath.functions)
     Self.fill(library("cjson"), LuaCJSONSettings.laterFunctions)
     library("math")["mod"] = library("math")["fmod"]

@@ -9,7 +9,7 @@ enum DeepRecursionStack {
     withoutActuallyEscaping(body) { body in
       withUnsafePointer(to: body) { pointer in
         nonisolated(unsafe) let pointer = pointer
-        let end = End()
+        let end = CompletionSignal()
         // An error would make this replica differ from those that have a thread left.
         while !SystemThread.start({
           pointer.pointee()
@@ -21,7 +21,7 @@ enum DeepRecursionStack {
   }
 
   /// `@unchecked Sendable`: the mutex guards the flag.
-  private final class End: @unchecked Sendable {
+  private final class CompletionSignal: @unchecked Sendable {
     private let mutex = UnsafeMutablePointer<pthread_mutex_t>.allocate(capacity: 1)
     private let condition = UnsafeMutablePointer<pthread_cond_t>.allocate(capacity: 1)
     private var hasCome = false

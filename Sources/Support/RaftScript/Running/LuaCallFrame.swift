@@ -2,7 +2,7 @@
 struct InstructionPointer {
   private let pointer: UnsafeMutablePointer<LuaInstruction>
 
-  init(startOf layout: LuaFunctionCode.Layout) { pointer = layout.instructions }
+  init(startOf layout: LuaFunctionCode.UnretainedCallInfo) { pointer = layout.instructions }
   private init(_ pointer: UnsafeMutablePointer<LuaInstruction>) { self.pointer = pointer }
 
   /// The next instruction. The last one of a function always returns, so it's never read past the end.
@@ -45,7 +45,7 @@ struct LuaCallFrame {
 
   var closure: LuaClosure { unowned.takeUnretainedValue() }
 
-  var layout: LuaFunctionCode.Layout { unowned._withUnsafeGuaranteedRef { $0.code.layout } }
+  var layout: LuaFunctionCode.UnretainedCallInfo { unowned._withUnsafeGuaranteedRef { $0.code.layout } }
 
   /// Returns the value of a captured variable.
   func outer(_ index: Int) -> LuaValue {
@@ -58,7 +58,7 @@ struct LuaCallFrame {
   }
 
   /// Returns a title of an instruction, for messages.
-  func title(_ instruction: InstructionPointer, _ index: Int = 0) -> LuaValueDescription? {
+  func title(_ instruction: InstructionPointer, _ index: Int = 0) -> LuaVariableDescription? {
     unowned._withUnsafeGuaranteedRef { $0.code.titles[instruction.detail + index] }
   }
 }

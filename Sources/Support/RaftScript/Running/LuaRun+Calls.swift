@@ -39,14 +39,14 @@ extension LuaRun {
   }
 
   @inline(__always)
-  private func call(at place: Int, count: Int, title: @autoclosure () -> LuaValueDescription?)
+  private func call(at place: Int, count: Int, title: @autoclosure () -> LuaVariableDescription?)
     throws(LuaError)
   {
     guard case .function = stack[place] else { return try callHandler(at: place, count: count, title()) }
     try callFunction(at: place, count: count)
   }
 
-  private func callHandler(at place: Int, count: Int, _ title: LuaValueDescription?) throws(LuaError) {
+  private func callHandler(at place: Int, count: Int, _ title: LuaVariableDescription?) throws(LuaError) {
     try charge(LuaExecutionCost.call + LuaExecutionCost.item * count)
     let handler = metamethod(Metamethod.call, of: stack[place])
     guard case .function = handler else { throw failure("attempt to call \(describe(stack[place], title))") }

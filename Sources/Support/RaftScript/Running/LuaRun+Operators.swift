@@ -73,7 +73,7 @@ extension LuaRun {
   /// Performs an operation on values that are not both numbers.
   func calculate(
     _ operation: ArithmeticOperation, _ one: LuaValue, _ two: LuaValue,
-    _ titles: (LuaValueDescription?, LuaValueDescription?)
+    _ titles: (LuaVariableDescription?, LuaVariableDescription?)
   ) throws(LuaError) -> LuaValue {
     if let one = try number(one), let two = try number(two) { return .number(try operation(one, two, self)) }
     if let result = try callEither(operation.metamethod, one, two) { return result }
@@ -89,14 +89,14 @@ extension LuaRun {
     return handler.isNil ? nil : try call(handler, [one, two]).first ?? .nil
   }
 
-  func negate(_ value: LuaValue, _ title: LuaValueDescription?) throws(LuaError) -> LuaValue {
+  func negate(_ value: LuaValue, _ title: LuaVariableDescription?) throws(LuaError) -> LuaValue {
     if let number = try number(value) { return .number(-number) }
     if let result = try callEither(Metamethod.minus, value, value) { return result }
     throw failure("attempt to perform arithmetic on \(describe(value, title))")
   }
 
   func concatenate(
-    _ one: LuaValue, _ two: LuaValue, _ titles: (LuaValueDescription?, LuaValueDescription?)
+    _ one: LuaValue, _ two: LuaValue, _ titles: (LuaVariableDescription?, LuaVariableDescription?)
   ) throws(LuaError) -> LuaValue {
     if let result = try callEither(Metamethod.concatenate, one, two) { return result }
     let (wrong, title) = one.bytes == nil ? (one, titles.0) : (two, titles.1)

@@ -4,7 +4,7 @@ import RaftCore
 extension LuaRun {
   private static let indirectionsMax = 100
 
-  func index(_ value: LuaValue, _ key: LuaValue, title: LuaValueDescription? = nil) throws(LuaError)
+  func index(_ value: LuaValue, _ key: LuaValue, title: LuaVariableDescription? = nil) throws(LuaError)
     -> LuaValue
   {
     var object = value
@@ -26,7 +26,7 @@ extension LuaRun {
     throw failure("loop in gettable")
   }
 
-  private func setIndex(_ value: LuaValue, _ key: LuaValue, _ new: LuaValue, title: LuaValueDescription?)
+  private func setIndex(_ value: LuaValue, _ key: LuaValue, _ new: LuaValue, title: LuaVariableDescription?)
     throws(LuaError)
   {
     var object = value

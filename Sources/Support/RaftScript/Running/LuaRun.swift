@@ -271,7 +271,7 @@ package final class LuaRun {
   }
 
   /// Returns a description of a value for messages.
-  func describe(_ value: LuaValue, _ title: LuaValueDescription?) -> String {
+  func describe(_ value: LuaValue, _ title: LuaVariableDescription?) -> String {
     title.map { "\($0.text) (a \(value.typeName) value)" } ?? "a \(value.typeName) value"
   }
 

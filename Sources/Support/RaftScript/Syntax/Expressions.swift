@@ -32,7 +32,7 @@ class LuaExpression {
     code.scope { [code.add(.test, 0, operand(code), flag: truth)] }
   }
 
-  var title: LuaValueDescription? { nil }
+  var title: LuaVariableDescription? { nil }
 }
 
 final class ConstantExpression: LuaExpression {
@@ -62,7 +62,7 @@ final class LocalVariableExpression: LuaExpression {
   override func operand(_ code: LuaBytecodeWriter) -> Int {
     variable.isShared ? super.operand(code) : variable.slot
   }
-  override var title: LuaValueDescription? { LuaValueDescription(kind: .local, name: name) }
+  override var title: LuaVariableDescription? { LuaVariableDescription(kind: .local, name: name) }
 }
 
 /// A local variable of an enclosing function.
@@ -76,7 +76,7 @@ final class UpvalueExpression: LuaExpression {
   fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
     code.add(.loadOuter, target, detail: index)
   }
-  override var title: LuaValueDescription? { LuaValueDescription(kind: .upvalue, name: name) }
+  override var title: LuaVariableDescription? { LuaVariableDescription(kind: .upvalue, name: name) }
 }
 
 final class GlobalVariableExpression: LuaExpression {
@@ -90,7 +90,7 @@ final class GlobalVariableExpression: LuaExpression {
     code.charge(LuaExecutionCost.node)
     code.add(.loadGlobal, target, key, guess: code.guess(for: key), line: line)
   }
-  override var title: LuaValueDescription? { LuaValueDescription(kind: .global, name: name) }
+  override var title: LuaVariableDescription? { LuaVariableDescription(kind: .global, name: name) }
 }
 
 /// `...`
@@ -144,9 +144,9 @@ final class IndexExpression: LuaExpression {
     let operand = object.operand(code)
     code.load(key.operand(code), of: operand, object, to: target, line: line)
   }
-  override var title: LuaValueDescription? {
+  override var title: LuaVariableDescription? {
     guard let key = key as? ConstantExpression, case .string(let name) = key.constant else { return nil }
-    return LuaValueDescription(kind: .field, name: name)
+    return LuaVariableDescription(kind: .field, name: name)
   }
 }
 
@@ -155,10 +155,10 @@ final class CallExpression: LuaExpression {
   /// The method to call, if the function is an object.
   let method: Bytes?
   let arguments: [LuaExpression]
-  private let calledTitle: LuaValueDescription?
+  private let calledTitle: LuaVariableDescription?
   init(_ function: LuaExpression, method: Bytes? = nil, _ arguments: [LuaExpression], line: Int) {
     (self.function, self.method, self.arguments) = (function, method, arguments)
-    calledTitle = method.map { LuaValueDescription(kind: .method, name: $0) } ?? function.title
+    calledTitle = method.map { LuaVariableDescription(kind: .method, name: $0) } ?? function.title
     super.init(line: line)
   }
   fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) { write(.call, target, code) }
@@ -180,7 +180,7 @@ final class CallExpression: LuaExpression {
       operation, target, called, code.free - called - 1, detail: code.titles([self]), flag: isOpen, line: line
     )
   }
-  override var title: LuaValueDescription? { calledTitle }
+  override var title: LuaVariableDescription? { calledTitle }
 }
 
 final class ArithmeticExpression: LuaExpression {

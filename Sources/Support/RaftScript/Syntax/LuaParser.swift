@@ -14,16 +14,16 @@ struct LuaParser {
   }
 
   /// The function being compiled.
-  private final class Scope {
+  private final class FunctionScope {
     let effort: NameLookupBudget
-    let outer: Scope?
+    let outer: FunctionScope?
     let takesRest: Bool
     var usesRest = false
     var variables: [(name: Bytes, variable: LuaLocalVariable)] = []
     var slotCount = 0
     var captures: [(name: Bytes, capture: LuaFunctionCode.Capture)] = []
 
-    init(in outer: Scope?, takesRest: Bool, _ effort: NameLookupBudget) {
+    init(in outer: FunctionScope?, takesRest: Bool, _ effort: NameLookupBudget) {
       self.outer = outer
       self.effort = effort
       self.takesRest = takesRest
@@ -62,13 +62,13 @@ struct LuaParser {
   private(set) var token = LuaToken.end
   private var following: LuaToken?
   private(set) var line = 1
-  private var scope: Scope
+  private var scope: FunctionScope
   private var levels = 0
   private let declaresArg: Bool
 
   init(_ text: Bytes, declaresArg: Bool) throws(LuaSyntaxError) {
     self.declaresArg = declaresArg
-    scope = Scope(in: nil, takesRest: true, NameLookupBudget(LuaScript.units(of: text)))
+    scope = FunctionScope(in: nil, takesRest: true, NameLookupBudget(LuaScript.units(of: text)))
     lexer = LuaLexer(text)
     token = try lexer.next()
     line = lexer.line
@@ -359,7 +359,7 @@ struct LuaParser {
       guard try take(",") else { break }
     }
     try expect(")")
-    scope = Scope(in: scope, takesRest: takesRest, scope.effort)
+    scope = FunctionScope(in: scope, takesRest: takesRest, scope.effort)
     let parameters = names.map { scope.declare($0) }
     let body = try takesRest && declaresArg ? parseBlockWithArg() : parseBlock()
     try expect("end", toClose: ("function", start))

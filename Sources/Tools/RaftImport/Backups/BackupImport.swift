@@ -41,7 +41,7 @@ struct BackupImport: ParsableArguments {
     if source.hasPrefix("s3://") || source.hasPrefix("file://") { return true }
     var facts = stat()
     guard stat(source, &facts) == 0, facts.st_mode & S_IFMT == S_IFREG else { return false }
-    return SystemFile.contents(of: source, upTo: 8) == Bytes("RAFTSNAP".utf8)
+    return FileSystemCalls.contents(of: source, upTo: 8) == Bytes("RAFTSNAP".utf8)
   }
 
   /// Checks that the options fit a source, and returns whether it is raftnode's own.
@@ -68,7 +68,7 @@ struct BackupImport: ParsableArguments {
   func perform(from source: String, into node: NodeConnectionOptions) throws {
     // A wrong address or password should show before the download.
     let target = try ImportTarget(node)
-    let clock = ClockSkew(of: node)
+    let clock = ClusterTimeOffset(of: node)
     if let undo {
       let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
       let intent =
@@ -77,7 +77,7 @@ struct BackupImport: ParsableArguments {
         try plan.visitKeys($0.add, settle: $0.settleAll)
       }
     }
-    let past = try PointInTimeState(source, at: moment, beside: nil, awaiting: node, skew: clock)
+    let past = try PointInTimeRestoreSource(source, at: moment, beside: nil, awaiting: node, skew: clock)
     defer { past.copy.remove() }
     try past.examine(observe: nil) { machine in
       past.tellMoment()
@@ -87,19 +87,19 @@ struct BackupImport: ParsableArguments {
         + "--undo would revert only an accident."
       try write(into: target, clock, json: node.json, intent) { restorer in
         try machine.visitKeys(in: keys.only, matching: keys.pattern) {
-          try restorer.add(ImportedKeyState($0))
+          try restorer.add(ImportDesiredKeyState($0))
         }
       }
     }
   }
 
-  private static func age(_ time: UInt64, by clock: ClockSkew) -> String {
+  private static func age(_ time: UInt64, by clock: ClusterTimeOffset) -> String {
     "\(CalendarTime.text(milliseconds: time)), \(TextFormatting.ago(max(clock.now, time) - time))"
   }
 
   /// Writes the keys, after a dry run for the question if one is needed, and prints the result.
   private func write(
-    into target: ImportTarget, _ clock: ClockSkew, json: Bool, _ intent: String,
+    into target: ImportTarget, _ clock: ClusterTimeOffset, json: Bool, _ intent: String,
     keys: (KeyRestorer) throws -> Void
   ) throws {
     func run(isDry: Bool) throws -> RestoreTally {

@@ -10,7 +10,7 @@ import RaftText
 final class KeyRestorer {
   /// A key on its way. After an interruption, those that aren't settled are compared again.
   private final class Item {
-    let key: ImportedKeyState
+    let key: ImportDesiredKeyState
     var action = RestoreTally.Action.replace
     /// Whether a write was sent whose outcome is unknown.
     var isSent = false
@@ -18,7 +18,7 @@ final class KeyRestorer {
     /// Whether the value must be built with many commands.
     var needsDraft: Bool
 
-    init(_ key: ImportedKeyState) {
+    init(_ key: ImportDesiredKeyState) {
       self.key = key
       needsDraft = key.value.map { $0.isDivisible && $0.dump.count > KeyRestorer.bytesMax } ?? false
     }
@@ -28,20 +28,20 @@ final class KeyRestorer {
   private static let bytesMax = 1 << 20
 
   private let target: ImportTarget
-  private let clock: ClockSkew
+  private let clock: ClusterTimeOffset
   private let assembler: StagedValueWriter
   private let line = ProgressLine()
   private var tally: RestoreTally
   private var batch: [Item] = []
   private var batchBytes = 0
 
-  init(_ target: ImportTarget, _ tally: RestoreTally, clock: ClockSkew) {
+  init(_ target: ImportTarget, _ tally: RestoreTally, clock: ClusterTimeOffset) {
     self.clock = clock
     (self.target, self.tally, assembler) = (target, tally, StagedValueWriter(target))
     target.announce = { [line] in line.warn("connecting again, because \($0)") }
   }
 
-  func add(_ key: ImportedKeyState) throws {
+  func add(_ key: ImportDesiredKeyState) throws {
     // Counter-example to comparing it first: the accident increments a counter, and a client decrements it.
     guard !key.isUncertain else { return tally.count(key, as: .leftAlone) }
     var key = key
@@ -57,7 +57,7 @@ final class KeyRestorer {
   }
 
   /// Writes the keys that were added. Returns those that an undo hasn't given their former values.
-  func settleAll() throws -> [ImportedKeyState.ID] {
+  func settleAll() throws -> [ImportDesiredKeyState.ID] {
     try send()
     return tally.unrestored
   }

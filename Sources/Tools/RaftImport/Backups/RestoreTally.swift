@@ -17,8 +17,8 @@ struct RestoreTally {
   }
 
   private typealias Listed = (
-    namespace: Bytes, key: Bytes, change: PreservedWrite?, origin: ImportedKeyState.ID?,
-    dependency: ImportedKeyState.ID?
+    namespace: Bytes, key: Bytes, change: UndoExemptWrite?, origin: ImportDesiredKeyState.ID?,
+    dependency: ImportDesiredKeyState.ID?
   )
 
   let isDryRun: Bool
@@ -32,7 +32,7 @@ struct RestoreTally {
   /// The keys that went back only to another client's change.
   private var partly: [Listed] = []
   /// The keys that an undo hasn't given their former values.
-  private(set) var unrestored: [ImportedKeyState.ID] = []
+  private(set) var unrestored: [ImportDesiredKeyState.ID] = []
 
   init(isDryRun: Bool, isUndo: Bool) { (self.isDryRun, self.isUndo) = (isDryRun, isUndo) }
 
@@ -41,12 +41,12 @@ struct RestoreTally {
 
   subscript(action: Action) -> Int { actions[action] ?? 0 }
 
-  mutating func note(_ action: Action, _ key: ImportedKeyState) {
+  mutating func note(_ action: Action, _ key: ImportDesiredKeyState) {
     actions[action, default: 0] += 1
     if self[action] <= 5 { examples.append((action, key.namespace, key.name)) }
   }
 
-  mutating func count(_ key: ImportedKeyState, as outcome: Outcome) {
+  mutating func count(_ key: ImportDesiredKeyState, as outcome: Outcome) {
     switch outcome {
     case .changed(let action):
       changed += 1

@@ -17,7 +17,7 @@ final class StagedValueWriter {
   init(_ target: ImportTarget) { self.target = target }
 
   /// Builds a value in the selected namespace, and lends its name to `body`, which may rename it.
-  func withDraft<Value>(of key: KeyWithValue, _ body: (Bytes) throws -> Value) throws -> Value {
+  func withDraft<Value>(of key: DumpedKey, _ body: (Bytes) throws -> Value) throws -> Value {
     // Neither two imports nor two attempts may fill the same draft.
     let name = key.name + Bytes(":raftnode-import-\(UInt64.random(in: 0 ... .max))".utf8)
     (draft, queued, queuedWords) = (name, [], 0)
@@ -36,7 +36,7 @@ final class StagedValueWriter {
     draft = nil
   }
 
-  private func fill(_ draft: Bytes, with key: KeyWithValue) throws {
+  private func fill(_ draft: Bytes, with key: DumpedKey) throws {
     let fields = key.expiringFields
     let kind = fields == nil ? RDBDump(key.dump)?.kind ?? .module : .hash
     var pendingIDs: [RDBStreamID] = []

@@ -9,7 +9,7 @@ import RaftSystem
 /// changes reach the offset at which the key was read, and none of them has named it.
 final class LiveImportVerifier {
   /// The checks that follow the last write, in order.
-  private enum FinalCheck: Equatable {
+  private enum FinalCheckPhase: Equatable {
     case counting
     /// Like a suspect, a wrong count is real once the changes have reached the offsets of its reading.
     case miscounted(databases: [UInt64], offsets: [UInt64])
@@ -30,14 +30,14 @@ final class LiveImportVerifier {
   private let sides: SourceAndTargetReader
   private let loader: ImportKeyWriter
   private let line: ProgressLine
-  private let sweep: ImportKeyScan
+  private let sweep: SourceAndTargetKeyScanner
   /// The databases whose sweep must start; nil for all.
   private var unswept: Set<UInt64>?
   private var (changed, changedBytes, gatheredAt) = (Set<RDBKey>(), 0, 0)
   private var queues: [SourceAndTargetReader.LargeValuePolicy: [RDBKey]] = [:]
   /// Large values that have changed, with the time. A busy one would otherwise be read without a pause.
   private var resting: [RDBKey: Int] = [:]
-  private var suspects: [RDBKey: SourceAndTargetReader.Finding] = [:]
+  private var suspects: [RDBKey: SourceAndTargetReader.KeyComparison] = [:]
   /// The number of repairs since the last change, for keys that haven't been found equal since.
   private var repairs: [RDBKey: Int] = [:]
   /// The streams with groups. Redis doesn't pass on all their changes, such as a second delivery of an entry.
@@ -45,7 +45,7 @@ final class LiveImportVerifier {
   /// The keys of commands whose outcome is unknown. A node that was suspended may still run them.
   private var unconfirmed = Set<RDBKey>()
   private var (areLibrariesDue, haveLibrariesChanged) = (true, false)
-  private var closing = FinalCheck.counting
+  private var closing = FinalCheckPhase.counting
   /// The databases whose keys are only named if they differ. Counter-example to repairing them: the clients have
   /// switched, a forgotten job writes to the source, and all that the clients have written is undone.
   private var inUse = Set<UInt64>()
@@ -55,7 +55,7 @@ final class LiveImportVerifier {
   private var evictions: String?
 
   init(_ sides: SourceAndTargetReader, _ loader: ImportKeyWriter, _ line: ProgressLine) {
-    (self.sides, self.loader, self.line, sweep) = (sides, loader, line, ImportKeyScan(sides))
+    (self.sides, self.loader, self.line, sweep) = (sides, loader, line, SourceAndTargetKeyScanner(sides))
   }
 
   /// Whether more is left than fits into a short pause of the clients.
@@ -178,7 +178,8 @@ final class LiveImportVerifier {
     }
   }
 
-  private func repair(_ finding: SourceAndTargetReader.Finding, with applier: ReplicationStreamApplier) throws
+  private func repair(_ finding: SourceAndTargetReader.KeyComparison, with applier: ReplicationStreamApplier)
+    throws
   {
     let (key, earlier) = (finding.key, repairs[finding.key] ?? 0)
     guard let difference = finding.difference else { return }

@@ -15,7 +15,7 @@ final class OneTimeImportVerifier {
 
   func compare(_ source: ImportSourceShards) throws {
     let sides = SourceAndTargetReader(source: source, target: target)
-    let sweep = ImportKeyScan(sides)
+    let sweep = SourceAndTargetKeyScanner(sides)
     try target.repeating { try sweep.start() }
     try sweep.fetchCatalogs()
     while !sweep.isDone {

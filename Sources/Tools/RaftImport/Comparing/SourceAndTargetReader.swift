@@ -4,7 +4,7 @@ import RaftSystem
 
 /// Reads the same things from a running source and from the cluster.
 struct SourceAndTargetReader {
-  struct Finding {
+  struct KeyComparison {
     let key: RDBKey
     let original: ValueDigest
     let difference: ValueDigest.Difference?
@@ -20,13 +20,15 @@ struct SourceAndTargetReader {
   let target: ImportTarget
 
   /// Returns a finding for each key that isn't skipped.
-  func compare(_ keys: [RDBKey], large: LargeValuePolicy = .read) throws -> [Finding] {
+  func compare(_ keys: [RDBKey], large: LargeValuePolicy = .read) throws -> [KeyComparison] {
     let (start, margin) = (SystemClock.milliseconds, ValueDigest.ComparisonRules.margin)
     let findings = try read(keys, large: large, margin: margin)
     let duration = UInt64(SystemClock.milliseconds - start)
     guard duration > margin / 2 else { return findings }
     // In a long reading, the fields of a hash may expire between the two sides.
-    func isUnsure(_ finding: Finding) -> Bool { finding.original.kind == .hash && finding.difference != nil }
+    func isUnsure(_ finding: KeyComparison) -> Bool {
+      finding.original.kind == .hash && finding.difference != nil
+    }
     let again = try read(findings.filter(isUnsure).map(\.key), large: large, margin: margin + 2 * duration)
     return findings.filter { !isUnsure($0) } + again
   }
@@ -36,8 +38,8 @@ struct SourceAndTargetReader {
     try target.run([(0, [Bytes](command: "INFO stats"))])[0].field("evicted_keys")
   }
 
-  private func read(_ keys: [RDBKey], large: LargeValuePolicy, margin: UInt64) throws -> [Finding] {
-    try Dictionary(grouping: keys, by: source.shard).flatMap { shard, own -> [Finding] in
+  private func read(_ keys: [RDBKey], large: LargeValuePolicy, margin: UInt64) throws -> [KeyComparison] {
+    try Dictionary(grouping: keys, by: source.shard).flatMap { shard, own -> [KeyComparison] in
       let probe = source.probes[shard]
       // Each change of the database ends a node's batch of reads.
       let sized = try measure(own.sorted { $0.database < $1.database }, on: probe)
@@ -51,13 +53,15 @@ struct SourceAndTargetReader {
       let now = probe.now
       return keys.indices.map {
         let difference = originals[$0].difference(to: copies[$0], now: now)
-        return Finding(
+        return KeyComparison(
           key: keys[$0], original: originals[$0], difference: difference, shard: shard, offset: probe.offset)
       }
     }
   }
 
-  private func measure(_ keys: [RDBKey], on probe: ImportSourceProbe) throws -> [(key: RDBKey, size: Int)] {
+  private func measure(_ keys: [RDBKey], on probe: ImportSourceQueryClient) throws -> [(
+    key: RDBKey, size: Int
+  )] {
     var sizes = try probe.sizes(of: keys)
     let unsure = keys.indices.filter { sizes[$0] == 0 || sizes[$0] == KeyDigestReader.guessedBytes }
     for (index, size) in zip(unsure, try target.sizes(of: unsure.map { keys[$0] })) {

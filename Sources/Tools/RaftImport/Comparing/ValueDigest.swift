@@ -56,7 +56,7 @@ struct ValueDigest {
     (self.kind, self.expiry, self.terms) = (kind, expiry, terms)
   }
 
-  mutating func take(_ item: RDBItem) {
+  mutating func take(_ item: RDBValueItem) {
     switch item {
     case .string(let value):
       // Nodes write only the dense form of a HyperLogLog, and Redis caches the count in it.

@@ -19,7 +19,7 @@ struct AOFFile {
 
   /// Passes on the changes. Only the first reading includes those of an unfinished transaction.
   mutating func read(
-    progress: @escaping (UInt64) throws -> Void, _ take: (ReplicatedRedisCommand) throws -> Void
+    progress: @escaping (UInt64) throws -> Void, _ take: (SourceRedisCommand) throws -> Void
   )
     throws
   {
@@ -34,7 +34,7 @@ struct AOFFile {
         (end, cutBytes) = (whole, reader.readOffset - whole)
         return
       }
-      let change = ReplicatedRedisCommand(words, in: database, omission: omission)
+      let change = SourceRedisCommand(words, in: database, omission: omission)
       switch change.name {
       case "select":
         guard let number = change.number(1) else {

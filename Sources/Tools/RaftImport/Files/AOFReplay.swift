@@ -16,7 +16,7 @@ final class AOFReplay {
   private var loading: (key: RDBKey, commands: RDBToCommandConverter)?
 
   /// Takes each command for a first time.
-  func plan(_ change: ReplicatedRedisCommand) throws(RDBError) {
+  func plan(_ change: SourceRedisCommand) throws(RDBError) {
     databases.insert(change.database)
     // Early versions log scripts instead of their effects. SORT can read any key through a pattern.
     if ["eval", "evalsha", "sort"].contains(change.name) { named = nil }
@@ -27,7 +27,7 @@ final class AOFReplay {
   func load(_ event: RDBEvent, pendingIDs: [RDBKey: [RDBStreamID]]) throws {
     switch event {
     case .library(let code):
-      try apply(ReplicatedRedisCommand([Bytes](command: "FUNCTION LOAD") + [code], in: 0))
+      try apply(SourceRedisCommand([Bytes](command: "FUNCTION LOAD") + [code], in: 0))
     case .key(let key, let kind, let expiry):
       databases.insert(key.database)
       guard replaces(key) else { return }
@@ -35,7 +35,7 @@ final class AOFReplay {
         key: key.name, kind, expiry: expiry, pendingIDs: pendingIDs[key] ?? [], now: 0
       ) {
         [self] in
-        if let failure = try machine.run(ReplicatedRedisCommand($0, in: key.database)) {
+        if let failure = try machine.run(SourceRedisCommand($0, in: key.database)) {
           failures[key] = failure
         }
       }
@@ -49,7 +49,7 @@ final class AOFReplay {
   }
 
   /// Takes each command for a second time, after the base.
-  func apply(_ change: ReplicatedRedisCommand) throws(RDBError) {
+  func apply(_ change: SourceRedisCommand) throws(RDBError) {
     // Search indexes aren't imported, and their names aren't keys.
     guard !change.name.hasPrefix("ft.") else { return }
     let keys = try keys(of: change)
@@ -85,7 +85,7 @@ final class AOFReplay {
     }
   }
 
-  private func keys(of change: ReplicatedRedisCommand) throws(RDBError) -> [RDBKey] {
+  private func keys(of change: SourceRedisCommand) throws(RDBError) -> [RDBKey] {
     if let keys = change.keys { return keys }
     // The commands of modules have a dot in their names, and start with their key.
     guard change.name.contains("."), change.words.count > 1 else {
@@ -94,7 +94,7 @@ final class AOFReplay {
     return [RDBKey(change.words[1], in: change.database)]
   }
 
-  private static func refusal(of change: ReplicatedRedisCommand, _ reason: String) -> RDBError {
+  private static func refusal(of change: SourceRedisCommand, _ reason: String) -> RDBError {
     .unsupported(
       "\(change.title) can't be replayed: \(reason). Run BGREWRITEAOF, or import the running server")
   }

@@ -11,7 +11,7 @@ final class FrozenClockMachine {
   /// A time before Redis existed. Earlier times in the data count from ``clock``.
   private static let realTimes: UInt64 = 1_200_000_000_000
 
-  private static let tooLarge = "it is too large for \(ImportMemory.title); run BGREWRITEAOF first"
+  private static let tooLarge = "it is too large for \(ImportMemoryLimit.title); run BGREWRITEAOF first"
 
   private let shift = max(Timestamp.now.sinceEpoch, realTimes) - clock
   private var machine = KeyValueMachine()
@@ -19,19 +19,19 @@ final class FrozenClockMachine {
   /// The size of the data when the memory was last checked.
   private var checkedBytes = 0
   /// The size of the largest value to dump. It is set once, so that every reading gives the same keys.
-  private lazy var dumpBytesMax = max(ImportMemory.valueBytesMax, 1 << 20)
+  private lazy var dumpBytesMax = max(ImportMemoryLimit.valueBytesMax, 1 << 20)
 
   /// Runs a command, and returns its error. Throws if the memory is almost full.
-  func run(_ change: ReplicatedRedisCommand) throws(RDBError) -> String? {
+  func run(_ change: SourceRedisCommand) throws(RDBError) -> String? {
     // A short command, such as SETRANGE, can add much data.
     if abs(machine.dataBytes - checkedBytes) >= 1 << 20 {
       checkedBytes = machine.dataBytes
-      try ImportMemory.checkRoom()
+      try ImportMemoryLimit.checkRoom()
     }
     if let omission = change.omission { return omission }
     var words = change.words
     let bytes = words.reduce(0) { $0 + $1.count }
-    guard ImportMemory.fits(bytes: bytes) else { return Self.tooLarge }
+    guard ImportMemoryLimit.fits(bytes: bytes) else { return Self.tooLarge }
     // XCLAIM takes no time of delivery that is in the machine's future.
     if change.name == "xclaim",
       let place = words.indices.dropFirst(6).first(where: { change.option($0) == "time" }),

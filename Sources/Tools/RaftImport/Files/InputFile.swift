@@ -17,7 +17,7 @@ struct InputFile {
   static func open(_ path: String) throws -> InputFile {
     let descriptor = path == "-" ? STDIN_FILENO : RaftSystem.open(path, O_RDONLY | O_CLOEXEC)
     func piece(at offset: UInt64?) throws(VolumeOperationError) -> Bytes {
-      if descriptor >= 0, let bytes = SystemFile.read(chunkBytes, at: offset, from: descriptor) {
+      if descriptor >= 0, let bytes = FileSystemCalls.read(chunkBytes, at: offset, from: descriptor) {
         return bytes
       }
       throw .noVolume("the file \(path) cannot be read: \(systemReason())")

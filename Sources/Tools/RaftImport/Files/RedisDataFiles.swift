@@ -15,7 +15,7 @@ final class RedisDataFiles {
   private(set) var keys = 0
   /// The IDs of the pending entries of streams, in ascending order.
   private(set) var pendingIDs: [RDBKey: [RDBStreamID]] = [:]
-  private(set) var notes = RDBFile.Metadata()
+  private(set) var notes = RDBFileReader.Metadata()
   /// Whether the file is known to hold only a part of its server's history.
   private(set) var isPartial = false
   /// The messages for the operator about the file.
@@ -90,7 +90,7 @@ final class RedisDataFiles {
       return piece
     }
     defer { baseBytes = input.offset }
-    notes = try RDBFile.read(input, mayContinue: true, take)
+    notes = try RDBFileReader.read(input, mayContinue: true, take)
   }
 
   private func survey(_ file: InputFile, _ progress: @escaping Progress) throws {
@@ -115,7 +115,7 @@ final class RedisDataFiles {
   private func replayed(_ files: [AOFFile], _ tell: @escaping Progress) throws -> AOFReplay {
     let progress: Progress = { offset in
       try tell(offset)
-      try ImportMemory.checkRoom()
+      try ImportMemoryLimit.checkRoom()
     }
     let replay = AOFReplay()
     var logs = files

@@ -8,7 +8,7 @@ final class ImportSourceRetrier {
     let description: String
 
     /// Throws if an error of Redis is about its present state, and not about the request.
-    static func check(_ failure: String?, of source: RedisSource) throws(TransientProblem) {
+    static func check(_ failure: String?, of source: RedisSourceURL) throws(TransientProblem) {
       guard let failure, codes.contains(where: failure.hasPrefix) else { return }
       throw TransientProblem(description: "the source \(source.endpoint) answers: \(failure.prefix(300))")
     }

@@ -20,7 +20,7 @@ final class ImportSourceShards {
   private static let listing = [Bytes](command: "CLUSTER NODES")
 
   let patience: ImportSourceRetrier
-  private(set) var probes: [ImportSourceProbe]
+  private(set) var probes: [ImportSourceQueryClient]
   private let line: ProgressLine
   /// The libraries of the shards that refuse FUNCTION LIST. Each reading makes a shard fork.
   private var copiedLibraries: [Int: [RedisFunctionLibrary]] = [:]
@@ -31,8 +31,8 @@ final class ImportSourceShards {
   private(set) var isMovingSlots = false
 
   /// Connects to the given server alone.
-  init(_ source: RedisSource, _ patience: ImportSourceRetrier, _ line: ProgressLine) throws {
-    let first = try ImportSourceProbe(source, patience)
+  init(_ source: RedisSourceURL, _ patience: ImportSourceRetrier, _ line: ProgressLine) throws {
+    let first = try ImportSourceQueryClient(source, patience)
     (self.patience, self.line, probes) = (patience, line, [first])
     guard first.mode != "sentinel" else {
       throw NodeError.senseless(
@@ -42,7 +42,7 @@ final class ImportSourceShards {
 
   /// Returns whether the user has the permissions for ``addOtherShards()``.
   func mayListShards() throws -> Bool {
-    try [Self.listing, ImportSourceProbe.information].allSatisfy(probes[0].allows)
+    try [Self.listing, ImportSourceQueryClient.information].allSatisfy(probes[0].allows)
   }
 
   /// Connects to all primaries of a Redis Cluster. After an error, only the given server is left.
@@ -52,7 +52,7 @@ final class ImportSourceShards {
     let primaries = try Self.primaries(knownTo: first)
     do {
       probes = try primaries.map {
-        try $0.endpoint.map { try ImportSourceProbe(first.source.at($0), patience) } ?? first
+        try $0.endpoint.map { try ImportSourceQueryClient(first.source.at($0), patience) } ?? first
       }
       ids = primaries.map(\.id)
       _ = try refresh()
@@ -133,10 +133,10 @@ final class ImportSourceShards {
   /// Throws if keys may have moved between shards. Counter-example: a key leaves the second shard for the first, after
   /// the first was read and before the second is.
   func checkSlots() throws {
-    if try isMovingSlots || refresh() || isMovingSlots { throw ImportSourceProbe.Redirection() }
+    if try isMovingSlots || refresh() || isMovingSlots { throw ImportSourceQueryClient.Redirection() }
   }
 
-  private static func primaries(knownTo probe: ImportSourceProbe) throws -> [Primary] {
+  private static func primaries(knownTo probe: ImportSourceQueryClient) throws -> [Primary] {
     let text = try probe.ask([listing])[0].granted("CLUSTER NODES").string ?? ""
     let primaries = try text.split(whereSeparator: \.isNewline).compactMap { line -> Primary? in
       let words = line.split(separator: " ")
@@ -163,7 +163,7 @@ final class ImportSourceShards {
   }
 
   /// Parses `IP:PORT@BUS[,NAME]`. Certificates are usually for the name.
-  private static func endpoint(_ text: Substring, _ source: RedisSource) throws(NodeError) -> Endpoint {
+  private static func endpoint(_ text: Substring, _ source: RedisSourceURL) throws(NodeError) -> Endpoint {
     let address = text.prefix { $0 != "@" }
     let name = source.isEncrypted ? text.drop { $0 != "," }.dropFirst().prefix { $0 != "," } : ""
     guard let colon = address.lastIndex(of: ":"), let port = UInt16(address[colon...].dropFirst()),

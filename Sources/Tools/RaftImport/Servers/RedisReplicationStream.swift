@@ -12,7 +12,7 @@ import RaftText
 /// 256 MiB, it drops the replica.
 final class RedisReplicationStream {
   /// The things that the source is asked to send. It needn't keep changes that aren't wanted.
-  enum SyncMode {
+  enum RequestedContent {
     case dataAndChanges, data, libraries
 
     var options: [String] {
@@ -30,21 +30,21 @@ final class RedisReplicationStream {
   var offset: UInt64 { start + changes.takenBytes }
   private(set) var link: RedisConnection?
 
-  private let source: RedisSource
+  private let source: RedisSourceURL
   private let patience: ImportSourceRetrier
   /// The name of the history that the offsets refer to.
   private(set) var history = ""
   private var (start, received): (UInt64, UInt64) = (0, 0)
   private let backlog: ScratchFile
   private var backlogOffset: UInt64 = 0
-  private var changes = ImportMemory.parser(passesOn: true)
+  private var changes = ImportMemoryLimit.parser(passesOn: true)
   private var acknowledgedAt = 0
   private var stateAtRequest = Reply.null
 
   /// A Redis pings its replicas every ten seconds by default, and gives up on them after a minute.
   private static let silenceMilliseconds = 60_000
 
-  init(_ source: RedisSource, _ patience: ImportSourceRetrier) throws {
+  init(_ source: RedisSourceURL, _ patience: ImportSourceRetrier) throws {
     (self.source, self.patience, backlog) = (source, patience, try ScratchFile())
   }
 
@@ -83,7 +83,7 @@ final class RedisReplicationStream {
   }
 
   /// Receives the file with the data. If the connection is lost, it asks for a new one.
-  func receiveFile(_ line: ProgressLine, _ extent: SyncMode, meanwhile: () throws -> Void = {}) throws
+  func receiveFile(_ line: ProgressLine, _ extent: RequestedContent, meanwhile: () throws -> Void = {}) throws
     -> InputFile
   {
     var file = try patience.outlast { try download(line, options: extent.options, meanwhile) }
@@ -178,7 +178,7 @@ final class RedisReplicationStream {
   func next() throws -> [Bytes]? {
     while true {
       do { if let change = try changes.next() { return change.items.compactMap(\.content) } } catch {
-        throw ImportMemory.refusal(after: error, of: "\(source.endpoint)") ?? unreadable
+        throw ImportMemoryLimit.refusal(after: error, of: "\(source.endpoint)") ?? unreadable
       }
       guard backlogOffset < backlog.bytes else { return nil }
       let piece = try backlog.read(1 << 20, at: backlogOffset)

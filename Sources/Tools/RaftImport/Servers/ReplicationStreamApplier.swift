@@ -11,19 +11,19 @@ import RaftRDB
 /// when it reaches exactly that offset.
 final class ReplicationStreamApplier {
   /// A change, with the offset after it, and the place of its first command in the batch.
-  private typealias SentChange = (change: ReplicatedRedisCommand, end: UInt64, place: Int)
+  private typealias SentChange = (change: SourceRedisCommand, end: UInt64, place: Int)
 
   /// The number of changes so far, and the offset after the latest one that wasn't an expiry.
   private(set) var (count, writtenOffset) = (0, UInt64(0))
 
   let feed: RedisReplicationStream
-  private let probe: ImportSourceProbe
+  private let probe: ImportSourceQueryClient
   private let loader: ImportKeyWriter
   private let comparison: LiveImportVerifier
   private var database: UInt64
   private var doubtful = Set<RDBKey>()
   /// The copies of doubtful keys, by ascending offset.
-  private var copies: [ImportSourceProbe.Copy] = []
+  private var copies: [ImportSourceQueryClient.Copy] = []
 
   private static let (batchCountMax, batchBytesMax) = (4_096, UInt64(4 << 20))
   private static let copiesMax = 256
@@ -31,7 +31,7 @@ final class ReplicationStreamApplier {
 
   /// - Parameter database: The database of the first changes. A replica doesn't select it for its own replicas.
   init(
-    _ feed: RedisReplicationStream, in database: UInt64, _ probe: ImportSourceProbe,
+    _ feed: RedisReplicationStream, in database: UInt64, _ probe: ImportSourceQueryClient,
     _ loader: ImportKeyWriter,
     _ comparison: LiveImportVerifier
   ) {
@@ -64,7 +64,7 @@ final class ReplicationStreamApplier {
       batch.count < Self.batchCountMax,
       let words = try feed.next()
     {
-      let change = ReplicatedRedisCommand(words, in: database)
+      let change = SourceRedisCommand(words, in: database)
       isAsked = isAsked || change.name == "replconf"
       if change.name == "select" {
         guard let number = change.number(1) else { throw feed.unreadable }
@@ -91,7 +91,7 @@ final class ReplicationStreamApplier {
   }
 
   /// Returns what the cluster runs for a change. If that's nothing, the comparison makes up for it.
-  private func commands(for change: ReplicatedRedisCommand, _ databases: [UInt64]) -> [DatabaseCommand] {
+  private func commands(for change: SourceRedisCommand, _ databases: [UInt64]) -> [DatabaseCommand] {
     // The cluster has the keys of other shards too.
     if change.name == "function" || change.isFlush && probe.mode == "cluster" { return [] }
     // It may also have other namespaces, which aren't the source's to flush.
@@ -135,7 +135,7 @@ final class ReplicationStreamApplier {
     do {
       let count = KeyDigestReader.countThatFits(try probe.sizes(of: keys)[...])
       copies = try probe.copy(Array(keys.prefix(max(count, 1))))
-    } catch is ImportSourceProbe.Redirection {
+    } catch is ImportSourceQueryClient.Redirection {
       // The comparison finds their present shards.
       doubtful.subtract(keys)
       for key in keys { comparison.note(changed: key) }

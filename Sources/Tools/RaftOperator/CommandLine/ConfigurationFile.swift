@@ -21,7 +21,9 @@ struct ConfigurationFile {
   /// Remarks on text that may have been meant differently.
   private(set) var warnings: [String] = []
 
-  init(at path: String) throws(UsageError) { try self.init(try FileContent.smallFile(at: path), named: path) }
+  init(at path: String) throws(UsageError) {
+    try self.init(try WholeFileReader.smallFile(at: path), named: path)
+  }
 
   init(_ bytes: Bytes, named path: String) throws(UsageError) {
     let lines = TextFile.lines(of: bytes).map { TextFile.trimmed($0) }

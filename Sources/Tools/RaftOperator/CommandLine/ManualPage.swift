@@ -81,7 +81,7 @@ struct ManualPage {
 
   private let version: String
 
-  init(of program: any CommandLineDescription.Type) {
+  init(of program: any DocumentedRootCommand.Type) {
     let description = NodeReply.document(Bytes(program._dumpHelp().utf8)).flatMap(JSONValue.init)
     version = program.configuration.version
     root = Command(description?["command"] ?? .null)

@@ -105,17 +105,17 @@ struct SecurityOptions: ParsableArguments {
 struct LoginOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
-      "The user to log in as. Set the password in \(Password.variable). (default: \(Password.userVariable) in the environment)",
+      "The user to log in as. Set the password in \(PasswordInput.variable). (default: \(PasswordInput.userVariable) in the environment)",
       valueName: "name"))
   var user: String?
 
   func validate() throws {
     guard let user else { return }
-    guard getenv(Password.variable) != nil else {
-      throw ValidationError("--user needs a password; set the environment variable \(Password.variable)")
+    guard getenv(PasswordInput.variable) != nil else {
+      throw ValidationError("--user needs a password; set the environment variable \(PasswordInput.variable)")
     }
     // All requests of a command read the login from the environment.
-    setenv(Password.userVariable, user, 1)
+    setenv(PasswordInput.userVariable, user, 1)
   }
 }
 

@@ -200,7 +200,7 @@ extension OptionSources {
   ///
   /// - Parameter values: The values as the node understands them, by the name of the option. The others are
   ///   shown as given, or as the help of the program describes their defaults.
-  package func table(of program: any CommandLineDescription.Type, values: [String: String]) -> String {
+  package func table(of program: any DocumentedRootCommand.Type, values: [String: String]) -> String {
     let help = ManualPage(of: program).root.shownArguments
     let rows = names.filter { $0 != "database" }.map { name in
       let option = given.first { $0.name == name || (name == "store" && $0.name == "database") }

@@ -7,7 +7,7 @@ import RaftSystem
 enum StandardOutput {
   /// Writes all bytes, or ends the command. Unlike `print`, it doesn't let a full disk pass for success.
   static func write(_ bytes: Bytes) throws {
-    guard !SystemFile.write(bytes[...], to: STDOUT_FILENO) else { return }
+    guard !FileSystemCalls.write(bytes[...], to: STDOUT_FILENO) else { return }
     StandardError.write("raftnode: the output cannot be written: \(systemReason())")
     throw ExitCode(ExitStatus.storeFailed.rawValue)
   }

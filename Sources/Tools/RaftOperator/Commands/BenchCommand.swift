@@ -109,7 +109,7 @@ struct BenchCommand: OperatorCommand {
     (plan.seconds, plan.warmUpSeconds, plan.requests) = (duration, warmup, requests)
     (plan.valueBytes, plan.keys, plan.distribution) = (valueBytes, keys, distribution)
     (plan.readShare, plan.order, plan.patienceSeconds, plan.seed) = (reads, order, timeout, seed)
-    (plan.security, plan.login) = (NodeTLSSettings.context, Password.login)
+    (plan.security, plan.login) = (NodeTLSSettings.context, PasswordInput.login)
     return plan
   }
 

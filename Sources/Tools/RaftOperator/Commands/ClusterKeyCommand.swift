@@ -139,7 +139,7 @@ struct ClusterKeyCommand: ParsableCommand {
 
 extension ClusterKey {
   fileprivate init(file: String) throws(UsageError) {
-    let bytes = try FileContent.smallFile(at: file)
+    let bytes = try WholeFileReader.smallFile(at: file)
     do { self = try ClusterKey(bytes) } catch { throw UsageError("\(file): \(error)") }
   }
 

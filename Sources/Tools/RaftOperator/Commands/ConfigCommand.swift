@@ -129,7 +129,7 @@ struct ConfigCommand: ParsableCommand {
       let change = try scope.change(of: name, to: value)
       let (setting, text) = (change.setting, change.setting.text(of: change.number))
       let current = scope.namespace == nil ? nil : try scope.read(from: node)
-      try MaxmemoryForecast.confirm([(setting, text)], of: scope.name, at: node, with: confirmation)
+      try MaxmemoryChangePreview.confirm([(setting, text)], of: scope.name, at: node, with: confirmation)
       let reply =
         scope.namespace == nil
         ? try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
@@ -161,7 +161,7 @@ struct ConfigCommand: ParsableCommand {
       let settings = try scope.settingsToReset(name)
       let own = try scope.read(from: node)["own"]?.elements ?? []
       let changes = settings.map { ($0, String?.none) }
-      try MaxmemoryForecast.confirm(changes, of: scope.name, at: node, with: confirmation)
+      try MaxmemoryChangePreview.confirm(changes, of: scope.name, at: node, with: confirmation)
       let reply = try scope.write(changes, to: node)
       let subject =
         settings.count == 1 ? "\(settings[0].name)\(scope.suffix) is" : "all settings\(scope.suffix) are"

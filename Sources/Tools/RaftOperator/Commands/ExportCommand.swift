@@ -90,7 +90,7 @@ struct ExportCommand: OperatorCommand {
   }
 
   private static func pipe(_ piece: Bytes) throws(VolumeOperationError) {
-    guard SystemFile.write(piece[...], to: STDOUT_FILENO) else {
+    guard FileSystemCalls.write(piece[...], to: STDOUT_FILENO) else {
       throw .failed("standard output cannot be written: \(systemReason())")
     }
   }
@@ -100,14 +100,14 @@ struct ExportCommand: OperatorCommand {
   }
 
   /// Has the first node that answers make a copy of its state, and fetches it.
-  private func download(_ line: ProgressLine) throws -> SnapshotRecords {
+  private func download(_ line: ProgressLine) throws -> IndexedSnapshotFile {
     let ip = NodeRequestClient.chooseNode(of: node.addresses, seconds: node.patience)
     // Making the copy takes as long as the data is large.
     let taken = try NodeRequestClient.takeCopy(at: ip, seconds: max(node.patience, 600))
     guard let id = taken.fields["data"]?["id"]?.string,
       let size: UInt64 = taken.fields["data"]?["bytes"]?.integer()
     else { throw NodeError.unreadable(ip) }
-    return try SnapshotRecords { offset in
+    return try IndexedSnapshotFile { offset in
       guard offset < size else { return [] }
       line.tell("receiving the data: \(offset >> 20) of \(size >> 20) MiB")
       return try NodeRequestClient.piece(ofCopy: id, from: offset, at: ip, seconds: node.patience)

@@ -45,7 +45,7 @@ struct RecoverCommand: OperatorCommand {
   @Option(
     help: ArgumentHelp(
       "A name for this recovery, so that it runs only once on this directory. (default: RAFTNODE_RECOVERY_ID)",
-      valueName: "name"), transform: RecoveryRecord.id)
+      valueName: "name"), transform: RecoveryHistoryFile.id)
   var id: String?
 
   @Flag(help: "Do not ask for confirmation.")
@@ -67,7 +67,7 @@ struct RecoverCommand: OperatorCommand {
         "--force-new-cluster is missing; it makes the node the only voter of a new cluster")
     }
     let endpoint = try ip.map { try NodeAddresses.endpoint($0, of: "--ip").description }
-    let id = try id ?? Environment.text(of: "RAFTNODE_RECOVERY_ID").map(RecoveryRecord.id)
+    let id = try id ?? Environment.text(of: "RAFTNODE_RECOVERY_ID").map(RecoveryHistoryFile.id)
     // This reads the key of the environment, which the directory's owner may be unable to. A recovery also works without one.
     _ = try? SecurityOptions.parse([])
     try DirectoryOwner.become(of: volume)
@@ -81,7 +81,7 @@ struct RecoverCommand: OperatorCommand {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
     let members = report.configuration?.configuration.members.map(\.address) ?? []
-    let record = try id.map { try RecoveryRecord(of: $0, in: volume) }
+    let record = try id.map { try RecoveryHistoryFile(of: $0, in: volume) }
     if let id, record?.isDone(nowIn: cluster) == true {
       return try skip(id, as: known, isAlone: members.count == 1)
     }
@@ -160,11 +160,11 @@ struct RecoverCommand: OperatorCommand {
     }
   }
 
-  private func cut(before revision: UInt64, in report: VolumeReport) throws -> RecoveryLogTruncation {
+  private func cut(before revision: UInt64, in report: VolumeReport) throws -> CrashingCommandLogSplit {
     guard report.fatalMark != nil || access(savedPath(revision), F_OK) != 0 else {
       throw VolumeOperationError.unfit("\(volume) is already recovered; start its node, and recover no other")
     }
-    let cut = try RecoveryLogTruncation(before: revision, in: report)
+    let cut = try CrashingCommandLogSplit(before: revision, in: report)
     guard discardApplied || !cut.wasApplied else {
       throw VolumeOperationError.unfit(
         "the node in \(volume) has applied \(cut.mark.title) before, so discarding it loses acknowledged writes; "
@@ -187,7 +187,7 @@ struct RecoverCommand: OperatorCommand {
       """
   }
 
-  private func consequences(_ cut: RecoveryLogTruncation) -> String {
+  private func consequences(_ cut: CrashingCommandLogSplit) -> String {
     let loss =
       cut.wasApplied
       ? "The node has applied that command before, so ACKNOWLEDGED WRITES ARE LOST."

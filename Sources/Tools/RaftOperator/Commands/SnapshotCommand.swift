@@ -59,7 +59,7 @@ struct SnapshotCommand: ParsableCommand {
 
     func perform() throws {
       let address = try NodeAddresses.endpoint(ip, of: "--ip").description
-      let past = try PointInTimeState(source, at: moment, beside: volume)
+      let past = try PointInTimeRestoreSource(source, at: moment, beside: volume)
       defer { past.copy.remove() }
       let file = past.copy.file
       let identity = NodeIdentity(bootstrapAt: address)

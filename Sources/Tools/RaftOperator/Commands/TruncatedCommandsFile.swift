@@ -7,7 +7,7 @@ import RaftText
 /// The file in which `raftnode recover --before` saves what it cuts off, with a JSON object on each line.
 enum TruncatedCommandsFile {
   /// Writes the file durably. If the node has ended while it decoded the command, nothing is decoded here.
-  static func save(_ cut: RecoveryLogTruncation, as path: String) throws(StoreError) {
+  static func save(_ cut: CrashingCommandLogSplit, as path: String) throws(StoreError) {
     try PrivateFile.replace(
       path, with: cut.removed.map { line(of: $0, decodes: cut.mark.wasDecoded) + "\n" }.joined())
   }

@@ -17,7 +17,7 @@ struct UserCommand: ParsableCommand {
     subcommands: [List.self, Add.self, Remove.self], defaultSubcommand: List.self)
 
   /// A short name for a set of rules.
-  enum Role: String, ExpressibleByArgument, CaseIterable {
+  enum RolePreset: String, ExpressibleByArgument, CaseIterable {
     case read
     case write
     case admin
@@ -50,8 +50,8 @@ struct UserCommand: ParsableCommand {
   }
 
   /// A user with a role.
-  struct Account: ParsableArguments {
-    @Option(help: "The role of the user: read, write, admin or monitor.") var role: Role
+  struct UserRoleArguments: ParsableArguments {
+    @Option(help: "The role of the user: read, write, admin or monitor.") var role: RolePreset
     @Option(name: .shortAndLong, help: "The only namespace that the user may use. (default: all)")
     var namespace: String?
     @Argument(help: "The name.") var name: String
@@ -93,11 +93,11 @@ struct UserCommand: ParsableCommand {
         """)
 
     @OptionGroup var node: NodeConnectionOptions
-    @OptionGroup var account: Account
+    @OptionGroup var account: UserRoleArguments
 
     func perform() throws {
       let name = account.name
-      let password = try Password.read(for: name)
+      let password = try PasswordInput.read(for: name)
       let rules = ["reset", "on", ">" + password] + account.rules
       let reply = try node.ask(UserCommand.change(name, rules))
       let place = account.namespace.map { " in \($0)" } ?? ""
@@ -156,7 +156,7 @@ private struct UserRow {
 }
 
 /// The passwords of operators. They aren't arguments, because every user of the machine can see those.
-package enum Password {
+package enum PasswordInput {
   /// The environment variable with the password of `--user`.
   package static let variable = "RAFTNODE_PASSWORD"
   /// The environment variable with the name of the user.

@@ -100,8 +100,8 @@ struct PutCommand: OperatorCommand {
   private static func contents(of file: String) throws -> Bytes {
     let bytes =
       file == "-"
-      ? SystemFile.contents(from: STDIN_FILENO, upTo: fileBytesMax + 1)
-      : SystemFile.contents(of: file, upTo: fileBytesMax + 1)
+      ? FileSystemCalls.contents(from: STDIN_FILENO, upTo: fileBytesMax + 1)
+      : FileSystemCalls.contents(of: file, upTo: fileBytesMax + 1)
     guard let bytes else { throw UsageError("--file \(file) cannot be read: \(systemReason())") }
     guard bytes.count <= fileBytesMax else {
       throw UsageError("--file \(file) has more than \(QuantityParser.text(bytes: fileBytesMax))")

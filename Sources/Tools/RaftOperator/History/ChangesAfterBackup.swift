@@ -29,10 +29,10 @@ struct ChangesAfterBackup {
           guard var batch = try? BatchReader(payload) else { continue }
           while let operation = try? batch.next() {
             var body = operation.command
-            if operation.kind == .timeOffset, let offset = try? TimeOffset(from: &body) {
+            if operation.kind == .timeOffset, let offset = try? LogToWallClockOffset(from: &body) {
               corrections.append((offset.date(of: batch.time), offset.milliseconds))
             }
-            let offset = TimeOffset(milliseconds: corrections.last?.offset ?? base.timeOffset)
+            let offset = LogToWallClockOffset(milliseconds: corrections.last?.offset ?? base.timeOffset)
             let isChange =
               operation.kind == .command
               ? !isKeyValue || !KeyValueCommand.isHousekeeping(operation.command)
@@ -54,10 +54,10 @@ extension BackupPosition {
 
 extension LogArchive {
   /// Returns the offset that the latest clock correction has left.
-  func latestTimeOffset() throws(BackupError) -> TimeOffset {
+  func latestTimeOffset() throws(BackupError) -> LogToWallClockOffset {
     guard let newest = try newestBackup(where: { _, _ in true }) else { return .zero }
     let corrections = ChangesAfterBackup(in: self, after: newest).corrections
-    return TimeOffset(milliseconds: corrections.last?.offset ?? newest.timeOffset)
+    return LogToWallClockOffset(milliseconds: corrections.last?.offset ?? newest.timeOffset)
   }
 
   /// Returns the newest backup if a replay has reached the end of the log before it.

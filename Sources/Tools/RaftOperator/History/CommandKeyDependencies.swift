@@ -3,7 +3,7 @@ import RaftKVClient
 
 /// The keys that a write may change, and those that decide what it does. In doubt, a key counts as both.
 struct CommandKeyDependencies {
-  typealias Key = ImportedKeyState.ID
+  typealias Key = ImportDesiredKeyState.ID
 
   /// The keys that it depends on. An output is missing here only if the write has replaced it, whatever it held.
   private(set) var inputs: [Key] = []

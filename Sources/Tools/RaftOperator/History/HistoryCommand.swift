@@ -56,11 +56,11 @@ struct HistoryCommand: OperatorCommand {
     }
     let scheduled = hasPlace ? nil : try ClusterBackupDestination(of: node)
     let place = scheduled?.address ?? place ?? ""
-    let skew = hasPlace || since == nil && until == nil ? nil : ClockSkew(of: node)
+    let skew = hasPlace || since == nil && until == nil ? nil : ClusterTimeOffset(of: node)
     let start = first.map { skew?.convert($0, of: "--since") ?? $0.milliseconds } ?? 0
     let end = last.map { skew?.convert($0, of: "--until") ?? $0.milliseconds }
     let point = end.map { RestorePoint.at(milliseconds: $0) } ?? .latest
-    var isWhole = try PointInTimeState.reading(place) {
+    var isWhole = try PointInTimeRestoreSource.reading(place) {
       try list(place, from: start, to: point, expecting: scheduled?.storedIndex)
     }
     if let scheduled, scheduled.lacksChanges(through: end ?? .max) == true {
@@ -78,7 +78,7 @@ struct HistoryCommand: OperatorCommand {
   private func list(_ place: String, from start: UInt64, to point: RestorePoint, expecting stored: UInt64?)
     throws -> Bool
   {
-    let log = try PointInTimeState.log(at: place)
+    let log = try PointInTimeRestoreSource.log(at: place)
     guard log.hasSegments else {
       throw NodeError.notInTime(
         "\(place) has no log archive yet. A change takes up to a minute; "
@@ -89,7 +89,7 @@ struct HistoryCommand: OperatorCommand {
     var (count, isWhole) = (0, true)
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { machine, applied in
       guard applied.context.timeOfDay >= start else { return true }
-      let command = LoggedCommand(applied, in: machine)
+      let command = ReplayedCommandEffects(applied, in: machine)
       let changes = allWrites ? command.changesAndNoOps : command.changes
       for change in changes where count < countMax && isWanted(change) {
         if count == 0, !json { print(LoggedChange.heading) }
@@ -102,7 +102,7 @@ struct HistoryCommand: OperatorCommand {
     while let base = next.take() {
       let replay = try PointInTimeReplay(log, from: base, to: point)
       replay.mayEndEarly = true
-      let past = try PointInTimeState(place, replay: replay, beside: nil)
+      let past = try PointInTimeRestoreSource(place, replay: replay, beside: nil)
       defer { past.copy.remove() }
       let first = CalendarTime.text(milliseconds: max(start, base.time))
       do {
@@ -140,7 +140,7 @@ struct HistoryCommand: OperatorCommand {
     // A small backup can be complete a moment before the entries that it includes are stored.
     let deadline = SystemClock.milliseconds + (newest.time + 60_000 > Timestamp.now.sinceEpoch ? 5_000 : 0)
     while SystemClock.milliseconds < deadline {
-      let later = try? PointInTimeState.log(at: place).entries(after: reached, of: newest.cluster)
+      let later = try? PointInTimeRestoreSource.log(at: place).entries(after: reached, of: newest.cluster)
       if later?.isEmpty == false { return nil }
       usleep(500_000)
     }

@@ -24,7 +24,7 @@ struct LoggedChange {
         switch (event.content, event.command) {
         case (.published, _): .message
         case (.expired, _), (_, "hexpired"): .expiry
-        case (_, Eviction.eventName): .eviction
+        case (_, EvictionBatch.eventName): .eviction
         default: .client
         }
     }
@@ -48,9 +48,9 @@ struct LoggedChange {
   var author: Bytes? { cause == .expiry || cause == .eviction ? nil : user ?? User.defaultName }
 
   /// The key; nil if the change isn't that of one key.
-  var key: ImportedKeyState.ID? {
+  var key: ImportDesiredKeyState.ID? {
     guard case .key(let name, let namespace) = subject else { return nil }
-    return ImportedKeyState.ID(namespace: namespace, name: name)
+    return ImportDesiredKeyState.ID(namespace: namespace, name: name)
   }
 
   private var time: String { CalendarTime.text(milliseconds: context.timeOfDay) }

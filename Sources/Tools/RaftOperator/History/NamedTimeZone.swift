@@ -10,9 +10,9 @@ struct NamedTimeZone {
     let root = Environment.text(of: "TZDIR") ?? "/usr/share/zoneinfo"
     var path = root
     for part in name.split(separator: "/") {
-      path += "/" + (SystemFile.names(in: path)?.first { $0.lowercased() == part } ?? String(part))
+      path += "/" + (FileSystemCalls.names(in: path)?.first { $0.lowercased() == part } ?? String(part))
     }
-    guard SystemFile.contents(of: path, upTo: 4) == Array("TZif".utf8) else {
+    guard FileSystemCalls.contents(of: path, upTo: 4) == Array("TZif".utf8) else {
       throw UsageError(
         "that time zone is not in \(root); check its name, install tzdata, or write an offset such as +01:00")
     }

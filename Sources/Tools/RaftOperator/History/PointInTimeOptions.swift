@@ -94,7 +94,7 @@ package struct KeyFilterOptions: ParsableArguments {
   package init() {}
 
   /// Returns the test for a single key.
-  var includes: (ImportedKeyState.ID) -> Bool {
+  var includes: (ImportDesiredKeyState.ID) -> Bool {
     { [only, pattern] key in (only == nil || only == key.namespace) && pattern?.matches(key.name) ?? true }
   }
 
@@ -103,7 +103,8 @@ package struct KeyFilterOptions: ParsableArguments {
     { [only, pattern, includes] change in
       switch change.subject {
       case .key(let name, let namespace):
-        return (key == nil || key == name) && includes(ImportedKeyState.ID(namespace: namespace, name: name))
+        return (key == nil || key == name)
+          && includes(ImportDesiredKeyState.ID(namespace: namespace, name: name))
       case .keys(let namespace): return only == nil || namespace == nil || only == namespace
       case .other: return only == nil && key == nil && pattern == nil
       }

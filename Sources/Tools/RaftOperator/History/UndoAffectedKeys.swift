@@ -8,7 +8,7 @@ import RaftCore
 /// A flush has affected only the keys that existed, which a later replay finds out. Until ``resolve(existing:)``, a key
 /// therefore has a cause that may turn out to be none.
 struct UndoAffectedKeys {
-  typealias Key = ImportedKeyState.ID
+  typealias Key = ImportDesiredKeyState.ID
 
   private enum Cause {
     /// The accident has changed this key; nil if the key is unknown.
@@ -19,16 +19,16 @@ struct UndoAffectedKeys {
     case any([Int])
   }
 
-  private struct State {
+  private struct KeyState {
     var cause: Int?
     /// The last write of another client since the key was replaced, and its cause.
-    var write: (change: PreservedWrite, cause: Int)?
+    var write: (change: UndoExemptWrite, cause: Int)?
   }
 
   private let isChosen: (Key) -> Bool
   /// The first one stands for keys that a write reads without naming them.
   private var causes = [Cause.change(nil)]
-  private var states: [Key: State] = [:]
+  private var states: [Key: KeyState] = [:]
   /// The revision of the flush that applies to a namespace's keys without a state. The one for nil is that of all other
   /// namespaces.
   private var flushes: [Bytes?: UInt64?] = [:]
@@ -46,7 +46,7 @@ struct UndoAffectedKeys {
     hasBegun = true
     if let cause = states[key]?.cause, isCertain(cause) { return }
     let cause = add(.change(key))
-    states[key, default: State()].cause = cause
+    states[key, default: KeyState()].cause = cause
   }
 
   mutating func noteFlush(of namespace: Bytes?, at revision: UInt64) {
@@ -65,14 +65,14 @@ struct UndoAffectedKeys {
 
   // MARK: - Other clients
 
-  mutating func noteWrite(_ change: PreservedWrite, to outputs: [Key], from usage: CommandKeyDependencies) {
+  mutating func noteWrite(_ change: UndoExemptWrite, to outputs: [Key], from usage: CommandKeyDependencies) {
     guard hasBegun, !outputs.isEmpty else { return }
     var inputs: [Int?] = usage.readsUnnamedKeys ? [0] : []
     for key in usage.inputs { inputs.append(cause(of: key)) }
     let cause = join(inputs)
     for key in outputs {
       let isPlain = cause == nil && flush(of: key.namespace) == nil
-      states[key] = isPlain ? nil : State(cause: cause, write: cause.map { (change, $0) })
+      states[key] = isPlain ? nil : KeyState(cause: cause, write: cause.map { (change, $0) })
     }
   }
 
@@ -92,7 +92,7 @@ struct UndoAffectedKeys {
     if let state = states[key] { return state.cause }
     guard let revision = flush(of: key.namespace), isChosen(key) else { return nil }
     let cause = add(.flush(key, revision: revision))
-    states[key] = State(cause: cause)
+    states[key] = KeyState(cause: cause)
     return cause
   }
 
@@ -146,7 +146,7 @@ struct UndoAffectedKeys {
   }
 
   /// Returns a write to a key whose effect may depend on the accident, and the accident's key through which it does.
-  func dependentWrite(to key: Key) -> (change: PreservedWrite, source: Key?)? {
+  func dependentWrite(to key: Key) -> (change: UndoExemptWrite, source: Key?)? {
     guard let write = states[key]?.write, let root = roots[write.cause] else { return nil }
     switch causes[root] {
     case .change(let source): return (write.change, source)

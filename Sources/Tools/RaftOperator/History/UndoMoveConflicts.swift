@@ -3,14 +3,14 @@
 /// Counter-example to undoing each key by itself: after `RENAME a b`, a client sets `a`. The undo leaves `a` alone, and
 /// removes `b` with the only copy of the value.
 struct UndoMoveConflicts {
-  private var targets: [UndoScope.Key: Set<UndoScope.Key>] = [:]
-  private(set) var receivers = Set<UndoScope.Key>()
+  private var targets: [UndoKeyChangeTracker.Key: Set<UndoKeyChangeTracker.Key>] = [:]
+  private(set) var receivers = Set<UndoKeyChangeTracker.Key>()
   /// Each key that must stay, and the key whose data it may have.
-  private(set) var origins: [UndoScope.Key: UndoScope.Key] = [:]
+  private(set) var origins: [UndoKeyChangeTracker.Key: UndoKeyChangeTracker.Key] = [:]
 
   /// - Parameter created: The keys that the undo would remove.
-  init(of accident: UndoScope, created: [UndoScope.Key]) {
-    func isUndone(_ move: UndoScope.Move, in key: UndoScope.Key) -> Bool {
+  init(of accident: UndoKeyChangeTracker, created: [UndoKeyChangeTracker.Key]) {
+    func isUndone(_ move: UndoKeyChangeTracker.Move, in key: UndoKeyChangeTracker.Key) -> Bool {
       accident.keys[key]?.first ?? .max <= move.revision
     }
     let moves = accident.moves.filter { isUndone($0, in: $0.target) }
@@ -27,9 +27,9 @@ struct UndoMoveConflicts {
   }
 
   /// Notes that a key hasn't got its former value back.
-  mutating func noteUnrestored(_ key: UndoScope.Key) { keep(Array(targets[key] ?? []), for: key) }
+  mutating func noteUnrestored(_ key: UndoKeyChangeTracker.Key) { keep(Array(targets[key] ?? []), for: key) }
 
-  private mutating func keep(_ keys: [UndoScope.Key], for origin: UndoScope.Key) {
+  private mutating func keep(_ keys: [UndoKeyChangeTracker.Key], for origin: UndoKeyChangeTracker.Key) {
     var keys = keys
     while let key = keys.popLast() {
       guard origins[key] == nil, key != origin else { continue }

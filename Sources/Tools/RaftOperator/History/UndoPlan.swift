@@ -15,22 +15,22 @@ import RaftText
 package final class UndoPlan {
   /// Something to read before the command with a revision.
   private enum ReadBeforeRevision {
-    case value(UndoScope.Key)
-    case trace(UndoScope.Key)
+    case value(UndoKeyChangeTracker.Key)
+    case trace(UndoKeyChangeTracker.Key)
     case flush(namespace: Bytes?)
-    case existence(UndoScope.Key, question: Int)
+    case existence(UndoKeyChangeTracker.Key, question: Int)
   }
 
   private let choice: KeyFilterOptions
   private let values: ScratchFile
-  private var accident: UndoScope
-  private var traces: [UndoScope.Key: ImportedKeyState.StateAfterAccident] = [:]
+  private var accident: UndoKeyChangeTracker
+  private var traces: [UndoKeyChangeTracker.Key: ImportDesiredKeyState.StateBeforeUndo] = [:]
   /// The keys that were absent before the accident.
-  private var created: [UndoScope.Key] = []
+  private var created: [UndoKeyChangeTracker.Key] = []
   /// The questions of the ``UndoAffectedKeys`` whose keys existed.
   private var existing = Set<Int>()
   /// The keys whose values without the accident are unknown.
-  private var uncertain = Set<UndoScope.Key>()
+  private var uncertain = Set<UndoKeyChangeTracker.Key>()
 
   /// The number of changes to undo, and the time of the first.
   package var count: Int { accident.count }
@@ -42,7 +42,9 @@ package final class UndoPlan {
     _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyFilterOptions, authors: ChangeAuthorFilter,
     awaiting node: NodeConnectionOptions?
   ) throws {
-    (choice, values, accident) = (keys, try ScratchFile(), UndoScope(revisions, keys: keys, authors: authors))
+    (choice, values, accident) = (
+      keys, try ScratchFile(), UndoKeyChangeTracker(revisions, keys: keys, authors: authors)
+    )
     var scheduled = node.flatMap { ClusterBackupDestination(place, of: $0) }
     let lacksChanges = scheduled?.awaitChanges(through: .max)
     if lacksChanges == true {
@@ -54,12 +56,12 @@ package final class UndoPlan {
         "raftnode: warning: the cluster doesn't archive its log to this destination, "
           + "so what others have removed after the archive's end may come back")
     }
-    let log = try PointInTimeState.reading(place) { try PointInTimeState.log(at: place) }
-    let base = try PointInTimeState.reading(place) {
+    let log = try PointInTimeRestoreSource.reading(place) { try PointInTimeRestoreSource.log(at: place) }
+    let base = try PointInTimeRestoreSource.reading(place) {
       try PointInTimeReplay(log, to: .before(revision: revisions.lowerBound)).base
     }
     let search = try PointInTimeReplay(log, from: base, to: .latest)
-    var past = try PointInTimeState(place, replay: search, beside: nil)
+    var past = try PointInTimeRestoreSource(place, replay: search, beside: nil)
     defer { past.copy.remove() }
     try findKeys(in: past, search, isWhole: lacksChanges == false)
     if lacksChanges == nil, let newest = try log.backup(beyond: search) {
@@ -70,7 +72,8 @@ package final class UndoPlan {
     if let end = stops.last?.revision {
       past.replay = try PointInTimeReplay(log, from: base, to: .before(revision: end))
       try read(
-        stops[...], in: past, datedBy: try PointInTimeState.reading(place) { try log.latestTimeOffset() })
+        stops[...], in: past,
+        datedBy: try PointInTimeRestoreSource.reading(place) { try log.latestTimeOffset() })
     }
     accident.influence.resolve(existing: existing)
     uncertain = Set(
@@ -81,7 +84,7 @@ package final class UndoPlan {
   ///
   /// - Parameter settle: Writes the visited keys, and returns those that haven't got their former values back.
   package func visitKeys(
-    _ visit: (ImportedKeyState) throws -> Void, settle: () throws -> [ImportedKeyState.ID]
+    _ visit: (ImportDesiredKeyState) throws -> Void, settle: () throws -> [ImportDesiredKeyState.ID]
   ) throws {
     var moved = UndoMoveConflicts(of: accident, created: created)
     // A key that others have changed is never written, so it needn't wait for its sources.
@@ -97,12 +100,12 @@ package final class UndoPlan {
     }
   }
 
-  private func visitAll(_ visit: (ImportedKeyState) throws -> Void) throws {
-    func offer(_ key: UndoScope.Key, _ value: KeyWithValue?) throws {
+  private func visitAll(_ visit: (ImportDesiredKeyState) throws -> Void) throws {
+    func offer(_ key: UndoKeyChangeTracker.Key, _ value: DumpedKey?) throws {
       let (course, write) = (accident.course(of: key), accident.influence.dependentWrite(to: key))
-      var wanted = ImportedKeyState(
+      var wanted = ImportDesiredKeyState(
         namespace: key.namespace, name: key.name, value: value,
-        trace: traces[key] ?? ImportedKeyState.StateAfterAccident(),
+        trace: traces[key] ?? ImportDesiredKeyState.StateBeforeUndo(),
         later: course?.later, earlier: course?.earlier ?? write?.change)
       if uncertain.contains(key) {
         (wanted.isUncertain, wanted.later) = (true, course?.later ?? write?.change)
@@ -122,18 +125,21 @@ package final class UndoPlan {
     while offset < values.bytes {
       var head = ByteReader(try values.read(8, at: offset))
       let length = try head.readUInt64()
-      let value = try KeyWithValue(decoding: values.read(Int(length), at: offset + 8))
+      let value = try DumpedKey(decoding: values.read(Int(length), at: offset + 8))
       offset += 8 + length
-      try offer(UndoScope.Key(namespace: value.namespace, name: value.name), value)
+      try offer(UndoKeyChangeTracker.Key(namespace: value.namespace, name: value.name), value)
     }
   }
 
-  private func findKeys(in past: PointInTimeState, _ replay: PointInTimeReplay, isWhole: Bool) throws {
+  private func findKeys(in past: PointInTimeRestoreSource, _ replay: PointInTimeReplay, isWhole: Bool) throws
+  {
     let (revisions, line) = (accident.revisions, ProgressLine(isLogged: true))
     defer { line.end() }
     replay.progress = { line.tell("searching: \(CalendarTime.text(milliseconds: $0))") }
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { [self] machine, applied in
-      if applied.revision >= revisions.lowerBound { accident.take(LoggedCommand(applied, in: machine)) }
+      if applied.revision >= revisions.lowerBound {
+        accident.take(ReplayedCommandEffects(applied, in: machine))
+      }
       return true
     }
     do {
@@ -167,7 +173,7 @@ package final class UndoPlan {
     }
   }
 
-  private static func isBefore(_ one: UndoScope.Key, _ other: UndoScope.Key) -> Bool {
+  private static func isBefore(_ one: UndoKeyChangeTracker.Key, _ other: UndoKeyChangeTracker.Key) -> Bool {
     one.name.lexicographicallyPrecedes(other.name)
   }
 
@@ -189,8 +195,8 @@ package final class UndoPlan {
   /// Reads all dates with the cluster's current offset. With that of their own moment, a key would seem to have expired
   /// if the clock was behind then, and would live too long if it was ahead.
   private func read(
-    _ stops: ArraySlice<(revision: UInt64, stop: ReadBeforeRevision)>, in past: PointInTimeState,
-    datedBy offset: TimeOffset
+    _ stops: ArraySlice<(revision: UInt64, stop: ReadBeforeRevision)>, in past: PointInTimeRestoreSource,
+    datedBy offset: LogToWallClockOffset
   ) throws {
     var stops = stops
     let preview: SavedSnapshot.Preview<KeyValueMachine> = { [self] machine, next in
@@ -209,12 +215,12 @@ package final class UndoPlan {
       } else {
         created.append(key)
       }
-    case .trace(let key): traces[key] = try ImportedKeyState.StateAfterAccident(of: key, in: machine)
+    case .trace(let key): traces[key] = try ImportDesiredKeyState.StateBeforeUndo(of: key, in: machine)
     case .existence(let key, let question):
       if machine.savedHead(of: key.name, in: key.namespace) != nil { existing.insert(question) }
     case .flush(let namespace):
       try machine.visitKeys(in: namespace ?? choice.only, matching: choice.pattern) {
-        guard accident.keys[UndoScope.Key(namespace: $0.namespace, name: $0.name)] == nil,
+        guard accident.keys[UndoKeyChangeTracker.Key(namespace: $0.namespace, name: $0.name)] == nil,
           namespace != nil || accident.flushed[$0.namespace] == nil
         else { return }
         try keep($0)
@@ -222,7 +228,7 @@ package final class UndoPlan {
     }
   }
 
-  private func keep(_ value: KeyWithValue) throws {
+  private func keep(_ value: DumpedKey) throws {
     let bytes = value.encoded()
     var head = ByteWriter()
     head.write(UInt64(bytes.count))

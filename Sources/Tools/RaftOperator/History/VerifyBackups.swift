@@ -64,14 +64,14 @@ private struct RestoreTestReport {
   mutating func run(at moment: PointInTimeOptions) throws {
     do {
       guard !moment.isGiven, try BackupLocation(place).splitName == nil else {
-        return try restore(PointInTimeState(place, at: moment, beside: nil))
+        return try restore(PointInTimeRestoreSource(place, at: moment, beside: nil))
       }
       let log = try readAll()
       if !log.hasSegments {
         notes.append("there is no log archive, so only the moments of the backups can be restored")
       }
       try restore(
-        PointInTimeState(
+        PointInTimeRestoreSource(
           place, replay: log.hasSegments ? PointInTimeReplay(log, to: .latest) : nil, beside: nil),
         lacksLog: !log.hasSegments && promise == nil)
     } catch  where !(error is UsageError) {
@@ -80,7 +80,7 @@ private struct RestoreTestReport {
   }
 
   /// - Parameter lacksLog: Whether there is no log, and only the backup can tell whether there should be one.
-  private mutating func restore(_ past: PointInTimeState, lacksLog: Bool = false) throws {
+  private mutating func restore(_ past: PointInTimeRestoreSource, lacksLog: Bool = false) throws {
     defer { past.copy.remove() }
     _ = try SnapshotCommand.verified(past.copy.file)
     backupCount = max(backupCount, 1)

@@ -38,7 +38,7 @@ package struct EarlierBackups: Sendable {
   package func obstacle(restoring source: RestoreSource?) throws -> Problem? {
     // Without a name, the backups may be those of a neighbor.
     guard let name else { return nil }
-    let catalog = try BackupCatalog(try BackupLocation(destination))
+    let catalog = try BackedUpClusterCatalog(try BackupLocation(destination))
     var own = catalog.clusters.filter { $0.name == name }
     if let source, !own.isEmpty {
       // In doubt, the restore itself refuses.
@@ -65,7 +65,7 @@ package struct EarlierBackups: Sendable {
 
   /// Returns the warning for a cluster that has just started empty.
   package func warning(for cluster: ClusterID) throws -> Problem? {
-    let last = try BackupCatalog(try BackupLocation(destination)).clusters.last {
+    let last = try BackedUpClusterCatalog(try BackupLocation(destination)).clusters.last {
       $0.id != "\(cluster)" && (name == nil || $0.name == nil || $0.name == name)
     }
     guard let last, last.id != ignored else { return nil }

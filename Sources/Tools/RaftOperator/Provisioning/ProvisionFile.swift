@@ -17,7 +17,7 @@ package struct ProvisionFile: Sendable {
   }
 
   private struct UserLine: ParsableArguments {
-    @OptionGroup var account: UserCommand.Account
+    @OptionGroup var account: UserCommand.UserRoleArguments
     @Option(transform: ArgumentParsing.path) var passwordFile: String
     @Option(transform: ArgumentParsing.path) var secondPasswordFile: String?
   }
@@ -30,7 +30,7 @@ package struct ProvisionFile: Sendable {
   package let path: String
   package private(set) var users: [DeclaredUser] = []
   package private(set) var settings: [SettingChange] = []
-  package private(set) var namespaceSettings: [NamespaceChange] = []
+  package private(set) var namespaceSettings: [NamespaceSettingChange] = []
   package private(set) var backups: Backups?
   /// Whether anonymous clients lack any permission.
   package private(set) var restrictsDefault = false
@@ -72,10 +72,10 @@ package struct ProvisionFile: Sendable {
   }
 
   /// Whether any of the files has changed since it was read.
-  package var isOutdated: Bool { sources.contains { FileContent.bytes(of: $0.path) != $0.bytes } }
+  package var isOutdated: Bool { sources.contains { WholeFileReader.bytes(of: $0.path) != $0.bytes } }
 
   private mutating func load(_ path: String) throws(UsageError) -> Bytes {
-    let bytes = try FileContent.smallFile(at: path)
+    let bytes = try WholeFileReader.smallFile(at: path)
     sources.append((path, bytes))
     return bytes
   }
@@ -117,7 +117,7 @@ package struct ProvisionFile: Sendable {
       warnings.append("maxmemory is only \(change.number) bytes; if you meant more, add a unit, as in 256mb")
     }
     if let name = line.scope.name {
-      return try add(NamespaceChange(change.setting, of: Bytes(name.utf8), to: change.number))
+      return try add(NamespaceSettingChange(change.setting, of: Bytes(name.utf8), to: change.number))
     }
     guard !settings.contains(where: { $0.setting == change.setting }) else {
       throw UsageError("\(change.setting.name) is declared twice")
@@ -132,10 +132,10 @@ package struct ProvisionFile: Sendable {
     let (settings, name) = (
       try line.scope.settingsToReset(line.words.first), Bytes((line.scope.name ?? "").utf8)
     )
-    for setting in settings { try add(NamespaceChange(setting, of: name, to: nil)) }
+    for setting in settings { try add(NamespaceSettingChange(setting, of: name, to: nil)) }
   }
 
-  private mutating func add(_ change: NamespaceChange) throws(UsageError) {
+  private mutating func add(_ change: NamespaceSettingChange) throws(UsageError) {
     let earlier = namespaceSettings.firstIndex {
       $0.setting == change.setting && $0.namespace == change.namespace
     }
@@ -145,7 +145,7 @@ package struct ProvisionFile: Sendable {
     }
     if change.number != nil { limitedNamespaces.insert(change.namespace) }
     guard limitedNamespaces.count <= NamespaceSettings.countMax,
-      namespaceSettings.count < NamespaceChange.countMax
+      namespaceSettings.count < NamespaceSettingChange.countMax
     else { throw UsageError("at most \(NamespaceSettings.countMax) namespaces can have their own settings") }
     namespaceSettings.append(change)
   }
@@ -154,7 +154,7 @@ package struct ProvisionFile: Sendable {
     var passwords: [String] = []
     for path in [line.passwordFile, line.secondPasswordFile].compactMap(\.self) {
       let bytes = try load(path)
-      let password = Password.firstLine(of: bytes)
+      let password = PasswordInput.firstLine(of: bytes)
       guard !password.isEmpty else { throw UsageError("the first line of \(path) has no password") }
       if TextFile.lines(of: bytes).dropFirst().contains(where: { !TextFile.trimmed($0).isEmpty }) {
         warnings.append(

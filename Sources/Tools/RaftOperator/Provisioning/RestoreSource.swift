@@ -41,7 +41,7 @@ package struct RestoreSource: Hashable, Sendable {
   package func restore(into volume: String, at address: String, backingUpTo destination: String?) throws {
     TemporaryFileCleanup.leaveSignalsAlone()
     // Without a choice, the next step lists the candidates.
-    let source = try PointInTimeState.reading(self.source) {
+    let source = try PointInTimeRestoreSource.reading(self.source) {
       guard let catalog = try catalog(), let chosen = try catalog.choice(for: name) else {
         return self.source
       }
@@ -56,7 +56,7 @@ package struct RestoreSource: Hashable, Sendable {
       }
       return "\(catalog.destination)/\(chosen.id)"
     }
-    let past = try PointInTimeState(
+    let past = try PointInTimeRestoreSource(
       source, at: PointInTimeOptions.parse(moment.map { ["--at=\($0)"] } ?? []), beside: volume)
     defer { past.copy.remove() }
     _ = try SnapshotCommand.verified(past.copy.file)
@@ -85,10 +85,10 @@ package struct RestoreSource: Hashable, Sendable {
   }
 
   /// Lists the source if it is a destination. Returns nil for a file, a single backup, or one cluster's directory.
-  private func catalog() throws(BackupError) -> BackupCatalog? {
+  private func catalog() throws(BackupError) -> BackedUpClusterCatalog? {
     guard source.contains("://"), case let address = try BackupLocation(source), address.splitName == nil
     else { return nil }
-    let catalog = try BackupCatalog(address)
+    let catalog = try BackedUpClusterCatalog(address)
     // The backups in a cluster's own directory are listed without its ID.
     return catalog.clusters.contains { ClusterID($0.id) == nil } ? nil : catalog
   }

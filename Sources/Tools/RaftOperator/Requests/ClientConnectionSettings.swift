@@ -22,7 +22,7 @@ struct ClientConnectionSettings: Sendable {
   }
 
   func use<Outcome>(_ body: (KeyValueStore) async throws -> Outcome) async throws -> Outcome {
-    let login = Password.login
+    let login = PasswordInput.login
     let store = try await KeyValueStore.connect(
       to: addresses, security: NodeTLSSettings.ofStore, user: login?.user, password: login?.password ?? "",
       options: options)

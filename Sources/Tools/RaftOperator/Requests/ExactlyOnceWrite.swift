@@ -15,7 +15,7 @@ struct ExactlyOnceWrite {
     var request = request
     request.add("session", session)
     request.add("seq", 1)
-    var failover = Failover(isRepeatable: true)
+    var failover = RequestFailoverState(isRepeatable: true)
     do { return try NodeRequestClient.ask(request, anyOf: addresses, seconds: seconds, &failover) } catch {
       guard case .refused(var failure) = error, let cause = error.cause else {
         throw failover.isInDoubt ? error.inDoubt : error

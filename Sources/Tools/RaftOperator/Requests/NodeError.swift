@@ -96,7 +96,7 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
     case .refused(let failure) where failure.code == "not_leader":
       "the node knows no leader at the moment (not_leader, \(failure.outcome))"
     case .refused(let failure) where failure.code == "login_required":
-      "the cluster requires a login: add --user NAME, and set the password in \(Password.variable) (login_required, \(failure.outcome))"
+      "the cluster requires a login: add --user NAME, and set the password in \(PasswordInput.variable) (login_required, \(failure.outcome))"
     case .refused(let failure) where failure.code == "tls_required":
       "the cluster accepts only encrypted connections: add --key FILE with its key, or set \(NodeTLSSettings.variable)"
     case .refused(let failure): "\(failure.message) (\(failure.code), \(failure.outcome))"

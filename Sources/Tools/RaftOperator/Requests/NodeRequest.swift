@@ -27,7 +27,7 @@ package struct NodeRequest: Sendable {
   /// The whole line, with the login from the environment.
   var line: Bytes {
     var request = self
-    if logsIn, let (user, password) = Password.login { request.add("auth", [user, password]) }
+    if logsIn, let (user, password) = PasswordInput.login { request.add("auth", [user, password]) }
     return request.writer.bytes + "\n".utf8
   }
 

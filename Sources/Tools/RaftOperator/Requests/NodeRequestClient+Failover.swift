@@ -7,7 +7,8 @@ extension NodeRequestClient {
 
   /// Calls `attempt` with the nodes of a list, starting where the last request to that list has ended.
   static func withNode<Value>(
-    of addresses: [String], _ failover: inout Failover, _ attempt: (String) throws(NodeError) -> Value
+    of addresses: [String], _ failover: inout RequestFailoverState,
+    _ attempt: (String) throws(NodeError) -> Value
   ) throws(NodeError) -> Value {
     guard !addresses.isEmpty else { throw .senseless("--ip names no node") }
     var nodes = choices.withLock { $0[addresses] } ?? NodeSelector(addresses)
@@ -15,9 +16,9 @@ extension NodeRequestClient {
     return try withNode(among: &nodes, &failover, attempt)
   }
 
-  /// Calls `attempt` as a `Failover` directs, but at most once for each node, because a person or a script waits for the result.
+  /// Calls `attempt` as a `RequestFailoverState` directs, but at most once for each node, because a person or a script waits for the result.
   package static func withNode<Value>(
-    among nodes: inout NodeSelector, _ failover: inout Failover,
+    among nodes: inout NodeSelector, _ failover: inout RequestFailoverState,
     _ attempt: (String) throws(NodeError) -> Value
   ) throws(NodeError) -> Value {
     var (untried, alternatives, errors) = (nodes.all, nodes.count, [NodeError]())
@@ -59,7 +60,7 @@ extension NodeRequestClient {
 }
 
 extension NodeError {
-  /// The error as a `Failover` takes it; nil if it isn't that of one node.
+  /// The error as a `RequestFailoverState` takes it; nil if it isn't that of one node.
   var cause: KeyValueError? {
     switch self {
     case .refused(let failure):

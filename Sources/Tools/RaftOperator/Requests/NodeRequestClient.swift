@@ -16,12 +16,12 @@ package enum NodeRequestClient {
   static func ask(
     _ request: NodeRequest, anyOf addresses: [String], seconds: Int, isRepeatable: Bool = true
   ) throws(NodeError) -> NodeReply {
-    var failover = Failover(isRepeatable: isRepeatable)
+    var failover = RequestFailoverState(isRepeatable: isRepeatable)
     return try ask(request, anyOf: addresses, seconds: seconds, &failover)
   }
 
   static func ask(
-    _ request: NodeRequest, anyOf addresses: [String], seconds: Int, _ failover: inout Failover
+    _ request: NodeRequest, anyOf addresses: [String], seconds: Int, _ failover: inout RequestFailoverState
   )
     throws(NodeError) -> NodeReply
   {
@@ -33,7 +33,7 @@ package enum NodeRequestClient {
   /// Returns a node that answers, for work that must stay with one. If none does, that work gets the error of the first.
   static func chooseNode(of addresses: [String], seconds: Int) -> String {
     guard addresses.count > 1 else { return addresses.first ?? "" }
-    var failover = Failover(isRepeatable: true)
+    var failover = RequestFailoverState(isRepeatable: true)
     let chosen = try? withNode(of: addresses, &failover) { (address: String) throws(NodeError) -> String in
       _ = try askOnce(.ping, at: address, seconds: seconds)
       return address

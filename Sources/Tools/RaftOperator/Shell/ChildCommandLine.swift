@@ -67,7 +67,7 @@ package struct ChildCommandLine: Sendable {
     else { return }
     guard role != .guarding else {
       ChildProcessSupervisor.run(
-        ChildCommandLine(last: arguments.count - 3), link: SupervisorConnection(number))
+        ChildCommandLine(last: arguments.count - 3), link: ChildSupervisorConnection(number))
     }
     if role == .helper { setsid() }
     if number != 0 {

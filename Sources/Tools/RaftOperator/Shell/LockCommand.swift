@@ -69,7 +69,7 @@ struct LockCommand: OperatorCommand {
     guard !show else { return try showHolder() }
     let guarded = try SupervisedProcess(command, hold)
     let access = ClientConnectionSettings(node, namespace: hold.namespace, lifetime: hold.ttl)
-    try MainThreadLoop.run { [name, wait, ttl = hold.ttl] foreground in
+    try MainThreadSignalLoop.run { [name, wait, ttl = hold.ttl] foreground in
       let loss = NodeError.notInTime(
         "\(name.debugDescription): the lock is lost, because it couldn't be "
           + "renewed in time; the command was terminated"
@@ -106,7 +106,7 @@ struct LockCommand: OperatorCommand {
 
   private func showHolder() throws {
     let access = ClientConnectionSettings(node, namespace: hold.namespace)
-    try MainThreadLoop.run { [name, isJSON = node.json] _ in
+    try MainThreadSignalLoop.run { [name, isJSON = node.json] _ in
       let state = try await access.use { try await LockState(of: name, in: $0) }
       let holder = state.holder.map { "\($0)" } ?? "a client that doesn't describe itself"
       let words = "\(state.isHeld ? "held by \(holder)" : "free"); \(state.waiterCount) waiting"

@@ -50,7 +50,7 @@ struct RegisterCommand: OperatorCommand {
     let health = try check.map {
       try ShellHealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl)
     }
-    try MainThreadLoop.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
+    try MainThreadSignalLoop.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
       try await access.use { store in
         var registration = ServiceRegistration(key, json: json, lifetime: .milliseconds(ttl), in: store)
         if health == nil { try await registration.set() }
@@ -80,7 +80,7 @@ struct RegisterCommand: OperatorCommand {
   /// Keeps the key while the service is healthy, until the task is cancelled.
   private static func keep(
     _ registration: ServiceRegistration, of key: String, while health: ShellHealthCheck?,
-    in foreground: MainThreadLoop
+    in foreground: MainThreadSignalLoop
   ) async {
     var registration = registration
     let note: @Sendable (String) -> Void = { StandardError.write("raftnode: \(key.debugDescription) \($0)") }

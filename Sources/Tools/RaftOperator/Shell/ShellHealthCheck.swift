@@ -31,10 +31,10 @@ struct ShellHealthCheck: Sendable {
   /// Runs the check until it passes. Returns false if the task is cancelled first.
   ///
   /// - Parameter report: Receives the failure, once the check has been failing for as long as the timeout.
-  func awaitSuccess(in foreground: MainThreadLoop, report: (String) -> Void) async -> Bool {
-    var reportTime: Int? = SupervisorConnection.now + timeout
+  func awaitSuccess(in foreground: MainThreadSignalLoop, report: (String) -> Void) async -> Bool {
+    var reportTime: Int? = ChildSupervisorConnection.now + timeout
     while let failure = await failure(in: foreground), !Task.isCancelled {
-      if SupervisorConnection.now >= reportTime ?? .max {
+      if ChildSupervisorConnection.now >= reportTime ?? .max {
         report(failure)
         reportTime = nil
       }
@@ -44,14 +44,14 @@ struct ShellHealthCheck: Sendable {
   }
 
   /// Runs the check until it fails, and returns how; nil if the task is cancelled first.
-  func awaitFailure(in foreground: MainThreadLoop) async -> String? {
+  func awaitFailure(in foreground: MainThreadSignalLoop) async -> String? {
     while (try? await Task.sleep(for: .milliseconds(interval))) != nil {
       if let failure = await failure(in: foreground) { return Task.isCancelled ? nil : failure }
     }
     return nil
   }
 
-  private func failure(in foreground: MainThreadLoop) async -> String? {
+  private func failure(in foreground: MainThreadSignalLoop) async -> String? {
     await withTaskGroup(of: String?.self) { group in
       group.addTask {
         let status = await foreground.runHelper { try program.start(as: .helper, 0, input: lifeline) }

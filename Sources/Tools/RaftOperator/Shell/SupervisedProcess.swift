@@ -3,7 +3,7 @@ import RaftSystem
 /// A command that runs once, below a ``ChildProcessSupervisor``.
 struct SupervisedProcess: Sendable {
   private let program: ChildCommandLine
-  private let link: SupervisorConnection
+  private let link: ChildSupervisorConnection
   /// The guard's end. It stays open here too, so that no message raises SIGPIPE.
   private let farEnd: Int32
 
@@ -13,7 +13,7 @@ struct SupervisedProcess: Sendable {
     guard socketpair(AF_UNIX, SystemSocket.stream, 0, &ends) == 0 else {
       throw ChildCommandLine.systemFailure
     }
-    (link, farEnd) = (SupervisorConnection(ends[0]), ends[1])
+    (link, farEnd) = (ChildSupervisorConnection(ends[0]), ends[1])
     link.send(.linger, options.linger ?? (options.leaveRunning ? 0 : 10_000))
     if options.leaveRunning { link.send(.leaveRunning) }
   }
@@ -38,7 +38,7 @@ struct SupervisedProcess: Sendable {
   /// Returns when all processes of the command have ended. Cancelling the task ends them.
   ///
   /// - Returns: The command's status; nil if it was cut short.
-  func run(in foreground: MainThreadLoop, variables: [String: String] = [:]) async throws -> Int32? {
+  func run(in foreground: MainThreadSignalLoop, variables: [String: String] = [:]) async throws -> Int32? {
     var tree = ProcessTree()
     _ = try await withTaskCancellationHandler {
       try await foreground.runChild {
@@ -49,7 +49,7 @@ struct SupervisedProcess: Sendable {
     } onCancel: {
       link.send(.endWithin, 1_000)
     }
-    var report: (message: SupervisorConnection.Message, number: Int)?
+    var report: (message: ChildSupervisorConnection.Message, number: Int)?
     link.receive { if $0 != .exited { report = ($0, $1) } }
     if let report { return report.message == .ended ? Int32(report.number) : nil }
     while tree.killAll().hasReached { usleep(10_000) }

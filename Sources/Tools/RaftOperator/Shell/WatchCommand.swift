@@ -66,7 +66,7 @@ struct WatchCommand: OperatorCommand {
         }
       }
     }
-    try MainThreadLoop.run(endsWithReader: runs == nil) { foreground in
+    try MainThreadSignalLoop.run(endsWithReader: runs == nil) { foreground in
       try await withThrowingTaskGroup(of: Void.self) { group in
         group.addTask { try await follow() }
         if let runs { group.addTask { try await runs.serve(in: foreground) } }

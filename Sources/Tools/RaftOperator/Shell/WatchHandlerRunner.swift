@@ -53,7 +53,7 @@ final class WatchHandlerRunner: Sendable {
   }
 
   /// Runs the command until a signal arrives, or the task is cancelled.
-  func serve(in foreground: MainThreadLoop) async throws {
+  func serve(in foreground: MainThreadSignalLoop) async throws {
     var (input, pause) = (Bytes(), Self.pauses.lowerBound)
     for await _ in bell.stream {
       guard let (due, run) = takeDue() else { continue }
@@ -101,7 +101,7 @@ final class WatchHandlerRunner: Sendable {
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
     defer { close(ends[0]) }
     let isWriting = SystemThread.start { [sink = ends[1]] in
-      _ = SystemFile.write(input[...], to: sink)
+      _ = FileSystemCalls.write(input[...], to: sink)
       close(sink)
     }
     guard isWriting else { throw ChildCommandLine.systemFailure }

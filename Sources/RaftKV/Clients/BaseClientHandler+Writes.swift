@@ -1,0 +1,150 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+// A client's writes, from their request for a turn to their outcome.
+
+extension BaseClientHandler {
+  /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and they needn't wait, they may be in
+  /// one group with those of other clients.
+  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
+    guard mayShare, let bytes = RequestCoalescer.sharedBytes(of: calls), !dismissesRequest(),
+      limiter.admitsAll(in: calls.firstNamespace), calls.count < Self.bulkCount || !isContended,
+      let start = admission.admitSmallWrite(of: admissionNumber)
+    else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
+    (isSharingWrite, writeStart, inputWaitTicks) = (true, start, 0)
+    turn.write(calls, bytes: bytes, as: login, at: level, for: self)
+  }
+
+  /// The number of commands from which a client's writes take their namespace's turn, while other namespaces are in use.
+  static var bulkCount: Int { 8 }
+  /// The work of a command apart from its bytes, in bytes of the same cost.
+  private static var commandWeight: Int { 256 }
+
+  /// Whether other namespaces are in use. A node sees only its own clients, so it assumes that once any namespace has settings.
+  private var isContended: Bool {
+    limiter.hasNamespaceSettings || statistics.namespaces.areSeveralInUse(at: connection.loop.milliseconds)
+  }
+
+  /// Returns the weight of a write that must stay within its namespace's share; nil for any other. Otherwise, fifty deep
+  /// pipelines would put thousands of commands in front of each request of another namespace.
+  @inline(__always)
+  private func weight(of command: KeyValueCommand, bytes: Int) -> Int? {
+    let count = command.commandCount
+    guard count >= Self.bulkCount || bytes >= 16 << 10 || isPipelining, isContended else { return nil }
+    return bytes + count * Self.commandWeight
+  }
+
+  /// The place where the result of a write goes. The frequent cases need no closure, and so no allocation.
+  enum WriteResultRecipient {
+    /// ``BaseClientHandler/answered(_:sharedFrom:at:)``.
+    case group
+    /// ``BaseClientHandler/written(_:for:)``, with this number.
+    case request(UInt64)
+    case handler((Result<KeyValueOutcome, ReplicaError>) -> Void)
+  }
+
+  private func pass(_ result: Result<KeyValueOutcome, ReplicaError>, to recipient: WriteResultRecipient) {
+    switch recipient {
+    case .group: answered(result)
+    case .request(let number): written(result, for: number)
+    case .handler(let handler): handler(result)
+    }
+  }
+
+  final func propose(
+    _ command: KeyValueCommand, since start: Ticks? = nil,
+    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+  ) {
+    propose(command, since: start, for: .handler(handler))
+  }
+
+  /// Proposes a command when it's this client's turn. The handler stays alive until the answer arrives, which
+  /// always happens.
+  ///
+  /// - Parameter start: The ``writeStart`` of a write that is proposed again, so that it keeps its deadline.
+  final func propose(
+    _ command: KeyValueCommand, once stamp: SessionStamp = .none, since start: Ticks? = nil,
+    for recipient: WriteResultRecipient
+  ) {
+    guard !dismissesRequest() else { return pass(.failure(.notExecuted(.noLeader)), to: recipient) }
+    let size = command.payloadBytes
+    let weight = weight(of: command, bytes: size)
+    guard size <= AdmissionRequest.smallBytesMax, start == nil, weight == nil,
+      limiter.admitsAll(in: command.firstNamespace), let now = admission.admitSmallWrite(of: admissionNumber)
+    else {
+      return proposeInTurn(command, of: size, weight: weight, once: stamp, since: start, for: recipient)
+    }
+    (writeStart, inputWaitTicks) = (now, 0)
+    submit(command, once: stamp, on: nil, holding: nil, for: recipient)
+  }
+
+  @inline(never)
+  private func proposeInTurn(
+    _ command: KeyValueCommand, of size: Int, weight: Int?, once stamp: SessionStamp, since start: Ticks?,
+    for recipient: WriteResultRecipient
+  ) {
+    // Every replica holds the request and its values before the command can be rejected.
+    if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueFastPaths)?.commandBytesMax ?? .max {
+      // An earlier copy of a session's write may have run.
+      return pass(.failure(stamp == .none ? .notExecuted(.tooLarge) : .unknown(.tooLarge)), to: recipient)
+    }
+    writeStart = start ?? requestStart
+    endInputWait()
+    // A write that travels in parts asks for its own turn later. Here it only stays behind the client's earlier writes.
+    let isMedium = (size > AdmissionRequest.smallBytesMax || weight != nil) && size <= replica.commandBytesMax
+    var request = AdmissionRequest(isMedium ? .mediumWrite : .smallWrite, bytes: size)
+    let addsData = limiter.makesRoom(for: command)
+    request.addsData = addsData
+    let terms = RequestDeadlineContext(source(in: command.firstNamespace), since: writeStart)
+    if isMedium, let weight { request.weight = (terms.source.tenant, weight) }
+    admission.request(request, on: terms) { [self] verdict in
+      switch verdict {
+      case .failure(let error):
+        noteFailure()
+        pass(.failure(error), to: recipient)
+      // An earlier copy of a session's write may have run.
+      case .success(let grant) where addsData && stamp != .none && limiter.isFull:
+        admission.release(grant)
+        pass(.failure(.unknown(.dataFull)), to: recipient)
+      case .success(let grant): submit(command, once: stamp, on: terms, holding: grant, for: recipient)
+      }
+    }
+  }
+
+  /// Proposes a command that has been admitted.
+  private func submit(
+    _ command: KeyValueCommand, once stamp: SessionStamp, on terms: RequestDeadlineContext?,
+    holding grant: AdmissionGate.Grant?,
+    for recipient: WriteResultRecipient
+  ) {
+    // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
+    // copy may have run.
+    let isFull = limiter.isFull && stamp == .none && command.mayGrowData
+    guard !isOver, let command = isFull ? command.whileFull : command else {
+      if let grant { admission.release(grant) }
+      return pass(.failure(.notExecuted(isOver ? .stopping : .dataFull)), to: recipient)
+    }
+    replica.submit(command, once: stamp, for: 1, within: nil, on: terms) { [self] in
+      let result = KeyValueReplica.outcome(in: $0)
+      claimOutcome()
+      if let grant { admission.release(grant) }
+      if case .failure = result { noteFailure() }
+      // Below feature level 6, a full node runs no scripts.
+      let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
+      pass(isTooEarly ? .failure(.notExecuted(.dataFull)) : result, to: recipient)
+    }
+  }
+}
+
+extension KeyValueCommand {
+  /// The number of its calls or changes.
+  fileprivate var commandCount: Int {
+    switch self {
+    case .run(let calls, _): calls.count
+    case .change(let changes): changes.count
+    case .by(_, let command): command.commandCount
+    case .put, .delete, .tick, .users, .backup: 1
+    }
+  }
+}

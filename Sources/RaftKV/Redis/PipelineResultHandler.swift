@@ -1,0 +1,285 @@
+import RaftCore
+import RaftServer
+
+/// Turns the results of groups into the replies of the first slots in an ``RESPPipeline``. It decides which calls run again, and
+/// which command waits.
+final class PipelineResultHandler {
+  private let state: RESPClientState
+  private let pipeline: RESPPipeline
+  private let channels: PubSubRegistry
+  private let counts: CommandCounts
+  /// The slots of the latest group.
+  var group = PipelinedRequestGroup()
+  /// The first command of the pipeline, if it's waiting for an element.
+  var waiting: BlockedCall?
+  /// The time from which a new wait counts, in milliseconds.
+  var waitStart: UInt64 = 0
+  /// Whether the client has ended its input.
+  var isInputOver = false
+
+  init(_ state: RESPClientState) {
+    (self.state, pipeline, channels, counts) = (
+      state, state.pipeline, state.channels, state.statistics.byCommand
+    )
+  }
+
+  /// Whether a command waits for an element.
+  var isWaiting: Bool { if case .none = waiting { false } else { true } }
+
+  /// Handles the result of ``group``.
+  func answer(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ tally: inout CompletedRequestCounts
+  ) {
+    guard !pipeline.hasOtherNamespaces else {
+      return answerAcrossNamespaces(result, sharedFrom: start, level, &tally)
+    }
+    take(result, sharedFrom: start, level, &tally)
+    state.traffic.add(tally)
+  }
+
+  /// Does the same, and counts each request that it answers in its own namespace.
+  @inline(never)
+  private func answerAcrossNamespaces(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ tally: inout CompletedRequestCounts
+  ) {
+    var requests: [(call: KeyValueCall, work: RESPPipeline.CallProperties, offset: Int)] = []
+    var offset = 0
+    for work in pipeline.slots[pipeline.firstSlot..<group.end].lazy.map(\.work) where work.callCount > 0 {
+      offset += work.callCount
+      requests.append((pipeline.calls[pipeline.firstCall + offset - 1], work, offset - 1))
+    }
+    take(result, sharedFrom: start, level, &tally)
+    for (call, work, offset) in requests.prefix(tally.reads + tally.writes) {
+      var own = CompletedRequestCounts(outcome: tally.outcome, nanoseconds: 0)
+      own.note(isWrite: work.isWrite)
+      if !work.isWrite, work.callCount == 1, case .success(.replies(let replies)) = result,
+        case let position = (start ?? 0) + offset, position < replies.count
+      {
+        own.noteValues(in: replies[position], of: call.info)
+      }
+      if !call.namespace.isEmpty { state.statistics.namespaces.counts(of: call.namespace).add(own) }
+    }
+  }
+
+  private func take(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ tally: inout CompletedRequestCounts
+  ) {
+    switch result {
+    case .success(.replies(let replies)) where !group.work.isAlone:
+      answerSlots(replies, sharedFrom: start, level, &tally)
+    case .success(let outcome) where group.work.isAlone: answerTransaction(outcome, level, &tally)
+    case .success: fail(.unknown(.unreadable), isShared: false, &tally)
+    case .failure(let error): fail(error, isShared: start != nil, &tally)
+    }
+  }
+
+  /// Writes the replies of the first slots, as long as they need no group.
+  func answerReadySlots() {
+    var place = pipeline.firstSlot
+    while place < pipeline.slots.count, answerIfReady(at: place) { place += 1 }
+    pipeline.remove(upTo: place, callCount: 0)
+  }
+
+  @discardableResult
+  private func answerIfReady(at place: Int) -> Bool {
+    switch pipeline.slots[place] {
+    case .reply(let reply): state.writer.write(reply)
+    case .replyMode(let mode): state.writer.set(mode)
+    case .unwatch: pipeline.watched.removeAll()
+    case .call, .transaction, .watch: return false
+    }
+    return true
+  }
+
+  /// Answers the slots whose calls have ended. The others run again.
+  private func answerSlots(
+    _ replies: [Reply], sharedFrom start: Int?, _ level: UInt8, _ tally: inout CompletedRequestCounts
+  ) {
+    let first = min(start ?? 0, replies.count)
+    let end = min(first + group.work.callCount, replies.count)
+    // Unless the group may stop early, writes without a reply may have run, and must not run again.
+    let mayStop = group.stopsAtWait || level >= FeatureLevel.ofBackpressure
+    guard end - first == group.work.callCount || !group.work.isWrite || mayStop else {
+      return fail(.unknown(.unreadable), isShared: false, &tally)
+    }
+    // From the first rejection on, no command has run. A rejection is final only for a request that had the whole
+    // budget. Counter-example: a client's SET is rejected because another client has popped a million elements.
+    var done = first
+    while done < end, !replies[done].isOverBudget(proposedAt: level) { done += 1 }
+    if done == first, start == nil {
+      let work = pipeline.slots[pipeline.firstSlot].work
+      // A read that didn't fit into an entry gets another try as a query.
+      if work.isWrite == group.work.isWrite { done = min(work.callCount, end) }
+    }
+    let isRepeated = isWaiting
+    let (place, count) = write(replies, in: first..<done, &tally)
+    if !isRepeated {
+      counts.note(
+        pipeline.calls, in: pipeline.firstCall..<pipeline.firstCall + count + (isWaiting ? 1 : 0), replies,
+        from: first,
+        nanoseconds: tally.nanoseconds)
+    }
+    if place < group.end, !isRepeated {
+      let isAtLongReplies = done == end && end - first < group.work.callCount && !isWaiting
+      let portion =
+        isAtLongReplies
+        ? max(2 * count, 4) : group.stopsAtWait && done == end ? max(2 * count, Self.portionAfterWait) : count
+      pipeline.retry(
+        inPortionsOf: group.work.isWrite && start == nil && portion > 0 ? portion : nil,
+        grows: isAtLongReplies
+      )
+    } else if group.work.isWrite {
+      pipeline.growPortion()
+    }
+    pipeline.remove(upTo: place, callCount: count)
+    if isWaiting, let call = waiting?.call { pipeline.replaceFirstCall(by: call) }
+  }
+
+  /// The minimum number of calls in the groups after a command that has found nothing.
+  private static var portionAfterWait: Int { 64 }
+
+  /// Writes the replies in a range, and the ready ones between them. Returns the position of the first slot that is
+  /// left, and the number of calls before it.
+  private func write(_ replies: [Reply], in range: Range<Int>, _ tally: inout CompletedRequestCounts) -> (
+    place: Int, count: Int
+  ) {
+    var (place, next) = (pipeline.firstSlot, range.lowerBound)
+    let (distance, hasSubscribers) = (pipeline.firstCall - next, channels.hasSubscribers)
+    writing: while place < group.end, next < range.upperBound {
+      switch pipeline.slots[place] {
+      case .call(let work):
+        let reply = replies[next]
+        tally.note(isWrite: work.isWrite)
+        if !work.isWrite { tally.noteValues(in: reply, of: pipeline.calls[next + distance].info) }
+        if work.mayWait {
+          guard let last = lastReply(to: pipeline.calls[next + distance], after: reply) else { break writing }
+          state.writer.write(last)
+        } else if hasSubscribers, case .integer(0) = reply,
+          let channel = pipeline.calls[next + distance].publishedChannel
+        {
+          // The state machine doesn't know the subscribers.
+          state.writer.write(.integer(Int64(channels.receiverCount(of: channel))))
+        } else {
+          state.writer.write(reply)
+        }
+        next += 1
+      case .transaction(let work, let details):
+        guard next + work.callCount <= range.upperBound else { break writing }
+        tally.note(isWrite: work.isWrite)
+        if case .error(let text) = replies[next] {
+          state.writer.write(.discarded(because: text))
+        } else {
+          state.conclude(details, with: replies[next + 1..<next + work.callCount])
+        }
+        next += work.callCount
+      case .watch(_, let exec):
+        // If its transaction hasn't run, the reads before that must run again, once the keys are watched.
+        guard let exec,
+          pipeline.slots[place...exec].reduce(next, { $0 + $1.work.callCount }) <= range.upperBound
+        else { break writing }
+        state.writer.write(.ok)
+      case .reply, .replyMode, .unwatch: answerIfReady(at: place)
+      }
+      place += 1
+    }
+    return (place, next - range.lowerBound)
+  }
+
+  /// Answers a transaction that had a group of its own.
+  private func answerTransaction(
+    _ outcome: KeyValueOutcome, _ level: UInt8, _ tally: inout CompletedRequestCounts
+  ) {
+    guard case .transaction(let work, let details) = pipeline.slots[pipeline.firstSlot] else { return }
+    tally.note(isWrite: work.isWrite)
+    switch outcome {
+    case .replies(let replies):
+      let first = pipeline.firstCall + 1
+      counts.note(
+        pipeline.calls, in: first..<first + min(replies.count, work.callCount - 1), replies,
+        nanoseconds: tally.nanoseconds)
+      // Only a transaction with its mark is undone. In a full namespace, the mark has a reply too.
+      if level >= FeatureLevel.ofReservedCalls, case .error(let text)? = replies.first,
+        replies[0].isOverBudget(proposedAt: level) || replies.count == work.callCount
+      {
+        state.writer.write(.discarded(because: text))
+      } else {
+        state.conclude(details, with: replies[...])
+      }
+    case .changed: state.writer.write(.nullArray)
+    case .refused:
+      state.writer.write(.discarded(because: "NOPERM this user may no longer run one of its commands"))
+    default: state.writer.write(.unreadable)
+    }
+    pipeline.remove(upTo: group.end, callCount: work.callCount)
+  }
+
+  private func fail(_ error: ReplicaError, isShared: Bool, _ tally: inout CompletedRequestCounts) {
+    var places = pipeline.firstSlot..<group.end
+    // The reason may be the command of another client, or only one of this client's.
+    if case .notExecuted(let reason) = error, [.notSupportedYet, .tooLarge, .dataFull].contains(reason),
+      isShared || places.count > 1
+    {
+      return pipeline.retry(inPortionsOf: isShared ? nil : 1)
+    }
+    let isRepeated = isWaiting
+    if keepsWaiting(after: error) { return tally.note(isWrite: group.work.isWrite) }
+    waiting = nil
+    // Reads after the last write run again as queries. Reads between writes certainly had no effect.
+    if let last = places.last(where: { pipeline.slots[$0].work.isWrite }) {
+      places = places.lowerBound..<last + 1
+    }
+    let refusal = group.work.isWrite ? .notExecuted(error.reason) : error
+    var count = 0
+    for place in places where !answerIfReady(at: place) {
+      let work = pipeline.slots[place].work
+      state.writer.write(work.isWrite ? reply(toWriteThatFailedWith: error) : .failure(refusal))
+      if work.callCount > 0 { tally.note(isWrite: work.isWrite) }
+      count += work.callCount
+    }
+    if !isRepeated {
+      counts.note(
+        pipeline.calls, in: pipeline.firstCall..<pipeline.firstCall + count, nil,
+        nanoseconds: tally.nanoseconds)
+    }
+    pipeline.remove(upTo: places.upperBound, callCount: count)
+  }
+
+  // MARK: - Waiting
+
+  /// Returns the client's reply to a command that can wait, or nil if the command starts or continues to wait.
+  private func lastReply(to call: KeyValueCall, after reply: Reply) -> Reply? {
+    let current = waiting.take()
+    guard BlockedCall.isNeeded(for: call, after: reply, current: current) else {
+      return current?.lossOfGroup(reply) ?? reply
+    }
+    // The client may have left, and must not take an element. If it still reads, it needs an answer.
+    guard !isInputOver, current?.isOver != true else { return .nullArray }
+    waiting = current ?? BlockedCall(call, reply, at: waitStart)
+    waiting?.isWoken = false
+    return isWaiting ? nil : .nullArray
+  }
+
+  /// Ends the wait, by default with the reply that there was nothing to take.
+  func endWaiting(with reply: Reply = .nullArray) {
+    waiting = nil
+    state.writer.write(reply)
+    pipeline.remove(upTo: pipeline.firstSlot + 1, callCount: 1)
+  }
+
+  /// Whether a failed command continues to wait, or has just timed out.
+  private func keepsWaiting(after error: ReplicaError) -> Bool {
+    guard let waiting, !isInputOver, BlockedCall.survives(error) else { return false }
+    if waiting.isOver { endWaiting() } else { self.waiting?.isWoken = true }
+    return true
+  }
+
+  /// Returns the error for a write, with the cause that only the shell knows.
+  private func reply(toWriteThatFailedWith error: ReplicaError) -> Reply {
+    if error == .notExecuted(.dataFull), state.areDisksFull { return .error(Reply.disksFullText) }
+    guard error == .notExecuted(.deadline), let wait = state.expiredWait else { return .failure(error) }
+    return .error("TRYAGAIN not executed: \(wait.explanation)")
+  }
+}

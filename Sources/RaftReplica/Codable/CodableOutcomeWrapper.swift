@@ -1,0 +1,63 @@
+/// An outcome, or a part of one: `Void`, a `Codable` type, or a `Result` of those.
+struct CodableOutcomeWrapper<Value>: Codable {
+  let value: Value
+
+  /// Whether values of the type can be stored.
+  static var isPossible: Bool {
+    Value.self == Void.self || Value.self is any Codable.Type
+      || (Value.self as? any ResultCodable.Type)?.isStorable == true
+  }
+
+  init(_ value: Value) { self.value = value }
+
+  func encode(to encoder: any Encoder) throws {
+    var container = encoder.singleValueContainer()
+    if let value = value as? any Encodable { return try container.encode(value) }
+    try (value as? any ResultCodable)?.store(to: encoder)
+  }
+
+  init(from decoder: any Decoder) throws {
+    var decoded: Any = ()
+    if let type = Value.self as? any Decodable.Type {
+      decoded = try decoder.singleValueContainer().decode(type)
+    } else if let type = Value.self as? any ResultCodable.Type {
+      decoded = try type.init(storedIn: decoder)
+    }
+    guard let value = decoded as? Value else {
+      throw DecodingError.dataCorrupted(
+        .init(codingPath: decoder.codingPath, debugDescription: "\(Value.self) is not Codable"))
+    }
+    self.value = value
+  }
+}
+
+/// The coding of `Result`. A conformance to `Codable` would collide with that of a program.
+private protocol ResultCodable {
+  static var isStorable: Bool { get }
+  func store(to encoder: any Encoder) throws
+  init(storedIn decoder: any Decoder) throws
+}
+
+private enum ResultCodingKey: CodingKey { case success, failure }
+
+extension Result: ResultCodable where Success: Copyable & Escapable {
+  fileprivate static var isStorable: Bool {
+    CodableOutcomeWrapper<Success>.isPossible && CodableOutcomeWrapper<Failure>.isPossible
+  }
+
+  fileprivate func store(to encoder: any Encoder) throws {
+    var fields = encoder.container(keyedBy: ResultCodingKey.self)
+    switch self {
+    case .success(let value): try fields.encode(CodableOutcomeWrapper(value), forKey: .success)
+    case .failure(let error): try fields.encode(CodableOutcomeWrapper(error), forKey: .failure)
+    }
+  }
+
+  fileprivate init(storedIn decoder: any Decoder) throws {
+    let fields = try decoder.container(keyedBy: ResultCodingKey.self)
+    self =
+      fields.contains(.failure)
+      ? .failure(try fields.decode(CodableOutcomeWrapper<Failure>.self, forKey: .failure).value)
+      : .success(try fields.decode(CodableOutcomeWrapper<Success>.self, forKey: .success).value)
+  }
+}

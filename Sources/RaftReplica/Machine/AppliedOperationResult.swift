@@ -1,0 +1,58 @@
+import RaftCore
+
+/// The effect of an operation.
+package enum AppliedOperationResult<Outcome: Sendable>: Sendable {
+  /// A command ran now.
+  case outcome(Outcome)
+  /// A command had already run. The value is its original outcome.
+  case repeated(Bytes)
+  /// A session was opened.
+  case opened(UInt64)
+  /// A session was closed.
+  case closed
+  /// A change of the backup state or of the time's offset was applied, or was outdated.
+  case configured
+  /// The session doesn't exist, so nothing ran.
+  case sessionExpired
+  /// A part of a large command ran nothing. If it was the last one, others were missing.
+  case part
+  /// A large command can't be decoded, so nothing ran.
+  case unreadable
+  /// A different command has run with the same idempotency key, so nothing ran.
+  case reusedKey
+  /// There is no room for another idempotency key, so nothing ran.
+  case tooManyKeys
+
+  func map<Other>(_ convert: (Outcome) -> Other) -> AppliedOperationResult<Other> {
+    switch self {
+    case .outcome(let outcome): .outcome(convert(outcome))
+    case .repeated(let bytes): .repeated(bytes)
+    case .opened(let session): .opened(session)
+    case .closed: .closed
+    case .configured: .configured
+    case .sessionExpired: .sessionExpired
+    case .part: .part
+    case .unreadable: .unreadable
+    case .reusedKey: .reusedKey
+    case .tooManyKeys: .tooManyKeys
+    }
+  }
+}
+
+/// The outcome of a command on its way through code that doesn't know the state machine.
+@usableFromInline
+package class AnyOutcome: @unchecked Sendable {
+  /// Returns the outcome. The type must be the one of the replica's own machine.
+  @inlinable
+  final func value<Outcome: Sendable>(as type: Outcome.Type) -> Outcome {
+    unsafeDowncast(self, to: BoxedOutcome<Outcome>.self).outcome
+  }
+}
+
+/// The only kind of ``AnyOutcome``. It is `@unchecked Sendable` because it never changes.
+@usableFromInline
+final class BoxedOutcome<Outcome: Sendable>: AnyOutcome, @unchecked Sendable {
+  @usableFromInline let outcome: Outcome
+
+  required init(_ outcome: consuming Outcome) { self.outcome = outcome }
+}

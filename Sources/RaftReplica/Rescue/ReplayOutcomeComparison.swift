@@ -1,0 +1,48 @@
+import RaftCore
+
+/// An outcome whose encoding names its fields, which allows a closer comparison than that of its bytes.
+protocol FieldComparableOutcome {
+  /// Returns whether two encodings may differ only in the order of their elements, and in added or removed fields.
+  static func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool
+  /// Returns whether a replayed outcome lacks a recorded field that this build still has, so that its value has become nil.
+  static func dropsField(_ replayed: Bytes, of recorded: Bytes) -> Bool
+}
+
+/// The rules by which a replayed outcome counts as different from the recorded one.
+///
+/// Outcomes have never had to encode equally in each process, or to keep their type. So any difference that the order of a `Set`
+/// or a changed type could explain counts as none. Otherwise, a correct program would stop after a crash.
+enum ReplayOutcomeComparison {
+  static func differs<Outcome: ByteCodable>(_ replayed: Bytes, from recorded: Bytes, as type: Outcome.Type)
+    -> Bool
+  {
+    guard replayed != recorded else { return false }
+    if (type as? any FieldComparableOutcome.Type)?.dropsField(replayed, of: recorded) == true { return true }
+    func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool {
+      (type as? any FieldComparableOutcome.Type)?.mayBeEqual(one, other) ?? mayBeEqualBytes(one, other)
+    }
+    // If this build can't read the old outcome, or writes it in another way, the encoding has changed.
+    guard !mayBeEqual(recorded, replayed), let rewritten = try? Outcome(decoding: recorded).encoded() else {
+      return false
+    }
+    return mayBeEqual(recorded, rewritten) && !mayBeEqual(rewritten, replayed)
+  }
+
+  /// The length from which an encoding may have a length or count that a field in its middle changes.
+  private static var nestedBytesMin: Int { 12 }
+
+  private static func mayBeEqualBytes(_ one: Bytes, _ other: Bytes) -> Bool {
+    let (shorter, longer) = one.count <= other.count ? (one, other) : (other, one)
+    if missingCount(of: shorter, in: longer.prefix(shorter.count)) == 0 { return true }
+    return (nestedBytesMin..<max(longer.count, nestedBytesMin)).contains(shorter.count)
+      && missingCount(of: shorter, in: longer) <= 2
+  }
+
+  /// Returns the number of bytes that `other` lacks, in whichever order it has them.
+  static func missingCount(of bytes: some Sequence<UInt8>, in other: some Sequence<UInt8>) -> Int {
+    var surplus = [Int](repeating: 0, count: 256)
+    for byte in bytes { surplus[Int(byte)] += 1 }
+    for byte in other { surplus[Int(byte)] -= 1 }
+    return surplus.reduce(0) { $0 + max($1, 0) }
+  }
+}

@@ -1,0 +1,38 @@
+import RaftCore
+import RaftStore
+
+/// The access to a ``BackupState`` that a machine keeps in its own state. The key-value machine does so, because its
+/// released logs and snapshots have it there. For every other machine, the replica keeps it.
+package struct BackupScheduleAccessors<Machine: StateMachine>: Sendable {
+  package let command: @Sendable (BackupChange) -> Machine.Command
+  package let query: Machine.Query
+  package let state: @Sendable (Machine.Answer) -> BackupState
+  /// Pauses the schedule in a stored state, and returns it.
+  package let pause: @Sendable (MachineState) -> BackupState.Schedule?
+  /// Returns whether an encoded command is one that even an idle cluster proposes.
+  package let isHousekeeping: @Sendable (ByteReader) -> Bool
+
+  package init(
+    command: @escaping @Sendable (BackupChange) -> Machine.Command, query: Machine.Query,
+    state: @escaping @Sendable (Machine.Answer) -> BackupState,
+    pause: @escaping @Sendable (MachineState) -> BackupState.Schedule?,
+    isHousekeeping: @escaping @Sendable (ByteReader) -> Bool
+  ) {
+    self.isHousekeeping = isHousekeeping
+    (self.command, self.query, self.state, self.pause) = (command, query, state, pause)
+  }
+}
+
+/// A state machine that has ``BackupScheduleAccessors``.
+package protocol MachineWithBackups: StateMachine {
+  static var ownBackups: BackupScheduleAccessors<Self> { get }
+}
+
+extension StateMachine {
+  /// The machine's own backup state; nil if the replica keeps it.
+  package static var knownBackups: BackupScheduleAccessors<Self>? {
+    func open<Other: MachineWithBackups>(_: Other.Type) -> Any { Other.ownBackups }
+    guard let type = self as? any MachineWithBackups.Type else { return nil }
+    return open(type) as? BackupScheduleAccessors<Self>
+  }
+}

@@ -1,0 +1,170 @@
+import RaftCore
+
+/// Writes a stream. The number of its nodes comes first, so the caller goes through the entries twice: it calls
+/// ``plan(bytes:)`` for each, then ``add(_:_:bytes:)`` for each, and then ``finish(last:deleted:added:groups:)``.
+package struct RDBStreamValueWriter {
+  /// A group with its consumers.
+  package struct Group {
+    package typealias Pending = (id: RDBStreamID, time: UInt64, count: UInt64)
+    package typealias Consumer = (name: Bytes, seen: UInt64, pending: [Pending])
+
+    let name: Bytes
+    let last: RDBStreamID
+    let read: UInt64?
+    let consumers: [Consumer]
+
+    package init(_ name: Bytes, last: RDBStreamID, read: UInt64?, consumers: [Consumer]) {
+      (self.name, self.last, self.read, self.consumers) = (name, last, read, consumers)
+    }
+  }
+
+  /// Decides where nodes end, by the default limits of Redis.
+  private struct NodeSplitter {
+    private(set) var nodes: UInt64 = 0
+    private var (entries, bytes) = (0, 0)
+
+    /// Counts an entry, and returns whether it starts a node.
+    mutating func starts(_ size: Int) -> Bool {
+      let starts = nodes == 0 || entries == 100 || bytes + size > 4_096
+      if starts { (nodes, entries, bytes) = (nodes + 1, 0, 0) }
+      (entries, bytes) = (entries + 1, bytes + size)
+      return starts
+    }
+  }
+
+  private let writer: RDBWriter
+  private var (planned, written) = (NodeSplitter(), NodeSplitter())
+  private var node: [(id: RDBStreamID, words: [Bytes])] = []
+  private var first: RDBStreamID?
+  private var count: UInt64 = 0
+
+  package init(_ writer: RDBWriter) { self.writer = writer }
+
+  /// Announces an entry of about this size.
+  package mutating func plan(bytes: Int) { _ = planned.starts(bytes) }
+
+  /// Adds an entry, with the size that was announced for it.
+  package mutating func add(_ id: RDBStreamID, _ words: [Bytes], bytes: Int) {
+    if count == 0 {
+      writer.write(length: planned.nodes)
+      first = id
+    }
+    if written.starts(bytes) { writeNode() }
+    node.append((id, words))
+    count += 1
+  }
+
+  package mutating func finish(last: RDBStreamID, deleted: RDBStreamID, added: UInt64, groups: [Group]) {
+    if count == 0 { writer.write(length: 0) }
+    writeNode()
+    writer.write(length: count)
+    for id in [last, first ?? .zero, deleted] { writer.write(id) }
+    writer.write(length: added)
+    writer.write(length: UInt64(groups.count))
+    for group in groups { write(group) }
+  }
+
+  private mutating func writeNode() {
+    guard let (start, firstWords) = node.first else { return }
+    func column(_ offset: Int, of words: [Bytes]) -> [Bytes] {
+      (0..<words.count / 2).map { words[2 * $0 + offset] }
+    }
+    let shared = column(0, of: firstWords)
+    var list = ListpackBuilder(isForLaterServers: writer.isForLaterServers)
+    for number in [node.count, 0, shared.count] { list.add(Int64(number)) }
+    for field in shared { list.add(field) }
+    list.add(0)
+    for (id, words) in node {
+      let (fields, values) = (column(0, of: words), column(1, of: words))
+      let before = list.count
+      list.add(fields == shared ? 2 : 0)
+      list.add(Int64(bitPattern: id.time &- start.time))
+      list.add(Int64(bitPattern: id.number &- start.number))
+      if fields != shared { list.add(Int64(fields.count)) }
+      for word in fields == shared ? values[...] : words.prefix(2 * fields.count) { list.add(word) }
+      list.add(Int64(list.count - before))
+    }
+    writer.write(start.raw)
+    writer.write(list.encoded)
+    if list.hasDisputedLength { writer.hasDisputedLength = true }
+    node = []
+  }
+
+  private func write(_ group: Group) {
+    writer.write(group.name)
+    writer.write(group.last)
+    writer.write(length: group.read ?? .max)
+    let pending = group.consumers.flatMap(\.pending).sorted { $0.id < $1.id }
+    writer.write(length: UInt64(pending.count))
+    for entry in pending {
+      writer.write(raw: entry.id)
+      writer.write(time: entry.time)
+      writer.write(length: entry.count)
+    }
+    writer.write(length: UInt64(group.consumers.count))
+    for consumer in group.consumers {
+      writer.write(consumer.name)
+      writer.write(time: consumer.seen)
+      writer.write(length: UInt64(consumer.pending.count))
+      for entry in consumer.pending { writer.write(raw: entry.id) }
+    }
+  }
+}
+
+/// Builds what ``ListpackReader`` reads as a listpack.
+private struct ListpackBuilder {
+  private let isForLaterServers: Bool
+  private var elements = Bytes()
+  private(set) var count = 0
+  private(set) var hasDisputedLength = false
+
+  /// The longest lengths that fit into two, three and four bytes. Earlier servers use one more byte for them.
+  private static let disputedLengths = [16_383, 2_097_151, 268_435_455]
+
+  init(isForLaterServers: Bool) { self.isForLaterServers = isForLaterServers }
+
+  var encoded: Bytes {
+    var bytes = Bytes()
+    bytes.append(UInt64(elements.count + 7), littleEndian: 4)
+    bytes.append(UInt64(min(count, 0xFFFF)), littleEndian: 2)
+    return bytes + elements + [0xFF]
+  }
+
+  mutating func add(_ number: Int64) {
+    let (start, bits) = (elements.count, UInt64(bitPattern: number))
+    switch number {
+    case 0..<128: elements.append(UInt8(number))
+    case -4_096..<4_096: elements.append(0xC000 | bits & 0x1FFF, bigEndian: 2)
+    case -(1 << 31)..<1 << 31: elements.append(bits << 8 | 0xF3, littleEndian: 5)
+    default:
+      elements.append(0xF4)
+      elements.append(bits, littleEndian: 8)
+    }
+    close(from: start)
+  }
+
+  mutating func add(_ text: Bytes) {
+    let (start, length) = (elements.count, UInt64(text.count))
+    switch length {
+    case ..<64: elements.append(0x80 | UInt8(length))
+    case ..<4_096: elements.append(0xE000 | length, bigEndian: 2)
+    default: elements.append(length << 8 | 0xF0, littleEndian: 5)
+    }
+    elements += text
+    close(from: start)
+  }
+
+  /// Appends the length of an element, with seven bits in each byte.
+  private mutating func close(from start: Int) {
+    let length = elements.count - start
+    var extra = (Int.bitWidth - length.leadingZeroBitCount - 1) / 7
+    if Self.disputedLengths.contains(length) {
+      hasDisputedLength = true
+      if !isForLaterServers { extra += 1 }
+    }
+    for index in (0...extra).reversed() {
+      elements.append(UInt8(length >> (7 * index) & 0x7F) | (index == extra ? 0 : 0x80))
+    }
+    count += 1
+  }
+}

@@ -1,0 +1,205 @@
+import RaftBackup
+import RaftCore
+import RaftKVClient
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftSystem
+import RaftText
+
+/// A snapshot file or a backup, with the part of the log archive that brings it to a moment.
+package struct PointInTimeRestoreSource {
+  package let copy: FetchedBackup
+  var replay: PointInTimeReplay?
+  private let source: String
+  /// The time that was asked for, if no cluster has confirmed that the log archive has all changes up to it.
+  private var unconfirmedTime: UInt64?
+  /// The time that was asked for, in the cluster's time; nil for any other kind of moment.
+  private var wantedTime: UInt64?
+
+  /// Downloads the backup that a moment needs. Remove ``copy`` afterwards.
+  ///
+  /// - Parameters:
+  ///   - node: The cluster that may still have to store the changes up to the moment.
+  ///   - skew: The clock skew of that cluster.
+  package init(
+    _ source: String, at moment: PointInTimeOptions, beside volume: String?,
+    awaiting node: NodeConnectionOptions? = nil,
+    skew: ClusterTimeOffset? = nil
+  ) throws {
+    self = try Self.reading(source) {
+      if let time = try moment.time() {
+        return try Self.state(of: source, at: time, beside: volume, awaiting: node, skew: skew)
+      }
+      if moment.isGiven, var scheduled = node.flatMap({ ClusterBackupDestination(source, of: $0) }),
+        scheduled.awaitChanges(through: moment.before.map { Revision($0).time } ?? .max) == true,
+        moment.before == nil
+      {
+        StandardError.write(
+          "raftnode: warning: the cluster's latest changes are not archived, so the data lacks them")
+      }
+      let point = moment.before.map { RestorePoint.before(revision: $0) } ?? .latest
+      return try Self(
+        source, replay: moment.isGiven ? PointInTimeReplay(Self.log(at: source), to: point) : nil,
+        beside: volume)
+    }
+  }
+
+  private static func state(
+    of place: String, at typed: TimeArgument, beside volume: String?, awaiting node: NodeConnectionOptions?,
+    skew: ClusterTimeOffset?
+  ) throws -> Self {
+    let time = node.map { clusterTime(of: typed, in: place, asking: $0, skew: skew) } ?? typed.milliseconds
+    var scheduled = node.flatMap { ClusterBackupDestination(place, of: $0) }
+    let isPast = time <= max(Timestamp.now.sinceEpoch, scheduled?.view.now ?? 0)
+    let lacksChanges = isPast ? scheduled?.awaitChanges(through: time) : true
+    let (log, backups) = (try log(at: place), try BackupLocation(place).backups())
+    // A name has the second in which the backup began, and its data is a little later.
+    let named = backups.indices.filter { backups[$0].backup.seconds * 1_000 == time }
+    if let first = named.first, typed.backupName != nil || first == 0 || !log.hasSegments {
+      let chosen = named.first { backups[$0].name.lowercased().contains(typed.backupName ?? "") } ?? first
+      return try Self("\(place)/\(backups[chosen].name)", replay: nil, beside: volume)
+    }
+    let replay = try PointInTimeReplay(log, to: .at(milliseconds: time))
+    // An idle cluster stores nothing, so its log ends early. Counter-example to accepting every end: the log was turned
+    // off, and only a later backup has the changes.
+    replay.mayEndEarly =
+      try lacksChanges != true && log.hasSegments && log.newestBackup { _, _ in true } == replay.base
+    var past = try Self(place, replay: replay, beside: volume)
+    if lacksChanges == nil { past.unconfirmedTime = time }
+    past.wantedTime = time
+    return past
+  }
+
+  /// Allows for the skew of a running cluster, if the backups are its own.
+  private static func clusterTime(
+    of typed: TimeArgument, in place: String, asking node: NodeConnectionOptions, skew: ClusterTimeOffset?
+  ) -> UInt64 {
+    guard typed.backupName == nil, let skew, !skew.isZero,
+      let cluster = try? node.ask(.status)["cluster"]?.string,
+      (try? BackupLocation(place).backups())?.first?.backup.cluster == cluster
+    else { return typed.milliseconds }
+    return skew.convert(typed, of: "--at")
+  }
+
+  init(_ source: String, replay: PointInTimeReplay?, beside volume: String?) throws {
+    (self.source, self.replay) = (source, replay)
+    copy = try FetchedBackup(replay.map { "\(source)/\($0.base.name)" } ?? source, beside: volume)
+  }
+
+  static func log(at place: String) throws -> LogArchive {
+    guard place.contains("://"), case let address = try BackupLocation(place), address.splitName == nil else {
+      throw UsageError(
+        "\(place) has no log archive; name the destination of a schedule: s3://BUCKET/PREFIX or file:///DIRECTORY"
+      )
+    }
+    return try LogArchive(at: address)
+  }
+
+  /// Gives the errors of a place their exit status.
+  static func reading<Value>(_ place: String, _ body: () throws -> Value) throws -> Value {
+    do { return try body() } catch let error as BackupError { throw NodeError(error, at: place) }
+  }
+
+  /// Lends the snapshot, which replays the log when it is loaded.
+  func withSnapshot<Value>(showsProgress: Bool = true, _ body: (SavedSnapshot) throws -> Value) throws
+    -> Value
+  {
+    var saved = try SavedSnapshot(file: copy.file)
+    let line = ProgressLine(isLogged: true)
+    defer { line.end() }
+    saved.replay = replay
+    if showsProgress { replay?.progress = { line.tell("replaying: \(CalendarTime.text(milliseconds: $0))") } }
+    do { return try body(saved) } catch {
+      if let failure = replay?.failure, failure.code != LogArchive.gapCode {
+        throw NodeError(failure, at: source)
+      }
+      guard let error = error as? StoreError else { throw error }
+      if case .failed = error { throw VolumeOperationError.failed("\(error)") }
+      throw VolumeOperationError.unfit("\(error)")
+    }
+  }
+
+  /// Rebuilds the keys in a temporary directory, because they may not fit into memory.
+  package func examine(
+    observe: SavedSnapshot.Observer<KeyValueMachine>?, preview: SavedSnapshot.Preview<KeyValueMachine>? = nil,
+    _ body: (KeyValueMachine) throws -> Void
+  )
+    throws
+  {
+    let folder = FetchedBackup.path(beside: nil)
+    TemporaryFileCleanup.add(folder)
+    defer { TemporaryFileCleanup.remove(folder) }
+    // The history keeps all changes of the latest command, and no others.
+    var history = ChangeHistory(bytesMax: 0, eventsMax: observe == nil ? 0 : .max)
+    if observe != nil { history.trail = ExecutedCalls() }
+    try withSnapshot(showsProgress: observe == nil) { saved in
+      guard saved.label == nil else {
+        throw VolumeOperationError.unfit(
+          "\(source) belongs to a custom state machine, whose data only its program can read")
+      }
+      try saved.examine(
+        KeyValueMachine(backend: NodeBackend(), history: history), in: folder, observe: observe,
+        preview: preview, body)
+    }
+  }
+
+  /// Returns the loaded machine with the dates that its keys have after the latest clock correction in the destination.
+  /// A file has no destination, so its dates stay.
+  package func corrected(_ machine: KeyValueMachine) -> KeyValueMachine {
+    guard source.contains("://") else { return machine }
+    do throws(BackupError) {
+      let address = try BackupLocation(source)
+      // A snapshot that was merely copied there may be of another cluster.
+      if let name = address.splitName?.name, BackupName("c/\(name)") == nil { return machine }
+      let log = try LogArchive(at: address.splitName?.place ?? address)
+      return machine.dated(by: try log.latestTimeOffset())
+    } catch {
+      // A user may be permitted to read one backup, but not to list the others.
+      StandardError.write("raftnode: warning: expiries ignore any later clock correction: \(error)")
+      return machine
+    }
+  }
+
+  /// The time of day of the data, once it is loaded.
+  package var time: UInt64 { replay?.reached.time ?? (try? SnapshotFileReader(copy.file).head.takenAt) ?? 0 }
+
+  var momentText: String { replay?.reachedText ?? CalendarTime.text(milliseconds: time) }
+
+  /// Says which moment was reached, and what the data lacks. Returns the latter.
+  @discardableResult
+  package func tellMoment() -> String? {
+    if source.contains("://") { StandardError.write("raftnode: the data is as of \(momentText)") }
+    if let replay, let wantedTime, let log = try? Self.log(at: source),
+      let skew = try? ClusterTimeOffset(at: wantedTime, reachedBy: replay, in: log)
+    {
+      skew.warnOfCorrection(after: wantedTime, of: "--at")
+    }
+    let omission: String?
+    do { omission = try self.omission() } catch {
+      omission = "the log archive, which cannot be read: \(error)"
+    }
+    if let omission { StandardError.write("raftnode: left out: \(omission)") }
+    return omission
+  }
+
+  private func omission() throws -> String? {
+    if let replay {
+      guard replay.isAtEndOfLog, let unconfirmedTime, unconfirmedTime > time else { return nil }
+      return
+        "any change in the following \(TextFormatting.time(unconfirmedTime - time)), for which the log archive has none; "
+        + "the cluster was idle, or had not archived it yet"
+    }
+    guard let name = copy.newestName else { return nil }
+    let (log, isKeyValue) = (try Self.log(at: source), try SavedSnapshot(file: copy.file).label == nil)
+    let later = ChangesAfterBackup(
+      in: log, after: try BackupPosition(of: name, in: log.store), isKeyValue: isKeyValue)
+    let changes =
+      "the writes of \(TextFormatting.count(later.count, "revision")) in the log "
+      + "archive, up to \(CalendarTime.text(milliseconds: later.time))"
+    if let failure = later.failure { return "\(changes), after which the archive is unreadable: \(failure)" }
+    let advice =
+      isKeyValue ? "add --at latest" : "let the program call Replica.restore with the destination and .latest"
+    return later.count == 0 ? nil : "\(changes); to get them, \(advice)"
+  }
+}
