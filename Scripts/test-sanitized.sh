@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 # The folders of tests for code that works with pointers, and the suites of RaftKVTests that reach such code.
 folders="RaftStoreTests RaftScriptTests RaftRDBTests RaftTransportTests RaftBackupTests RaftKVTests"
 suites="SharedStep|RequestBuffer|RESPParser|RESPConnection|Undo|StoredValue|HyperLogLog|ScriptState"
-suites+="|PackedStringListReply|LargeRequest|LongRead|SnapshotContent|Pipeline|TransactionMark|ChangeQueue|Fetching|PagedValueHead"
+suites+="|PackedStringListReply|LargeRequest|LongRead|SnapshotContent|Pipeline|TransactionMark|ChangeHistoryBuffer|Fetching|PagedValueHead"
 # Swift's own handler of crashes would hide the sanitizer's report.
 export SWIFT_BACKTRACE=enable=no
 optimization=-Onone

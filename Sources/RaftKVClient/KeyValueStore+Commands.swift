@@ -20,12 +20,12 @@ extension KeyValueStore {
   /// Runs a Redis command whose words needn't be text, like ``command(_:timeout:)``.
   @discardableResult
   public func command(bytes words: [[UInt8]], timeout: Duration? = nil) async throws(KeyValueError) -> Reply {
-    let command = try ClientRedisCommand(words)
+    let command = try OutgoingRedisCommand(words)
     guard fences.isEmpty || !command.mayChangeData else {
       throw KeyValueError(.invalidArgument, "a Redis command can't check a fencing token; use put or apply")
     }
     let name = Bytes(namespace.utf8)
-    guard Databases.namespace(named: name, among: Databases.countMax) == name else {
+    guard NumberedDatabases.namespace(named: name, among: NumberedDatabases.countMax) == name else {
       throw KeyValueError(
         .invalidArgument,
         "SELECT can't reach the namespace \(namespace.debugDescription); use a name, or the number of a database from 1 on"

@@ -113,7 +113,8 @@ public struct MemberHint: Sendable {
   public init(at path: String) throws(MemberHintError) {
     self.path = path
     do throws(StoreError) {
-      members = try MemberFile(at: path, for: "").note?.former.members.filter { !$0.isEmpty } ?? []
+      members =
+        try DisklessNodeMembershipFile(at: path, for: "").note?.former.members.filter { !$0.isEmpty } ?? []
     } catch {
       throw MemberHintError(reason: "\(error)")
     }

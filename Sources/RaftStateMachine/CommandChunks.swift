@@ -13,7 +13,7 @@ package struct CommandChunks: Sendable {
   package let piece: @Sendable (Int) -> ArraySlice<UInt8>
   /// The command that the chunks decode to; nil if only its bytes are known.
   package var command: (any Sendable)?
-  /// Whether an ``IdempotencyKeyHeader`` precedes the command.
+  /// Whether an ``IdempotentCommandPrefix`` precedes the command.
   package private(set) var isKeyed = false
 
   package init(count: Int, bytes: Int, piece: @escaping @Sendable (Int) -> ArraySlice<UInt8>) {

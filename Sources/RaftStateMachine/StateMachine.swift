@@ -140,4 +140,4 @@ public struct ApplyContext: Hashable, Sendable {
 }
 
 /// A machine whose commands take so long to decode that a node keeps them after it has checked them.
-package protocol SlowlyDecodingMachine {}
+package protocol MachineWithCommandCache {}

@@ -303,13 +303,13 @@ struct NodeCommandOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
       "The cluster name that backups record, and that --restore-from follows among several clusters. (default: --cluster-name)",
-      valueName: "name"), transform: EarlierBackups.name)
+      valueName: "name"), transform: PredecessorClusterBackups.name)
   var backupName: String?
 
   @Option(
     help: ArgumentHelp(
       "Bootstrap a cluster although the destination of --provision has backups of this predecessor.",
-      valueName: "cluster-id"), transform: EarlierBackups.cluster)
+      valueName: "cluster-id"), transform: PredecessorClusterBackups.cluster)
   var ignoreBackupsOf: String?
 
   @Option(

@@ -9,9 +9,9 @@ import RaftSystem
 import RaftTransport
 
 /// The settings of a node, with their defaults.
-struct NodeSettings: OptionAssignmentTarget, Hashable {
+struct NodeSettings: CommandLineOptionValues, Hashable {
   /// The rule for admitting new nodes.
-  enum JoinPolicy: String, CaseIterable {
+  enum JoinApprovalPolicy: String, CaseIterable {
     case ask
     case open
   }
@@ -28,7 +28,7 @@ struct NodeSettings: OptionAssignmentTarget, Hashable {
   var certificateNames: [String] = []
   var plainClients = TransportSecurity.PlainClients.none
   var allowsPlainPeers = false
-  var admission = JoinPolicy.open
+  var admission = JoinApprovalPolicy.open
   var store = StoreKind.memory
   var volume = VolumeOptions(path: "./data")
   var replica = ReplicaOptions()
@@ -149,11 +149,11 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     guard let ip = options.ip else {
       throw UsageError("--ip is missing; it must be the HOST:PORT at which peers and clients reach this node")
     }
-    address = try NodeAddresses.endpoint(ip, of: "--ip")
+    address = try NodeAddressParser.endpoint(ip, of: "--ip")
     // `:5000` and `*:5000` stand for all interfaces.
     let local = options.listen.map { $0.hasPrefix("*:") ? String($0.dropFirst()) : $0 } ?? ip
     let isEverywhere = local.hasPrefix(":") && !local.hasPrefix("::")
-    listen = try NodeAddresses.endpoint(isEverywhere ? "0.0.0.0\(local)" : local, of: "--listen")
+    listen = try NodeAddressParser.endpoint(isEverywhere ? "0.0.0.0\(local)" : local, of: "--listen")
     peers = try Self.peers(options.peers, own: address)
     settings.security = try SecurityFiles(
       key: options.key, certificate: options.certificate, certificateKey: options.certificateKey,
@@ -189,7 +189,7 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
   private mutating func readNames(_ options: NodeCommandOptions) throws(UsageError) {
     settings.certificateNames = [listen.host]
     if let text = options.clientAddress {
-      let announced = try NodeAddresses.endpoint(text, of: "--client-address")
+      let announced = try NodeAddressParser.endpoint(text, of: "--client-address")
       guard !["0.0.0.0", "::"].contains(announced.host) else {
         throw UsageError("--client-address \(announced) is not an address that clients can dial")
       }
@@ -224,14 +224,15 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     automation.replacesMembers = options.autoReplace
     if options.elastic {
       try OptionDependency.database.check("--elastic", settings)
-      automation.permanentMembers = try NodeAddresses.endpoints(options.peers ?? "", of: "--peers").map(
+      automation.permanentMembers = try NodeAddressParser.endpoints(options.peers ?? "", of: "--peers").map(
         \.description)
       guard !automation.permanentMembers.isEmpty else {
         throw UsageError("--elastic requires --peers with the addresses of all permanent members")
       }
     }
-    automation.otherPeers = try NodeAddresses.endpoints(options.otherPeers ?? "", of: "--other-peers").map(
-      \.description)
+    automation.otherPeers = try NodeAddressParser.endpoints(options.otherPeers ?? "", of: "--other-peers")
+      .map(
+        \.description)
     if !automation.otherPeers.isEmpty { try OptionDependency.database.check("--other-peers", settings) }
     guard automation.otherPeers.count <= Configuration.memberLimit else {
       throw UsageError("--other-peers names more than \(Configuration.memberLimit) nodes")
@@ -245,7 +246,7 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
   private static func peers(_ list: String?, own: Endpoint) throws(UsageError) -> [Endpoint] {
     guard let list else { return [] }
     var peers: [Endpoint] = []
-    for peer in try NodeAddresses.endpoints(list, of: "--peers") {
+    for peer in try NodeAddressParser.endpoints(list, of: "--peers") {
       // A repeated address is probably a typo. The cluster would then wait for the wrong set of nodes.
       guard !peers.contains(peer) else { throw UsageError("--peers names \(peer) twice") }
       peers.append(peer)

@@ -12,7 +12,7 @@ struct RaftNodeCommand: ParsableCommand {
 
   static let configuration = CommandConfiguration(
     commandName: "raftnode", version: "raftnode \(versionNumber)",
-    subcommands: [NodeCommandOptions.self] + RootCommandDescription.operatorCommands,
+    subcommands: [NodeCommandOptions.self] + ManPageAndCompletionRoot.operatorCommands,
     defaultSubcommand: NodeCommandOptions.self)
 }
 
@@ -27,7 +27,7 @@ extension NodeCommandOptions: ParsableCommand {
       raftnode [run] --ip HOST:PORT [--peers HOST:PORT,...] [options]
       raftnode COMMAND ...
       """,
-    discussion: RootCommandDescription.overview)
+    discussion: ManPageAndCompletionRoot.overview)
 
   func validate() throws { _ = try NodeLaunchConfiguration(self) }
 
@@ -43,7 +43,7 @@ extension NodeCommandOptions: ParsableCommand {
 /// The program as described to shells and the manual page, with a node's options on the root command.
 /// Completions ignore the parser's default subcommand, so they would otherwise offer a node's options only
 /// after `run`.
-struct RootCommandDescription: DocumentedRootCommand {
+struct ManPageAndCompletionRoot: DocumentedRootCommand {
   static let configuration = CommandConfiguration(
     commandName: RaftNodeCommand._commandName, abstract: NodeCommandOptions.configuration.abstract,
     version: RaftNodeCommand.configuration.version, subcommands: RaftNodeCommand.configuration.subcommands)

@@ -9,4 +9,4 @@ SystemAllocator.limitAddressSpace()
 // Only the owner may read stored files, even in a directory that others can read.
 ChildCommandLine.setOwnMask(0o077)
 
-StartupDecision(Array(CommandLine.arguments.dropFirst()), environment: Environment.all).perform()
+ResolvedCommandLine(Array(CommandLine.arguments.dropFirst()), environment: Environment.all).perform()

@@ -270,7 +270,7 @@ struct LogEntryGenerator {
   // MARK: - Other entries
 
   private mutating func eviction(for machine: KeyValueMachine) -> KeyValueCommand {
-    let used = KeyRecency.digest(namespace: Self.namespaces[0], key: CommandGenerator.key(&random))
+    let used = KeyAccessTable.digest(namespace: Self.namespaces[0], key: CommandGenerator.key(&random))
     let query = KeyValueQuery.run([InternalOperationCall.victims(bytesMax: machine.dataBytes / 10 * 9).call])
     guard !random.isOne(in: 3), case .replies(let replies) = machine.read(query),
       case .bulk(let word) = replies.first

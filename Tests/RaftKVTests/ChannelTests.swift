@@ -16,7 +16,7 @@ struct ChannelTests {
     for number in 0..<300 {
       channels.add(1, toAllLike: Bytes("*".utf8) + letters + Bytes("b\(number)".utf8))
     }
-    let channel = PubSubChannel(Bytes(repeating: UInt8(ascii: "a"), count: 1 << 20))
+    let channel = PubSubChannelName(Bytes(repeating: UInt8(ascii: "a"), count: 1 << 20))
     channels.add(1, to: channel)
     var meter = WorkMeter()
     for _ in 0..<3 {
@@ -39,11 +39,11 @@ struct ChannelTests {
   @Test("a message reaches the clients of its channel and of matching patterns")
   func receivers() {
     let channels = PubSubRegistry()
-    channels.add(1, to: PubSubChannel(Bytes("news".utf8)))
+    channels.add(1, to: PubSubChannelName(Bytes("news".utf8)))
     channels.add(2, toAllLike: Bytes("n*s".utf8))
     channels.add(3, toAllLike: Bytes("x*".utf8))
     var meter = WorkMeter()
-    #expect(channels.receivers(of: PubSubChannel(Bytes("news".utf8)), &meter).map(\.client) == [1, 2])
+    #expect(channels.receivers(of: PubSubChannelName(Bytes("news".utf8)), &meter).map(\.client) == [1, 2])
     #expect(channels.names(.plain, like: GlobPattern(Bytes("n*".utf8))) == [Bytes("news".utf8)])
   }
 }

@@ -107,7 +107,7 @@ struct ImportedFileTests {
   func scratchFile(freeMebibytes: UInt64, taken: UInt64) throws {
     var free = freeMebibytes << 20
     let file = try ScratchFile { _ in (free, 16 << 20) }
-    let error = #expect(throws: VolumeOperationError.self) {
+    let error = #expect(throws: StoppedNodeDirectoryError.self) {
       while free > 0 {
         try file.append(ArraySlice(repeating: 0, count: 1 << 20))
         free -= 1 << 20

@@ -10,7 +10,7 @@ import Testing
 @Suite("Help, manual page and completions")
 struct ManualPageTests {
   private static func page() throws -> String {
-    ManualPage(of: RootCommandDescription.self).text.replacing(#"\-"#, with: "-")
+    ManualPage(of: ManPageAndCompletionRoot.self).text.replacing(#"\-"#, with: "-")
   }
 
   /// Every command, with the path to it.
@@ -25,7 +25,7 @@ struct ManualPageTests {
   @Test("the manual page lists every command, option and exit status", .long)
   func everything() throws {
     let page = try Self.page()
-    let manual = ManualPage(of: RootCommandDescription.self)
+    let manual = ManualPage(of: ManPageAndCompletionRoot.self)
     let all = Self.commands(below: manual.root)
     #expect(all.contains { $0.path == ["member", "replace"] })
     for (path, command) in all where path != ["run"] {
@@ -62,7 +62,7 @@ struct ManualPageTests {
   @Test("the operating manual lists every command and option, and no unknown option")
   func operatingManual() throws {
     let text = try Self.operatingManual()
-    let root = ManualPage(of: RootCommandDescription.self).root
+    let root = ManualPage(of: ManPageAndCompletionRoot.self).root
     let commands = Self.commands(below: root).filter {
       $0.command.shownSubcommands.isEmpty && $0.path != ["run"]
     }
@@ -93,7 +93,7 @@ struct ManualPageTests {
     let rows = try Self.operatingManual().split(separator: "\n")
       .filter { $0.hasPrefix("| `-") }.map { $0.split(separator: "|").map(\.trimmingBlanks) }
     var ranges = 0
-    for option in ManualPage(of: RootCommandDescription.self).root.shownArguments {
+    for option in ManualPage(of: ManPageAndCompletionRoot.self).root.shownArguments {
       let name = try #require(option.spellings.last)
       let row = try #require(rows.first { $0[0].contains("`\(name)`") }, "\(name) is missing")
       // The description of a numeric option ends with its range and default.
@@ -111,7 +111,7 @@ struct ManualPageTests {
 
   @Test("groff accepts the manual page without a warning")
   func syntax() throws {
-    let page = ManualPage(of: RootCommandDescription.self).text
+    let page = ManualPage(of: ManPageAndCompletionRoot.self).text
     for line in page.split(separator: "\n") where line.hasPrefix("'") || line.hasPrefix(".") {
       let request = String(line.dropFirst().prefix { $0 != " " })
       let known = ["TH", "SH", "SS", "PP", "TP", "B", "br", "nf", "fi", "RS", "RE", #"\""#]
@@ -138,7 +138,7 @@ struct ManualPageTests {
     arguments: ["bash", "zsh", "fish"])
   func completions(_ name: String) throws {
     let shell = try #require(CompletionShell(rawValue: name))
-    let script = RootCommandDescription.completionScript(for: shell)
+    let script = ManPageAndCompletionRoot.completionScript(for: shell)
     let words = ["status", "member", "replace", "scan", "peers", "log-level", "volume", "watch", "critical"]
     for word in words { #expect(script.contains(word), "\(name) does not know \(word)") }
     guard
@@ -148,7 +148,7 @@ struct ManualPageTests {
       Issue.record("the parser's own option prints something else")
       return
     }
-    #expect((command as? CompletionsCommand<RootCommandDescription>)?.shell == name)
+    #expect((command as? CompletionsCommand<ManPageAndCompletionRoot>)?.shell == name)
     guard name == "bash" else { return }
     let file = FileManager.default.temporaryDirectory.appending(path: "raftnode-\(UUID().uuidString).bash")
     defer { try? FileManager.default.removeItem(at: file) }
@@ -164,7 +164,7 @@ struct ManualPageTests {
   @Test("the help describes all commands, and each command's help lists its exit statuses", .long)
   func help() throws {
     let help = try #require(printed(["--help"]))
-    for command in RootCommandDescription.operatorCommands {
+    for command in ManPageAndCompletionRoot.operatorCommands {
       #expect(help.contains("  \(command._commandName) "))
       #expect(help.contains(command.configuration.abstract.prefix(40)))
       for arguments in [[command._commandName, "--help"], ["help", command._commandName]] {

@@ -15,12 +15,13 @@ import Testing
 @Suite("Options from the environment and from a file")
 struct OptionSourceTests {
   private func startup(_ arguments: [String] = [], _ variables: [String: String] = [:], file: Bytes? = nil)
-    throws -> StartupDecision
+    throws -> ResolvedCommandLine
   {
     let url = FileManager.default.temporaryDirectory.appending(path: "raftnode-\(UUID().uuidString).conf")
     defer { try? FileManager.default.removeItem(at: url) }
     try file.map { try Data($0).write(to: url) }
-    return StartupDecision(arguments + (file == nil ? [] : ["--config", url.path]), environment: variables)
+    return ResolvedCommandLine(
+      arguments + (file == nil ? [] : ["--config", url.path]), environment: variables)
   }
 
   private func node(_ arguments: [String] = [], _ variables: [String: String] = [:], file: Bytes? = nil)
@@ -36,8 +37,10 @@ struct OptionSourceTests {
 
   @Test("every option of a node has a variable")
   func everyOption() throws {
-    let spellings = ManualPage(of: RootCommandDescription.self).root.shownArguments.flatMap(\.spellings)
-    let names = try OptionSources(of: NodeCommandOptions.self, [], environment: [:]).names.map { "--\($0)" }
+    let spellings = ManualPage(of: ManPageAndCompletionRoot.self).root.shownArguments.flatMap(\.spellings)
+    let names = try MergedNodeOptions(of: NodeCommandOptions.self, [], environment: [:]).names.map {
+      "--\($0)"
+    }
     #expect(
       Set(spellings.filter { $0.hasPrefix("--") }).subtracting(names) == [
         "--help", "--version", "--check-config",
@@ -56,7 +59,7 @@ struct OptionSourceTests {
   @Test("every setting of the cluster has an option for its first value")
   func firstSettings() throws {
     let variables = ClusterSetting.allCases.map { setting in
-      (OptionSources.variable(of: setting.name), setting.text(of: setting.range.upperBound))
+      (MergedNodeOptions.variable(of: setting.name), setting.text(of: setting.range.upperBound))
     }
     let plan = try node(["--ip", "a:1"], Dictionary(uniqueKeysWithValues: variables))
     let expected = ClusterSetting.allCases.map { SettingChange($0, to: $0.range.upperBound) }

@@ -67,7 +67,7 @@ final class ProvisionBench {
   /// What each node with a file has found last.
   private(set) var outcomes: [String: ProvisionReconciler.Outcome] = [:]
 
-  var historyBytesMax = SharedProvisionState.contentBytesMax
+  var historyBytesMax = ReplicatedProvisionState.contentBytesMax
   var revision: UInt64 { shared.state.withLock { $0.revision } }
   var level: UInt8 {
     get { shared.state.withLock { $0.level } }

@@ -88,7 +88,7 @@ struct VerdictTests {
 
   @Test("verify passes only if all members agree, and without a majority calls no node outvoted")
   func results() {
-    func report(_ digests: [String?]) -> VerifyReport {
+    func report(_ digests: [String?]) -> VerifyMembersReport {
       var checks = StateCheckStatus()
       checks.latest = .init()
       for (number, digest) in digests.enumerated() {
@@ -96,7 +96,7 @@ struct VerdictTests {
         (member.address, member.digest) = ("n:\(number + 1)", digest)
         checks.latest?.members.append(member)
       }
-      return VerifyReport(checks, askedAt: "n:1")
+      return VerifyMembersReport(checks, askedAt: "n:1")
     }
     #expect(report(["a", "a", "a"]).status == .success)
     #expect(report(["a", "a", nil]).status == .refused)

@@ -9,7 +9,7 @@ import Testing
 
 @Suite("Entries and nodes of a history that the cluster has left")
 struct AbandonedHistoryTests {
-  private let stopped = LogHistoryHandshake(record: CommitFingerprintState(stoppedAt: LogIndex(1)), voters: 3)
+  private let stopped = LogHistoryHandshake(record: StoredLogHistory(stoppedAt: LogIndex(1)), voters: 3)
 
   @Test("a correction of the time ends with its uncommitted entry, even if the log stays shorter")
   func uncommittedCorrection() throws {
@@ -40,7 +40,7 @@ struct AbandonedHistoryTests {
     if isRival { network.drivers[follower].core.compareHistory(with: stopped, of: leader, boot: 7) }
     for _ in 0..<200 {
       network.drivers[follower].core.note(
-        PartialFrameArrival(peer: leader, boot: 7, trafficClass: .consensus, milliseconds: 20))
+        PartialFrameArrivalEvent(peer: leader, boot: 7, trafficClass: .consensus, milliseconds: 20))
       try network.run(ticks: 1) { _, _ in false }
     }
     #expect(network.drivers[follower].node.leader == (isRival ? nil : leader))
@@ -66,7 +66,7 @@ struct AbandonedHistoryTests {
     let folder = try TemporaryDirectory()
     defer { folder.remove() }
     let shelves = [NodeIdentity(bootstrapAt: "a:1"), NodeIdentity(bootstrapAt: "a:1")].compactMap {
-      ConsistencyCheckFiles(forHistoryIn: folder.path, of: $0.node, $0.cluster)
+      ConsistencyCheckFileStorage(forHistoryIn: folder.path, of: $0.node, $0.cluster)
     }
     try shelves[0].keep(stopped.record.encoded())
     #expect(shelves.map { $0.record() } == [stopped.record.encoded(), nil])

@@ -28,7 +28,8 @@ struct BootstrapTests {
   private func founding(
     _ id: UInt64, _ address: String, peers: [String], former: FormerClusters, isFresh: Bool = false
   ) -> ClusterBootstrap {
-    ClusterBootstrap(own: member(id, address), peers: peers, note: SavedMembership(former, isFresh: isFresh))
+    ClusterBootstrap(
+      own: member(id, address), peers: peers, note: MemoryNodeSavedMembership(former, isFresh: isFresh))
   }
 
   private let all = ["a:1", "b:1", "c:1"]
@@ -159,11 +160,11 @@ struct BootstrapTests {
 
   @Test("the message to bootstrapping nodes survives encoding")
   func bootstrappedRoundTrip() throws {
-    let founded = BootstrapNotice(
+    let founded = BootstrapPeerMessage(
       cluster: ClusterID(5), configuration: try Configuration(voters: [member(1, "a:1"), member(2, "b:1")]))
-    #expect(try BootstrapNotice(decoding: founded.encoded()) == founded)
+    #expect(try BootstrapPeerMessage(decoding: founded.encoded()) == founded)
     #expect(throws: MalformedBytes.self) {
-      try BootstrapNotice(decoding: Array(founded.encoded().dropLast()))
+      try BootstrapPeerMessage(decoding: Array(founded.encoded().dropLast()))
     }
   }
 }

@@ -7,14 +7,14 @@ import Testing
 @testable import RaftReplica
 
 /// A shelf in memory.
-final class MemoryCheckStorage: ConsistencyCheckStorage {
+final class MemoryCheckStorage: ConsistencyCheckResultStorage {
   let record = Mutex<Bytes?>(nil)
   /// The values of the registers that were set aside.
   let aside = Mutex<[Int]>([])
 
   func keep(_ record: Bytes) { self.record.withLock { $0 = record } }
 
-  func setAside(_ state: FrozenState) -> String {
+  func setAside(_ state: FrozenStateMachineView) -> String {
     aside.withLock { $0.append((state.machine as? Register)?.value ?? -1) }
     return "aside"
   }

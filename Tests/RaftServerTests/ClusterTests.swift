@@ -13,7 +13,7 @@ private struct Host {
   private var outputs = Outputs()
   private var now: UInt64 = 0
   private(set) var events: [ReplicaEvent] = []
-  private(set) var written: [SavedMembership?] = []
+  private(set) var written: [MemoryNodeSavedMembership?] = []
   private(set) var replies: [JoinReply] = []
 
   init(_ number: UInt64, peers: [String] = [], file: ClusterMembership.MemberFileState? = nil) {
@@ -104,7 +104,7 @@ struct ClusterTests {
   )
   func furtherPeer() throws {
     var host = Host(2, peers: ["h1:1", "h3:1"])
-    let founded = BootstrapNotice(
+    let founded = BootstrapPeerMessage(
       cluster: ClusterID(7), configuration: try Configuration(voters: [member(1), member(2)]))
     let frame = try message(founded, .founded, from: 1, to: 2)
     host.input { $0.receive(frame, from: NodeID(1)) }

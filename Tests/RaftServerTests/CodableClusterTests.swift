@@ -94,7 +94,7 @@ struct CodableClusterTests {
   func chosenChecks() throws {
     let machine = CodableMachine(Ledger())
     var options = ReplicaOptions()
-    #expect(try options.completed(for: OpaqueStateMachine()).checks == nil)
+    #expect(try options.completed(for: SnapshotPassthroughMachine()).checks == nil)
     _ = try options.completed(for: machine).placingChecks(in: .custom(.durable, open: { MemoryLogStore() }))
     options.checksCodableMachine = false
     #expect(try options.completed(for: machine).checks == nil)

@@ -69,7 +69,7 @@ struct CommitFingerprintTests {
     var watch = HistoryConflictDetector()
     watch.record.fingerprints = Log([1, 2, 2]).outline()
     func hear(_ peer: UInt64, voters: Int, stoppedAt: LogIndex? = nil, denied: EntryID? = nil) {
-      let record = CommitFingerprintState(fingerprints: Log([1, 3]).outline(), stoppedAt: stoppedAt)
+      let record = StoredLogHistory(fingerprints: Log([1, 3]).outline(), stoppedAt: stoppedAt)
       watch.compare(
         LogHistoryHandshake(record: record, voters: voters, denied: denied), from: NodeID(peer), boot: 1,
         written: nil, voters: 3,
@@ -86,7 +86,7 @@ struct CommitFingerprintTests {
   @Test("a note has the latest terms, and is rejected if it is cut or has a false length")
   func coding() throws {
     #expect(Log(Array(1...70)).outline().spans.map(\.term.rawValue) == Array(7...70))
-    let record = CommitFingerprintState(fingerprints: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
+    let record = StoredLogHistory(fingerprints: Log([1, 2, 2]).outline(), stoppedAt: LogIndex(2))
     let note = LogHistoryHandshake(record: record, voters: 3, denied: .zero)
     let bytes = note.encoded()
     #expect(try LogHistoryHandshake(decoding: bytes) == note)

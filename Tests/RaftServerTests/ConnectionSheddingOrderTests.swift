@@ -7,7 +7,7 @@ import Testing
 struct ConnectionSheddingOrderTests {
   private typealias Order = ConnectionSheddingOrder<String>
 
-  private static func order(in shortage: Order.Shortage) -> [String] {
+  private static func order(in shortage: Order.MemoryPressure) -> [String] {
     let candidates: [Order.Candidate] = [
       .init("paused", address: 1, bytes: 10, isStalled: true, canReceiveReason: true),
       .init("reader", address: 1, bytes: 50, isStalled: false, canReceiveReason: false),

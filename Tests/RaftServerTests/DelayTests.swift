@@ -14,9 +14,9 @@ struct DelayTests {
 
   @Test("receipts and placements are read back whole, or not at all")
   func codecs() throws {
-    try check(PartialFrameNotice(term: Term(7), isBulk: true))
-    try check(LeaderFitness(syncMilliseconds: 400, majorityMilliseconds: 100))
-    try check(LeaderFitness(priority: 0))
+    try check(PartialFrameAcknowledgement(term: Term(7), isBulk: true))
+    try check(LeadershipFitnessReport(syncMilliseconds: 400, majorityMilliseconds: 100))
+    try check(LeadershipFitnessReport(priority: 0))
   }
 
   @Test("one stall changes no timeout")
@@ -33,9 +33,11 @@ struct DelayTests {
   func shortTimeout() {
     let leader = Member(id: NodeID(2), address: "b:1", store: .durable)
     func advice(timeout: UInt64) -> [String] {
-      VoterLatencies(
+      VoterLatencyAdvisor(
         own: NodeID(1), leaderID: leader.id,
-        voters: [.init(member: leader, placement: LeaderFitness(), roundTrip: 280, lastingRoundTrip: 280)],
+        voters: [
+          .init(member: leader, placement: LeadershipFitnessReport(), roundTrip: 280, lastingRoundTrip: 280)
+        ],
         majority: 2, electionTimeout: timeout
       ).problems(at: "a:1").map(\.advice)
     }

@@ -8,7 +8,7 @@ struct DeliveryTests {
   /// A publisher's node, and a peer with subscribers.
   private final class Pair {
     let publisher = PeerPubSubDeliveryWaiters()
-    let subscriber = LocalPubSubDeliveries()
+    let subscriber = PubSubDeliveryHistory()
     let peer = NodeID(2)
     var now: UInt64 = 0
     var delivered: UInt64 = 0
@@ -37,14 +37,14 @@ struct DeliveryTests {
 
   @Test("a lagging node keeps only the newest queries that fit its memory")
   func longQueries() {
-    let node = LocalPubSubDeliveries()
+    let node = PubSubDeliveryHistory()
     var answered: [UInt64] = []
     node.send = { report, _ in answered.append(report.query.sentAt) }
     for (time, count) in [30_000, 30_000, 30_000, 100_000].enumerated() {
       node.take(
         PubSubDeliveryQuery(sentAt: UInt64(time), revisions: Array(repeating: 1, count: count)),
         from: NodeID(1))
-      #expect(node.queryBytes <= LocalPubSubDeliveries.queryBytesMax)
+      #expect(node.queryBytes <= PubSubDeliveryHistory.queryBytesMax)
     }
     node.answerQueries()
     #expect(answered == [1, 2] && node.queryBytes == 0)
@@ -101,7 +101,7 @@ struct DeliveryTests {
   @Test("a peer that has forgotten a delivery doesn't count as having reported")
   func forgotten() {
     let pair = Pair()
-    for revision in 1...UInt64(LocalPubSubDeliveries.deliveriesMax + 1) {
+    for revision in 1...UInt64(PubSubDeliveryHistory.deliveriesMax + 1) {
       pair.subscriber.note(1, on: 7, at: revision)
     }
     #expect(pair.ask(1) && pair.ask(2))

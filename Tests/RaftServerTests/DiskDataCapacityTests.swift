@@ -33,9 +33,9 @@ struct DiskDataCapacityTests {
   @Test("a beat has the lasting room only if that is larger", arguments: [(5, 8), (9, 16)])
   func beat(lasting: Int, length: Int) {
     var writer = ByteWriter()
-    DiskDataCapacity.Size(current: 5, lasting: lasting).encode(into: &writer)
+    DiskDataCapacity.RejectAndEvictLimits(current: 5, lasting: lasting).encode(into: &writer)
     var reader = ByteReader(writer.bytes)
-    let size = DiskDataCapacity.Size(from: &reader)
+    let size = DiskDataCapacity.RejectAndEvictLimits(from: &reader)
     #expect(writer.bytes.count == length && size?.current == 5 && size?.lasting == lasting)
   }
 

@@ -11,7 +11,7 @@ struct DriverNetwork {
   var now: UInt64 = 0
   var frames: [(from: Int, to: Int, frame: Frame)] = []
   var stores: [MemoryLogStore] = []
-  var completions: [[WriteCompletion<Register>]] = []
+  var completions: [[FinishedWriteResult<Register>]] = []
   var events: [[ReplicaEvent]] = []
   /// The number of milliseconds by which each node's clock is ahead.
   var clockErrors: [Int64] = []

@@ -9,14 +9,14 @@ struct IdempotencyTableTests {
   private static let recordBytes = IdempotencyTable.recordBytes
 
   /// Returns the stamp for a table of three keys, which stay for 10 to 100 ms.
-  private func stamp(_ key: Int, command: UInt8 = 0, keys: Int = 3) -> IdempotencyKeyHeader {
-    IdempotencyKeyHeader(
+  private func stamp(_ key: Int, command: UInt8 = 0, keys: Int = 3) -> IdempotentCommandPrefix {
+    IdempotentCommandPrefix(
       key: "\(key)", command: [command], retention: 10...100, bytesMax: keys * Self.recordBytes)
   }
 
   @discardableResult
   private func run(
-    _ stamp: IdempotencyKeyHeader, at time: UInt8, on table: inout IdempotencyTable,
+    _ stamp: IdempotentCommandPrefix, at time: UInt8, on table: inout IdempotencyTable,
     in state: MachineState? = nil
   )
     -> IdempotencyTable.Verdict

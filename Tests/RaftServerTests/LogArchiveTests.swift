@@ -80,11 +80,11 @@ struct LogArchiveTests {
       ([1_000, 800, 600, 450], []), ([1_000, 400, 9_000, 10], ["0", "2"]),
     ]
     for (sizes, kept) in cases {
-      var history = LogArchiveAndRetention(place: "p", span: .init(id: 1))
+      var history = ArchiveAndRetentionState(place: "p", span: .init(id: 1))
       for (number, bytes) in sizes.enumerated() {
         history.add(.init(name: "\(number)", index: 1, time: 0, bytes: bytes, complaint: ""), keeping: 3)
       }
-      let read = try LogArchiveAndRetention(decoding: history.encoded())
+      let read = try ArchiveAndRetentionState(decoding: history.encoded())
       #expect(read.kept(at: 604_799_999).map(\.backup.name) == kept && read.kept(at: 604_800_000).isEmpty)
     }
   }
@@ -132,7 +132,7 @@ struct LogArchiveTests {
     var state = BackupState()
     _ = state.make(
       .schedule(.init(place: "p", seconds: 60, keep: 3)), at: 1, 0, datesRetries: true, keepsHistory: true)
-    let cases: [(BackupHistoryChange, isApplied: Bool)] = [
+    let cases: [(LogArchiveStateChange, isApplied: Bool)] = [
       (.begin(span: 1, cluster: 7, after: 10), true), (.begin(span: 1, cluster: 7, after: 20), false),
       (.stored(span: 1, through: 30, time: 1), false), (.failed(span: 2, reason: "no"), true),
       (.stored(span: 2, through: 30, time: 1), true), (.stored(span: 2, through: 25, time: 1), false),

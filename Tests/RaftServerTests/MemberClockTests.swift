@@ -77,7 +77,7 @@ struct MemberClockTests {
     let follower = network.drivers[(leader + 1) % 3]
     var time = ClusterTimeTracker(startingAt: network.moment, tickMilliseconds: 10)
     let sent = network.wallMilliseconds - milliseconds
-    let reading = ClockReading(wallMilliseconds: sent, logTime: sent)
+    let reading = PeerClockReport(wallMilliseconds: sent, logTime: sent)
     _ = time.receive(reading, from: network.drivers[leader].id, on: follower.node)
     #expect(time.clock.isSet)
     for passed: UInt64 in 0..<30 {

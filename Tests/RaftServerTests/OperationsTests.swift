@@ -84,7 +84,7 @@ final class OperationsTests: Sendable {
 
     // `raftnode snapshot restore` lacks the machine's code. The second start must not go back to the snapshot.
     _ = try SavedSnapshot(file: "\(folder)/saved").restore(
-      OpaqueStateMachine(), into: "\(folder)/blind", as: NodeIdentity(bootstrapAt: address))
+      SnapshotPassthroughMachine(), into: "\(folder)/blind", as: NodeIdentity(bootstrapAt: address))
     for count in 3...4 {
       replica = try await start(machine, at: address, in: "blind")
       let (backups, found) = (try await replica.backups(), try await replica.propose(true))

@@ -53,11 +53,11 @@ struct ProblemTests {
 
   /// Returns the seconds at which a node reports a problem, if `change` runs before each of its looks.
   private func seconds(
-    with kind: ProblemKind, _ change: (UInt64, inout DegradationMonitor, inout NodeStatus) -> Void
+    with kind: ProblemKind, _ change: (UInt64, inout RecurringProblemDetector, inout NodeStatus) -> Void
   )
     -> [UInt64]
   {
-    var (watch, board, status) = (DegradationMonitor(), ActiveProblems(), NodeStatus())
+    var (watch, board, status) = (RecurringProblemDetector(), ActiveProblems(), NodeStatus())
     status.leaderAddress = "n:1"
     return (1...600).filter { second in
       change(second, &watch, &status)

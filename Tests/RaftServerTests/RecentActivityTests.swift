@@ -12,7 +12,7 @@ struct RecentActivityTests {
 
   @Test("a change gets its address, whether that comes early, late, or too late")
   func addresses() {
-    var (ledger, entries) = (AuditClientAddressMatcher(), [RecentEventJournal.Entry]())
+    var (ledger, entries) = (AuditEventAddressJoiner(), [RecentEventJournal.Entry]())
     ledger.expect(1, from: "a")
     for revision: UInt64 in 1...3 { entries += ledger.add(change(revision), at: 0) }
     entries += ledger.advance(to: 999).entries
@@ -25,7 +25,7 @@ struct RecentActivityTests {
 
   @Test("a flood of flushes is bounded, and hides neither a change of users nor an election")
   func flood() {
-    var ledger = AuditClientAddressMatcher()
+    var ledger = AuditEventAddressJoiner()
     let journal = RecentEventJournal()
     journal.add(.leaderChanged(address: "a", term: .zero), at: 0)
     journal.add(.violation(from: "client", reason: ""), at: 0)

@@ -31,7 +31,7 @@ struct StateCheckTests {
   @Test("the request is a batch of format 2 without operations, which changes nothing but the time")
   func request() throws {
     let payload = ConsistencyCheckEntry(isKept: true).payload(from: NodeID(7), at: 9)
-    var batch = try BatchReader(payload)
+    var batch = try WriteBatchReader(payload)
     #expect(payload[0] == 2 && batch.time == 9 && batch.origin == NodeID(7))
     let kind = try batch.next()?.kind
     #expect(kind == nil)
@@ -51,7 +51,7 @@ struct StateCheckTests {
       // The revision follows the level, the last entry and the time.
       let state = Bytes(bytes[..<25] + revision.encoded() + bytes[33...])
       let applier = try Applier(Register(), options: ReplicaOptions()).restored(from: state, last: last)
-      return try FrozenState(applier, configuration)?.digest()
+      return try FrozenStateMachineView(applier, configuration)?.digest()
     }
     #expect(digests[0] == digests[1] && digests[1] != digests[2])
   }

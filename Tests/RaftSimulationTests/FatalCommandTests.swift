@@ -67,8 +67,9 @@ struct FatalCommandTests {
     #expect(
       "\(ReplicaEvent.storeFailed(reason: failure.reason))".hasPrefix(
         "the node stops: its state machine failed"))
-    let report = try VolumeCheck.report(on: folder, progress: AppliedPositionRecord.lastEntry) { _ in }
-    #expect(throws: VolumeOperationError.self) {
+    let report = try OfflineVolumeChecker.report(on: folder, progress: AppliedPositionRecord.lastEntry) { _ in
+    }
+    #expect(throws: StoppedNodeDirectoryError.self) {
       try CrashingCommandLogSplit(before: revision - 1, in: report)
     }
     let cut = try CrashingCommandLogSplit(before: revision, in: report)

@@ -25,7 +25,7 @@ struct RequestExplorerTests {
 
   @Test("each broken promise is reported by its name")
   func rules() {
-    func answers(_ completions: WriteCompletion<CommandListMachine>..., thenRead count: Int? = nil)
+    func answers(_ completions: FinishedWriteResult<CommandListMachine>..., thenRead count: Int? = nil)
       -> Substring?
     {
       brokenRule { rules in
@@ -36,7 +36,7 @@ struct RequestExplorerTests {
         try rules.check(read: 3, count: count, at: 0)
       }
     }
-    let second = WriteCompletion<CommandListMachine>.write(ticket: 2, .success(.outcome(1)))
+    let second = FinishedWriteResult<CommandListMachine>.write(ticket: 2, .success(.outcome(1)))
     let found = [
       answers(second, thenRead: 1), answers(second, thenRead: 0),
       answers(second, second), answers(.write(ticket: 2, .success(.outcome(2)))),

@@ -23,7 +23,7 @@ struct ChunkedValueTests {
 
   private func chunkBytes(of state: MachineState) throws -> Int {
     var bytes = 0
-    try state.database?.scan(from: [ChunkedValue.chunkMark], to: MaxRecordSizeBound.key, upTo: 0) {
+    try state.database?.scan(from: [ChunkedValue.chunkMark], to: PrefetchRecordSizeBound.key, upTo: 0) {
       _, chunk in
       bytes += chunk.total
       return true
@@ -163,7 +163,7 @@ struct ChunkedValueTests {
       try flush(state)
     }
     let state = try open(folder)
-    let reads = FileReadCounter()
+    let reads = RocksThreadReadCounter()
     let before = reads.bytes
     #expect(state.part(0..<64, of: [1]) == ValuePart(0..<64, of: value))
     #expect(state.exchange(nil, for: [1], returning: 0..<64) == ValuePart(0..<64, of: value))

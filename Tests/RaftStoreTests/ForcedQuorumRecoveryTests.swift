@@ -23,7 +23,7 @@ struct ForcedQuorumRecoveryTests {
   func formed() throws {
     let entry = try ForcedQuorumRecovery.form(at: path, new)
     #expect(entry == entryID(6, 8))
-    #expect(try VolumeCheck.report(on: path) { _ in nil }.defects == [])
+    #expect(try OfflineVolumeChecker.report(on: path) { _ in nil }.defects == [])
 
     var store = try Volume.open(.withDatabases(path))
     #expect(try store.identity() == new)
@@ -97,13 +97,13 @@ struct ForcedQuorumRecoveryTests {
 
   @Test("is rejected without a volume, in a volume without a cluster, and for the same cluster again")
   func refusals() throws {
-    #expect(throws: VolumeOperationError.self) {
+    #expect(throws: StoppedNodeDirectoryError.self) {
       try ForcedQuorumRecovery.form(at: folder.path + "/nothing", new)
     }
     #expect(!FileManager.default.fileExists(atPath: folder.path + "/nothing"))
-    #expect(throws: VolumeOperationError.self) { try ForcedQuorumRecovery.form(at: path, known) }
+    #expect(throws: StoppedNodeDirectoryError.self) { try ForcedQuorumRecovery.form(at: path, known) }
     _ = try Volume.open(.withDatabases(folder.path + "/fresh"))
-    #expect(throws: VolumeOperationError.self) {
+    #expect(throws: StoppedNodeDirectoryError.self) {
       try ForcedQuorumRecovery.form(at: folder.path + "/fresh", new)
     }
     #expect(try Volume.open(.withDatabases(path)).identity() == known)

@@ -92,7 +92,7 @@ struct KeyFilterTests {
     #expect(state.filter.isComplete)
     #expect(
       (0..<RocksDatabase.missesMin).allSatisfy {
-        BorrowedStateKey.KeyPrefixByte.machine.withKey(key($0)) { !state.filter.excludes($0.hash) }
+        BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key($0)) { !state.filter.excludes($0.hash) }
       })
   }
 
@@ -164,7 +164,7 @@ struct KeyFilterTests {
   func full() {
     var (filter, changes) = (KeyBloomFilter(), UnflushedStateChanges())
     for number in 0..<1_200 {
-      BorrowedStateKey.KeyPrefixByte.machine.withKey(key(number)) {
+      BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key(number)) {
         changes.set(BorrowedKeyOrValue([1]), for: $0)
       }
     }

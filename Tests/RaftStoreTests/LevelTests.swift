@@ -25,7 +25,7 @@ struct LevelLimitsTests {
 
   @Test("a compaction has room for a large file at each end of its range")
   func room() {
-    #expect(LSMLevelSizes(largestFileBytes: 256 << 20).stepBytes == 640 << 20)
+    #expect(CompactionLevelSizes(largestFileBytes: 256 << 20).stepBytes == 640 << 20)
   }
 
   @Test("only versions of RocksDB with a known bug get a warning")
@@ -66,13 +66,13 @@ struct LevelTests {
       try flushSpreadChanges(times: 1)
     }
 
-    var levels: LSMLevelSizes { database.compactor.files.levels }
+    var levels: CompactionLevelSizes { database.compactor.files.levels }
     var isIntact: Bool { rounds.indices.allSatisfy { state.get(key($0)) == rounds[$0].map(value) } }
 
     var tableBytes: Int {
       let names = (try? FileManager.default.contentsOfDirectory(atPath: database.path)) ?? []
       let sizes = names.filter { $0.hasSuffix(".sst") }.compactMap {
-        try? OpenedFile($0, in: database.path).size()
+        try? ReadOnlyOpenFile($0, in: database.path).size()
       }
       return Int(sizes.reduce(0, +))
     }

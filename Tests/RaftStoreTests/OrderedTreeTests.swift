@@ -18,7 +18,7 @@ extension OrderedTree {
   }
 
   /// The pages, level by level.
-  fileprivate var levels: [[InMemoryPageView]] {
+  fileprivate var levels: [[InMemoryTreePageView]] {
     Array(
       sequence(first: [root.content]) { level in
         level[0].isLeaf ? nil : level.flatMap { page in (0...page.count).map(page.child) }
@@ -94,7 +94,7 @@ struct OrderedTreeTests {
   @Test("a path holds eight positions, and leaves those of deeper pages to a search")
   func longPath() {
     let positions = [0, 128, 1, 0, 0, 127, 5, 128, 3, 4]
-    var path = TreePath()
+    var path = OrderedTreeSearchHint()
     for (depth, position) in positions.enumerated() { path.append(position, at: depth) }
     for (depth, position) in positions.enumerated() {
       #expect(path.first == (depth < 8 ? position : nil))
@@ -166,7 +166,7 @@ struct MemoryBackendTests {
     arguments: 12...15)
   func lending(seed: UInt64) {
     var (source, backend, model) = (PairSource(seed: seed), MemoryBackend(), SortedPairs())
-    var paths = [TreePath](repeating: TreePath(), count: 3)
+    var paths = [OrderedTreeSearchHint](repeating: OrderedTreeSearchHint(), count: 3)
     for _ in 0..<1_500 {
       let isKnown = !model.keys.isEmpty && source.draw(2) == 0
       let key = isKnown ? model.keys[source.draw(model.keys.count)] : source.key()

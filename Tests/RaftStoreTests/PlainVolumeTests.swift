@@ -34,7 +34,7 @@ struct PlainVolumeTests {
   private func refusal() -> String { #expect(throws: StoreError.self) { try state() }?.description ?? "" }
 
   private func defects() throws -> [String] {
-    try VolumeCheck.report(on: path) { _ in nil }.defects.map(\.what)
+    try OfflineVolumeChecker.report(on: path) { _ in nil }.defects.map(\.what)
   }
 
   /// Creates a volume with a snapshot of three chunks, whose log ends with an uncommitted entry 5 that raises the level to 9.

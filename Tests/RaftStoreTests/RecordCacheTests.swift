@@ -11,14 +11,14 @@ struct RecordCacheTests {
   /// Returns nil if the cache doesn't know the key.
   private func known(_ number: Int, in cache: RecordCache) -> Bytes?? {
     var value: Bytes?
-    let isFound = BorrowedStateKey.KeyPrefixByte.machine.withKey(key(number)) {
+    let isFound = BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key(number)) {
       cache.lendValue(of: $0) { value = Bytes($0) }
     }
     return isFound.map { _ in value }
   }
 
   private func add(_ value: Bytes?, _ number: Int, to cache: RecordCache, asOf edition: Int) {
-    BorrowedStateKey.KeyPrefixByte.machine.withKey(key(number)) {
+    BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key(number)) {
       cache.add(value.map { BorrowedKeyOrValue($0) }, for: $0, asOf: edition)
     }
   }
@@ -38,7 +38,7 @@ struct RecordCacheTests {
       let (former, edition) = (device, cache.edition)
       var changes = UnflushedStateChanges()
       if draw(2) == 0 {
-        let (first, owner) = (draw(90), BorrowedStateKey.KeyPrefixByte.machine)
+        let (first, owner) = (draw(90), BorrowedStateKey.KeyOwnerPrefix.machine)
         changes.remove(from: owner.stored(key(first)), to: owner.stored(key(first + 10)))
         for number in first..<first + 10 { device[number] = nil }
       }
@@ -47,7 +47,7 @@ struct RecordCacheTests {
         let value =
           draw(8) == 0 ? nil : Bytes(repeating: UInt8(round & 255), count: [0, 9, 300, 1_100][draw(4)])
         device[number] = value
-        BorrowedStateKey.KeyPrefixByte.machine.withKey(key(number)) {
+        BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key(number)) {
           changes.set(value.map { BorrowedKeyOrValue($0) }, for: $0)
         }
       }
@@ -58,7 +58,7 @@ struct RecordCacheTests {
         add(device[timely], timely, to: cache, asOf: cache.edition)
         guard let value = known(read, in: cache) else { continue }
         if round % 8 == 0 {
-          BorrowedStateKey.KeyPrefixByte.machine.withKey(key(read), cache.forget)
+          BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key(read), cache.forget)
           #expect(known(read, in: cache) == nil)
         }
         hits += 1
@@ -73,7 +73,7 @@ struct RecordCacheTests {
     var shard = RecordCacheShard(bytesMax: 100_000)
     let waste = (0..<1_000).map { number in
       let value = BorrowedKeyOrValue(Bytes(repeating: 1, count: 333))
-      BorrowedStateKey.KeyPrefixByte.machine.withKey(key(number)) { shard.add(value, for: $0) }
+      BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key(number)) { shard.add(value, for: $0) }
       return shard.wastedBytes
     }
     #expect(waste.max() == 0)

@@ -49,14 +49,14 @@ struct SnapshotFileTests {
       var damaged = whole
       damaged[position] ^= 0x20
       try damaged.write(to: URL(filePath: path))
-      #expect(throws: VolumeOperationError.self, "byte \(position)") { try SnapshotFile.verify(path) }
+      #expect(throws: StoppedNodeDirectoryError.self, "byte \(position)") { try SnapshotFile.verify(path) }
     }
     for length in 0..<whole.count {
       try whole.prefix(length).write(to: URL(filePath: path))
-      #expect(throws: VolumeOperationError.self, "\(length) bytes") { try SnapshotFile.verify(path) }
+      #expect(throws: StoppedNodeDirectoryError.self, "\(length) bytes") { try SnapshotFile.verify(path) }
     }
     try (whole + Data([0])).write(to: URL(filePath: path))
-    #expect(throws: VolumeOperationError.self) { try SnapshotFile.verify(path) }
+    #expect(throws: StoppedNodeDirectoryError.self) { try SnapshotFile.verify(path) }
     try whole.write(to: URL(filePath: path))
     #expect(try SnapshotFile.verify(path).bytes == 300)
   }
@@ -68,11 +68,11 @@ struct SnapshotFileTests {
       let writer = try SnapshotFileWriter(path, head(of: content))
       try writer.add(Bytes(content.dropLast()))
       #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["snapshot.partial"])
-      #expect(throws: VolumeOperationError.self) { try writer.finish() }
+      #expect(throws: StoppedNodeDirectoryError.self) { try writer.finish() }
     }
     #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == [])
     try save(content, pieces: 5_000)
-    #expect(throws: VolumeOperationError.self) { try SnapshotFileWriter(path, head(of: content)) }
+    #expect(throws: StoppedNodeDirectoryError.self) { try SnapshotFileWriter(path, head(of: content)) }
     #expect(try SnapshotFile.verify(path).bytes == 5_000)
   }
 
@@ -83,7 +83,9 @@ struct SnapshotFileTests {
     try "left behind".write(toFile: draft, atomically: true, encoding: .utf8)
     do {
       let writer = try SnapshotFileWriter(path, head(of: content))
-      #expect(throws: VolumeOperationError.failed("the file \(draft) is being written by another process")) {
+      #expect(
+        throws: StoppedNodeDirectoryError.failed("the file \(draft) is being written by another process")
+      ) {
         try SnapshotFileWriter(path, head(of: content))
       }
       try writer.add(content)
@@ -112,19 +114,19 @@ struct SnapshotFileTests {
       $0.put([1], for: [2])
       return 5
     }
-    let report = try VolumeCheck.report(on: volume) { _ in applied }
+    let report = try OfflineVolumeChecker.report(on: volume) { _ in applied }
     #expect(report.defects == [])
     #expect(report.identity == identity)
     #expect(report.base == applied)
     #expect(report.configuration?.configuration.voters == [NodeID(4)])
     #expect(report.configuration?.configuration.level == 5)
-    let again = #expect(throws: VolumeOperationError.self) {
+    let again = #expect(throws: StoppedNodeDirectoryError.self) {
       try RestoredVolumeBuilder.make(at: volume, last: applied, identity) { _ in 5 }
     }
     #expect(again?.description.contains("is not empty") == true)
 
     let broken = folder.path + "/broken"
-    #expect(throws: VolumeOperationError.self) {
+    #expect(throws: StoppedNodeDirectoryError.self) {
       try RestoredVolumeBuilder.make(at: broken, last: applied, identity) { state throws(StoreError) in
         state.put([1], for: [2])
         state.spill()

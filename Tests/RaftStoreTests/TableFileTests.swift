@@ -73,7 +73,7 @@ struct TableFileTests {
     _ = try Layout.write(to: path, seed: 1, longValueBytes: 1 << 20)
     let state = MachineState(try openToRead(cacheBytes: 16 << 20), generation: 1)
     for byte in UInt8(0)..<100 { state.delete(from: [byte, 1], to: [byte, 2]) }
-    let reads = FileReadCounter()
+    let reads = RocksThreadReadCounter()
     let before = reads.bytes
     state.skim(from: [], to: nil, upTo: 1) { _, _ in true }
     let megabytes = (reads.bytes - before) >> 20
@@ -120,7 +120,7 @@ struct TableFileTests {
         return true
       }
       return (
-        found, expected.filter { BorrowedStateKey.KeyPrefixByte.machine.withKey($0, state.recent.hides) }
+        found, expected.filter { BorrowedStateKey.KeyOwnerPrefix.machine.withKey($0, state.recent.hides) }
       )
     }
     #expect(try skim(removing: [expected[0]]).found == Array(expected[1...]))
@@ -155,7 +155,7 @@ struct TableFileTests {
     _ = try writeCompacted(keys: 60_000, valueBytes: 8)
     let database = try openToRead(cacheBytes: 128 << 10)
     func bytesRead(for keys: [Bytes]) throws -> UInt64 {
-      let reads = FileReadCounter()
+      let reads = RocksThreadReadCounter()
       let before = reads.bytes
       for key in keys { _ = try database.get(key) }
       return reads.bytes - before
@@ -186,11 +186,13 @@ struct TableFileTests {
     let volume = folder.path + "/volume"
     do { _ = try Volume.open(.withDatabases(volume)) }
     _ = try Layout.write(to: volume + "/data-1", seed: 4)
-    #expect(try VolumeCheck.report(on: volume) { _ in nil }.defects.allSatisfy { !$0.what.contains("sst") })
+    #expect(
+      try OfflineVolumeChecker.report(on: volume) { _ in nil }.defects.allSatisfy { !$0.what.contains("sst") }
+    )
     let files = try tables(in: volume + "/data-1")
     for file in files {
       try withFlippedBit(at: 10, of: file) {
-        let defects = try VolumeCheck.report(on: volume) { _ in nil }.defects
+        let defects = try OfflineVolumeChecker.report(on: volume) { _ in nil }.defects
         #expect(defects.count { $0.what.contains(file.lastPathComponent) } == 1)
       }
     }
@@ -224,7 +226,7 @@ struct TableFileTests {
     do { _ = try Volume.open(VolumeOptions(path: path)) }
     try #require(mkdir(path + "/lost+found", 0) == 0)
     defer { rmdir(path + "/lost+found") }
-    let report = try VolumeCheck.report(on: path) { _ in nil }
+    let report = try OfflineVolumeChecker.report(on: path) { _ in nil }
     #expect(report.defects == [])
     #expect(report.files.map(\.name) == [".", "consensus", "snapshots"])
   }

@@ -297,7 +297,7 @@ final class UnflushedStateChangesTests {
   func release(isRange: Bool) {
     var (values, removals) = (UnflushedStateChanges(), UnflushedStateChanges())
     for number in UInt8.min...UInt8.max {
-      BorrowedStateKey.KeyPrefixByte.machine.withKey([number]) {
+      BorrowedStateKey.KeyOwnerPrefix.machine.withKey([number]) {
         values.set(BorrowedKeyOrValue([1, 2, 3]), for: $0)
         if !isRange { removals.set(nil, for: $0) }
       }

@@ -59,7 +59,7 @@ struct VolumeMoveTests {
       try node.perform(.append(2, after: entryID(2, 4), term: 2, commit: 2))
     }
     #expect(try state()?.entries.count == 6)
-    let report = try VolumeCheck.report(on: path) { _ in nil }
+    let report = try OfflineVolumeChecker.report(on: path) { _ in nil }
     #expect(report.defects == [] && report.identity == identity && report.last == entryID(2, 6))
     let new = NodeIdentity(node: NodeID(5), cluster: ClusterID(10), address: "127.0.0.1:1")
     #expect(try ForcedQuorumRecovery.form(at: path, new) == entryID(3, 7))
@@ -117,7 +117,10 @@ struct VolumeMoveTests {
     let segment = URL(filePath: path + "/consensus/00000001.segment")
     try Data(contentsOf: segment).prefix(200).write(to: segment)
     #expect(refusal().contains(segment.path))
-    #expect(try VolumeCheck.report(on: path) { _ in nil }.defects.contains { $0.what.contains(segment.path) })
+    #expect(
+      try OfflineVolumeChecker.report(on: path) { _ in nil }.defects.contains {
+        $0.what.contains(segment.path)
+      })
   }
 
   @Test("an older copy of a file is refused by name, and nothing is changed")
@@ -137,7 +140,7 @@ struct VolumeMoveTests {
       let current = try Data(contentsOf: file)
       try older.write(to: file)
       #expect(refusal().contains(file.path))
-      #expect(try !VolumeCheck.report(on: path) { _ in nil }.isSound)
+      #expect(try !OfflineVolumeChecker.report(on: path) { _ in nil }.isSound)
       try current.write(to: file)
       #expect(try state()?.entries.count == 8)
     }

@@ -69,12 +69,12 @@ struct NameResolverTests {
     for limit in [128, 256, 1_024, 4_096, 16_000] {
       for links in [0, 4, 8] {
         let files = OpenFileQuotas(limit: limit)
-        let shares = PeerClientConnectionQuotas(room: files.connections, links: links, TransportOptions())
+        let shares = InboundConnectionQuotas(room: files.connections, links: links, TransportOptions())
         let connections = shares.clients + shares.peers + shares.reserve + links
         #expect(connections + 4 * (files.tables ?? limit) + 40 <= limit && shares.peers > links)
       }
     }
     let packaged = OpenFileQuotas(limit: 65_536).connections
-    #expect(PeerClientConnectionQuotas(room: packaged, links: 126, TransportOptions()).clients == 10_000)
+    #expect(InboundConnectionQuotas(room: packaged, links: 126, TransportOptions()).clients == 10_000)
   }
 }

@@ -4,10 +4,10 @@ import Testing
 struct CacheTests {
   /// The types whose content differs between replicas, and that a command uses while it is applied.
   static let caches = [
-    "LegacyBlockFinder", "CollectionGarbageCollector", "CompiledScriptCache", "ExpiryIndex",
+    "LegacyRankBlockFinder", "CollectionGarbageCollector", "CompiledScriptCache", "ExpiryIndex",
     "LargeValuePrefixCache", "NodeBackend",
     "ReplyBufferPool",
-    "ReusableScriptRun",
+    "SpareLuaRunCache",
   ]
 
   @Test("a type with a cache names neither the meter nor a type that holds it", arguments: caches)

@@ -22,7 +22,7 @@ package struct MeasuredDelays: Hashable, Sendable {
 ///
 /// Counter-example to the timeout alone: each sync takes 400 ms, so votes arrive after 800 ms. By then, every candidate
 /// has begun another term.
-struct ElectionGracePeriod: Sendable {
+struct ElectionTimeoutExtension: Sendable {
   private(set) var end = Ticks.zero
   /// The number of terms in a row in which this node saw no commit.
   private var failures = 0

@@ -51,7 +51,7 @@ struct Consensus: Sendable {
   /// Whether the node lets all others campaign first. See `RaftNode.isReluctant`.
   var isReluctant = false
   var pace = MeasuredDelays()
-  var grace = ElectionGracePeriod()
+  var grace = ElectionTimeoutExtension()
 
   // Volatile state of candidates and leaders.
   var votes = VoteTally()

@@ -96,7 +96,7 @@ extension BaseClientHandler {
     var request = AdmissionRequest(isMedium ? .mediumWrite : .smallWrite, bytes: size)
     let addsData = limiter.makesRoom(for: command)
     request.addsData = addsData
-    let terms = RequestDeadlineContext(source(in: command.firstNamespace), since: writeStart)
+    let terms = RequestClientAndStartTime(source(in: command.firstNamespace), since: writeStart)
     if isMedium, let weight { request.weight = (terms.source.tenant, weight) }
     admission.request(request, on: terms) { [self] verdict in
       switch verdict {
@@ -114,7 +114,7 @@ extension BaseClientHandler {
 
   /// Proposes a command that has been admitted.
   private func submit(
-    _ command: KeyValueCommand, once stamp: SessionStamp, on terms: RequestDeadlineContext?,
+    _ command: KeyValueCommand, once stamp: SessionStamp, on terms: RequestClientAndStartTime?,
     holding grant: AdmissionGate.Grant?,
     for recipient: WriteResultRecipient
   ) {

@@ -52,7 +52,7 @@ class BaseClientHandler: TimeoutExemptStreamHandler, ClientMemoryHolder, @unchec
   final var commandCount: UInt64 = 0
   /// The ticket of the latest read that the client didn't share with others. Only such a read can become long.
   final var latestRead: UInt64?
-  private let activity: RecentActivity
+  private let activity: StatusPageHistory
 
   init(
     _ language: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica,

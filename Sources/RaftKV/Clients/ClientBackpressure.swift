@@ -151,7 +151,8 @@ final class ClientBackpressure: @unchecked Sendable {
     var request = AdmissionRequest(.largeInput, bytes: bytes)
     (request.expires, request.waitedTicks) = (client.isRejectable, client.inputWaitTicks)
     let (terms, since) = (
-      RequestDeadlineContext(client.source(in: client.namespace), since: client.requestStart), admission.clock
+      RequestClientAndStartTime(client.source(in: client.namespace), since: client.requestStart),
+      admission.clock
     )
     client.inputTicket = admission.request(request, on: terms) { [self] verdict in
       let hasWaited = client.inputTicket.take() != nil

@@ -93,7 +93,7 @@ package final class ClientStatistics: @unchecked Sendable {
 
 /// The requests of a Redis client that have ended together. A transaction is one request.
 struct CompletedRequestCounts {
-  let outcome: RequestOutcome
+  let outcome: RequestOutcomeMetricLabel
   /// The time since they arrived.
   let nanoseconds: UInt64
   var reads = 0

@@ -40,8 +40,8 @@ final class Evictor: @unchecked Sendable {
   var followsUse: Bool { settings.policy.followsUse || namespaces.directory.followsUse }
   var followsFrequency: Bool { settings.policy.followsFrequency || namespaces.directory.followsFrequency }
 
-  var policy: DataSizePolicy {
-    DataSizePolicy(bytesMax: settings.dataBytesMax(own: nil), evicts: makesRoom)
+  var policy: ReportedMaxmemorySettings {
+    ReportedMaxmemorySettings(bytesMax: settings.dataBytesMax(own: nil), evicts: makesRoom)
   }
 
   func attach(to replica: KeyValueReplica) {

@@ -107,5 +107,5 @@ final class MaxmemoryEnforcer: @unchecked Sendable {
 
 extension AdmissionClientID {
   /// Returns the tenant that stands for a namespace.
-  static func tenant(of namespace: Bytes) -> UInt64 { KeyRecency.digest(namespace: namespace, key: []) }
+  static func tenant(of namespace: Bytes) -> UInt64 { KeyAccessTable.digest(namespace: namespace, key: []) }
 }

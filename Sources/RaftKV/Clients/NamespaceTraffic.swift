@@ -38,7 +38,9 @@ final class NamespaceTraffic: @unchecked Sendable {
   /// Returns the counts of a namespace, and creates them if there is room.
   func counts(of namespace: Bytes) -> Counts {
     if let known = byName[namespace] { return known }
-    let isChosen = hasSettings(namespace) || Databases.number(of: namespace, among: Databases.countMax) != nil
+    let isChosen =
+      hasSettings(namespace)
+      || NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax) != nil
     guard all.count < (isChosen ? 2 : 1) * Self.countMax, namespace.count <= NamespaceSettings.nameBytesMax
     else {
       return all[0]

@@ -52,7 +52,7 @@ final class NamespaceUsageReporter: @unchecked Sendable {
     let (loop, start) = (replica.loop, replica.loop.milliseconds)
     if waiting == nil, let latest, start < latest.start + max(latest.rest, age) { return handler() }
     guard waiting?.count ?? 0 < 1_000 else { return handler() }
-    let pending = OneShotHandler(handler)
+    let pending = RunOnceCallback(handler)
     let timer = loop.schedule(after: timeout) { pending.run() }
     let isFirst = waiting == nil
     waiting =
@@ -99,7 +99,7 @@ final class NamespaceUsageReporter: @unchecked Sendable {
     let seesNames = userPermissions?.allows("namespaces") ?? true
     return rows.filter { row in
       (seesNames || !row.own.isEmpty
-        || Databases.number(of: row.name, among: figures.settings[.databases]) != nil)
+        || NumberedDatabases.number(of: row.name, among: figures.settings[.databases]) != nil)
         && userPermissions?.allows(namespace: row.name) ?? true
     }.sorted { $0.name.lexicographicallyPrecedes($1.name) }
   }
@@ -108,7 +108,7 @@ final class NamespaceUsageReporter: @unchecked Sendable {
 /// A handler that runs at most once.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-private final class OneShotHandler: @unchecked Sendable {
+private final class RunOnceCallback: @unchecked Sendable {
   private var handler: (() -> Void)?
 
   init(_ handler: @escaping () -> Void) { self.handler = handler }

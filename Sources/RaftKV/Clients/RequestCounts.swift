@@ -7,7 +7,7 @@ enum RequestKind: String, CaseIterable {
   case other
 }
 
-enum RequestOutcome: String, CaseIterable {
+enum RequestOutcomeMetricLabel: String, CaseIterable {
   /// The node answered the request, possibly with an error about the request itself.
   case ok
   /// The node could not execute the request, and it has no effect.
@@ -28,25 +28,26 @@ enum RequestOutcome: String, CaseIterable {
 struct RequestCounts {
   private var counts = [UInt64](
     repeating: 0,
-    count: ClientProtocol.allCases.count * RequestKind.allCases.count * RequestOutcome.allCases.count)
+    count: ClientProtocol.allCases.count * RequestKind.allCases.count
+      * RequestOutcomeMetricLabel.allCases.count)
   /// The time from the arrival of each read or write to its answer.
   private(set) var durations = RequestDurations()
 
   private static func position(
-    _ client: ClientProtocol, _ kind: RequestKind, _ outcome: RequestOutcome
+    _ client: ClientProtocol, _ kind: RequestKind, _ outcome: RequestOutcomeMetricLabel
   ) -> Int {
     let kinds = (client.position * 3 + kind.position) * 3
     return kinds + outcome.position
   }
 
   /// Returns the number of requests of a kind with a given outcome.
-  func count(_ client: ClientProtocol, _ kind: RequestKind, _ outcome: RequestOutcome) -> UInt64 {
+  func count(_ client: ClientProtocol, _ kind: RequestKind, _ outcome: RequestOutcomeMetricLabel) -> UInt64 {
     counts[Self.position(client, kind, outcome)]
   }
 
   /// Counts completed requests.
   mutating func note(
-    _ client: ClientProtocol, _ kind: RequestKind, _ outcome: RequestOutcome = .ok, times: Int = 1,
+    _ client: ClientProtocol, _ kind: RequestKind, _ outcome: RequestOutcomeMetricLabel = .ok, times: Int = 1,
     nanoseconds: UInt64 = 0
   ) {
     guard times > 0 else { return }
@@ -79,7 +80,7 @@ extension RequestKind {
   }
 }
 
-extension RequestOutcome {
+extension RequestOutcomeMetricLabel {
   fileprivate var position: Int {
     switch self {
     case .ok: 0

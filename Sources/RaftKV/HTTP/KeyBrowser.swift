@@ -20,7 +20,7 @@ struct KeyBrowser {
 
   func answer() {
     if let obstacle = viewer.obstacleToKeys { return send(HTTPResponse(.forbidden, obstacle)) }
-    let namespace = request.parameter("namespace") ?? Databases.first
+    let namespace = request.parameter("namespace") ?? NumberedDatabases.first
     guard let key = request.parameter("key") else { return list(namespace) }
     run([Self.call("type", key, in: namespace)]) { replies in
       guard case .status(let type)? = replies.first, type != "none" else {

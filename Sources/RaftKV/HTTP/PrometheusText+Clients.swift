@@ -43,7 +43,7 @@ extension PrometheusText {
     for client in ClientProtocol.allCases {
       // HTTP serves people and probes, so it has no reads or writes.
       for kind in RequestKind.allCases where client != .http || kind == .other {
-        for outcome in RequestOutcome.allCases {
+        for outcome in RequestOutcomeMetricLabel.allCases {
           counts.append(
             (client.rawValue, kind.rawValue, outcome.rawValue, requests.count(client, kind, outcome)))
         }

@@ -199,16 +199,16 @@ extension JSONWriter {
 }
 
 extension ClientAnswer {
-  var counted: (kind: RequestKind, outcome: RequestOutcome) {
+  var counted: (kind: RequestKind, outcome: RequestOutcomeMetricLabel) {
     switch self {
-    case .written(let result): (.write, RequestOutcome(result))
+    case .written(let result): (.write, RequestOutcomeMetricLabel(result))
     case .expired: (.write, .notExecuted)
-    case .session(let result): (.write, RequestOutcome(result))
-    case .read(let result), .readStale(let result, _): (.read, RequestOutcome(result))
-    case .watching(_, let result): (.other, RequestOutcome(result))
-    case .users(let result): (.other, RequestOutcome(result))
-    case .snapshot(let result): (.other, RequestOutcome(result))
-    case .backup(let result): (.other, RequestOutcome(result))
+    case .session(let result): (.write, RequestOutcomeMetricLabel(result))
+    case .read(let result), .readStale(let result, _): (.read, RequestOutcomeMetricLabel(result))
+    case .watching(_, let result): (.other, RequestOutcomeMetricLabel(result))
+    case .users(let result): (.other, RequestOutcomeMetricLabel(result))
+    case .snapshot(let result): (.other, RequestOutcomeMetricLabel(result))
+    case .backup(let result): (.other, RequestOutcomeMetricLabel(result))
     case .status, .administered, .unwatched, .leases, .loggedIn, .verify, .usage: (.other, .ok)
     }
   }

@@ -57,7 +57,7 @@ extension JSONHandler {
     }
   }
 
-  private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: Denial?) {
+  private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: PermissionDenial?) {
     guard let denial else { return carryOut(operation, number, as: login) }
     if denial != .loginRequired { note(denial.reason, operation.name, login.user) }
     let refusal =
@@ -178,11 +178,11 @@ extension ClientOperation {
 
 extension UserTable {
   /// Returns the reason why a client has no permission for an operation, or nil if it has.
-  fileprivate func denial(of operation: ClientOperation, by login: Login) -> Denial? {
+  fileprivate func denial(of operation: ClientOperation, by login: Login) -> PermissionDenial? {
     if case .ping = operation { return nil }
     guard let entry = entry(for: login) else { return .loginRequired }
     var meter = WorkMeter.forPermissions
-    do throws(Denial) {
+    do throws(PermissionDenial) {
       switch operation {
       case .write(.run), .writeOnce(.run, _):
         guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword else {

@@ -92,7 +92,7 @@ struct JSONRequest: Hashable, Sendable {
   let operation: ClientOperation
   let template: JSONReplyContext
 
-  static let defaultNamespace = Databases.first
+  static let defaultNamespace = NumberedDatabases.first
 
   private static let kinds = Kind.allCases.map { (name: Bytes("\"\($0.rawValue)\"".utf8), kind: $0) }
 

@@ -86,7 +86,7 @@ public final class ClientPort: @unchecked Sendable {
     case .json: JSONHandler(connection, of: replica, in: context, among: jsonClients)
     case .resp: RESPHandler(connection, of: replica, in: context, among: redisClients)
     case .http:
-      HTTPClientHandler(
+      MonitoringHTTPHandler(
         connection, of: replica, in: context, page: page, outputBytesMax: redisClients.options.outputBytesMax,
         timeout: redisClients.options.receiveMillisecondsMax)
     }

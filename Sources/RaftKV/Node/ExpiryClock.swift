@@ -27,7 +27,7 @@ public final class ExpiryClock: @unchecked Sendable {
   private var nextRead: UInt64 = 0
   private let evictor = Evictor(guardsNamespaces: true)
   private let limiter = MemberMemoryLimiter()
-  private let warnings = NamespaceWarnings()
+  private let warnings = NamespaceLimitWarner()
   private let reporter: KeyAccessBroadcaster
 
   /// Starts to advance the clock of a replica, for as long as the replica exists.

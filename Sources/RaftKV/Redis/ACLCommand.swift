@@ -6,7 +6,7 @@ import RaftText
 enum ACLCommand {
 
   /// Returns the operation that an ACL command needs, or nil if the command can be answered at once.
-  static func operation(for request: Words) -> UserTableOperation? {
+  static func operation(for request: Words) -> AuthOrACLOperation? {
     switch (request[1].lowered, request.count) {
     case ("list", 2), ("users", 2), ("getuser", 3), ("dryrun", 4...): .users
     case ("setuser", 3...) where User.isName(request[2]):

@@ -31,12 +31,12 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
     }
   }
 
-  private struct QueuePosition: Hashable {
+  private struct WaitQueueKey: Hashable {
     let namespace: Bytes
     let key: Bytes
   }
 
-  private var lines: [QueuePosition: Deque<Waiter>] = [:]
+  private var lines: [WaitQueueKey: Deque<Waiter>] = [:]
   private var lastNumber: UInt64 = 0
   /// The number of waiting clients.
   private(set) var count = 0
@@ -62,7 +62,7 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
     count += 1
     if awaited.isForGroup { groupCount += 1 }
     for key in awaited.keys {
-      lines[QueuePosition(namespace: awaited.namespace, key: key), default: []].append(waiter)
+      lines[WaitQueueKey(namespace: awaited.namespace, key: key), default: []].append(waiter)
     }
     return waiter
   }
@@ -80,7 +80,7 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
     count -= 1
     if waiter.awaited.isForGroup { groupCount -= 1 }
     for key in waiter.awaited.keys {
-      let place = QueuePosition(namespace: waiter.awaited.namespace, key: key)
+      let place = WaitQueueKey(namespace: waiter.awaited.namespace, key: key)
       lines[place]?.removeAll { $0 === waiter }
       if lines[place]?.isEmpty == true { lines[place] = nil }
       // A client with several keys may have been woken for one key and taken from another.
@@ -94,7 +94,7 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
   /// Wakes one consumer of each group, and all other readers of a stream.
   ///
   /// Counter-example to waking all consumers: 500 workers wait, and each job causes 500 writes to the log.
-  private func wakeReaders(at place: QueuePosition) {
+  private func wakeReaders(at place: WaitQueueKey) {
     var groups: Set<Bytes> = []
     for waiter in lines[place] ?? [] where waiter.awaited.kind == .stream && !waiter.isWoken {
       if waiter.awaited.group.map({ groups.insert($0).inserted }) ?? true { waiter.wake() }
@@ -103,7 +103,7 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
 
   /// Wakes the readers of consumer groups whose stream or group may be gone, so that they get an error.
   private func wakeGroups(after event: KeyEvent) {
-    var places = [QueuePosition(namespace: event.namespace ?? [], key: event.key)]
+    var places = [WaitQueueKey(namespace: event.namespace ?? [], key: event.key)]
     switch event.content {
     case .published: return
     case .put(let record): if StoredValue.Header(record)?.kind == .stream { return }
@@ -118,7 +118,7 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
     }
   }
 
-  private func wakeFirst(at place: QueuePosition, _ kind: StoredValue.Kind, of group: Bytes? = nil) {
+  private func wakeFirst(at place: WaitQueueKey, _ kind: StoredValue.Kind, of group: Bytes? = nil) {
     guard
       let waiter = lines[place]?.first(where: {
         !$0.isWoken && $0.awaited.kind == kind && $0.awaited.group == group
@@ -139,7 +139,7 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
       guard case .put(let record) = event.content, let namespace = event.namespace,
         let kind = StoredValue.Header(record)?.kind, kind.isCollection
       else { continue }
-      let place = QueuePosition(namespace: namespace, key: event.key)
+      let place = WaitQueueKey(namespace: namespace, key: event.key)
       if kind == .stream { wakeReaders(at: place) } else { wakeFirst(at: place, kind) }
     }
   }

@@ -2,11 +2,11 @@ import RaftCore
 
 /// A message on its way to subscribers, most of which share one encoding of it.
 struct ChannelMessage {
-  let channel: PubSubChannel
+  let channel: PubSubChannelName
   private let text: Bytes
   private var latest: (pattern: Bytes?, version: Int, bytes: Bytes)?
 
-  init(_ text: Bytes, on channel: PubSubChannel) { (self.text, self.channel) = (text, channel) }
+  init(_ text: Bytes, on channel: PubSubChannelName) { (self.text, self.channel) = (text, channel) }
 
   /// Returns the message in a version of the protocol, for a subscription by pattern or by name.
   mutating func encoded(for pattern: Bytes?, version: Int) -> Bytes {

@@ -54,9 +54,9 @@ struct ClientSubscriptions: Sendable {
     numbers[kind, default: [:]][name] = lastNumber
     (count, bytes) = (count + 1, bytes + Self.memory(of: name, kind))
     switch kind {
-    case .channel: registry.add(id, to: PubSubChannel(name))
+    case .channel: registry.add(id, to: PubSubChannelName(name))
     case .pattern: registry.add(id, toAllLike: name)
-    case .shardChannel: registry.add(id, to: PubSubChannel(name, .shard))
+    case .shardChannel: registry.add(id, to: PubSubChannelName(name, .shard))
     }
   }
 
@@ -66,9 +66,9 @@ struct ClientSubscriptions: Sendable {
     (count, bytes) = (count - 1, bytes - Self.memory(of: name, kind))
     if count == 0 { registry.clientCount -= 1 }
     switch kind {
-    case .channel: registry.remove(id, from: PubSubChannel(name))
+    case .channel: registry.remove(id, from: PubSubChannelName(name))
     case .pattern: registry.remove(id, fromAllLike: name)
-    case .shardChannel: registry.remove(id, from: PubSubChannel(name, .shard))
+    case .shardChannel: registry.remove(id, from: PubSubChannelName(name, .shard))
     }
   }
 

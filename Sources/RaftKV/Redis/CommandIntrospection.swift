@@ -24,7 +24,7 @@ enum CommandIntrospection {
 
   private static func keys(of request: Words, withFlags: Bool) -> Reply {
     guard let info = part(for: request) else { return .error("ERR Invalid command specified") }
-    let keys = CommandKeys(info: info)
+    let keys = CommandKeySpecs(info: info)
     guard info.keys.first > 0 || keys.areMovable else {
       return .error("ERR The command has no key arguments")
     }
@@ -36,7 +36,7 @@ enum CommandIntrospection {
       return .error("ERR Invalid arguments specified for command")
     }
     guard withFlags else { return .array(found.map { .bulk(request[$0.position]) }) }
-    let flags = found.prefix(2).map { CommandKeys.flags($0.effect.rawValue) }
+    let flags = found.prefix(2).map { CommandKeySpecs.flags($0.effect.rawValue) }
     return .array(found.indices.map { Reply.array([.bulk(request[found[$0].position]), flags[min($0, 1)]]) })
   }
 
@@ -83,7 +83,7 @@ enum CommandIntrospection {
     CommandTable.parts.map { ($0.name, description($0)) }, uniquingKeysWith: { first, _ in first })
 
   private static func description(_ info: CommandInfo) -> Reply {
-    let keys = CommandKeys(info: info)
+    let keys = CommandKeySpecs(info: info)
     var fields: [Reply] = [
       .bulk(info.name), .integer(Int64(info.arity)), .set(flags(of: info).map { .status($0) }),
     ]
@@ -104,7 +104,7 @@ enum CommandIntrospection {
 
   private static func flags(of info: CommandInfo) -> [String] {
     guard !info.needsSubcommand else { return [] }
-    let keys = CommandKeys(info: info)
+    let keys = CommandKeySpecs(info: info)
     var flags = Set(info.flags)
     if info.categories.contains("write") { flags.insert("write") }
     if keys.areMovable { flags.insert("movablekeys") }

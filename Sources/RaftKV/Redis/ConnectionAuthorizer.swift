@@ -43,7 +43,7 @@ final class ConnectionAuthorizer {
 
   /// Returns the reason why the user has no permission to send a request. Returns nil if it's allowed, as far as
   /// this node knows.
-  func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> Denial? {
+  func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> PermissionDenial? {
     guard let userPermissions, !info.needsNoLogin,
       info.accepts(argumentCount: request.count)
     else { return nil }
@@ -61,8 +61,9 @@ final class ConnectionAuthorizer {
   func doubtsDenial(of info: CommandInfo) -> Bool { isCurrent == false && !info.isConnection }
 
   /// Records a rejected request for `ACL LOG`.
-  func note(_ denial: Denial, of name: String, by client: ClientDescription, isQueued: Bool, at time: UInt64)
-  {
+  func note(
+    _ denial: PermissionDenial, of name: String, by client: ClientDescription, isQueued: Bool, at time: UInt64
+  ) {
     let object: String =
       switch denial {
       case .key(let text), .channel(let text): String(decoding: text, as: UTF8.self)
@@ -77,7 +78,7 @@ final class ConnectionAuthorizer {
   // MARK: - Logging in
 
   /// Returns the operation that AUTH, HELLO, or ACL needs, or nil if the request can be answered at once.
-  func operation(for request: Words, _ name: String) -> UserTableOperation? {
+  func operation(for request: Words, _ name: String) -> AuthOrACLOperation? {
     let credentials: Credentials
     switch (name, request.count) {
     case ("acl", _): return ACLCommand.operation(for: request)

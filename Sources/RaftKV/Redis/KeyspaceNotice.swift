@@ -39,7 +39,7 @@ struct KeyspaceNotice {
     case .cleared, .published: return []
     case .expired: return ["expired"]
     case .groupChanged, .put: return names
-    case .deleted where event.command == Eviction.eventName: return ["evicted"]
+    case .deleted where event.command == EvictionBatch.eventName: return ["evicted"]
     case .deleted:
       if names == ["rename_to"] { return ["rename_from"] }
       if names == ["move_to"] { return ["move_from"] }

@@ -12,7 +12,8 @@ struct MonitorClients {
     func line(at time: UInt64, from address: String) -> Bytes {
       let fraction = "\(1_000_000 + time % 1_000_000)".dropFirst()
       // Libraries accept only a number here. A named namespace gets one that no database has.
-      let database = Databases.number(of: namespace, among: Databases.countMax) ?? Databases.count
+      let database =
+        NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax) ?? NumberedDatabases.count
       let line = Bytes("+\(time / 1_000_000).\(fraction) [\(database) \(address)]".utf8)
       return line + words + [0x0D, 0x0A]
     }

@@ -8,7 +8,7 @@ final class MultiTransaction {
   enum ReplyPart: Hashable, Sendable {
     /// A command on data. If it publishes a message, `channel` is set, because the state machine doesn't know
     /// the subscribers.
-    case call(channel: PubSubChannel?)
+    case call(channel: PubSubChannelName?)
     /// The commands of a ``PackedCallBatch``.
     case bundle(count: Int)
     /// A command without data access. Its answer is already encoded for a version of the protocol.
@@ -105,7 +105,7 @@ final class MultiTransaction {
   private func closeBundle() {
     guard usesBundles, packer.count > 0 else { return }
     detach()
-    add(packer.arguments, nil, in: Databases.first)
+    add(packer.arguments, nil, in: NumberedDatabases.first)
     bundleCounts.append(packer.count)
     (packer, detachedCount) = (PackedCallBatch.Packer(), calls.count)
   }

@@ -26,7 +26,7 @@ package struct NodeInfoFields: Sendable {
   /// The size of the data at which clients can't make it grow any further; nil for no limit.
   package var dataBytesMax: Int?
   /// The namespace that the client has selected, and its own settings.
-  var namespace = Databases.first
+  var namespace = NumberedDatabases.first
   var own = NamespaceSettings()
   /// The node's uptime in seconds.
   package var uptimeSeconds: UInt64 = 0
@@ -148,7 +148,7 @@ extension NodeInfoFields {
     ] + drops + waits
   }
 
-  private func server(_ usage: NodeUsage, _ mode: RedisMode) -> Lines {
+  private func server(_ usage: NodeUsage, _ mode: AdvertisedRedisMode) -> Lines {
     let port = address.split(separator: ":").last.map(String.init) ?? "0"
     return [
       ("redis_version", CommandTable.redisVersion), ("redis_mode", mode.serverMode), ("os", "Linux"),

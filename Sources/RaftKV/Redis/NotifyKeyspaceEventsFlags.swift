@@ -30,7 +30,7 @@ struct NotifyKeyspaceEventsFlags: Equatable {
   func messages(of notice: KeyspaceNotice) -> [(channel: Bytes, message: Bytes)] {
     let (event, name) = (notice.event, notice.name)
     guard classes.contains(notice.letter), let namespace = event.namespace else { return [] }
-    let database = Databases.number(of: namespace).map { Bytes("\($0)".utf8) } ?? namespace
+    let database = NumberedDatabases.number(of: namespace).map { Bytes("\($0)".utf8) } ?? namespace
     var messages: [(Bytes, Bytes)] = []
     if classes.contains(UInt8(ascii: "K")) {
       messages.append(

@@ -15,7 +15,7 @@ final class PendingSubscribeReplies {
   private var pieces: [UInt64: Deque<(edition: UInt64, bytes: Bytes)>] = [:]
   private var heldBytes = 0
 
-  /// Sends output once the other nodes have the client's ``RESPClientState/awaitedEdition``.
+  /// Sends output once the other nodes have the client's ``RESPRequestDispatcher/awaitedEdition``.
   @inline(never)
   func hold(_ bytes: Bytes, of handler: RESPHandler) {
     let (id, edition) = (handler.client.id, handler.client.state.awaitedEdition)
@@ -37,7 +37,7 @@ final class PendingSubscribeReplies {
   }
 
   @discardableResult
-  func take(of state: RESPClientState, through edition: UInt64 = .max) -> Bytes {
+  func take(of state: RESPRequestDispatcher, through edition: UInt64 = .max) -> Bytes {
     if state.awaitedEdition <= edition { state.awaitedEdition = 0 }
     guard var rest = pieces.removeValue(forKey: state.id) else { return [] }
     var bytes = Bytes()

@@ -4,7 +4,7 @@ import RaftServer
 /// Turns the results of groups into the replies of the first slots in an ``RESPPipeline``. It decides which calls run again, and
 /// which command waits.
 final class PipelineResultHandler {
-  private let state: RESPClientState
+  private let state: RESPRequestDispatcher
   private let pipeline: RESPPipeline
   private let channels: PubSubRegistry
   private let counts: CommandCounts
@@ -17,7 +17,7 @@ final class PipelineResultHandler {
   /// Whether the client has ended its input.
   var isInputOver = false
 
-  init(_ state: RESPClientState) {
+  init(_ state: RESPRequestDispatcher) {
     (self.state, pipeline, channels, counts) = (
       state, state.pipeline, state.channels, state.statistics.byCommand
     )

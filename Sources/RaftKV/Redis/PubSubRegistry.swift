@@ -2,7 +2,7 @@ import RaftCore
 import RaftServer
 
 /// The name of a channel, in one of two separate sets of names.
-struct PubSubChannel: Hashable, Sendable {
+struct PubSubChannelName: Hashable, Sendable {
   enum Kind: Hashable {
     case plain
     /// A channel of SPUBLISH and SSUBSCRIBE. No pattern matches it.
@@ -45,7 +45,7 @@ struct PubSubChannel: Hashable, Sendable {
 package final class PubSubRegistry: @unchecked Sendable {
   /// The clients that subscribe to all commands.
   var monitors = MonitorClients()
-  private var clients: [PubSubChannel: [UInt64]] = [:]
+  private var clients: [PubSubChannelName: [UInt64]] = [:]
   private var patterns = DeterministicDictionary<Pattern>()
   private var others: RemoteSubscriberCounts?
   /// Whether any node has a subscriber, or may have had one a moment ago. It is stored, because every group asks.
@@ -106,12 +106,12 @@ package final class PubSubRegistry: @unchecked Sendable {
       clients.filter { $0.key.name.starts(with: start) }.flatMap(\.value) + byPattern.flatMap(\.clients))
   }
 
-  func add(_ client: UInt64, to channel: PubSubChannel) {
+  func add(_ client: UInt64, to channel: PubSubChannelName) {
     clients[channel, default: []].append(client)
     note(count(of: channel), of: channel.name, channel.kind.subscription)
   }
 
-  func remove(_ client: UInt64, from channel: PubSubChannel) {
+  func remove(_ client: UInt64, from channel: PubSubChannelName) {
     clients[channel]?.removeAll { $0 == client }
     if clients[channel]?.isEmpty == true { clients[channel] = nil }
     note(count(of: channel), of: channel.name, channel.kind.subscription)
@@ -132,13 +132,13 @@ package final class PubSubRegistry: @unchecked Sendable {
   }
 
   /// Returns the number of this node's clients that subscribe to a channel by name.
-  func count(of channel: PubSubChannel) -> Int { clients[channel]?.count ?? 0 }
+  func count(of channel: PubSubChannelName) -> Int { clients[channel]?.count ?? 0 }
 
   /// Returns the number of channels with subscribers at this node.
-  func nameCount(_ kind: PubSubChannel.Kind) -> Int { clients.keys.count { $0.kind == kind } }
+  func nameCount(_ kind: PubSubChannelName.Kind) -> Int { clients.keys.count { $0.kind == kind } }
 
   /// Returns the names of channels with subscribers at any node, in the order of their bytes.
-  func names(_ kind: PubSubChannel.Kind, like pattern: GlobPattern?) -> [Bytes] {
+  func names(_ kind: PubSubChannelName.Kind, like pattern: GlobPattern?) -> [Bytes] {
     isBudgetUsed = true
     let own = clients.keys.filter { $0.kind == kind }.map(\.name)
     return Set(own + (counted?.names(kind.subscription) ?? [])).filter { name in
@@ -148,7 +148,7 @@ package final class PubSubRegistry: @unchecked Sendable {
   }
 
   /// Returns the other nodes that may deliver a message on one of some channels.
-  func audience(of channels: [PubSubChannel]) -> PubSubDeliveringNodes {
+  func audience(of channels: [PubSubChannelName]) -> PubSubDeliveringNodes {
     noteChange()
     isBudgetUsed = true
     return counted?.audience(of: channels, &budget) ?? PubSubDeliveringNodes()
@@ -165,7 +165,7 @@ package final class PubSubRegistry: @unchecked Sendable {
 
   /// Returns the number of times that all nodes deliver a message on a channel. For a node without a report, that is the
   /// number of its current subscribers.
-  func receiverCount(of channel: PubSubChannel) -> Int {
+  func receiverCount(of channel: PubSubChannelName) -> Int {
     isBudgetUsed = true
     var total = reported?.tally.count(on: channel.digest) ?? 0
     if reported?.tally.includesOwn != true {
@@ -178,15 +178,18 @@ package final class PubSubRegistry: @unchecked Sendable {
   ///
   /// Counter-example to a budget for each pattern or message: a client subscribes to patterns like `*aaaa…b`,
   /// and publishes thousands of times on a channel of many `a`s. The node then does nothing else for minutes.
-  private func matching(_ channel: PubSubChannel, _ meter: inout WorkMeter) -> [(key: Bytes, value: Pattern)]
-  {
+  private func matching(_ channel: PubSubChannelName, _ meter: inout WorkMeter) -> [(
+    key: Bytes, value: Pattern
+  )] {
     guard meter.refusal == nil, channel.kind == .plain else { return [] }
     return patterns.entries.filter { channel.matches($0.value.glob, &meter) }
   }
 
   /// Returns the clients that receive a message, each with the pattern that matched; nil if the client
   /// subscribes by name.
-  func receivers(of channel: PubSubChannel, _ meter: inout WorkMeter) -> [(client: UInt64, pattern: Bytes?)] {
+  func receivers(of channel: PubSubChannelName, _ meter: inout WorkMeter) -> [(
+    client: UInt64, pattern: Bytes?
+  )] {
     (clients[channel] ?? []).map { ($0, nil) }
       + matching(channel, &meter).flatMap { entry in
         entry.value.clients.map { ($0, entry.key) }
@@ -197,7 +200,7 @@ package final class PubSubRegistry: @unchecked Sendable {
 extension PubSubRegistry {
   /// Returns the reply to PUBSUB.
   func reply(to request: Words) -> Reply {
-    let kind: PubSubChannel.Kind = request[1].lowered.hasPrefix("shard") ? .shard : .plain
+    let kind: PubSubChannelName.Kind = request[1].lowered.hasPrefix("shard") ? .shard : .plain
     switch (request[1].lowered, request.count) {
     case ("channels", 2...3), ("shardchannels", 2...3):
       let pattern = request.count == 3 ? GlobPattern(request[2]) : nil
@@ -205,7 +208,7 @@ extension PubSubRegistry {
     case ("numsub", _), ("shardnumsub", _):
       return .array(
         request.dropFirst(2).flatMap { name -> [Reply] in
-          let channel = PubSubChannel(name, kind)
+          let channel = PubSubChannelName(name, kind)
           return [.bulk(name), .integer(Int64(count(of: channel) + (counted?.count(of: channel) ?? 0)))]
         })
     case ("numpat", 2):

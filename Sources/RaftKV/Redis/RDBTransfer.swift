@@ -100,7 +100,7 @@ final class RDBTransfer: @unchecked Sendable {
       let answer = BlockingReplyFuture<Bytes?>()
       loop.async { replica.readSnapshot(copy.id, from: offset) { answer.give($0) } }
       guard case .success(let piece?) = answer.wait() else {
-        throw VolumeOperationError.failed("the node has released its snapshot of the data; try again")
+        throw StoppedNodeDirectoryError.failed("the node has released its snapshot of the data; try again")
       }
       return piece
     }

@@ -11,7 +11,7 @@ import RaftTransport
 /// The shell calls ``received(_:at:)``. After that, and after each answer, it calls ``next(_:)`` until that
 /// returns nil. It then sends ``takeOutput()``, and follows ``wantsReading`` and ``isFinished``.
 package final class RESPConnection {
-  let state: RESPClientState
+  let state: RESPRequestDispatcher
   let pipeline: RESPPipeline
   private let replies: PipelineResultHandler
   private let statistics: ClientStatistics
@@ -34,7 +34,7 @@ package final class RESPConnection {
     channels: PubSubRegistry = PubSubRegistry(), settings: RedisSettings = RedisSettings()
   ) {
     let server = ServerCommands(options: options, statistics: statistics, settings: settings)
-    state = RESPClientState(id: id, server: server, channels: channels)
+    state = RESPRequestDispatcher(id: id, server: server, channels: channels)
     (pipeline, replies) = (state.pipeline, PipelineResultHandler(state))
     (self.statistics, reader, outputBytesMax) = (
       statistics, RESPRequestBuffer(options), options.outputBytesMax
@@ -329,7 +329,7 @@ package final class RESPConnection {
     _ result: Result<KeyValueOutcome, ReplicaError>, proposedAt level: UInt8 = FeatureLevel.highest,
     sharedFrom start: Int? = nil, nanoseconds: UInt64 = 0
   ) {
-    var tally = CompletedRequestCounts(outcome: RequestOutcome(result), nanoseconds: nanoseconds)
+    var tally = CompletedRequestCounts(outcome: RequestOutcomeMetricLabel(result), nanoseconds: nanoseconds)
     switch endOperation() {
     case nil: return
     case .slots?:
@@ -348,7 +348,7 @@ package final class RESPConnection {
     guard case .watch? = endOperation() else { return }
     switch versions {
     // The user has lost the right since the request was checked.
-    case .success([]): pipeline.answerWatches(with: .error(Denial.key([]).text))
+    case .success([]): pipeline.answerWatches(with: .error(PermissionDenial.key([]).text))
     case .success(let keys):
       pipeline.watched.add(keys)
       pipeline.answerWatches(with: .ok)
@@ -361,7 +361,7 @@ package final class RESPConnection {
   package func answer(namespaces: Result<[Bytes]?, ReplicaError>) {
     guard case .namespaces? = endOperation() else { return }
     switch namespaces {
-    case .success(nil): state.writer.write(.error(Denial.command("namespaces").text))
+    case .success(nil): state.writer.write(.error(PermissionDenial.command("namespaces").text))
     case .success(let names?) where names.count > ReplySizeLimit.namespaces:
       state.writer.write(
         .error(

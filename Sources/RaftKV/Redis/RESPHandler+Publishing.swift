@@ -9,7 +9,7 @@ extension RESPHandler {
     guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
     var audience = PubSubDeliveringNodes()
     if clients.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
-      var published: [PubSubChannel] = []
+      var published: [PubSubChannelName] = []
       for call in client.calls ?? [] {
         if let channel = call.publishedChannel, channel != published.last { published.append(channel) }
       }

@@ -40,6 +40,6 @@ extension RESPHandler {
   }
 
   private func retry(_ calls: [KeyValueCall], watched: [WatchedKey], _ marks: CallListFlags) {
-    PostponedWrite(calls, watched: watched, marks: marks, of: self).requestTurn()
+    MemoryThrottledWrite(calls, watched: watched, marks: marks, of: self).requestTurn()
   }
 }

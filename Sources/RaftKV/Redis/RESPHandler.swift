@@ -11,7 +11,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   let clients: SharedRedisClientState
   let client: RESPConnection
   // Each request uses these parts. Reaching one through another object would count a reference each time.
-  private let state: RESPClientState
+  private let state: RESPRequestDispatcher
   private let channels: PubSubRegistry
   private let trackers: TrackingClients
   private let settings: RedisSettings

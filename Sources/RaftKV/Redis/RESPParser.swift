@@ -159,7 +159,7 @@ struct RESPParser: Sendable {
     // If earlier requests still use this memory, writing to it makes a copy.
     var (requests, end) = (exchange(&whole, with: []), 0)
     let read = buffer.withUnsafeBytes { buffer in
-      var scanner = RESPArgumentScanner(
+      var scanner = RESPFramingScanner(
         UnsafeRawBufferPointer(rebasing: buffer[start...]), wordBytesMax: wordBytesMax)
       var size = arrived
       if size > Self.sharedBytesMax {
@@ -178,7 +178,7 @@ struct RESPParser: Sendable {
   /// Copies as many requests as fit, in the layout of ``whole``, and returns their size.
   @inline(__always)
   private static func copyRequests(
-    from scanner: inout RESPArgumentScanner, to memory: UnsafeMutableRawBufferPointer
+    from scanner: inout RESPFramingScanner, to memory: UnsafeMutableRawBufferPointer
   )
     -> Int
   {

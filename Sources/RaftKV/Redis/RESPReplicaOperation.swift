@@ -17,7 +17,7 @@ package enum RESPReplicaOperation: Hashable, Sendable {
   /// SAVE, BGSAVE or LASTSAVE.
   indirect case backup(Words)
   /// An operation that needs the list of users.
-  indirect case access(UserTableOperation)
+  indirect case access(AuthOrACLOperation)
 }
 
 /// The operation in progress.

@@ -108,8 +108,8 @@ extension Words {
 
 extension KeyValueCall {
   /// The channel on which the call publishes a message; nil if it doesn't.
-  var publishedChannel: PubSubChannel? {
+  var publishedChannel: PubSubChannelName? {
     guard let info, CommandDispatchKind(info) == .publishing else { return nil }
-    return PubSubChannel(arguments[1], publishedBy: info.name)
+    return PubSubChannelName(arguments[1], publishedBy: info.name)
   }
 }

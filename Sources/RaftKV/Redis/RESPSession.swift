@@ -10,7 +10,7 @@ struct RESPSession: Hashable, Sendable {
   }
 
   var login = Login.anonymous
-  var namespace = Databases.first
+  var namespace = NumberedDatabases.first
   /// The database number of the namespace.
   var database = 0
   var name: Bytes = []
@@ -48,7 +48,7 @@ extension RESPSession {
   mutating func select(_ word: Bytes, among count: Int) -> Reply {
     guard word.count <= 1_024, !word.isEmpty else { return .error("ERR invalid DB index") }
     if let number = NumberText.integer(word) {
-      guard let named = Databases.namespace(of: Int(number), among: count) else {
+      guard let named = NumberedDatabases.namespace(of: Int(number), among: count) else {
         return .error("ERR DB index is out of range")
       }
       namespace = named
@@ -62,11 +62,11 @@ extension RESPSession {
 
   /// Selects the only database that a user may use, unless the client has chosen one. A URL can't name a namespace.
   mutating func enterOnlyDatabase(of user: User) {
-    guard namespace == Databases.namespace(of: 0), !user.flags.contains(.allDatabases),
+    guard namespace == NumberedDatabases.namespace(of: 0), !user.flags.contains(.allDatabases),
       user.databases.count == 1
     else { return }
     namespace = user.databases[0]
-    database = Databases.number(of: namespace, among: Databases.countMax) ?? 0
+    database = NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax) ?? 0
   }
 
   mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool, topology: RedisClusterTopology) -> Reply

@@ -25,7 +25,7 @@ struct RedisClusterTopology: Sendable {
 
   /// The name under which Sentinel clients ask for the master.
   var masterName = Self.defaultMasterName
-  var mode = RedisMode.mixed
+  var mode = AdvertisedRedisMode.mixed
   /// The id of the node that answers.
   var ownID = ""
   /// Whether that node belongs to a cluster.

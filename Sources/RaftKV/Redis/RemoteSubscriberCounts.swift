@@ -34,7 +34,7 @@ final class RemoteSubscriberCounts {
     own.set(count, for: [kind.tag] + name, weight: kind.weight)
   }
 
-  func count(of channel: PubSubChannel) -> Int { counts.total(of: Self.key(of: channel)) }
+  func count(of channel: PubSubChannelName) -> Int { counts.total(of: Self.key(of: channel)) }
 
   /// Returns the names with subscribers, with repetitions.
   func names(_ kind: ClientSubscriptions.Kind) -> [Bytes] {
@@ -42,7 +42,7 @@ final class RemoteSubscriberCounts {
   }
 
   /// Returns the number of subscriptions to a channel, by name or pattern, at all other nodes except some.
-  func receiverCount(of channel: PubSubChannel, except peers: [NodeID], _ meter: inout WorkMeter) -> Int {
+  func receiverCount(of channel: PubSubChannelName, except peers: [NodeID], _ meter: inout WorkMeter) -> Int {
     var total = counts.total(of: Self.key(of: channel), except: peers)
     guard meter.refusal == nil, channel.kind == .plain else { return total }
     for (key, pattern) in patterns.entries where channel.matches(pattern, &meter) {
@@ -52,7 +52,7 @@ final class RemoteSubscriberCounts {
   }
 
   /// Returns the nodes that may deliver a message on one of some channels. Beyond the budget, that includes all nodes.
-  func audience(of channels: [PubSubChannel], _ meter: inout WorkMeter) -> PubSubDeliveringNodes {
+  func audience(of channels: [PubSubChannelName], _ meter: inout WorkMeter) -> PubSubDeliveringNodes {
     counts.audience { has in
       channels.contains { channel in
         if meter.refusal != nil || has(Self.key(of: channel)) { return true }
@@ -64,7 +64,7 @@ final class RemoteSubscriberCounts {
     }
   }
 
-  private static func key(of channel: PubSubChannel) -> Bytes {
+  private static func key(of channel: PubSubChannelName) -> Bytes {
     [channel.kind.subscription.tag] + channel.name
   }
 }

@@ -52,7 +52,7 @@ struct ReplicationRole {
   }
 }
 
-extension RedisMode {
+extension AdvertisedRedisMode {
   var hasSentinels: Bool { self == .mixed || self == .sentinel }
   var hasSlots: Bool { self == .mixed || self == .cluster }
   /// Whether followers call themselves replicas.

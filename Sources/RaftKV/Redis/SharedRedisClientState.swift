@@ -28,7 +28,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   private(set) var backups: BackupState?
   private var leaders = LastKnownLeader()
   private var isWatchingLeader = false
-  private var deliveries: LocalPubSubDeliveries?
+  private var deliveries: PubSubDeliveryHistory?
   private var lastID: UInt64 = 0
   private var handlers: [UInt64: RESPHandler] = [:]
 
@@ -96,13 +96,13 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
     var sequencer = KeyspaceNotice.Sequencer()
     for event in events ?? [] {
       if case .published(let message) = event.content {
-        guard let channel = PubSubChannel(event.key, publishedBy: event.command) else { continue }
+        guard let channel = PubSubChannelName(event.key, publishedBy: event.command) else { continue }
         let count = deliver(message, on: channel, about: nil, &round)
         if count > 0 { deliveries?.note(count, on: channel.digest, at: event.index) }
       } else if !notices.isEmpty {
         for notice in sequencer.notices(after: event) {
           for (channel, message) in notices.messages(of: notice) {
-            deliver(message, on: PubSubChannel(channel), about: notice.event, &round)
+            deliver(message, on: PubSubChannelName(channel), about: notice.event, &round)
           }
         }
       }
@@ -119,7 +119,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   /// Queues a message for its subscribers, and returns their number.
   @discardableResult
   private func deliver(
-    _ text: Bytes, on channel: PubSubChannel, about event: KeyEvent?, _ round: inout MessageBatch
+    _ text: Bytes, on channel: PubSubChannelName, about event: KeyEvent?, _ round: inout MessageBatch
   )
     -> Int
   {
@@ -171,7 +171,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
       settings.cluster().redisMode.hasSentinels
     else { return }
     var round = MessageBatch()
-    deliver(Bytes(message.utf8), on: PubSubChannel(LastKnownLeader.channel), about: nil, &round)
+    deliver(Bytes(message.utf8), on: PubSubChannelName(LastKnownLeader.channel), about: nil, &round)
     finish(round)
   }
 

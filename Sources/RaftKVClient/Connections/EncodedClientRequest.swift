@@ -12,10 +12,12 @@ struct EncodedClientRequest: Sendable {
     case write
     case watch
     /// Redis commands in one namespace.
-    case redis(ClientRedisCommand.Kind, Bytes)
+    case redis(OutgoingRedisCommand.ReadWriteOrBlocking, Bytes)
 
     /// The kind of its Redis commands; nil for the JSON protocol.
-    var commandKind: ClientRedisCommand.Kind? { if case .redis(let kind, _) = self { kind } else { nil } }
+    var commandKind: OutgoingRedisCommand.ReadWriteOrBlocking? {
+      if case .redis(let kind, _) = self { kind } else { nil }
+    }
   }
 
   let lane: ConnectionKind

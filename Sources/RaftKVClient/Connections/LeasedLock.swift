@@ -122,7 +122,9 @@ struct LeasedLock: Sendable {
 
   private func refusal() async -> KeyValueError {
     var error = KeyValueError(.lockHeld, "another client holds the lock", key: name)
-    error.holder = try? await LockState(of: name, in: store, timeout: min(store.timeout, .seconds(5))).holder
+    error.holder = try? await LockHolderAndWaiters(
+      of: name, in: store, timeout: min(store.timeout, .seconds(5))
+    ).holder
     return error
   }
 

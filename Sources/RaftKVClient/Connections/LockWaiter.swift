@@ -36,8 +36,8 @@ struct LockWaiter: Sendable {
   /// Waits until the lock is free and nobody is ahead, or until the limit.
   mutating func awaitTurn(until limit: Deadline) async throws(KeyValueError) {
     while isOrdered, !limit.hasPassed {
-      let state: LockState
-      do { state = try await LockState(of: name, in: store) } catch {
+      let state: LockHolderAndWaiters
+      do { state = try await LockHolderAndWaiters(of: name, in: store) } catch {
         guard error.isOutOfReach else { throw error }
         isOrdered = false
         return

@@ -5,7 +5,7 @@ import Synchronization
 
 /// Runs the requests of a ``KeyValueStore``. It repeats each one, on one node after another, until it has an
 /// answer, its deadline passes, or its task is cancelled. Writes run in a session, so repeating them is safe.
-/// Redis commands have none; see ``ClientRedisCommand/Kind``.
+/// Redis commands have none; see ``OutgoingRedisCommand/ReadWriteOrBlocking``.
 ///
 /// `@unchecked Sendable`: everything that changes is confined to `loop`.
 final class StoreClient: @unchecked Sendable {

@@ -4,16 +4,16 @@ import RaftReplica
 /// `Codable` values as JSON text, without Foundation. Equal values have equal text.
 ///
 /// Types appear as their own `Codable` conformance writes them: `Date` as seconds since 2001, and `Data` as an
-/// array of numbers. With `isConventional`, each ``FoundationJSONType`` appears as other languages write it.
+/// array of numbers. With `isConventional`, each ``SpecialCasedFoundationType`` appears as other languages write it.
 enum CodableJSON {
   /// Returns a tree from which both forms can be written, because a ``KeyValueWrite`` doesn't know its store yet.
   ///
-  /// A ``FoundationJSONType`` becomes its own form and its name, in two fields without a name. No other value looks like
+  /// A ``SpecialCasedFoundationType`` becomes its own form and its name, in two fields without a name. No other value looks like
   /// that, because the encoder never repeats a field.
   static func tree(of value: some Encodable) throws -> CodableValueTree {
     var marking = CodingTypeSubstitution()
     marking.encode = { type, own in
-      guard let type = FoundationJSONType.of(type) else { return nil }
+      guard let type = SpecialCasedFoundationType.of(type) else { return nil }
       return .fields([.init("", own()), .init("", .string(type.rawValue))])
     }
     return try CodingTypeSubstitution.current.withValue(marking) { try CodableValueTree(encoding: value) }
@@ -47,7 +47,7 @@ enum CodableJSON {
 
   private static func conventional(_ marked: [CodableValueTree.Field]) -> JSONValue? {
     guard case .string(let name) = marked[1].value else { return nil }
-    return FoundationJSONType(rawValue: name)?.conventional(marked[0].value)
+    return SpecialCasedFoundationType(rawValue: name)?.conventional(marked[0].value)
   }
 
   private static func json(_ value: CodableValueTree, _ isConventional: Bool) throws -> JSONValue {

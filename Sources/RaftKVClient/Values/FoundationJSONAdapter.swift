@@ -1,7 +1,7 @@
 import RaftReplica
 import Synchronization
 
-/// Gives each ``FoundationJSONType`` in one JSON value the form that it decodes. The own forms stay readable.
+/// Gives each ``SpecialCasedFoundationType`` in one JSON value the form that it decodes. The own forms stay readable.
 final class FoundationJSONAdapter: Sendable {
   private let root: JSONValue
   /// The digits of the numbers by their paths, once a `Decimal` has needed them. A `CodableValueTree` has rounded them.
@@ -12,7 +12,7 @@ final class FoundationJSONAdapter: Sendable {
   func own(_ type: Any.Type, _ found: CodableValueTree, at path: () -> [any CodingKey]) throws
     -> CodableValueTree?
   {
-    guard let type = FoundationJSONType.of(type) else { return nil }
+    guard let type = SpecialCasedFoundationType.of(type) else { return nil }
     let text: String?
     switch (type, found) {
     case (_, .string(let content)): text = content

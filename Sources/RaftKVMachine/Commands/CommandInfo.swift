@@ -100,7 +100,7 @@ public final class CommandInfo: Sendable {
     readsNodeState = ["object", "object|freq", "object|idletime"].contains(name)
     replyLength = ReplyLengthEstimate(of: name)
     mayAmplify = isWrite && !Self.proportional.contains(name)
-    let effects = KeyAccessKind.of(name, isWrite: isWrite)
+    let effects = CommandKeySpecFlags.of(name, isWrite: isWrite)
     access = (effects.first.access, effects.others.access)
     formerAccess = User.KeyAccess.formerlyNeeded(by: name, isWrite: isWrite)
     reach = UserPermissions.ImplicitAccess(of: name)

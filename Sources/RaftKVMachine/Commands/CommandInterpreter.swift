@@ -99,7 +99,7 @@ package enum CommandInterpreter {
     return try body(call, &keyspace)
   }
 
-  /// Runs a command's function, and adds the call to the ``ExecutedCalls``.
+  /// Runs a command's function, and adds the call to the ``ExecutedCallsForUndo``.
   private static func trace(_ call: CommandCall, _ body: CommandInfo.Body, on keyspace: inout Keyspace)
     throws(CommandError) -> Reply
   {

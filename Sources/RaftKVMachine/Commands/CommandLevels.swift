@@ -3,7 +3,7 @@ import RaftStateMachine
 extension FeatureLevel {
   /// The level from which the log may change ``ClusterSetting/redisMode``.
   static var ofRedisMode: UInt8 { 7 }
-  /// The level from which permissions follow ``KeyAccessKind``, and rules may name any ``ACLRuleTarget``.
+  /// The level from which permissions follow ``CommandKeySpecFlags``, and rules may name any ``ACLRuleCommands``.
   @inlinable package static var ofKeyEffects: UInt8 { 8 }
   /// The level from which a pipeline can have the mark ``CallListFlags/resumable``.
   @inlinable package static var ofBackpressure: UInt8 { 9 }

@@ -93,7 +93,7 @@ public struct ChangeHistory: Sendable {
   public private(set) var forgottenThrough: UInt64 = 0
 
   /// The calls of the latest command; nil unless they are wanted.
-  package var trail: ExecutedCalls?
+  package var trail: ExecutedCallsForUndo?
 
   /// The kind of a change, which is its ``KeyEvent/Content`` without the bytes.
   enum Kind: UInt8, Sendable {
@@ -111,7 +111,7 @@ public struct ChangeHistory: Sendable {
     var isNew = false
   }
 
-  private var queue = ChangeQueue()
+  private var queue = ChangeHistoryBuffer()
   /// The number of changes above which even those of the latest command are forgotten. Counter-example to keeping any
   /// number: a transaction sets a million keys, and telling one waiting client holds up the loop until an election.
   var commandEventsMax = 1 << 17

@@ -9,7 +9,7 @@ struct EvictionCandidatePool {
   }
 
   /// The room that some keys need.
-  struct Footprint {
+  struct CapacityUsedByKeys {
     private(set) var count = 0
     private var nameBytes = 0
     private var valueBytes = 0
@@ -30,7 +30,7 @@ struct EvictionCandidatePool {
 
   private var candidates: ArraySlice<Candidate> = []
   private var names: Bytes = []
-  private var load = Footprint()
+  private var load = CapacityUsedByKeys()
   /// The number of candidates up to the last victim of the latest choice.
   private var offered = 0
 

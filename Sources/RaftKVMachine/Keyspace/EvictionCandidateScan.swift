@@ -29,7 +29,7 @@ struct EvictionCandidateScan {
     var stride = 1
     var passed = 0
     var remaining = EvictionRankSample()
-    var remainingLoad = EvictionCandidatePool.Footprint()
+    var remainingLoad = EvictionCandidatePool.CapacityUsedByKeys()
     var hasEvictable = false
     /// The number of records that the policy spares.
     var spared = 0
@@ -76,7 +76,7 @@ struct EvictionCandidateScan {
   /// The number of keys in a database from which the first lap takes a sample, and victims are sorted roughly.
   private let sampledFrom: Int
   let policy: EvictionPolicy
-  let scope: EvictionScope
+  let scope: EvictionNamespaceScope
   /// Whether it takes the start of the ``ExpiryIndex``. In one namespace, it would have to pass the records of all others.
   private let followsIndex: Bool
   /// The highest rank to collect; nil until a lap has found it.
@@ -90,7 +90,8 @@ struct EvictionCandidateScan {
   /// The revision at the start of the last lap, if that found no key that the policy may evict.
   private var barrenSince: UInt64?
 
-  init(_ policy: EvictionPolicy, in scope: EvictionScope = .all(except: []), sampledFrom: Int = .max) {
+  init(_ policy: EvictionPolicy, in scope: EvictionNamespaceScope = .all(except: []), sampledFrom: Int = .max)
+  {
     (self.policy, self.scope, self.sampledFrom) = (policy, scope, sampledFrom)
     followsIndex = policy == .volatileTTL && scope.name == nil
     if followsIndex || policy.isRandom { cutoff = .max }

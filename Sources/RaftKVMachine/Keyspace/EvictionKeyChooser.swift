@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// The node serves no client meanwhile, so each call does a few milliseconds of work, and the next call continues it.
 final class EvictionKeyChooser: Sendable {
-  enum Choice: Sendable {
+  enum SearchOutcome: Sendable {
     case victims(EvictionKeyList)
     /// The search needs another call.
     case undecided
@@ -24,7 +24,7 @@ final class EvictionKeyChooser: Sendable {
 
     var size: Int { pool.size + sweep.size }
 
-    mutating func decide(_ choice: Choice) -> Choice {
+    mutating func decide(_ choice: SearchOutcome) -> SearchOutcome {
       decidedLap = sweep.lapCount
       return choice
     }
@@ -48,7 +48,8 @@ final class EvictionKeyChooser: Sendable {
   }
 
   /// Looks for victims that free some bytes, or a part of them, to get below a limit.
-  func choose(freeing bytes: Int, below limit: Int, by ranking: EvictionRanking, in store: Keyspace) -> Choice
+  func choose(freeing bytes: Int, below limit: Int, by ranking: EvictionRanking, in store: Keyspace)
+    -> SearchOutcome
   {
     var spent = 0
     return choose(freeing: bytes, below: limit, by: ranking, in: store, spent: &spent)
@@ -56,7 +57,7 @@ final class EvictionKeyChooser: Sendable {
 
   /// Looks for victims in the namespaces that exceed their own limits. They take turns at being the first, so a long search in one
   /// delays no other.
-  func chooseInNamespaces(by recency: KeyRecency, in store: Keyspace) -> Choice {
+  func chooseInNamespaces(by recency: KeyAccessTable, in store: Keyspace) -> SearchOutcome {
     let full = store.namespaces.summary.excesses.filter(\.evicts)
     let first = rounds.wrappingAdd(1, ordering: .relaxed).oldValue % max(full.count, 1)
     var (all, spent, isUndecided) = (EvictionKeyList(), 0, false)
@@ -77,7 +78,7 @@ final class EvictionKeyChooser: Sendable {
 
   private func choose(
     freeing bytes: Int, below limit: Int, by ranking: EvictionRanking, in store: Keyspace, spent: inout Int
-  ) -> Choice {
+  ) -> SearchOutcome {
     guard ranking.policy != .noEviction else { return .impossible }
     return searches.withLock { searches in
       let known = searches.lastIndex { $0.sweep.scope.name == ranking.scope.name }
@@ -99,7 +100,7 @@ final class EvictionKeyChooser: Sendable {
     _ search: inout Search, freeing bytes: Int, below limit: Int, by ranking: EvictionRanking,
     in store: Keyspace,
     spent: inout Int
-  ) -> Choice {
+  ) -> SearchOutcome {
     let average = ranking.scope.averageKeyBytes(in: store)
     let wanted = min(bytes / average + 1, visitRange.upperBound)
     let budget = min(

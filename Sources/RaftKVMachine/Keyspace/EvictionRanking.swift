@@ -6,14 +6,16 @@ struct EvictionRanking {
   private static var revisionBits: UInt64 { 44 }
 
   let policy: EvictionPolicy
-  let scope: EvictionScope
-  private let recency: KeyRecency
+  let scope: EvictionNamespaceScope
+  private let recency: KeyAccessTable
   /// The namespace of the last key, which the next one usually shares, and the start of its stored keys.
   private(set) var namespace: Bytes = []
   private(set) var prefix = KeyLayout.storedKey(namespace: [], key: [])
   private var isInScope: Bool
 
-  init(_ policy: EvictionPolicy, _ recency: KeyRecency, in scope: EvictionScope = .all(except: [])) {
+  init(
+    _ policy: EvictionPolicy, _ recency: KeyAccessTable, in scope: EvictionNamespaceScope = .all(except: [])
+  ) {
     (self.policy, self.recency, self.scope, isInScope) = (policy, recency, scope, scope.contains([]))
   }
 
@@ -43,7 +45,7 @@ struct EvictionRanking {
   }
 
   private func digest(of stored: Bytes) -> UInt64 {
-    stored.lend { KeyRecency.digest(of: $0.part(from: prefix.count), in: namespace) }
+    stored.lend { KeyAccessTable.digest(of: $0.part(from: prefix.count), in: namespace) }
   }
 }
 

@@ -8,7 +8,7 @@ import Synchronization
 /// Otherwise, that node would count it twice.
 package final class KeyAccessTracker: Sendable {
   private struct State {
-    var recency = KeyRecency()
+    var recency = KeyAccessTable()
     /// The keys that were read since the last report, and how often.
     var unreported: [UInt64] = []
     var readCounts: [UInt64: UInt64] = [:]
@@ -88,5 +88,5 @@ package final class KeyAccessTracker: Sendable {
 
   /// The revisions of all known uses. Counter-example to lending them under the lock: a search for victims waits for the
   /// disk, and the thread that stands in for the loop waits for the search, instead of sending heartbeats.
-  var recency: KeyRecency { state.withLock { $0.recency } }
+  var recency: KeyAccessTable { state.withLock { $0.recency } }
 }

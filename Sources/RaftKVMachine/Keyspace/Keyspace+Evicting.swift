@@ -13,7 +13,7 @@ extension Keyspace {
     command = EvictionBatch.eventName
     var (freed, membersLeft) = (0, Self.membersWithEviction)
     var victims = eviction.victims.makeIterator()
-    var run = EvictedKeyBatch()
+    var run = NamespaceEvictionCounter()
     defer { run.end(in: &self) }
     while freed < eviction.bytes, membersLeft >= 4 {
       // Counter-example to going on while members remain: evicting a huge hash frees nothing at once, and the whole
@@ -36,7 +36,9 @@ extension Keyspace {
   /// the choice may be of any age, and no eviction overtakes another.
   mutating func evict(fromNamespaces list: EvictionKeyList) {
     command = EvictionBatch.eventName
-    var (victims, run, membersLeft) = (list.makeIterator(), EvictedKeyBatch(), Self.membersWithEviction)
+    var (victims, run, membersLeft) = (
+      list.makeIterator(), NamespaceEvictionCounter(), Self.membersWithEviction
+    )
     var (slot, policy) = (Int?.none, EvictionPolicy.noEviction)
     defer { run.end(in: &self) }
     while membersLeft > 0 {
@@ -91,7 +93,7 @@ extension Keyspace {
 }
 
 /// Consecutive victims of one namespace, which its ``NamespaceEventCounters`` counts together.
-private struct EvictedKeyBatch {
+private struct NamespaceEvictionCounter {
   private var namespace: Bytes?
   /// The number of all evicted keys at its start.
   private var start: UInt64 = 0

@@ -69,7 +69,7 @@ extension Keyspace {
 
   /// Replaces a part of a page with the `size` bytes that `fill` writes. The copy of the root is empty afterwards.
   mutating func splice(
-    _ page: inout PageCopy, of collection: inout StoredCollection, _ range: Range<Int>, size: Int,
+    _ page: inout LoadedTreePage, of collection: inout StoredCollection, _ range: Range<Int>, size: Int,
     _ fill: (inout ByteArrayBuilder) -> Void
   ) throws(CommandError) {
     try meter.charge(size + page.bytes.count / 4)
@@ -95,7 +95,7 @@ extension Keyspace {
   }
 
   /// Gives a page new bytes.
-  mutating func rewrite(_ page: inout PageCopy, of collection: inout StoredCollection, as bytes: Bytes)
+  mutating func rewrite(_ page: inout LoadedTreePage, of collection: inout StoredCollection, as bytes: Bytes)
     throws(CommandError)
   {
     let same = page.bytes.lend { former in bytes.lend { CommonPrefixAndSuffix(former, $0) } }

@@ -53,17 +53,17 @@ package struct Keyspace: Sendable {
   /// The pending changes of the running command.
   private var pending = RunningCommandChanges()
   /// The finder of blocks, with its cache.
-  var blocks = LegacyBlockFinder()
-  var changedPages = ChangedPages()
+  var blocks = LegacyRankBlockFinder()
+  var changedPages = ChangedPageCounter()
   /// The arrays of the last root and leaf that were read. Only their memory is used again.
   var spareRoot: Bytes?
-  var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
+  var spareLeaf = LoadedTreePage(number: 0, count: 0, bytes: [])
   /// The changes of the current log entry so far.
   var tally = LogEntryCounters()
   /// Whether the current commands were sent to a node whose data was full.
   var isFull = false
   /// The keys that the current log entry or query has used.
-  var touched = AccessedKeys()
+  var touched = KeyAccessesForEviction()
   /// The revision after which no key under the cluster's policy was given an expiry. It only avoids searches for keys to evict.
   var latestVolatileRevision: UInt64 = 0
   /// Whether the commands are those of a transaction.

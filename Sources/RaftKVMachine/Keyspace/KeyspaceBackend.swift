@@ -13,7 +13,7 @@ struct KeyspaceBackend: Sendable {
   private(set) var state: MachineState?
   private var view: MachineStateView?
   private var heads: LargeValuePrefixCache?
-  private var paths = TreePathCache()
+  private var paths = InMemoryKeyspaceSeekCache()
 
   /// Creates an empty store in memory.
   init() {}
@@ -53,14 +53,14 @@ struct KeyspaceBackend: Sendable {
   /// Lends the first `length` bytes of a value to `body`, together with the size of the whole value.
   @inline(__always)
   func lend(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
-    var path = paths[TreePathCache.lane(of: key)]
+    var path = paths[InMemoryKeyspaceSeekCache.lane(of: key)]
     lend(key, upTo: length, along: &path, body)
   }
 
   /// Does the same, and makes the next access to the key faster.
   @inline(__always)
   mutating func seek(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
-    let lane = TreePathCache.lane(of: key)
+    let lane = InMemoryKeyspaceSeekCache.lane(of: key)
     var path = paths[lane]
     lend(key, upTo: length, along: &path, body)
     paths[lane] = path
@@ -68,7 +68,8 @@ struct KeyspaceBackend: Sendable {
 
   @inline(__always)
   private func lend(
-    _ key: BorrowedBytes, upTo length: Int, along path: inout TreePath, _ body: (BorrowedBytes, Int) -> Void
+    _ key: BorrowedBytes, upTo length: Int, along path: inout OrderedTreeSearchHint,
+    _ body: (BorrowedBytes, Int) -> Void
   ) {
     guard case .none = state, case .none = view else { return lendStored(key, upTo: length, body) }
     memory.withValue(of: key.memory, along: &path) { body(BorrowedBytes($0).part(upTo: length), $0.count) }
@@ -118,7 +119,7 @@ struct KeyspaceBackend: Sendable {
   {
     guard let state else {
       guard !isBlank else { return true }
-      let path = paths[TreePathCache.lane(of: key)]
+      let path = paths[InMemoryKeyspaceSeekCache.lane(of: key)]
       let before = StoredTable.number(in: key) == StoredTable.removals.rawValue ? memory.bytes : nil
       let isPut = memory.put(value?.memory, for: key.memory, along: path) {
         accepts($0.map { BorrowedBytes($0) })

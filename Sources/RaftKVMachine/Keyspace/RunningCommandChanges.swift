@@ -5,7 +5,7 @@ import struct RaftSystem.ByteBuffer
 
 /// The changes to keys that take effect when the running command ends.
 struct RunningCommandChanges: Sendable {
-  enum Action: Sendable {
+  enum PendingKeyMutation: Sendable {
     /// The stored key and its record follow each other in ``RunningCommandChanges/bytes``.
     case set(stored: Range<Int>, recordBytes: Int, keyBytes: Int)
     /// The record is long, so the backend will share its array.
@@ -18,7 +18,7 @@ struct RunningCommandChanges: Sendable {
   }
 
   struct Change: Sendable {
-    let action: Action
+    let action: PendingKeyMutation
     let namespace: Bytes
     /// The name under which the change is announced.
     let command: String
@@ -31,7 +31,7 @@ struct RunningCommandChanges: Sendable {
 
   var isEmpty: Bool { changes.isEmpty }
 
-  mutating func add(_ action: consuming Action, in namespace: Bytes, by command: String) {
+  mutating func add(_ action: consuming PendingKeyMutation, in namespace: Bytes, by command: String) {
     changes.append(Change(action: action, namespace: namespace, command: command))
   }
 

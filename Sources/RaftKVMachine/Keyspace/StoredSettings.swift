@@ -27,7 +27,8 @@ enum StoredSettings {
   /// Whether a pair of a snapshot is a known setting within its range.
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
     if key == provisionKey { return true }
-    if [evictionKey, commandMemoryKey, createdKey, grownKey].contains(key) || OutageExtendedKeys.isRecord(key)
+    if [evictionKey, commandMemoryKey, createdKey, grownKey].contains(key)
+      || OutageProtectedRenewableKeys.isRecord(key)
     {
       return value.count == 8
     }

@@ -18,7 +18,7 @@ struct StringPageHistory: Sendable {
   }
 
   /// A string with an event that needs its stored pages.
-  private struct PagedStringWithEvent {
+  private struct StringRetainedForWatches {
     let value: PagedValueHead
     var id: UInt64 { value.id }
     let namespace: Bytes
@@ -32,7 +32,7 @@ struct StringPageHistory: Sendable {
 
   /// Both are in the order of their moments.
   private var pages: [OldStringPage] = []
-  private var sources: [PagedStringWithEvent] = []
+  private var sources: [StringRetainedForWatches] = []
   /// The moment up to which values can't be rebuilt.
   private(set) var forgottenThrough: Moment = (0, 0)
   /// The number of pages of removed strings that the latest command has read. Nobody is charged for them.
@@ -44,7 +44,7 @@ struct StringPageHistory: Sendable {
       sources.remove(at: place)
     }
     if sources.count == Self.sourcesMax { forget(through: sources.removeFirst().moment) }
-    sources.append(PagedStringWithEvent(value: value, namespace: namespace, moment: moment))
+    sources.append(StringRetainedForWatches(value: value, namespace: namespace, moment: moment))
   }
 
   /// Notes the content of a page before a change.

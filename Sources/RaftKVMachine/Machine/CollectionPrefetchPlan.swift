@@ -6,7 +6,7 @@ enum CollectionPrefetchPlan: Sendable {
   case named([Bytes])
   /// Members of a sorted set, their present places in its order, and those for their new scores or increments.
   case moved([Bytes], scores: [Double] = [], areIncrements: Bool = false)
-  case entries([PagePrefetchPlan])
+  case entries([TreePrefetchTarget])
   /// One forecast for a collection with a tree, and one for a collection without.
   indirect case either(tree: Self, records: Self?)
   case firstElement, lastElement
@@ -23,7 +23,7 @@ enum CollectionPrefetchPlan: Sendable {
   /// Returns nil if the key's record is enough, or if there is no good guess.
   init?(_ words: Words, _ info: CommandInfo) {
     let usual = Self(byName: words, info)
-    if let positions = PagePrefetchPlan.positions(in: words, info) {
+    if let positions = TreePrefetchTarget.positions(in: words, info) {
       self = .either(tree: .entries(positions), records: usual)
     } else if info.name == "zrank" || info.name == "zrevrank", words.count > 2 {
       self = .either(
@@ -105,13 +105,15 @@ enum CollectionPrefetchPlan: Sendable {
       return (head.hasTree && head.recordCount == 0 ? tree : records)?.records(of: head) ?? []
     case .entries(let entries): return entries.flatMap { $0.pages(of: head) }
     case .named(let names) where head.treeHolds(.members):
-      return names.flatMap { PagePrefetchPlan.key(StoredCollection.key(ofMember: $0).array).pages(of: head) }
+      return names.flatMap {
+        TreePrefetchTarget.key(StoredCollection.key(ofMember: $0).array).pages(of: head)
+      }
     case .named(let names): return names.flatMap { Self.records(ofMember: $0, in: head) }
     case .moved(let names, let scores, let areIncrements):
       let members = names.flatMap { Self.member($0, adding: areIncrements ? scores.first : nil, in: head) }
       guard !areIncrements else { return members }
       return members
-        + zip(names, scores).flatMap { PagePrefetchPlan.key(ScoredMember($0, $1).place).pages(of: head) }
+        + zip(names, scores).flatMap { TreePrefetchTarget.key(ScoredMember($0, $1).place).pages(of: head) }
     case .firstElement: return [PrefetchRequest(head.stored(position: head.first).array)]
     case .lastElement:
       return [PrefetchRequest(head.stored(position: head.first &+ Int64(head.count) &- 1).array)]
@@ -127,7 +129,7 @@ enum CollectionPrefetchPlan: Sendable {
       let member = ScoredMember(name, Double(bitPattern: value.littleEndian(at: 0)))
       guard set.hasTree else { return [PrefetchRequest(set.stored(.order, member.place).array)] }
       let moved = increment.map { [ScoredMember(name, member.score + $0)] } ?? []
-      return ([member] + moved).flatMap { PagePrefetchPlan.key($0.place).pages(of: set) }
+      return ([member] + moved).flatMap { TreePrefetchTarget.key($0.place).pages(of: set) }
     }
   }
 
@@ -158,7 +160,8 @@ enum CollectionPrefetchPlan: Sendable {
       guard let span = page.lend({ search.take($0) }) else {
         return buckets(search, for: key, in: collection, follow)
       }
-      let bucket = CollectionMemberBucket(span: span, page: PageCopy(number: number, count: 0, bytes: page))
+      let bucket = CollectionMemberBucket(
+        span: span, page: LoadedTreePage(number: number, count: 0, bytes: page))
       let range = key.lend(bucket.range)
       return range.isEmpty ? [] : follow?(bucket.withEntry(at: range.lowerBound) { $0.value.array }) ?? []
     }

@@ -31,7 +31,7 @@ extension KeyValueCommand {
     guard case .run(let calls, let watched) = self,
       !calls.contains(where: { $0.mayGrowData { !$0.isScript } })
     else { return nil }
-    guard case .commands(let first, let marks) = CallListKind(calls) else { return self }
+    guard case .commands(let first, let marks) = CommandsOrInternalCall(calls) else { return self }
     return .run(Array(calls[first...]), watched: watched, marks: marks.union(.whileFull))
   }
 

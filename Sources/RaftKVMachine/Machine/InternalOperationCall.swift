@@ -18,7 +18,7 @@ package enum InternalOperationCall: Hashable, Sendable {
   case start([SettingChange])
   /// Removes keys to make room.
   case evict(EvictionBatch)
-  /// Says that keys were read: their count (4 bytes), and the ``KeyRecency/digest(namespace:key:)`` of each (8 bytes).
+  /// Says that keys were read: their count (4 bytes), and the ``KeyAccessTable/digest(namespace:key:)`` of each (8 bytes).
   case used([UInt64])
   /// A query for the ``EvictionBatch`` that brings the data below a size (8 bytes). The reply is the word of its call, 0 if
   /// none is needed, null if no key can be evicted, or ``undecided``.
@@ -38,9 +38,9 @@ package enum InternalOperationCall: Hashable, Sendable {
   case namespaceVictims
   /// Says how often keys were read: their count (4 bytes), and a ``KeyAccessCount`` for each (8 bytes).
   case counted([UInt64])
-  /// Replaces the ``SharedProvisionState``, whose fields follow, if the stored one has its revision. This and the next need feature
+  /// Replaces the ``ReplicatedProvisionState``, whose fields follow, if the stored one has its revision. This and the next need feature
   /// level 10.
-  case storeProvision(SharedProvisionState)
+  case storeProvision(ReplicatedProvisionState)
   /// A query for that record. The reply is its encoding.
   case provision
 
@@ -66,7 +66,7 @@ package enum InternalOperationCall: Hashable, Sendable {
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
     }
     if namespaceKinds.contains(kind) { return FeatureLevel.ofNamespaceSettings }
-    if provisionKinds.contains(kind) { return SharedProvisionState.level }
+    if provisionKinds.contains(kind) { return ReplicatedProvisionState.level }
     let least = kind == startKind ? FeatureLevel.ofFirstSettings : FeatureLevel.ofReservedCalls
     guard kind == 2 || kind == startKind else { return least }
     return switch Self(call) {
@@ -177,7 +177,7 @@ package enum InternalOperationCall: Hashable, Sendable {
       return changes.count <= NamespaceSettingChange.countMax ? .configure(changes) : nil
     case 13: return .evictFromNamespaces(NamespaceEviction(victims: try EvictionKeyList(from: &reader)))
     case 14: return .namespaceVictims
-    case 20: return .storeProvision(try SharedProvisionState(from: &reader))
+    case 20: return .storeProvision(try ReplicatedProvisionState(from: &reader))
     case 21: return .provision
     default: return nil
     }
@@ -224,7 +224,7 @@ extension KeyValueCall {
 }
 
 /// The meaning of the calls in a ``KeyValueCommand/run(_:watched:)`` or a ``KeyValueQuery/run(_:)``.
-enum CallListKind {
+enum CommandsOrInternalCall {
   /// A pipeline or a transaction, from a position on. Its calls may be bundles, or change settings.
   case commands(from: Int, CallListFlags)
   /// An operation that takes the place of commands, or that starts a query.

@@ -61,7 +61,7 @@ public struct KeyChange: ByteCodable, Hashable {
   public var action: Action
   /// The condition for the change.
   public var condition: KeyCondition
-  /// Whether it puts one of the ``OutageExtendedKeys``. This needs a time to live, and feature level 9.
+  /// Whether it puts one of the ``OutageProtectedRenewableKeys``. This needs a time to live, and feature level 9.
   package var isRenewable = false
 
   /// Creates a change.

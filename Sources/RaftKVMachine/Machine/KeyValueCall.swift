@@ -158,6 +158,6 @@ extension [KeyValueCall] {
 
   /// The calls that get a reply, which are all but the ``CallListFlags``.
   package var answered: ArraySlice<KeyValueCall> {
-    if case .commands(let first, _) = CallListKind(self) { self[first...] } else { self[...] }
+    if case .commands(let first, _) = CommandsOrInternalCall(self) { self[first...] } else { self[...] }
   }
 }

@@ -10,7 +10,7 @@ extension KeyValueMachine {
   )
     -> KeyValueOutcome
   {
-    switch keyspace.rules.hasReservedCalls ? CallListKind(calls) : .commands(from: 0, []) {
+    switch keyspace.rules.hasReservedCalls ? CommandsOrInternalCall(calls) : .commands(from: 0, []) {
     // Nodes evict by themselves, without a user.
     case .reserved(.evict(let eviction)): return keyspace.evict(eviction) ? .done : .changed
     case .reserved(.evictFromNamespaces(let eviction)) where keyspace.rules.isolatesNamespaces:

@@ -4,14 +4,14 @@ import RaftStore
 extension KeyValueMachine {
   /// Returns whether a JSON client's query reads so little that many such queries may run together.
   package func expectsShortAnswer(to query: KeyValueQuery) -> Bool {
-    var allowance = QueryReadLimit(bytes: 128 << 10)
+    var allowance = QueryReadSizePrecheck(bytes: 128 << 10)
     return allowance.covers(query, in: keyspace)
   }
 
   /// Runs a read in the log, within a limit, although the node has found it short. Otherwise,
   /// another client makes the value huge, and every replica reads it a hundred times while all writes wait.
   mutating func perform(_ read: LoggedReadQuery, with userPermissions: UserPermissions?) -> KeyValueOutcome {
-    var allowance = QueryReadLimit(
+    var allowance = QueryReadSizePrecheck(
       bytes: keyspace.rules.hasBackpressure ? read.bytesMax : LoggedReadQuery.plainBytesMax)
     guard allowance.covers(read.query, in: keyspace) else { return .changed }
     isReadingInLog = true
@@ -21,7 +21,7 @@ extension KeyValueMachine {
 }
 
 /// A limit on the records that a query would read. It adds up their sizes, and stops at the first one that doesn't fit.
-private struct QueryReadLimit {
+private struct QueryReadSizePrecheck {
   /// The size that each record counts for beyond its bytes, which limits their number.
   private static let recordBytes = 64
 

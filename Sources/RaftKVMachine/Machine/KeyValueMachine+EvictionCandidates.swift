@@ -30,10 +30,10 @@ extension KeyValueMachine {
 
   /// The scopes that may give way to the cluster's limit, the largest first. Each namespace with its own policy is one, and all
   /// others together are one.
-  private var evictableScopes: [(EvictionScope, EvictionPolicy)] {
+  private var evictableScopes: [(EvictionNamespaceScope, EvictionPolicy)] {
     let directory = keyspace.namespaces.summary.directory
     let own = directory.withOwnPolicy.map {
-      (EvictionScope.namespace($0), directory[$0].policy ?? .noEviction)
+      (EvictionNamespaceScope.namespace($0), directory[$0].policy ?? .noEviction)
     }
     let all = own + [(.all(except: directory.withOwnPolicy), settings.policy)]
     return all.filter { $0.1 != .noEviction }.map { (scope: $0, bytes: $0.0.bytes(in: keyspace)) }

@@ -103,7 +103,7 @@ extension KeyValueMachine {
     -> KeyValueAnswer
   {
     var watched: [WatchedKey]?
-    switch CallListKind(calls) {
+    switch CommandsOrInternalCall(calls) {
     // Nodes evict by themselves, without a user.
     case .reserved(.victims(let bytesMax)): return .replies([eviction(below: bytesMax)])
     case .reserved(.namespaceVictims): return .replies([namespaceEviction()])

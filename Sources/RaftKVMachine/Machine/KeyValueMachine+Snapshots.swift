@@ -29,7 +29,9 @@ extension KeyValueMachine {
     keyspace.loadTime()
     keyspace.loadNamespaces()
     users = UserTable(in: keyspace.backend)
-    (memory, renewable) = (ReplicatedCommandMemoryBudget(in: keyspace.backend), OutageExtendedKeys())
+    (memory, renewable) = (
+      ReplicatedCommandMemoryBudget(in: keyspace.backend), OutageProtectedRenewableKeys()
+    )
     keepCounts()
   }
 }

@@ -21,7 +21,7 @@ extension KeyValueMachine {
         max($0, calls[$1].info?.level ?? InternalOperationCall.level(of: calls[$1]))
       }
     case .change(let changes):
-      changes.contains { $0.isRenewable } ? OutageExtendedKeys.level : FeatureLevel.lowest
+      changes.contains { $0.isRenewable } ? OutageProtectedRenewableKeys.level : FeatureLevel.lowest
     case .put, .delete, .tick: FeatureLevel.lowest
     }
   }

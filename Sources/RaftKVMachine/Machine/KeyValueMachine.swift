@@ -29,7 +29,7 @@ public struct KeyValueMachine: StateMachine {
   /// The users and their permissions.
   var users: UserTable
   var memory: ReplicatedCommandMemoryBudget
-  var renewable = OutageExtendedKeys()
+  var renewable = OutageProtectedRenewableKeys()
   var victims = EvictionKeyChooser()
   let use = KeyAccessTracker()
   let timerSlot = SlowLogTimerReference()
@@ -90,7 +90,7 @@ public struct KeyValueMachine: StateMachine {
     defer { entryBytes &+= keyspace.meter.heldBytes }
     if context.time > keyspace.time {
       let gap = context.time - keyspace.time
-      if gap >= OutageExtendedKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
+      if gap >= OutageProtectedRenewableKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
       if context.time / 1_000 > keyspace.time / 1_000 {
         use.note(context.revision, atSeconds: context.time / 1_000)
       }

@@ -40,7 +40,9 @@ package struct NamespaceSizeReport: Hashable, Sendable {
     names += store.namespaces.records.filter { !$0.settings.isEmpty || $0.usage.valueBytes > 0 }.map(\.name)
       .filter { !first.contains($0) }
     let keys = names.map { store.count(namespace: $0) }
-    var (values, members, indexes, budget) = ([Part](), [Part](), [Part](), 128 << 20)
+    var (values, members, indexes, budget) = (
+      [TableSizeEstimate](), [TableSizeEstimate](), [TableSizeEstimate](), 128 << 20
+    )
     for (name, count) in zip(names, keys) {
       let parts = measure(name, keys: count, in: store, &budget)
       values.append(parts.values)
@@ -63,20 +65,22 @@ package struct NamespaceSizeReport: Hashable, Sendable {
   }
 
   /// The records of one namespace in one table.
-  private struct Part {
+  private struct TableSizeEstimate {
     var bytes = 0.0
     var sampled = 0.0
     var isExact = true
   }
 
   private static func measure(_ name: Bytes, keys: Int, in store: Keyspace, _ budget: inout Int) -> (
-    values: Part, members: Part, index: Part
+    values: TableSizeEstimate, members: TableSizeEstimate, index: TableSizeEstimate
   ) {
     if let record = store.namespaces[name], record.isMeasured, case let usage = record.usage {
-      let parts = [usage.valueBytes, usage.memberBytes, usage.indexBytes].map { Part(bytes: Double($0)) }
+      let parts = [usage.valueBytes, usage.memberBytes, usage.indexBytes].map {
+        TableSizeEstimate(bytes: Double($0))
+      }
       return (parts[0], parts[1], parts[2])
     }
-    var (memberCount, index) = (0.0, Part())
+    var (memberCount, index) = (0.0, TableSizeEstimate())
     var values = sample(.values, of: name, in: store, &budget) { stored, record in
       record.lend { record in
         let summary = KeyRecordMetadata(record)
@@ -94,7 +98,9 @@ package struct NamespaceSizeReport: Hashable, Sendable {
     let scale = Double(keys) / max(values.sampled, 1)
     values.bytes *= scale
     (index.bytes, index.isExact) = (index.bytes * scale, values.isExact || index.bytes == 0)
-    if let counted = store.counts.bytes(of: name, keys: keys) { values = Part(bytes: Double(counted)) }
+    if let counted = store.counts.bytes(of: name, keys: keys) {
+      values = TableSizeEstimate(bytes: Double(counted))
+    }
     var members = sample(.members, of: name, in: store, &budget) { _, _ in }
     if !members.isExact { members.bytes *= max(memberCount * scale / max(members.sampled, 1), 1) }
     return (values, members, index)
@@ -104,10 +110,10 @@ package struct NamespaceSizeReport: Hashable, Sendable {
   private static func sample(
     _ table: StoredTable, of name: Bytes, in store: Keyspace, _ budget: inout Int,
     _ visit: (Bytes, Bytes) -> Void
-  ) -> Part {
-    guard budget > 0 else { return Part(bytes: 1, isExact: false) }
+  ) -> TableSizeEstimate {
+    guard budget > 0 else { return TableSizeEstimate(bytes: 1, isExact: false) }
     let range = KeyLayout.range(of: name, in: table)
-    var part = Part()
+    var part = TableSizeEstimate()
     store.backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) {
       stored, value in
       visit(stored, value.bytes)
@@ -121,7 +127,7 @@ package struct NamespaceSizeReport: Hashable, Sendable {
   }
 
   /// Scales the estimates so that all parts add up to a total.
-  private static func fit(_ parts: inout [Part], to total: Int) {
+  private static func fit(_ parts: inout [TableSizeEstimate], to total: Int) {
     var (rest, estimated) = (Double(total), 0.0)
     for part in parts { if part.isExact { rest -= part.bytes } else { estimated += part.bytes } }
     guard rest > 0, estimated > 0 else { return }

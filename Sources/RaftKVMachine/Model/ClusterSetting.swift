@@ -21,7 +21,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
   case evictionPolicy = 5
   /// One bit for each of ``noticeLetters``.
   case notices = 6
-  /// The raw value of the ``RedisMode``. It needs feature level 7.
+  /// The raw value of the ``AdvertisedRedisMode``. It needs feature level 7.
   case redisMode = 7
   /// The number of numbered databases. It needs feature level 10.
   case databases = 8
@@ -90,7 +90,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
 }
 
 /// The kind of server that nodes describe to Redis clients.
-package enum RedisMode: Int, CaseIterable, Sendable {
+package enum AdvertisedRedisMode: Int, CaseIterable, Sendable {
   /// A single server that also answers as a sentinel and as a cluster.
   case mixed = 0
   case standalone = 1
@@ -106,7 +106,7 @@ extension ClusterSetting {
 
   /// The names of the numbers, for a setting of the kind `choice`.
   private var choices: [String] {
-    self == .redisMode ? RedisMode.allCases.map { "\($0)" } : EvictionPolicy.allCases.map(\.name)
+    self == .redisMode ? AdvertisedRedisMode.allCases.map { "\($0)" } : EvictionPolicy.allCases.map(\.name)
   }
 
   /// The units that Redis accepts for sizes, and those for durations.

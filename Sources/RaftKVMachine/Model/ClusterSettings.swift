@@ -32,7 +32,7 @@ package struct ClusterSettings: Hashable, Sendable {
   package func isOwn(_ setting: ClusterSetting) -> Bool { ownBits >> setting.rawValue & 1 == 1 }
 
   package var policy: EvictionPolicy { EvictionPolicy(rawValue: self[.evictionPolicy]) ?? .noEviction }
-  package var redisMode: RedisMode { RedisMode(rawValue: self[.redisMode]) ?? .mixed }
+  package var redisMode: AdvertisedRedisMode { AdvertisedRedisMode(rawValue: self[.redisMode]) ?? .mixed }
 
   /// Returns the limit on the data of a node that may also have its own; nil if there is none.
   package func dataBytesMax(own: Int?) -> Int? {

@@ -16,7 +16,7 @@ final class CompiledScript: Hashable, Sendable {
 
 /// Up to a few hundred scripts, by their texts or by their digests. A binary search of so few takes less time than
 /// hashing one key.
-struct KnownScripts: Hashable, Sendable {
+struct CompiledScriptMap: Hashable, Sendable {
   private struct Entry: Hashable {
     let key: Bytes
     let script: CompiledScript

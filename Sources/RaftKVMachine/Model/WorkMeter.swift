@@ -100,7 +100,7 @@ package struct WorkMeter: Hashable, Sendable {
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
   /// The stored scripts that this budget has run without paying to compile them, by their digests, and their size.
-  var knownScripts = KnownScripts()
+  var knownScripts = CompiledScriptMap()
   var knownScriptBytes = 0
   /// The error that caused the first rejection. All later commands get the same one.
   package private(set) var refusal: CommandError?

@@ -3,7 +3,7 @@ import RaftCore
 /// A kind of collection with two forms. A small one has its ``PackedSmallCollection`` in the record of its key. Once it exceeds a
 /// threshold, it is unpacked for good.
 protocol PackableCollectionType: CollectionType {
-  /// Adds a member as ``CollectionMemberTable`` returns it, or the element of a list as `value`.
+  /// Adds a member as ``CollectionMemberAccessor`` returns it, or the element of a list as `value`.
   mutating func take(_ member: Bytes, _ value: Bytes, _ store: inout Keyspace) throws(CommandError)
 }
 
@@ -15,7 +15,7 @@ extension PackableCollectionType {
     try store.beginUnpacked(&empty)
     empty.isLarge = true
     try store.meter.charge(record.packed.passUnits)
-    self = try refilled(empty, with: CollectionMemberTable(record).packedMembers(at: 0), &store)
+    self = try refilled(empty, with: CollectionMemberAccessor(record).packedMembers(at: 0), &store)
   }
 
   /// Saves the record of the key. If no members are left, the key is removed.

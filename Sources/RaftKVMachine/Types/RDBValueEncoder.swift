@@ -35,7 +35,7 @@ package enum RDBValueEncoder {
   /// The records of a snapshot, as the source of a tree.
   private struct SnapshotPageSource: PageSource {
     let scan: Scan
-    var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
+    var spareLeaf = LoadedTreePage(number: 0, count: 0, bytes: [])
 
     func lendIfStored(_ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void)
       throws(CommandError) -> Bool
@@ -92,7 +92,7 @@ package enum RDBValueEncoder {
       if kind == .sortedSet { writer.write(score: StoredSortedSet.score(value)) }
     }
     if record.isPacked {
-      let members = CollectionMemberTable(record).packedMembers(at: time)
+      let members = CollectionMemberAccessor(record).packedMembers(at: time)
       writer.write(length: UInt64(members.count))
       for (member, value) in members { member.lend { member in value.lend { put(member, $0) } } }
       return

@@ -4,7 +4,7 @@ import struct RaftSystem.ByteArrayBuilder
 import struct RaftSystem.ByteBuffer
 
 /// A list that takes the members which a command reads from a sorted set.
-protocol ScoredMemberCollector: SortedIndexResultList {
+protocol ScoredMemberCollector: SortedIndexReadCollector {
   mutating func add(_ member: BorrowedBytes, score: Double)
 }
 
@@ -13,7 +13,7 @@ extension [ScoredMember]: ScoredMemberCollector {
 }
 
 /// Members that are only read for a reply. They share one array.
-struct PackedScoredMembers: ScoredMemberCollector {
+struct ScoredMemberReplyBuffer: ScoredMemberCollector {
   private var bytes = ByteBuffer()
   private var rows: [(start: Int, count: Int, score: Double)] = []
 

@@ -13,7 +13,7 @@ extension SortedIndexRecord: SortedIndexRecordDecodable {
 extension ScoredMember: SortedIndexRecordDecodable {}
 
 /// The list in which a ``SortedIndexReader`` returns records.
-protocol SortedIndexResultList {
+protocol SortedIndexReadCollector {
   init()
   var count: Int { get }
   mutating func reserveCapacity(_ count: Int)
@@ -21,19 +21,19 @@ protocol SortedIndexResultList {
   mutating func reverse()
 }
 
-extension SortedIndexResultList {
+extension SortedIndexReadCollector {
   consuming func backwards() -> Self {
     reverse()
     return self
   }
 }
 
-extension Array: SortedIndexResultList where Element: SortedIndexRecordDecodable {
+extension Array: SortedIndexReadCollector where Element: SortedIndexRecordDecodable {
   mutating func add(at place: BorrowedBytes, _ value: Bytes) { append(Element(at: place, value)) }
 }
 
 /// Reads the order of a sorted set or a stream by rank and by place. ``SortedIndexWriter`` maintains it.
-struct SortedIndexReader<List: SortedIndexResultList> {
+struct SortedIndexReader<List: SortedIndexReadCollector> {
   private let collection: StoredCollection
 
   init(_ collection: StoredCollection) { self.collection = collection }
@@ -52,7 +52,7 @@ struct SortedIndexReader<List: SortedIndexResultList> {
   }
 
   /// Returns the ranks of the records in a range of places.
-  func ranks(of range: SortedIndexRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
+  func ranks(of range: SortedIndexKeyRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
     let lower = try range.lower.isEmpty ? 0 : rank(of: range.lower, &store)
     return lower..<max(lower, try rank(of: range.upper, &store))
   }
@@ -80,7 +80,7 @@ struct SortedIndexReader<List: SortedIndexResultList> {
   /// - Parameters:
   ///   - offset: The number of records to skip at the start.
   ///   - limit: The maximum number of records.
-  func records(at places: SortedIndexRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace)
+  func records(at places: SortedIndexKeyRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace)
     throws(CommandError) -> List
   {
     guard collection.hasTree else {
@@ -101,7 +101,9 @@ struct SortedIndexReader<List: SortedIndexResultList> {
   }
 
   /// Returns the last records in a range of places, in reverse order.
-  func lastRecords(at places: SortedIndexRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace)
+  func lastRecords(
+    at places: SortedIndexKeyRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
+  )
     throws(CommandError) -> List
   {
     guard collection.hasTree else {

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// A range of places in an order.
-struct SortedIndexRange {
+struct SortedIndexKeyRange {
   var lower: Bytes = []
   /// The end of the range, exclusive; nil for no limit.
   var upper: Bytes?

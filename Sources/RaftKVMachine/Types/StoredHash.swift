@@ -15,17 +15,17 @@ struct StoredHash: PackableCollectionType {
   /// Returns the value of a field, or nil if it's absent.
   func value(of field: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
     try store.isExpired(field: field, in: record)
-      ? nil : CollectionMemberTable.value(of: field, in: record, &store)
+      ? nil : CollectionMemberAccessor.value(of: field, in: record, &store)
   }
 
   func contains(_ field: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
     try store.isExpired(field: field, in: record)
-      ? false : CollectionMemberTable.contains(field, in: record, &store)
+      ? false : CollectionMemberAccessor.contains(field, in: record, &store)
   }
 
   /// Returns all fields with their values.
   func fields(_ store: inout Keyspace) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
-    try CollectionMemberTable(record).all(&store)
+    try CollectionMemberAccessor(record).all(&store)
   }
 
   /// Sets a field, and returns whether it's new.

@@ -21,12 +21,12 @@ struct StoredSet: PackableCollectionType {
   }
 
   func contains(_ member: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    try CollectionMemberTable.contains(member, in: record, &store)
+    try CollectionMemberAccessor.contains(member, in: record, &store)
   }
 
   /// Returns all members.
   func members(_ store: inout Keyspace) throws(CommandError) -> [Bytes] {
-    try CollectionMemberTable(record).all(&store) { member, _ in member }
+    try CollectionMemberAccessor(record).all(&store) { member, _ in member }
   }
 
   /// Adds a member, and returns whether it's new.

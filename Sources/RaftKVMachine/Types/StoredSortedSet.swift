@@ -170,18 +170,18 @@ struct StoredSortedSet: PackableCollectionType {
 
   /// Returns the places of the members in a range, or nil if it's a range of ranks.
   private func places(_ range: SortedSetRange, _ store: inout Keyspace) throws(CommandError)
-    -> SortedIndexRange?
+    -> SortedIndexKeyRange?
   {
     switch range {
     case .ranks: return nil
     case .scores(let lower, let upper):
-      return SortedIndexRange(lower: lower.place(isLower: true) ?? [], upper: upper.place(isLower: false))
+      return SortedIndexKeyRange(lower: lower.place(isLower: true) ?? [], upper: upper.place(isLower: false))
     case .texts(let lower, let upper): return try self.places(from: lower, to: upper, &store)
     }
   }
 
-  private static var nowhere: SortedIndexRange {
-    SortedIndexRange(lower: [0xFF, 0xFF], upper: [0xFF, 0xFF])
+  private static var nowhere: SortedIndexKeyRange {
+    SortedIndexKeyRange(lower: [0xFF, 0xFF], upper: [0xFF, 0xFF])
   }
 
   /// Returns the places of the members between two texts. Such ranges are meant for sets in which all members
@@ -189,13 +189,13 @@ struct StoredSortedSet: PackableCollectionType {
   /// text, and ends before the next one that is above the upper text.
   private func places(
     from lower: SortedSetRange.LexBound, to upper: SortedSetRange.LexBound, _ store: inout Keyspace
-  ) throws(CommandError) -> SortedIndexRange {
+  ) throws(CommandError) -> SortedIndexKeyRange {
     guard let first = try members(ranked: 0..<1, &store).first,
       let last = try members(ranked: record.count - 1..<record.count, &store).first
     else { return Self.nowhere }
     if case .end = lower { return Self.nowhere }
     if case .start = upper { return Self.nowhere }
-    var places = SortedIndexRange()
+    var places = SortedIndexKeyRange()
     guard first.score == last.score else {
       var start: Bytes?
       try store.visit(.order, of: record, valueBytes: 0) { place, _ in
@@ -318,7 +318,7 @@ struct StoredSortedSet: PackableCollectionType {
     let keptCount = count - ranks.count
     guard keptCount > 0 else { return try rebuild(without: ranks, &store) }
     let isCopied =
-      keptCount < ranks.count && ranks.count > TreePruner.keptCountMax
+      keptCount < ranks.count && ranks.count > TreeRangeRemover.keptCountMax
       && (mayCopyLong || !record.mayHaveLooseMembers)
     var (batch, rest) = (CollectionMemberBatch(), record)
     for part in isCopied ? [0..<ranks.lowerBound, ranks.upperBound..<count] : [ranks] {

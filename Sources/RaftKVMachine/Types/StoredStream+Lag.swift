@@ -8,7 +8,7 @@ extension StoredStream {
     if record.tree.count > 0 {
       return try TreeReader.seek(.rank(0), in: record, &store).withEntry { StreamID($0.key.array) }
     }
-    return try entries.records(at: SortedIndexRange(), limit: 1, &store).first.map { StreamID($0.place) }
+    return try entries.records(at: SortedIndexKeyRange(), limit: 1, &store).first.map { StreamID($0.place) }
   }
 
   /// Moves a group past its next entries.

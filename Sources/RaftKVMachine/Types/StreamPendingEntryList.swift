@@ -42,7 +42,7 @@ struct StreamPendingEntryList {
 
   /// Returns up to `limit` entries of a consumer, or of all, in the order of their IDs.
   func entries(
-    of consumer: Bytes? = nil, at places: SortedIndexRange = SortedIndexRange(), limit: Int = .max,
+    of consumer: Bytes? = nil, at places: SortedIndexKeyRange = SortedIndexKeyRange(), limit: Int = .max,
     _ store: inout Keyspace,
     where isWanted: (StreamPendingEntry) -> Bool = { _ in true }
   ) throws(CommandError) -> [StreamPendingEntry] {
@@ -72,7 +72,7 @@ struct StreamPendingEntryList {
   }
 
   private func visit(
-    _ start: Bytes, at places: SortedIndexRange, _ store: inout Keyspace,
+    _ start: Bytes, at places: SortedIndexKeyRange, _ store: inout Keyspace,
     _ visit: (_ rest: Bytes, Bytes) -> Bool
   ) throws(CommandError) {
     try store.visit(
@@ -103,7 +103,7 @@ struct StreamPendingEntryList {
         firstOwned: owned.mapValues { Array($0.prefix(limit)) }, ends: all.last.map { (all[0].id, $0.id) })
     }
     var (summary, owners) = (Summary(first: try entries(limit: limit, &store)), [Bytes]())
-    try visit(index.count(of: []).array, at: SortedIndexRange(), &store) { owner, value in
+    try visit(index.count(of: []).array, at: SortedIndexKeyRange(), &store) { owner, value in
       owners.append(owner)
       summary.counts[owner] = Self.count(in: value)
       summary.count &+= Self.count(in: value)
@@ -122,7 +122,7 @@ struct StreamPendingEntryList {
     // Unless XSETID has lowered it, no entry is beyond the stream's last ID.
     var probe = max(low, StreamState(record.details).last.ordinal)
     while low < high {
-      let range = SortedIndexRange(
+      let range = SortedIndexKeyRange(
         lower: StreamID(ordinal: probe).place, upper: StreamID(ordinal: high).place + [0])
       let found = try entries(at: range, limit: 2, &store)
       if found.count == 1 { return found[0].id }
@@ -159,7 +159,7 @@ struct StreamPendingEntryList {
       return
     }
     guard let first = delivered.first, let last = delivered.last else { return }
-    let range = SortedIndexRange(lower: first.id.place, upper: last.id.place + [0])
+    let range = SortedIndexKeyRange(lower: first.id.place, upper: last.id.place + [0])
     var formers = try entries(at: range, limit: indexed == nil ? 0 : .max, &store)[...]
     for entry in delivered {
       formers = formers.drop { $0.id < entry.id }
@@ -215,7 +215,7 @@ struct StreamPendingEntryList {
 
   private mutating func catchUp(_ store: inout Keyspace) throws(CommandError) {
     var (found, left) = ([StreamPendingEntry](), Self.catchUpMax)
-    try visit(prefix, at: SortedIndexRange(lower: indexed.map { $0.place + [0] } ?? []), &store) {
+    try visit(prefix, at: SortedIndexKeyRange(lower: indexed.map { $0.place + [0] } ?? []), &store) {
       place, value in
       found.append(StreamPendingEntry(place, value))
       // Long names count as many entries.

@@ -92,7 +92,7 @@ enum ValueJSONRenderer {
       try charge(texts: elements, &store.meter)
       return Self.array(elements)
     case .stream:
-      let records = try StoredStream(collection).entries.records(at: SortedIndexRange(), &store)
+      let records = try StoredStream(collection).entries.records(at: SortedIndexKeyRange(), &store)
       try charge(texts: records.map(\.value), &store.meter)
       let entries = records.map { record in
         (Bytes(StreamID(record.place).text.utf8), StreamEntryCodec.pairs(record.value))

@@ -28,7 +28,7 @@ struct AdmissionQueues: Sendable {
 
   /// Other kinds than small and medium writes have lines of their own. They are steps before or after such a write, and would
   /// otherwise wait behind the requests that follow it.
-  private struct Queue: Hashable, Sendable {
+  private struct ClientQueueKey: Hashable, Sendable {
     let client: UInt64
     let kind: AdmissionRequest.Kind
 
@@ -37,9 +37,9 @@ struct AdmissionQueues: Sendable {
     }
   }
 
-  private var lines: [Queue: Deque<Waiter>] = [:]
-  private var lineOfTicket: [UInt64: Queue] = [:]
-  private var queues = Resource.all.map { _ in FairQueue<Queue>() }
+  private var lines: [ClientQueueKey: Deque<Waiter>] = [:]
+  private var lineOfTicket: [UInt64: ClientQueueKey] = [:]
+  private var queues = Resource.all.map { _ in FairQueue<ClientQueueKey>() }
   /// The number of requests in the lines of each queue.
   private var counts = Resource.all.map { _ in 0 }
   private(set) var count = 0
@@ -50,7 +50,7 @@ struct AdmissionQueues: Sendable {
 
   /// Returns whether a connection has a request that another one of a kind must not overtake.
   func hasLine(of client: UInt64, for kind: AdmissionRequest.Kind) -> Bool {
-    lines[Queue(client, kind)] != nil
+    lines[ClientQueueKey(client, kind)] != nil
   }
 
   /// Visits the requests in the lines of a queue.
@@ -61,11 +61,11 @@ struct AdmissionQueues: Sendable {
   /// Returns the tickets of a connection.
   func tickets(of client: UInt64) -> [UInt64] {
     AdmissionRequest.Kind.allCases.filter { $0 != .mediumWrite }
-      .flatMap { lines[Queue(client, $0)] ?? [] }.map(\.ticket)
+      .flatMap { lines[ClientQueueKey(client, $0)] ?? [] }.map(\.ticket)
   }
 
   mutating func add(_ waiter: Waiter) {
-    let line = Queue(waiter.source.client, waiter.request.kind)
+    let line = ClientQueueKey(waiter.source.client, waiter.request.kind)
     lineOfTicket[waiter.ticket] = line
     count += 1
     change(line) { $0.append(waiter) }
@@ -117,7 +117,9 @@ struct AdmissionQueues: Sendable {
   ///
   /// It keeps its position if only that request has left. Otherwise, a pipeline whose oldest writes keep expiring would never
   /// reach the front.
-  private mutating func change(_ line: Queue, isQueued: Bool = true, _ body: (inout Deque<Waiter>) -> Void) {
+  private mutating func change(
+    _ line: ClientQueueKey, isQueued: Bool = true, _ body: (inout Deque<Waiter>) -> Void
+  ) {
     var waiters = lines.removeValue(forKey: line) ?? []
     let former = waiters.first
     if let former { counts[former.resource.position] -= waiters.count }

@@ -17,7 +17,7 @@ package struct AdmissionClientID: Hashable, Sendable {
 
 /// What a client's request takes from one wait to the next, so that it has one deadline.
 @usableFromInline
-package struct RequestDeadlineContext: Sendable {
+package struct RequestClientAndStartTime: Sendable {
   package let source: AdmissionClientID
   /// The time at which it began, by a clock that stops while default deadlines pause.
   package let start: Ticks

@@ -16,7 +16,7 @@ package enum OperationKind: UInt8, Sendable {
   case backup = 5
   /// Replaces the ``LogToWallClockOffset``.
   case timeOffset = 6
-  /// Runs a command unless its idempotency key is known. An ``IdempotencyKeyHeader`` precedes the command.
+  /// Runs a command unless its idempotency key is known. An ``IdempotentCommandPrefix`` precedes the command.
   case keyedCommand = 7
   /// Carries the last part of such a stamp and its large command.
   case keyedPart = 8
@@ -96,9 +96,9 @@ extension Bytes {
 }
 
 /// Reads the operations of a batch in place.
-package struct BatchReader: Sendable {
+package struct WriteBatchReader: Sendable {
   /// An operation of the batch.
-  package struct Operation {
+  package struct DecodedWriteOperation {
     /// The kind of operation.
     package var kind: OperationKind
     /// The operation's place in its client session.
@@ -116,7 +116,7 @@ package struct BatchReader: Sendable {
   /// decreases from one entry to the next.
   package let time: UInt64
   private var reader: ByteReader
-  private var single: Operation?
+  private var single: DecodedWriteOperation?
 
   /// Reads the header.
   package init(_ payload: Bytes) throws(MalformedBytes) {
@@ -129,7 +129,7 @@ package struct BatchReader: Sendable {
       let stamp = SessionStamp(
         session: try reader.readUInt64(), sequence: try reader.readUInt64(),
         lowestUnacknowledged: try reader.readUInt64())
-      single = Operation(kind: kind, stamp: stamp, command: reader)
+      single = DecodedWriteOperation(kind: kind, stamp: stamp, command: reader)
       (source, number) = (nil, 0)
     case WriteBatchFormat.format:
       source = BatchOriginID(node: NodeID(try reader.readUInt64()), run: try reader.readUInt64())
@@ -147,13 +147,13 @@ package struct BatchReader: Sendable {
   }
 
   /// Returns the next operation, or nil after the last one.
-  package mutating func next() throws(MalformedBytes) -> Operation? {
+  package mutating func next() throws(MalformedBytes) -> DecodedWriteOperation? {
     guard source != nil else { return single.take() }
     guard reader.remaining > 0 else { return nil }
     var part = try reader.readPart()
     let mark = try part.readUInt8()
     let kind = try Self.kind(mark & ~WriteBatchFormat.stampFlag)
     let stamp = mark & WriteBatchFormat.stampFlag == 0 ? SessionStamp.none : try SessionStamp(from: &part)
-    return Operation(kind: kind, stamp: stamp, command: part)
+    return DecodedWriteOperation(kind: kind, stamp: stamp, command: part)
   }
 }

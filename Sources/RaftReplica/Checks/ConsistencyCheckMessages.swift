@@ -24,7 +24,7 @@ struct ConsistencyCheckEntry: Hashable, Sendable {
 
   /// Reads the payload of an entry. Returns nil if it is an ordinary batch.
   init?(_ payload: Bytes) {
-    guard payload.count == WriteBatchFormat.headerBytes, let batch = try? BatchReader(payload),
+    guard payload.count == WriteBatchFormat.headerBytes, let batch = try? WriteBatchReader(payload),
       batch.source?.run == Self.run
     else { return nil }
     isKept = batch.number & 1 == 1

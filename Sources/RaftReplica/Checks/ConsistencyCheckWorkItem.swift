@@ -3,7 +3,7 @@ import RaftStore
 import RaftTransport
 
 /// A replica's state after one entry, which later entries don't affect. One thread at a time may read it.
-package struct FrozenState: Sendable {
+package struct FrozenStateMachineView: Sendable {
   /// The last entry that it reflects.
   package let last: EntryID
   /// The state machine.
@@ -45,22 +45,22 @@ package struct FrozenState: Sendable {
 }
 
 /// The place outside of its store where a node keeps what checks have found. Its methods may block.
-package protocol ConsistencyCheckStorage: Sendable {
+package protocol ConsistencyCheckResultStorage: Sendable {
   /// Replaces the record that the node starts from, durably.
   func keep(_ record: Bytes) throws(StoreError)
 
   /// Stores a state that is about to be replaced, durably. Returns the name of its place.
-  func setAside(_ state: FrozenState) throws(StoreError) -> String
+  func setAside(_ state: FrozenStateMachineView) throws(StoreError) -> String
 }
 
 /// The work that checks and repairs need from the store, or from a thread in the background.
 package enum ConsistencyCheckWorkItem: Sendable {
   /// Computes the digest of a state.
-  case digest(FrozenState)
+  case digest(FrozenStateMachineView)
   /// Stores the node's record.
-  case record(Bytes, any ConsistencyCheckStorage)
+  case record(Bytes, any ConsistencyCheckResultStorage)
   /// Writes a copy of a state for another node's repair, and holds it.
-  case copy(FrozenState)
+  case copy(FrozenStateMachineView)
   /// Reads a chunk of that copy.
   case read(Snapshot, offset: UInt64, count: Int)
   /// Releases that copy.

@@ -18,7 +18,9 @@ final class StateHashingThread: Sendable {
 
   /// Computes a digest at the limited rate, and abandons any earlier one. Calls the handler on this thread,
   /// unless this digest is abandoned too.
-  func digest(_ state: FrozenState, then handler: @escaping @Sendable (Result<Bytes, StoreError>) -> Void) {
+  func digest(
+    _ state: FrozenStateMachineView, then handler: @escaping @Sendable (Result<Bytes, StoreError>) -> Void
+  ) {
     let number = wanted.add(1, ordering: .relaxed).newValue
     read(state) { [self] state in
       guard wanted.load(ordering: .relaxed) == number else { return }
@@ -60,7 +62,7 @@ final class StateHashingThread: Sendable {
   }
 
   /// Runs `body` on this thread, and releases the state right after it.
-  func read(_ state: FrozenState, _ body: @escaping @Sendable (FrozenState) -> Void) {
+  func read(_ state: FrozenStateMachineView, _ body: @escaping @Sendable (FrozenStateMachineView) -> Void) {
     let box = NoncopyableBox(state)
     thread.async {
       if let state = box.open() { body(state) }

@@ -62,7 +62,7 @@ struct ClusterBootstrap: Sendable {
   ///   - mustJoin: Whether the node may have been in a cluster but can't tell which one. If so, it doesn't
   ///     bootstrap one.
   init(
-    own: Member, peers: [String], note: SavedMembership? = nil, mustJoin: Bool = false,
+    own: Member, peers: [String], note: MemoryNodeSavedMembership? = nil, mustJoin: Bool = false,
     automation: AutomaticMembershipPolicy = AutomaticMembershipPolicy()
   ) {
     self.own = own
@@ -158,14 +158,16 @@ struct ClusterBootstrap: Sendable {
   ///
   /// After an interrupted bootstrap, a node can have several: the cluster that was being bootstrapped, which
   /// some nodes haven't learned of, and whatever came before. One match is enough.
-  private enum SharedSetting {
+  private enum CommonMemberOrigin {
     /// The nodes were never in a cluster, and were started with the same addresses.
     case sameStart
     /// The nodes were members of this cluster.
     case lost(ClusterID)
   }
 
-  private var bonds: [SharedSetting] { (isFresh ? [.sameStart] : []) + (former?.ids.map { .lost($0) } ?? []) }
+  private var bonds: [CommonMemberOrigin] {
+    (isFresh ? [.sameStart] : []) + (former?.ids.map { .lost($0) } ?? [])
+  }
 
   /// The initial members that are absent, or don't have enough in common with this node.
   private var missing: [String] {
@@ -175,7 +177,7 @@ struct ClusterBootstrap: Sendable {
   }
 
   /// Whether the node at an address is present, is empty, reports that address as its own, and shares a bond.
-  private func shares(_ bond: SharedSetting, _ address: String) -> Bool {
+  private func shares(_ bond: CommonMemberOrigin, _ address: String) -> Bool {
     guard let identity = peers.first(where: { $0.address == address })?.identity, identity.cluster == nil,
       identity.address == address
     else { return false }
@@ -214,7 +216,7 @@ struct ClusterBootstrap: Sendable {
 }
 
 /// An initial member's message to the other initial members about the new cluster.
-struct BootstrapNotice: ByteCodable, Hashable {
+struct BootstrapPeerMessage: ByteCodable, Hashable {
   var cluster: ClusterID
   /// The configuration that every initial member's log starts with.
   var configuration: Configuration

@@ -43,7 +43,7 @@ extension ClusterMembership {
           configuration.level < FeatureLevel.ofMachineVersions
           ? 1 : founding.version(running: identity.machineVersion)
         begin(
-          BootstrapNotice(
+          BootstrapPeerMessage(
             cluster: drawCluster(), configuration: configuration.raisingMachineVersion(to: version)))
       } catch {
         report(.violation(from: "the listed peers", reason: error.description))
@@ -73,7 +73,7 @@ extension ClusterMembership {
   }
 
   /// Becomes an initial member.
-  private mutating func begin(_ founded: BootstrapNotice) {
+  private mutating func begin(_ founded: BootstrapPeerMessage) {
     guard founding != nil, beginning == nil else { return }
     self.founded = founded
     enter(founded.cluster, founded.configuration, .founding(founded.configuration), isJoining: false)
@@ -85,7 +85,7 @@ extension ClusterMembership {
   ) {
     guard let founding, beginning == nil else { return }
     let known = NodeIdentity(node: identity.node, cluster: cluster, address: address, isJoining: isJoining)
-    beginning = InitialState(identity: known, state: state)
+    beginning = InitialIdentityAndLog(identity: known, state: state)
     // If the bootstrap is interrupted, it starts over, no matter which nodes have learned of it. The node's
     // earlier memberships therefore still count.
     let former = isJoining ? [] : founding.former?.ids ?? []
@@ -142,7 +142,7 @@ extension ClusterMembership {
 
   mutating func receiveBootstrapped(_ frame: Frame) throws(MalformedBytes) {
     guard let founding else { return }
-    let founded = try BootstrapNotice(decoding: frame.body)
+    let founded = try BootstrapPeerMessage(decoding: frame.body)
     // Counter-example to always requiring the same addresses: A bootstraps a cluster with B, which crashes before it
     // has stored that. B restarts with C as a further peer, and refuses forever, while A waits for its vote.
     let isFromMember = around.linked.contains {

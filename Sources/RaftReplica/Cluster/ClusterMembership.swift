@@ -19,9 +19,9 @@ package struct ClusterMembership: Sendable {
     /// Send this identity to all nodes in handshakes from now on.
     case identify(LocalIdentity)
     /// Write this to the member file, then call ``didWrite(isFailure:)``.
-    case write(SavedMembership?)
+    case write(MemoryNodeSavedMembership?)
     /// Become a member. Store this, start the driver, and call ``entered()``.
-    case enter(InitialState)
+    case enter(InitialIdentityAndLog)
     /// Store that this node no longer asks for its vote.
     case settle(NodeIdentity)
     /// Forget everything except the member file, and call ``beginAgain(as:)``.
@@ -51,7 +51,7 @@ package struct ClusterMembership: Sendable {
   }
 
   /// The initial state of a node in a cluster, which must be durable before the node takes part.
-  package struct InitialState: Sendable {
+  package struct InitialIdentityAndLog: Sendable {
     package let identity: NodeIdentity
     /// The initial state of its log.
     package let state: RecoveredState<Bytes>
@@ -69,7 +69,7 @@ package struct ClusterMembership: Sendable {
   /// The known state of the member file.
   package struct MemberFileState: Sendable {
     /// The content, or what is being written; nil if it names no other member.
-    var note: SavedMembership?
+    var note: MemoryNodeSavedMembership?
     /// Whether the file exists but is damaged. The node may then have been in a cluster, but can't tell which
     /// one.
     package let isDamaged: Bool
@@ -80,7 +80,7 @@ package struct ClusterMembership: Sendable {
     /// Whether the file may be older than ``note``.
     var isBehind: Bool { writes > 0 || hasFailed }
 
-    package init(note: SavedMembership?, isDamaged: Bool) {
+    package init(note: MemoryNodeSavedMembership?, isDamaged: Bool) {
       self.note = note
       self.isDamaged = isDamaged
     }
@@ -97,13 +97,13 @@ package struct ClusterMembership: Sendable {
 
   // A node goes through these in order. It has no cluster, then enters one, then is a member.
   var founding: ClusterBootstrap?
-  var beginning: InitialState?
+  var beginning: InitialIdentityAndLog?
   var standing: MembershipInputs?
   /// The leader's view of the other members.
   var peers: [PeerStatus] = []
 
   /// The cluster as it was bootstrapped, for initial members that haven't learned of it.
-  var founded: BootstrapNotice?
+  var founded: BootstrapPeerMessage?
   /// Whether the program has ended the wait of ``ReplicaOptions/defersBootstrap``.
   var isBootstrapResumed = false
   /// The addresses of the voters before `recover`, if the log still has them; otherwise, those that the node was started with.
@@ -268,7 +268,7 @@ package struct ClusterMembership: Sendable {
     if let first = recovered.entries.first, first.id.index == LogIndex(1),
       case .configuration(let configuration) = first.content, let cluster = identity.cluster
     {
-      founded = BootstrapNotice(cluster: cluster, configuration: configuration)
+      founded = BootstrapPeerMessage(cluster: cluster, configuration: configuration)
     }
     probeFormerMembers(in: recovered)
     // It remains to be seen whether the node is still a member.
@@ -309,7 +309,7 @@ package struct ClusterMembership: Sendable {
 
   /// Records the members of a cluster if the node has a member file and they aren't in it yet.
   mutating func remember(_ former: FormerClusters, isFresh: Bool) {
-    let note = SavedMembership(former, isFresh: isFresh)
+    let note = MemoryNodeSavedMembership(former, isFresh: isFresh)
     guard let file, file.note != note || file.hasFailed else { return }
     self.file?.note = note
     self.file?.hasFailed = false

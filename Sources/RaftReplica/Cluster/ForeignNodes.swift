@@ -4,7 +4,7 @@ import RaftTransport
 /// The nodes of other clusters, and the copies of members, that handshakes have recently revealed. Times are in milliseconds.
 struct ForeignNodes: Sendable {
   /// The last two processes that have dialed this node under one ID.
-  private struct RecentDialers {
+  private struct DuplicateIDDialers {
     let node: NodeID
     var latest: (boot: UInt64, address: String)
     var former: (boot: UInt64, address: String)?
@@ -16,7 +16,7 @@ struct ForeignNodes: Sendable {
   private let lifetime: UInt64
   private var foreign: [(address: String, until: UInt64)] = []
   private var copies: [(address: String, original: String, until: UInt64)] = []
-  private var callers: [RecentDialers] = []
+  private var callers: [DuplicateIDDialers] = []
   /// Whether this node has yet to find out if it is itself the copy of a running member.
   var mayBeCopy = true
 
@@ -52,7 +52,7 @@ struct ForeignNodes: Sendable {
   mutating func noteCall(of member: Member, from caller: (boot: UInt64, address: String), now: UInt64)
     -> Problem?
   {
-    var known = callers.first { $0.node == member.id } ?? RecentDialers(node: member.id, latest: caller)
+    var known = callers.first { $0.node == member.id } ?? DuplicateIDDialers(node: member.id, latest: caller)
     defer { callers = callers.filter { $0.node != member.id }.suffix(KnownPeers.triedMax) + [known] }
     let other = known.latest
     guard other.boot != caller.boot else { return nil }

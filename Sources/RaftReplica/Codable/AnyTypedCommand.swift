@@ -26,7 +26,7 @@ public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, Cust
   }
 }
 
-extension AnyTypedCommand: CommandTypeListProvider {
+extension AnyTypedCommand: CompositeCommandType {
   static var commandTypes: [(name: String, type: Any.Type)] { State.commands.map { ($0.name, $0) } }
 }
 

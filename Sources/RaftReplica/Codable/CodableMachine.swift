@@ -101,7 +101,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   }
 }
 
-extension CodableMachine: SlowlyDecodingMachine {}
+extension CodableMachine: MachineWithCommandCache {}
 
 /// The bytes of `Codable` values in logs and snapshots.
 private enum CodableValueCodec {

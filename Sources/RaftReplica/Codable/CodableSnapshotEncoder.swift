@@ -53,7 +53,8 @@ struct CodableSnapshotEncoder {
     return value
   }
 
-  fileprivate mutating func write(_ value: some Encodable, at place: @autoclosure () -> CodingPosition) throws
+  fileprivate mutating func write(_ value: some Encodable, at place: @autoclosure () -> LinkedCodingPath)
+    throws
   {
     try write(CodableTreeEncoder.part(value, at: place(), isDeferring: true))
   }
@@ -98,11 +99,11 @@ struct CodableSnapshotEncoder {
 
 /// A collection that writes the same bytes as its `encode(to:)` leads to, one element at a time.
 protocol StreamedCollection {
-  func write(to stream: inout CodableSnapshotEncoder, at place: CodingPosition) throws
+  func write(to stream: inout CodableSnapshotEncoder, at place: LinkedCodingPath) throws
 }
 
 extension Array: StreamedCollection where Element: Encodable {
-  func write(to stream: inout CodableSnapshotEncoder, at place: CodingPosition) throws {
+  func write(to stream: inout CodableSnapshotEncoder, at place: LinkedCodingPath) throws {
     stream.begin(.list, count: count)
     for position in indices {
       try stream.write(self[position], at: .below(place, IndexCodingKey(intValue: position)))
@@ -111,7 +112,7 @@ extension Array: StreamedCollection where Element: Encodable {
 }
 
 extension Set: StreamedCollection where Element: Encodable {
-  func write(to stream: inout CodableSnapshotEncoder, at place: CodingPosition) throws {
+  func write(to stream: inout CodableSnapshotEncoder, at place: LinkedCodingPath) throws {
     let members = try EncodedSortKeys(self) { member, position, writer in
       try CodableTreeEncoder.encode(member, at: .below(place, IndexCodingKey(intValue: position))).write(
         into: &writer)
@@ -125,7 +126,7 @@ extension Set: StreamedCollection where Element: Encodable {
 }
 
 extension Dictionary: StreamedCollection where Key: Encodable, Value: Encodable {
-  func write(to stream: inout CodableSnapshotEncoder, at place: CodingPosition) throws {
+  func write(to stream: inout CodableSnapshotEncoder, at place: LinkedCodingPath) throws {
     if Key.self is any CodingKeyRepresentable.Type { return try writeFields(to: &stream, at: place) }
     let packed = try EncodedSortKeys(keys) { key, position, writer in
       try CodableTreeEncoder.encode(key, at: .below(place, IndexCodingKey(intValue: 2 * position))).write(
@@ -139,7 +140,7 @@ extension Dictionary: StreamedCollection where Key: Encodable, Value: Encodable 
     }
   }
 
-  private func writeFields(to stream: inout CodableSnapshotEncoder, at place: CodingPosition) throws {
+  private func writeFields(to stream: inout CodableSnapshotEncoder, at place: LinkedCodingPath) throws {
     func name(_ key: Key) -> any CodingKey {
       (key as? any CodingKeyRepresentable)?.codingKey ?? IndexCodingKey(stringValue: "")
     }

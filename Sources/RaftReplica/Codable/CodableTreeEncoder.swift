@@ -10,9 +10,9 @@ extension CodableValueTree {
 }
 
 /// The place of a value in a tree. It is a linked list, because an array of keys would be copied for every value.
-indirect enum CodingPosition {
+indirect enum LinkedCodingPath {
   case root
-  case below(CodingPosition, any CodingKey)
+  case below(LinkedCodingPath, any CodingKey)
 
   var path: [any CodingKey] {
     switch self {
@@ -56,7 +56,7 @@ final class CodableTreeEncoder: Encoder {
     case done(CodableValueTree)
     case open(CodableTreeEncoder)
     /// A collection that a ``CodableSnapshotEncoder`` encodes when it gets there.
-    indirect case deferred(any StreamedCollection, CodingPosition)
+    indirect case deferred(any StreamedCollection, LinkedCodingPath)
 
     var value: CodableValueTree {
       switch self {
@@ -67,7 +67,7 @@ final class CodableTreeEncoder: Encoder {
     }
   }
 
-  let place: CodingPosition
+  let place: LinkedCodingPath
   let isDeferring: Bool
   /// Whether this is a whole value, which a nested container of the same name replaces instead of extending it.
   private(set) var isFinished = false
@@ -79,7 +79,7 @@ final class CodableTreeEncoder: Encoder {
   var elements: [ChildValue]?
   var bytes: Bytes = []
 
-  init(at place: CodingPosition, isDeferring: Bool = false) {
+  init(at place: LinkedCodingPath, isDeferring: Bool = false) {
     (self.place, self.isDeferring) = (place, isDeferring)
   }
 
@@ -122,7 +122,7 @@ final class CodableTreeEncoder: Encoder {
 
   /// Encodes a value. With `isDeferring`, the arrays, dictionaries and sets in it are left for a ``CodableSnapshotEncoder``.
   static func part<Value: Encodable>(
-    _ value: Value, at place: @autoclosure () -> CodingPosition, isDeferring: Bool
+    _ value: Value, at place: @autoclosure () -> LinkedCodingPath, isDeferring: Bool
   ) throws -> ChildValue {
     guard isDeferring, Value.self != String.self, Value.self != Int.self, Value.self != Bytes.self else {
       return .done(try encode(value, at: place()))
@@ -137,7 +137,7 @@ final class CodableTreeEncoder: Encoder {
     return draft.whole ?? .open(draft)
   }
 
-  static func encode<Value: Encodable>(_ value: Value, at place: @autoclosure () -> CodingPosition) throws
+  static func encode<Value: Encodable>(_ value: Value, at place: @autoclosure () -> LinkedCodingPath) throws
     -> CodableValueTree
   {
     if Value.self == String.self, let text = value as? String { return .string(text) }
@@ -162,7 +162,7 @@ final class CodableTreeEncoder: Encoder {
   }
 
   func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
-    KeyedEncodingContainer(KeyedTreeEncoder(draft: self))
+    KeyedEncodingContainer(KeyedTreeEncodingContainer(draft: self))
   }
 
   func unkeyedContainer() -> any UnkeyedEncodingContainer {
@@ -196,7 +196,7 @@ extension CodableTreeEncoder: SingleValueEncodingContainer {
   }
 }
 
-private struct KeyedTreeEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
+private struct KeyedTreeEncodingContainer<Key: CodingKey>: KeyedEncodingContainerProtocol {
   let draft: CodableTreeEncoder
 
   var codingPath: [any CodingKey] { draft.codingPath }
@@ -256,7 +256,7 @@ private struct UnkeyedTreeEncoder: UnkeyedEncodingContainer {
 
   var codingPath: [any CodingKey] { draft.codingPath }
   var count: Int { draft.bytes.count + (draft.elements?.count ?? 0) }
-  private var nextPlace: CodingPosition { .below(draft.place, IndexCodingKey(intValue: count)) }
+  private var nextPlace: LinkedCodingPath { .below(draft.place, IndexCodingKey(intValue: count)) }
 
   private func append(_ part: CodableTreeEncoder.ChildValue) {
     if !draft.bytes.isEmpty {

@@ -34,10 +34,10 @@ struct SchemaBuilder {
   }
 
   private mutating func node<Value: Decodable>(of type: Value.Type) -> CodableValueTree {
-    if let union = type as? any CommandTypeListProvider.Type {
+    if let union = type as? any CompositeCommandType.Type {
       return .fields(union.commandTypes.map { .init($0.name, add($0.type)) })
     }
-    if let dictionary = type as? any DictionaryType.Type {
+    if let dictionary = type as? any SchemaDictionary.Type {
       return .list(dictionary.keyAndValueTypes.map { add($0) })
     }
     let request: RequestedDecodingContainer
@@ -95,7 +95,7 @@ struct SchemaBuilder {
 }
 
 /// A type that is stored like an enum, but whose cases are other types.
-protocol CommandTypeListProvider {
+protocol CompositeCommandType {
   static var commandTypes: [(name: String, type: Any.Type)] { get }
 }
 
@@ -107,11 +107,11 @@ extension Optional: OptionalType {
   fileprivate static var wrappedType: Any.Type { Wrapped.self }
 }
 
-private protocol DictionaryType {
+private protocol SchemaDictionary {
   static var keyAndValueTypes: [Any.Type] { get }
 }
 
-extension Dictionary: DictionaryType {
+extension Dictionary: SchemaDictionary {
   fileprivate static var keyAndValueTypes: [Any.Type] { [Key.self, Value.self] }
 }
 

@@ -54,7 +54,7 @@ package enum DiskTask: ~Copyable, Sendable {
     /// An applier in its initial state.
     let blank: any AnySnapshottableApplier
     /// The current state, if it is in doubt and must be kept, and the place for it.
-    let aside: (state: FrozenState, shelf: any ConsistencyCheckStorage)?
+    let aside: (state: FrozenStateMachineView, shelf: any ConsistencyCheckResultStorage)?
   }
 
   /// The name of the task, for traces.

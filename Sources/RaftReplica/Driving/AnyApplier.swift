@@ -30,7 +30,7 @@ package protocol AnyApplier: AnySnapshottableApplier {
   /// Decodes an outcome that a session has stored.
   func outcome(from bytes: Bytes) -> AnyOutcome?
   /// Returns the current state, which must be between two entries; nil if it can't be read.
-  func frozenState(in configuration: IndexedConfiguration) -> FrozenState?
+  func frozenState(in configuration: IndexedConfiguration) -> FrozenStateMachineView?
   /// Returns the same for a snapshot.
   func frozenCopy() -> (applier: any AnySnapshottableApplier, view: MachineStateView?)?
 
@@ -87,8 +87,8 @@ extension Applier: AnyApplier {
     try? BoxedOutcome<Machine.Outcome>(Machine.Outcome(decoding: bytes))
   }
 
-  package func frozenState(in configuration: IndexedConfiguration) -> FrozenState? {
-    FrozenState(self, configuration)
+  package func frozenState(in configuration: IndexedConfiguration) -> FrozenStateMachineView? {
+    FrozenStateMachineView(self, configuration)
   }
 
   package func frozenCopy() -> (applier: any AnySnapshottableApplier, view: MachineStateView?)? {

@@ -7,14 +7,14 @@ extension FrameKind {
 }
 
 /// The current time according to a member.
-struct ClockReading: Hashable {
+struct PeerClockReport: Hashable {
   /// The time of the machine's clock, in milliseconds since 1970.
   var wallMilliseconds: UInt64
   /// The time in the log; 0 if the member doesn't know it.
   var logTime: UInt64
 }
 
-extension ClockReading: ByteCodable {
+extension PeerClockReport: ByteCodable {
   func encode(into writer: inout ByteWriter) {
     writer.write(wallMilliseconds)
     writer.write(logTime)
@@ -141,7 +141,7 @@ struct ClusterTimeTracker: Sendable {
   mutating func resume(_ stored: LogToWallClockOffset, at applied: LogIndex, of entries: [Entry<Bytes>]) {
     offset = stored
     for entry in entries where entry.id.index > applied {
-      guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
+      guard case .payload(let payload) = entry.content, var batch = try? WriteBatchReader(payload) else {
         continue
       }
       while var operation = try? batch.next() {
@@ -204,8 +204,8 @@ struct ClusterTimeTracker: Sendable {
     if clock.time(at: agreedMoment) < time { clock.set(to: time, at: agreedMoment) }
   }
 
-  var reading: ClockReading {
-    ClockReading(
+  var reading: PeerClockReport {
+    PeerClockReport(
       wallMilliseconds: now.wallMilliseconds, logTime: clock.isSet ? clock.time(at: agreedMoment) : 0)
   }
 
@@ -223,7 +223,7 @@ struct ClusterTimeTracker: Sendable {
   /// restarts and is elected. Everything with less than a day to live expires immediately.
   ///
   /// - Returns: The offset of the member's clock, if it should be reported.
-  mutating func receive(_ reading: ClockReading, from peer: NodeID, on node: borrowing RaftNode<Bytes>)
+  mutating func receive(_ reading: PeerClockReport, from peer: NodeID, on node: borrowing RaftNode<Bytes>)
     -> Int64?
   {
     let leader = node.leader

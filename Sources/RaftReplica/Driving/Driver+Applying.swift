@@ -35,7 +35,7 @@ struct StateMachineActivity: Sendable {
   var chains = PartialLargeCommandSizes()
   /// An entry that another member had applied, and the time at which this node learned that.
   var goal = (index: LogIndex.zero, since: Ticks.zero)
-  var window = ReplicationLagWindow()
+  var window = AdmissionLagWindow()
   /// Whether the machine may get entries that this node hasn't written yet. Counter-example for one that lives in its own
   /// files: it commits entry 9, the node crashes, and its log ends with entry 8.
   var mayRunAhead = true

@@ -7,7 +7,7 @@ extension Driver {
   ///   - record: The bytes last passed to the shelf; nil if there are none. If they can't be read, the node
   ///     counts as outvoted until a check shows otherwise.
   ///   - shelf: The place for the record, and for states that are replaced.
-  package mutating func resumeChecks(from record: Bytes?, on shelf: any ConsistencyCheckStorage) {
+  package mutating func resumeChecks(from record: Bytes?, on shelf: any ConsistencyCheckResultStorage) {
     let stored = record.map {
       (try? StoredConsistencyCheckState(decoding: $0)) ?? StoredConsistencyCheckState(isOutvoted: true)
     }
@@ -41,7 +41,7 @@ extension Driver {
 
   /// Returns the current state, which must be between two entries. Returns nil while it is being replaced, or
   /// if it can't be read.
-  func frozenState() -> FrozenState? {
+  func frozenState() -> FrozenStateMachineView? {
     core.node.configuration(at: freeApplier.last.index).flatMap { freeApplier.frozenState(in: $0) }
   }
 
@@ -69,7 +69,7 @@ extension Driver {
 
   /// Returns the state that must be set aside before `snapshot` replaces it; nil if it isn't in doubt.
   mutating func stateToSetAside(before snapshot: Snapshot) -> (
-    state: FrozenState, shelf: any ConsistencyCheckStorage
+    state: FrozenStateMachineView, shelf: any ConsistencyCheckResultStorage
   )? {
     guard core.isWithdrawn, let shelf = core.checks.shelf else { return nil }
     // No client waits for the rest of the entry.

@@ -16,7 +16,7 @@ extension Driver {
   @inline(__always)
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestDeadlineContext?, encoded: Bytes?, isSurelyReadable: Bool,
+    on terms: RequestClientAndStartTime?, encoded: Bytes?, isSurelyReadable: Bool,
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
@@ -29,7 +29,7 @@ extension Driver {
   /// Accepts a write that is larger than an entry, and returns its ticket.
   mutating func submit(
     _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestDeadlineContext?
+    on terms: RequestClientAndStartTime?
   ) -> UInt64 {
     let deadline = deadline(in: milliseconds, on: terms)
     return core.submit(
@@ -37,7 +37,7 @@ extension Driver {
   }
 
   @inline(__always)
-  private mutating func deadline(in milliseconds: UInt64?, on terms: RequestDeadlineContext?) -> Deadline {
+  private mutating func deadline(in milliseconds: UInt64?, on terms: RequestClientAndStartTime?) -> Deadline {
     guard let terms else { return core.requestDeadline(in: milliseconds) }
     return core.requestDeadline(since: terms.start)
   }
@@ -139,7 +139,7 @@ extension Driver {
   mutating func retainEntries(after index: LogIndex?) { core.compactor.backedUp = index }
 
   /// Returns the state of the check at `index` if this node still has it, and keeps it for longer.
-  mutating func useCheckedState(at index: LogIndex) -> FrozenState? {
+  mutating func useCheckedState(at index: LogIndex) -> FrozenStateMachineView? {
     core.checks.useKeptState(at: index, in: core.situation)
   }
 }
@@ -190,7 +190,7 @@ extension Driver {
   mutating func didLoseBulkLink() { core.didLoseFrames(isFull: false) }
 
   /// Handles a frame that is still arriving.
-  mutating func note(_ arrival: PartialFrameArrival) { core.note(arrival) }
+  mutating func note(_ arrival: PartialFrameArrivalEvent) { core.note(arrival) }
 }
 
 // MARK: - Histories
@@ -208,7 +208,7 @@ extension Driver {
   }
 
   /// Continues from the record of an earlier process. Call this before any input.
-  mutating func resumeHistory(from record: CommitFingerprintState, on shelf: (any ConsistencyCheckStorage)?) {
+  mutating func resumeHistory(from record: StoredLogHistory, on shelf: (any ConsistencyCheckResultStorage)?) {
     core.resumeHistory(from: record, on: shelf)
   }
 

@@ -239,9 +239,9 @@ package struct Driver: Sendable {
   }
 
   /// Removes and returns the completed requests.
-  package mutating func takeCompletions<Machine>(of type: Machine.Type) -> [WriteCompletion<Machine>] {
+  package mutating func takeCompletions<Machine>(of type: Machine.Type) -> [FinishedWriteResult<Machine>] {
     takeEndings()
-    return exchange(&completions, with: []).map { WriteCompletion($0) }
+    return exchange(&completions, with: []).map { FinishedWriteResult($0) }
   }
 
   /// The reason why the node must stop; nil if it can continue. Either the state machine's state can no

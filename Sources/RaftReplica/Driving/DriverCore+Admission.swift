@@ -21,7 +21,7 @@ extension DriverCore {
 
   // MARK: - One deadline
 
-  /// The time for ``RequestDeadlineContext/start``.
+  /// The time for ``RequestClientAndStartTime/start``.
   var requestClock: Ticks { mutating get { Ticks(now.ticks.rawValue &- UInt64(machine.allPausedTicks)) } }
 
   private var timeoutTicks: Int { mutating get { Int(deadline(in: nil).rawValue - now.ticks.rawValue) } }
@@ -52,7 +52,7 @@ extension DriverCore {
   // MARK: - The requests of a server
 
   /// Returns nil if the request is admitted. Otherwise, its ticket is admitted later, or completed with an error.
-  mutating func requestTurn(for request: AdmissionRequest, on terms: RequestDeadlineContext) -> UInt64? {
+  mutating func requestTurn(for request: AdmissionRequest, on terms: RequestClientAndStartTime) -> UInt64? {
     let (ticket, end) = (takeTicket(), endOfWaiting(for: request.bytes, since: terms.start))
     switch admission.submit(request, from: terms.source, ticket: ticket, deadline: Deadline(ticks: end)) {
     case .admit: return nil
@@ -87,7 +87,7 @@ extension DriverCore {
 
   /// A program's default deadline moves while any large write makes progress. That of a client ends its wait in any case,
   /// because the client can be told to try again.
-  mutating func requestTurn(for write: LargeWriteSplitter.Write, on terms: RequestDeadlineContext?) {
+  mutating func requestTurn(for write: LargeWriteSplitter.Write, on terms: RequestClientAndStartTime?) {
     var deadline = write.deadline
     if let terms { deadline = Deadline(ticks: endOfWaiting(for: write.pieces.bytes, since: terms.start)) }
     sampleLoad()
@@ -148,7 +148,7 @@ extension Driver {
   }
 
   mutating func requestTurn(
-    for request: AdmissionRequest, on terms: RequestDeadlineContext, under server: DataMemoryPressure
+    for request: AdmissionRequest, on terms: RequestClientAndStartTime, under server: DataMemoryPressure
   )
     -> UInt64?
   {

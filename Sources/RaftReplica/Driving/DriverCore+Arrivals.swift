@@ -9,7 +9,7 @@ extension FrameKind {
 }
 
 /// The notice that a frame is arriving, for its sender.
-struct PartialFrameNotice: ByteCodable, Hashable, Sendable {
+struct PartialFrameAcknowledgement: ByteCodable, Hashable, Sendable {
   /// The term of the frame's receiver.
   var term: Term
   /// Whether the frame is on the link for snapshots and forwarded writes.
@@ -21,7 +21,7 @@ struct PartialFrameNotice: ByteCodable, Hashable, Sendable {
   }
 }
 
-extension PartialFrameNotice {
+extension PartialFrameAcknowledgement {
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(term: Term(try reader.readUInt64()), isBulk: try reader.readBool())
   }
@@ -31,7 +31,7 @@ extension DriverCore {
   /// The time from which a frame of the leader explains why this node's writes haven't come back yet.
   private static var slowFrameMilliseconds: UInt64 { 100 }
 
-  mutating func note(_ arrival: PartialFrameArrival) {
+  mutating func note(_ arrival: PartialFrameArrivalEvent) {
     let peer = arrival.peer
     beat(from: peer)
     guard !history.shuns(peer, boot: arrival.boot) else { return }
@@ -40,11 +40,12 @@ extension DriverCore {
       resend.postpone(at: now.ticks)
     }
     send(
-      PartialFrameNotice(term: node.term, isBulk: arrival.trafficClass == .bulk), .receipt, .consensus,
+      PartialFrameAcknowledgement(term: node.term, isBulk: arrival.trafficClass == .bulk), .receipt,
+      .consensus,
       to: peer)
   }
 
-  mutating func receive(_ receipt: PartialFrameNotice, from peer: NodeID) {
+  mutating func receive(_ receipt: PartialFrameAcknowledgement, from peer: NodeID) {
     guard receipt.term == node.term else { return }
     if node.isLeader {
       node.noteSignOfLife(of: peer, into: &outputs)

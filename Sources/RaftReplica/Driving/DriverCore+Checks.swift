@@ -12,7 +12,7 @@ extension DriverCore {
       applied: lastApplied, configuration: node.configuration, links: links, isWithdrawn: isWithdrawn)
   }
 
-  mutating func carryOut(_ actions: [ConsistencyCheckAction]) {
+  mutating func carryOut(_ actions: [ConsistencyCheckEffect]) {
     for action in actions {
       switch action {
       case .store(let work): disk.waiting.append(work)

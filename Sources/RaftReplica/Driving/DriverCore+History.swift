@@ -5,7 +5,7 @@ import RaftTransport
 
 extension DriverCore {
   /// Continues from the record of an earlier process. Call this before any input.
-  mutating func resumeHistory(from record: CommitFingerprintState, on shelf: (any ConsistencyCheckStorage)?) {
+  mutating func resumeHistory(from record: StoredLogHistory, on shelf: (any ConsistencyCheckResultStorage)?) {
     (history.record, history.shelf, history.unsavedFrom) = (record, shelf, node.baseIndex.next)
     if history.isStopped { stopServing() }
   }

@@ -13,7 +13,7 @@ extension DriverCore {
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestDeadlineContext? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
+    on terms: RequestClientAndStartTime? = nil, encoded: Bytes?, isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     if let encoded, encoded.count - WriteBatchFormat.operationBytes > options.commandBytesMax {
@@ -40,7 +40,7 @@ extension DriverCore {
   /// Accepts a write that is known to be larger than an entry, and returns its ticket.
   mutating func submit(
     _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    on terms: RequestDeadlineContext? = nil
+    on terms: RequestClientAndStartTime? = nil
   ) -> UInt64 {
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
@@ -68,7 +68,7 @@ extension DriverCore {
 
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
-  private mutating func submit(_ write: LargeWriteSplitter.Write, on terms: RequestDeadlineContext?) {
+  private mutating func submit(_ write: LargeWriteSplitter.Write, on terms: RequestClientAndStartTime?) {
     if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
@@ -175,7 +175,7 @@ extension DriverCore {
   /// Handles a batch of client writes from another node.
   mutating func receive(_ handed: ForwardedBatch, from peer: NodeID) throws(MalformedBytes) {
     guard node.isLeader, handed.term == node.term else { return }
-    let batch = try BatchReader(handed.payload)
+    let batch = try WriteBatchReader(handed.payload)
     guard let source = batch.source, source.node == peer else {
       throw MalformedBytes("a forwarded batch of writes did not originate at its sender", offset: 0)
     }
@@ -191,7 +191,7 @@ extension DriverCore {
     appendHeld()
   }
 
-  private func isReadable(_ batch: BatchReader) -> Bool {
+  private func isReadable(_ batch: WriteBatchReader) -> Bool {
     var batch = batch
     do {
       while let operation = try batch.next() {
@@ -202,7 +202,7 @@ extension DriverCore {
         if operation.kind.isKeyed, node.configuration.level < FeatureLevel.ofIdempotencyKeys { return false }
         if operation.kind == .keyedCommand {
           var command = operation.command
-          _ = try IdempotencyKeyHeader(from: &command)
+          _ = try IdempotentCommandPrefix(from: &command)
           guard isReadable(command) else { return false }
         }
         if operation.kind == .backup {

@@ -61,7 +61,7 @@ struct DriverCore: Sendable {
   var readQueue = ReadyReadQueue()
 
   /// The snapshot chunks to send to peers.
-  var pacing: SnapshotPacing
+  var pacing: SnapshotSendRateLimiter
 
   /// The reason why no more entries can be applied; nil if all committed entries are readable.
   var obstacle: StoreError?
@@ -110,7 +110,7 @@ struct DriverCore: Sendable {
     compactor = LogCompactor(options, hasResumed: applied.index > .zero)
     checks = ConsistencyChecker(id: id, options: options)
     lender = RepairSource(chunkBytes: UInt64(options.raft.snapshotChunkBytes))
-    pacing = SnapshotPacing(
+    pacing = SnapshotSendRateLimiter(
       bytesPerSecond: options.snapshotBytesPerSecond, tickMilliseconds: options.tickMilliseconds)
     node = try RaftNode(id: id, recovered: recovered, options: options.raft, seed: seed, now: now.ticks)
     node.advance(to: now.ticks, into: &outputs)
@@ -184,9 +184,9 @@ struct DriverCore: Sendable {
         var reader = frame.bodyReader()
         try receive(try ForwardedBatch(from: &reader), from: peer)
       case .beat: beat(from: peer)
-      case .receipt: receive(try decode(PartialFrameNotice.self, from: frame), from: peer)
+      case .receipt: receive(try decode(PartialFrameAcknowledgement.self, from: frame), from: peer)
       case .clock:
-        let ahead = time.receive(try decode(ClockReading.self, from: frame), from: peer, on: node)
+        let ahead = time.receive(try decode(PeerClockReport.self, from: frame), from: peer, on: node)
         if let ahead { effects.report(.clockDiffers(address: name(of: peer), milliseconds: ahead)) }
       case .check:
         var reader = frame.bodyReader()

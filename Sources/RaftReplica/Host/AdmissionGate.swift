@@ -18,13 +18,13 @@ package final class AdmissionGate {
   package var sampleServer: () -> DataMemoryPressure = { DataMemoryPressure() }
   /// The reason for which the write whose handler is running has waited until its deadline.
   package internal(set) var expiredWait: AdmissionWaitReason?
-  private let context: HostContext
+  private let context: HostComponentContext
   private var running: DriverBox?
   private var driverNumber = 0
   private var waiting: [UInt64: (grant: Grant, handler: Handler)] = [:]
   private var lastClient: UInt64 = 0
 
-  init(_ context: HostContext) { self.context = context }
+  init(_ context: HostComponentContext) { self.context = context }
 
   /// Returns a number for ``AdmissionClientID/client``.
   package func newClient() -> UInt64 {
@@ -32,7 +32,7 @@ package final class AdmissionGate {
     return lastClient
   }
 
-  /// The current time for ``RequestDeadlineContext/start``.
+  /// The current time for ``RequestClientAndStartTime/start``.
   package var clock: Ticks { running?.driver.requestClock ?? .zero }
   package var figures: [AdmissionWaitTotals] { running?.driver.waitFigures ?? AdmissionWaitTotals.initial }
   /// Whether no request waits, and every grant has been returned.
@@ -55,7 +55,7 @@ package final class AdmissionGate {
   /// - Returns: The ticket for ``withdraw(_:)``; nil if the handler has run.
   @discardableResult
   package func request(
-    _ request: AdmissionRequest, on terms: RequestDeadlineContext, then handler: @escaping Handler
+    _ request: AdmissionRequest, on terms: RequestClientAndStartTime, then handler: @escaping Handler
   )
     -> UInt64?
   {

@@ -4,9 +4,9 @@ import RaftTransport
 final class CertificateMonitor {
   /// It is nil without encryption.
   private var keeper: CertificateRenewer?
-  private let context: HostContext
+  private let context: HostComponentContext
 
-  init(_ context: HostContext) {
+  init(_ context: HostComponentContext) {
     self.context = context
   }
 

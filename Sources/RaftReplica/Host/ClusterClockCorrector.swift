@@ -5,10 +5,10 @@ final class ClusterClockCorrector {
   /// The largest error that is no problem, in milliseconds. Clocks that count as equal may differ by half of it.
   private static var timeErrorMax: UInt64 { 2 * ClusterHealthVerdict.clockMillisecondsMax }
 
-  private let context: HostContext
+  private let context: HostComponentContext
   private let machine: any AnyMachineAdapter
 
-  init(_ context: HostContext, machine: any AnyMachineAdapter) {
+  init(_ context: HostComponentContext, machine: any AnyMachineAdapter) {
     self.context = context
     self.machine = machine
   }

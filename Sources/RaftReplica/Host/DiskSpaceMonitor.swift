@@ -51,7 +51,9 @@ final class DiskSpaceMonitor: @unchecked Sendable {
   }
 
   /// Records a member's room; nil if it has no disk.
-  func note(room size: DiskDataCapacity.Size?, of member: NodeID, in configuration: Configuration) {
+  func note(
+    room size: DiskDataCapacity.RejectAndEvictLimits?, of member: NodeID, in configuration: Configuration
+  ) {
     room.note(size, of: member, in: configuration)
     dataSize.limit = options.dataBytesMax ?? room.limit?.current
     dataSize.lastingLimit = options.dataBytesMax ?? room.limit?.lasting

@@ -8,7 +8,7 @@ final class DriverFactory {
   var applier: (any AnyApplier)?
   /// The check of outcomes for the next driver.
   var replayCheck: ReplayDeterminismCheck?
-  private let context: HostContext
+  private let context: HostComponentContext
   /// An applier in its initial state.
   private let blank: any AnyApplier
   /// The directory of the store; nil if it has none.
@@ -16,7 +16,7 @@ final class DriverFactory {
   private var random: RandomSource
 
   init<Machine>(
-    _ context: HostContext, blank: any AnyApplier, opened: OpenedStore<Machine>, random: RandomSource
+    _ context: HostComponentContext, blank: any AnyApplier, opened: OpenedStore<Machine>, random: RandomSource
   ) {
     self.context = context
     self.blank = blank
@@ -42,16 +42,16 @@ final class DriverFactory {
 
   /// Gives a new driver its history and the files of its checks. Call this before any input.
   func prepare(
-    _ driver: inout Driver, in cluster: ClusterID?, history: CommitFingerprintState, space: VolumeSpace?
+    _ driver: inout Driver, in cluster: ClusterID?, history: StoredLogHistory, space: VolumeSpace?
   ) {
     let identity = context.identity
     driver.adaptToRealLinks()
     driver.setVolumeSpace(space)
     driver.checkReplay(with: replayCheck.take())
     driver.resumeHistory(
-      from: history, on: ConsistencyCheckFiles(forHistoryIn: directory, of: identity.node, cluster))
+      from: history, on: ConsistencyCheckFileStorage(forHistoryIn: directory, of: identity.node, cluster))
     guard let path = context.options.checks?.folder, let cluster else { return }
-    let folder = ConsistencyCheckFiles(
+    let folder = ConsistencyCheckFileStorage(
       path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
     driver.resumeChecks(from: folder.record(), on: folder)
   }

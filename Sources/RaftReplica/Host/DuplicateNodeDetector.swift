@@ -5,9 +5,9 @@ import RaftTransport
 /// Dials the peers, and watches the handshakes for a second cluster, or for a second process under one ID.
 final class DuplicateNodeDetector {
   private var foreignNodes: ForeignNodes
-  private let context: HostContext
+  private let context: HostComponentContext
 
-  init(_ context: HostContext) {
+  init(_ context: HostComponentContext) {
     self.context = context
     foreignNodes = ForeignNodes(context.options.transport)
   }

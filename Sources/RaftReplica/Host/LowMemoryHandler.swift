@@ -6,9 +6,9 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: the driver is used only on that loop.
 final class LowMemoryHandler: ReclaimableMemoryOwner, @unchecked Sendable {
-  private let context: HostContext
+  private let context: HostComponentContext
 
-  init(_ context: HostContext, budget: MemoryBudget?) {
+  init(_ context: HostComponentContext, budget: MemoryBudget?) {
     self.context = context
     budget?.offer(asLastResort: self)
   }

@@ -3,10 +3,10 @@ import RaftTransport
 
 /// The changes of members and of leadership that an operator or a program asks for.
 final class MemberAdministration {
-  private let context: HostContext
+  private let context: HostComponentContext
   private let measurements: ReplicaMetricsStorage
 
-  init(_ context: HostContext, measurements: ReplicaMetricsStorage) {
+  init(_ context: HostComponentContext, measurements: ReplicaMetricsStorage) {
     self.context = context
     self.measurements = measurements
   }

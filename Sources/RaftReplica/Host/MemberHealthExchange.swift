@@ -4,13 +4,13 @@ import RaftTransport
 
 /// Exchanges the health figures and problems of the members, so that each of them can show the whole cluster.
 final class MemberHealthExchange {
-  private let context: HostContext
+  private let context: HostComponentContext
   private let measurements: ReplicaMetricsStorage
   private let space: DiskSpaceMonitor
   private let readiness: ReadinessTracker
 
   init(
-    _ context: HostContext, measurements: ReplicaMetricsStorage, space: DiskSpaceMonitor,
+    _ context: HostComponentContext, measurements: ReplicaMetricsStorage, space: DiskSpaceMonitor,
     readiness: ReadinessTracker
   ) {
     self.context = context

@@ -14,7 +14,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   let keepsLogBehindSnapshot: Bool
   /// The directory of the store; nil if it has none.
   let folder: String?
-  var history = CommitFingerprintState()
+  var history = StoredLogHistory()
   private(set) var replayCheck: ReplayDeterminismCheck?
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
@@ -28,7 +28,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.kind = kind
     self.folder = folder
     var recovered: RecoveredState<Bytes>?
-    if var sparing = store as? any LazilyRecoveringLogStore {
+    if var sparing = store as? any PayloadSkippingLogStore {
       recovered = try sparing.recover(isSparing: Machine.self is any StoredStateMachine.Type)
       store = sparing
     } else {
@@ -57,15 +57,17 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
     self.store = store
     guard let recovered else { return }
-    let stored = ConsistencyCheckFiles(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
-    history = CommitFingerprintState(stored, continuedBy: recovered, in: store)
+    let stored = ConsistencyCheckFileStorage(forHistoryIn: folder, of: identity.node, identity.cluster)?
+      .record()
+    history = StoredLogHistory(stored, continuedBy: recovered, in: store)
   }
 
   /// Makes the replica record its outcomes in `files`, and compare those that they have, if the options ask for that.
   ///
   /// - Parameter program: A text that differs between two builds.
   mutating func checkReplay(
-    in files: @autoclosure () -> (any OutcomeFile, any OutcomeFile)?, of program: @autoclosure () -> String,
+    in files: @autoclosure () -> (any ReplayCheckFile, any ReplayCheckFile)?,
+    of program: @autoclosure () -> String,
     options: ReplicaOptions, tell: @escaping (String) -> Void
   ) {
     guard options.isCustomMachine, options.checksReplay, let files = files() else { return }

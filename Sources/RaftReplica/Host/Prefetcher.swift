@@ -24,11 +24,11 @@ final class Prefetcher {
   /// The maximum time for which a read waits for its fetches. It then goes on, so that its timeout holds if the disk hangs.
   private static var fetchMillisecondsMax: UInt64 { 500 }
 
-  private let context: HostContext
+  private let context: HostComponentContext
   private let readAhead: PrefetchState
   private let machine: any AnyMachineAdapter
 
-  init(_ context: HostContext, readAhead: PrefetchState, machine: any AnyMachineAdapter) {
+  init(_ context: HostComponentContext, readAhead: PrefetchState, machine: any AnyMachineAdapter) {
     self.context = context
     self.readAhead = readAhead
     self.machine = machine
@@ -63,7 +63,7 @@ final class Prefetcher {
       bytes += Int(entry.bytes)
       guard entry.id.index > readAhead.through else { continue }
       readAhead.through = entry.id.index
-      guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
+      guard case .payload(let payload) = entry.content, var batch = try? WriteBatchReader(payload) else {
         continue
       }
       while records.count < PrefetchThreadPool.recordsMax, let operation = try? batch.next() {

@@ -26,9 +26,9 @@ final class ReadinessTracker {
   private var cutOffHandlers: [() -> Void] = []
   private var releasedHolds: Set<String> = []
   private var hasCaughtUp = false
-  private let context: HostContext
+  private let context: HostComponentContext
 
-  init(_ context: HostContext) {
+  init(_ context: HostComponentContext) {
     self.context = context
   }
 

@@ -2,18 +2,18 @@ import RaftCore
 import RaftText
 import RaftTransport
 
-/// Fills ``RecentActivity`` with each second's load and with notable changes, and shares both with the other members. It has
+/// Fills ``StatusPageHistory`` with each second's load and with notable changes, and shares both with the other members. It has
 /// no timer of its own.
 final class RecentActivityRecorder {
-  private let context: HostContext
-  private let activity: RecentActivity
+  private let context: HostComponentContext
+  private let activity: StatusPageHistory
   private let measurements: ReplicaMetricsStorage
   private let space: DiskSpaceMonitor
   private let memory: ReplicaMemoryAccount
   private let notable: ObserverBroadcaster<String>
 
   init(
-    _ context: HostContext, activity: RecentActivity, measurements: ReplicaMetricsStorage,
+    _ context: HostComponentContext, activity: StatusPageHistory, measurements: ReplicaMetricsStorage,
     space: DiskSpaceMonitor,
     memory: ReplicaMemoryAccount, notable: ObserverBroadcaster<String>
   ) {

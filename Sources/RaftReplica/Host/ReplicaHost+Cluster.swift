@@ -66,7 +66,7 @@ extension ReplicaHost {
     }
   }
 
-  private func enter(_ beginning: ClusterMembership.InitialState) {
+  private func enter(_ beginning: ClusterMembership.InitialIdentityAndLog) {
     disk.use { store throws(StoreError) in
       try beginning.store(in: &store)
       return store.keepsLogBehindSnapshot

@@ -9,7 +9,7 @@ extension ReplicaHost {
   /// entering a cluster doesn't have it in its identity yet.
   func beginDriver(
     _ recovered: RecoveredState<Bytes>, in cluster: ClusterID?, keepsLog: Bool,
-    history: CommitFingerprintState = CommitFingerprintState()
+    history: StoredLogHistory = StoredLogHistory()
   ) -> Bool {
     do {
       running = DriverBox(try driverFactory.makeDriver(from: recovered, keepsLog: keepsLog, now: moment))

@@ -5,12 +5,12 @@ import RaftSystem
 import RaftTransport
 
 /// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers. Every other concern is
-/// a part with private state, which reaches the host only through the ``HostContext``. Only ``machine`` and the waiting
+/// a part with private state, which reaches the host only through the ``HostComponentContext``. Only ``machine`` and the waiting
 /// callers know the type of the state machine.
 ///
 /// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
 /// point checks.
-final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
+final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   typealias WriteHandler = (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
 
   let loop: EventLoop
@@ -25,12 +25,12 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
   let disk: DiskQueue
   var appliedNote: AppliedIndexRecorder?
   let measurements = ReplicaMetricsStorage()
-  let activity = RecentActivity()
-  let ownDeliveries = LocalPubSubDeliveries()
+  let activity = StatusPageHistory()
+  let ownDeliveries = PubSubDeliveryHistory()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
-  let memberFile: MemberFile?
+  let memberFile: DisklessNodeMembershipFile?
   let clusterAlarm = ReusableTimer()
   /// The progress of reapplying the log after a restart; nil once that is done.
   var replay: LogReplayProgress? { didSet { noticeAvailability() } }
@@ -52,7 +52,7 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
   let memory: ReplicaMemoryAccount
   /// The committed ``FeatureLevel`` as of the last flush.
   var committedLevel = FeatureLevel.lowest
-  var dataPolicy = DataSizePolicy()
+  var dataPolicy = ReportedMaxmemorySettings()
   var isTestingBackups = false
 
   let progress = ApplyProgressObservers()
@@ -84,9 +84,9 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
   let flushAlarm = ReusableTimer()
 
   // The parts.
-  let context: HostContext
+  let context: HostComponentContext
   let admission: AdmissionGate
-  var heartbeats: PeerHeartbeats
+  var heartbeats: PeerHeartbeatBroadcaster
   let archivableLog: ReplicaLogArchiveSource
   let certificates: CertificateMonitor
   let clock: ClusterClockCorrector
@@ -112,7 +112,7 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
 
   init<Machine>(
     opened: OpenedStore<Machine>, machine: TypedMachineAdapter<Machine>, address: String, peers: [String],
-    memberFile: MemberFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop,
+    memberFile: DisklessNodeMembershipFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop,
     report: @escaping @Sendable (ReplicaEvent) -> Void
   ) {
     self.loop = loop
@@ -140,11 +140,11 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
     readAhead = PrefetchState(beside: loop)
     memory = ReplicaMemoryAccount(on: loop)
     space = DiskSpaceMonitor(options, loop: loop, report: self.report)
-    context = HostContext(
+    context = HostComponentContext(
       loop: loop, options: options, address: address, identity: cluster.identity, transport: transport,
       shutdown: shutdown, report: self.report)
     admission = AdmissionGate(context)
-    heartbeats = PeerHeartbeats(context, space: space)
+    heartbeats = PeerHeartbeatBroadcaster(context, space: space)
     archivableLog = ReplicaLogArchiveSource(context, disk: disk, machine: machine, shutdown: shutdown)
     certificates = CertificateMonitor(context)
     clock = ClusterClockCorrector(context, machine: machine)
@@ -162,7 +162,7 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
     schemas = PeerCommandSchemas(options, directory: opened.folder, disk: disk, notices: observers.checks)
     snapshots = SnapshotExporter(
-      context, shutdown: shutdown, held: SnapshotDownloadRegistry(disk, loop: loop, notices: observers.checks)
+      context, shutdown: shutdown, held: ExportedSnapshotRegistry(disk, loop: loop, notices: observers.checks)
     )
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
     health = MemberHealthExchange(context, measurements: measurements, space: space, readiness: readiness)
@@ -217,7 +217,7 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, on terms: RequestDeadlineContext? = nil, clients: Int = 1,
+    within milliseconds: UInt64?, on terms: RequestClientAndStartTime? = nil, clients: Int = 1,
     encoded: Bytes? = nil,
     isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void = { _ in },
@@ -245,7 +245,7 @@ final class ReplicaHost: ReplicaHostAccess, @unchecked Sendable {
   /// Accepts a command that is larger than an entry.
   func write(
     _ pieces: CommandChunks, session: SessionStamp, level: UInt8, version: Int, within milliseconds: UInt64?,
-    on terms: RequestDeadlineContext? = nil, then handler: @escaping WriteHandler
+    on terms: RequestClientAndStartTime? = nil, then handler: @escaping WriteHandler
   ) {
     loop.preconditionOnLoop()
     guard refusal == nil, let running else {

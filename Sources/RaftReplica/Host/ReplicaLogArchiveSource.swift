@@ -35,13 +35,14 @@ final class ReplicaLogArchiveSource: LogArchiveSource, @unchecked Sendable {
   /// The number of entries in a full segment. The clock of an idle cluster needs over two hours for them.
   private static var segmentEntries: Int { 16_384 }
 
-  private let context: HostContext
+  private let context: HostComponentContext
   private let disk: DiskQueue
   private let machine: any AnyMachineAdapter
   private let shutdown: ReplicaShutdown
 
   init(
-    _ context: HostContext, disk: DiskQueue, machine: any AnyMachineAdapter, shutdown: ReplicaShutdown
+    _ context: HostComponentContext, disk: DiskQueue, machine: any AnyMachineAdapter,
+    shutdown: ReplicaShutdown
   ) {
     self.context = context
     self.disk = disk
@@ -79,7 +80,7 @@ final class ReplicaLogArchiveSource: LogArchiveSource, @unchecked Sendable {
       return 0
     }
     for entry in entries {
-      guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
+      guard case .payload(let payload) = entry.content, var batch = try? WriteBatchReader(payload) else {
         continue
       }
       while let operation = try? batch.next() {

@@ -51,14 +51,14 @@ extension ReplicaStore {
   private static func acceptReplay(in directory: String, code: String, as node: NodeID, at address: String)
     throws
   {
-    guard DiskOutcomeJournalFile.exist(in: directory),
+    guard DiskReplayCheckFile.exist(in: directory),
       try Volume.open(VolumeOptions(path: directory)).identity()?.node.description == code
     else { return }
     let cluster = ClusterID(.random(in: 1 ... .max))
     _ = try ForcedQuorumRecovery.form(
       at: directory, NodeIdentity(node: node, cluster: cluster, address: address))
     // In the other order, a crash in between would leave a member of the old cluster that no longer notices the change.
-    try DiskOutcomeJournalFile.remove(in: directory)
+    try DiskReplayCheckFile.remove(in: directory)
     StandardError.write(
       "raftnode: this replica accepts the new outcomes, and is the only voter of the new cluster \(cluster). "
         + "Start the others with empty directories")
@@ -101,7 +101,7 @@ extension ReplicaStore {
       }
       // Like the witness, it is no reason to refuse a directory on a full disk.
       opened.checkReplay(
-        in: directoryPath.flatMap { try? DiskOutcomeJournalFile.pair(in: $0) },
+        in: directoryPath.flatMap { try? DiskReplayCheckFile.pair(in: $0) },
         of: MachineBuildFingerprint.ofProcess,
         options: replica
       ) { StandardError.write("raftnode: \($0)") }

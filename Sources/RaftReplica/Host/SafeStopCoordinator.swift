@@ -5,10 +5,10 @@ import RaftTransport
 final class SafeStopCoordinator {
   private var safeStop = SafeStopPolicy()
   private var currentStatus: () -> NodeStatus? = { nil }
-  private let context: HostContext
+  private let context: HostComponentContext
   private let notable: ObserverBroadcaster<String>
 
-  init(_ context: HostContext, notable: ObserverBroadcaster<String>) {
+  init(_ context: HostComponentContext, notable: ObserverBroadcaster<String>) {
     self.context = context
     self.notable = notable
   }

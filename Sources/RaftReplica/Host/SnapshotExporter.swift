@@ -1,13 +1,13 @@
 import RaftCore
 import RaftTransport
 
-/// Decides when the state may be copied for a backup or an export, and passes the copies to ``SnapshotDownloadRegistry``.
+/// Decides when the state may be copied for a backup or an export, and passes the copies to ``ExportedSnapshotRegistry``.
 final class SnapshotExporter {
-  private let context: HostContext
+  private let context: HostComponentContext
   private let shutdown: ReplicaShutdown
-  private let held: SnapshotDownloadRegistry
+  private let held: ExportedSnapshotRegistry
 
-  init(_ context: HostContext, shutdown: ReplicaShutdown, held: SnapshotDownloadRegistry) {
+  init(_ context: HostComponentContext, shutdown: ReplicaShutdown, held: ExportedSnapshotRegistry) {
     self.context = context
     self.shutdown = shutdown
     self.held = held
@@ -20,7 +20,7 @@ final class SnapshotExporter {
   /// Takes a copy of the state and holds it.
   ///
   /// - Parameter isLabelled: Whether the copy begins with a ``SnapshotMachineHeader``.
-  func hold(isLabelled: Bool = false, then handler: @escaping SnapshotDownloadRegistry.TakenHandler) {
+  func hold(isLabelled: Bool = false, then handler: @escaping ExportedSnapshotRegistry.TakenHandler) {
     context.loop.preconditionOnLoop()
     guard !shutdown.isDraining, context.running != nil, !isStateInDoubt,
       let cluster = context.identity.cluster
@@ -44,7 +44,7 @@ final class SnapshotExporter {
     held.hold(state, of: cluster, label: label, then: handler)
   }
 
-  func read(_ id: UInt64, from offset: UInt64, then handler: @escaping SnapshotDownloadRegistry.ChunkHandler)
+  func read(_ id: UInt64, from offset: UInt64, then handler: @escaping ExportedSnapshotRegistry.ChunkHandler)
   {
     context.loop.preconditionOnLoop()
     guard !shutdown.isDraining else { return handler(.failure(.notExecuted(.stopping))) }

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Assembles a node's status, problems and metrics from the driver, the cluster and the host's other parts.
 final class StatusReporter {
-  private let context: HostContext
+  private let context: HostComponentContext
   private let measurements: ReplicaMetricsStorage
   private let disk: DiskQueue
   private let space: DiskSpaceMonitor
@@ -16,7 +16,8 @@ final class StatusReporter {
   private let timeouts: TimeoutTuner
 
   init(
-    _ context: HostContext, measurements: ReplicaMetricsStorage, disk: DiskQueue, space: DiskSpaceMonitor,
+    _ context: HostComponentContext, measurements: ReplicaMetricsStorage, disk: DiskQueue,
+    space: DiskSpaceMonitor,
     clock: ClusterClockCorrector, health: MemberHealthExchange, duplicates: DuplicateNodeDetector,
     safeStop: SafeStopCoordinator, certificates: CertificateMonitor, timeouts: TimeoutTuner
   ) {
@@ -33,7 +34,7 @@ final class StatusReporter {
   }
 
   /// Returns the current status of this node.
-  func status(in cluster: ClusterMembership, dataPolicy: DataSizePolicy) -> NodeStatus {
+  func status(in cluster: ClusterMembership, dataPolicy: ReportedMaxmemorySettings) -> NodeStatus {
     context.loop.preconditionOnLoop()
     var status = context.running?.driver.status ?? NodeStatus()
     status.id = context.identity.node

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftTransport
 
-/// The links and the timer of ``SubscriberCountBroadcaster``, ``PeerSubscriberCounts``, ``LocalPubSubDeliveries`` and ``PeerPubSubDeliveryWaiters``. An idle node sends no
+/// The links and the timer of ``SubscriberCountBroadcaster``, ``PeerSubscriberCounts``, ``PubSubDeliveryHistory`` and ``PeerPubSubDeliveryWaiters``. An idle node sends no
 /// frames.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
@@ -9,10 +9,10 @@ final class SubscriberCountExchange: @unchecked Sendable {
   let ownCounts = SubscriberCountBroadcaster()
   let peerCounts = PeerSubscriberCounts()
   let peerDeliveries = PeerPubSubDeliveryWaiters()
-  private let context: HostContext
-  private let ownDeliveries: LocalPubSubDeliveries
+  private let context: HostComponentContext
+  private let ownDeliveries: PubSubDeliveryHistory
 
-  init(_ context: HostContext, ownDeliveries: LocalPubSubDeliveries) {
+  init(_ context: HostComponentContext, ownDeliveries: PubSubDeliveryHistory) {
     self.context = context
     self.ownDeliveries = ownDeliveries
   }

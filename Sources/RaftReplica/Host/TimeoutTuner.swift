@@ -5,13 +5,13 @@ import RaftTransport
 final class TimeoutTuner {
   /// The slow disks and links that the last second showed.
   private(set) var problems: [Problem] = []
-  private let context: HostContext
+  private let context: HostComponentContext
   private let measurements: ReplicaMetricsStorage
   private let disk: DiskQueue
   private let members: MemberAdministration
 
   init(
-    _ context: HostContext, measurements: ReplicaMetricsStorage, disk: DiskQueue,
+    _ context: HostComponentContext, measurements: ReplicaMetricsStorage, disk: DiskQueue,
     members: MemberAdministration
   ) {
     self.context = context
@@ -24,7 +24,7 @@ final class TimeoutTuner {
   func adapt(to status: NodeStatus) {
     guard let running = context.running else { return }
     let configuration = running.driver.configuration
-    var placement = LeaderFitness(syncMilliseconds: UInt32(clamping: disk.syncs.milliseconds))
+    var placement = LeadershipFitnessReport(syncMilliseconds: UInt32(clamping: disk.syncs.milliseconds))
     if let wanted = context.options.priority.map(UInt8.init(clamping:)),
       let own = configuration.member(context.identity.node), own.priority != wanted
     {
@@ -43,20 +43,22 @@ final class TimeoutTuner {
     if placement.isWorthTelling { context.broadcast(.placement) { placement.encode(into: &$0) } }
   }
 
-  private func voterLatencies(_ status: NodeStatus, _ configuration: Configuration, own: LeaderFitness)
-    -> VoterLatencies
+  private func voterLatencies(
+    _ status: NodeStatus, _ configuration: Configuration, own: LeadershipFitnessReport
+  )
+    -> VoterLatencyAdvisor
   {
     let voters = status.members.filter(\.isVoter)
-    let reached = voters.compactMap { voter -> VoterLatencies.Voter? in
+    let reached = voters.compactMap { voter -> VoterLatencyAdvisor.Voter? in
       guard voter.isReachable, let member = configuration.member(voter.id) else { return nil }
       if member.id == context.identity.node { return .init(member: member, placement: own) }
       let peer = measurements.health.peer(member.id)
       return .init(
-        member: member, placement: peer?.placement?.value ?? LeaderFitness(),
+        member: member, placement: peer?.placement?.value ?? LeadershipFitnessReport(),
         roundTrip: peer?.recent.current ?? 0,
         lastingRoundTrip: peer?.recent.lasting)
     }
-    return VoterLatencies(
+    return VoterLatencyAdvisor(
       own: context.identity.node, leaderID: context.running?.driver.leader, voters: reached,
       majority: voters.count / 2 + 1, electionTimeout: UInt64(context.options.electionMilliseconds))
   }
@@ -64,7 +66,7 @@ final class TimeoutTuner {
   func receive(_ frame: Frame, from peer: NodeID) {
     do throws(MalformedBytes) {
       var reader = frame.bodyReader()
-      let placement = try LeaderFitness(from: &reader)
+      let placement = try LeadershipFitnessReport(from: &reader)
       measurements.health.take(placement, from: peer, now: context.loop.nanoseconds)
       if let priority = placement.priority { setPriority(priority, of: peer) }
     } catch {
@@ -80,9 +82,10 @@ final class TimeoutTuner {
   }
 
   /// Handles a frame from a node of the cluster that is still arriving.
-  func note(_ arrival: PartialFrameArrival) {
+  func note(_ arrival: PartialFrameArrivalEvent) {
     _ = context.withDriver { $0.note(arrival) }
-    guard arrival.trafficClass == .consensus, arrival.milliseconds >= VoterLatencies.slowLinkMilliseconds,
+    guard arrival.trafficClass == .consensus,
+      arrival.milliseconds >= VoterLatencyAdvisor.slowLinkMilliseconds,
       let sender = context.running?.driver.configuration.name(of: arrival.peer)
     else { return }
     let problem = Problem.slowLink(from: sender, to: context.address, milliseconds: arrival.milliseconds)

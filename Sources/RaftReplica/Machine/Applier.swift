@@ -11,7 +11,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The last entry that has been applied completely.
   package private(set) var last = EntryID.zero
   /// The remaining operations of the entry being applied; nil between entries.
-  private var batch: BatchReader?
+  private var batch: WriteBatchReader?
   private var underway = EntryID.zero
   /// Whether a command of that entry has run.
   private var hasRunCommand = false
@@ -39,7 +39,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The check of outcomes while a job runs; nil if there is none.
   var replayCheck: ReplayDeterminismCheck?
   /// The commands that are decoded already, which all copies share; nil if decoding is cheap.
-  let checked = Machine.self is any SlowlyDecodingMachine.Type ? DecodedCommandCache() : nil
+  let checked = Machine.self is any MachineWithCommandCache.Type ? DecodedCommandCache() : nil
 
   /// It is kept so that commands needn't ask the runtime for it.
   private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
@@ -89,7 +89,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       (level, version) = (configuration.level, configuration.machineVersion)
       last = underway
     case .payload(let bytes):
-      let batch = try BatchReader(bytes)
+      let batch = try WriteBatchReader(bytes)
       time = max(time, batch.time)
       if !chains.isEmpty { chains.expire(at: time, in: state) }
       self.batch = batch
@@ -145,7 +145,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   ///   index. Counter-example to any other: one node applied the entry before the upgrade and others apply it
   ///   afterwards, so the same value has two versions.
   private mutating func run(
-    _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: CachedLargeCommand?
+    _ operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, at index: LogIndex,
+    _ known: CachedLargeCommand?
   ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
     switch operation.kind {
     case .openSession:
@@ -187,7 +188,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   @inline(never)
   private mutating func run(
-    part operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: CachedLargeCommand?
+    part operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, at index: LogIndex,
+    _ known: CachedLargeCommand?
   ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
     var isWhole = false
     guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
@@ -197,7 +199,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
   }
 
   @inline(never)
-  private mutating func run(keyed operation: BatchReader.Operation, as next: Revision, at index: LogIndex)
+  private mutating func run(
+    keyed operation: WriteBatchReader.DecodedWriteOperation, as next: Revision, at index: LogIndex
+  )
     throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome>
   {
     guard level >= FeatureLevel.ofIdempotencyKeys, let node = batch?.origin else {
@@ -211,10 +215,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
       }
       reader = ByteReader(LargeCommandAssembler.join(&parts))
     }
-    let stamp: IdempotencyKeyHeader
+    let stamp: IdempotentCommandPrefix
     let command: Machine.Command
     do throws(MalformedBytes) {
-      stamp = try IdempotencyKeyHeader(from: &reader)
+      stamp = try IdempotentCommandPrefix(from: &reader)
       if let kept = checked?.take(matching: reader) {
         command = kept.command(as: Machine.Command.self)
       } else {
@@ -268,7 +272,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   @inline(__always)
   private mutating func run(
-    _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex,
+    _ command: Machine.Command, of operation: WriteBatchReader.DecodedWriteOperation, as next: Revision,
+    at index: LogIndex,
     isKeyed: Bool = false
   ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
     switch sessions.judge(operation.stamp, at: index) {

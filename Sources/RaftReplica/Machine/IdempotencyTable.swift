@@ -16,8 +16,8 @@ struct IdempotencyTable: Sendable {
   private static let mark: UInt8 = 6
 
   private struct Record: ByteCodable {
-    let key: IdempotencyKeyHeader.Fingerprint
-    let command: IdempotencyKeyHeader.Fingerprint
+    let key: IdempotentCommandPrefix.Fingerprint
+    let command: IdempotentCommandPrefix.Fingerprint
     /// The log time at which the command ran.
     let time: UInt64
     /// The encoded outcome; empty once it is forgotten.
@@ -25,7 +25,7 @@ struct IdempotencyTable: Sendable {
 
     func age(at now: UInt64) -> UInt64 { now - min(now, time) }
 
-    init(_ stamp: IdempotencyKeyHeader, time: UInt64, outcome: Bytes) {
+    init(_ stamp: IdempotentCommandPrefix, time: UInt64, outcome: Bytes) {
       key = stamp.key
       command = stamp.command
       self.time = time
@@ -34,8 +34,8 @@ struct IdempotencyTable: Sendable {
     }
 
     init(from reader: inout ByteReader) throws(MalformedBytes) {
-      key = try IdempotencyKeyHeader.Fingerprint(from: &reader)
-      command = try IdempotencyKeyHeader.Fingerprint(from: &reader)
+      key = try IdempotentCommandPrefix.Fingerprint(from: &reader)
+      command = try IdempotentCommandPrefix.Fingerprint(from: &reader)
       time = try reader.readUInt64()
       outcome = try reader.readBytes()
     }
@@ -61,7 +61,7 @@ struct IdempotencyTable: Sendable {
   /// The number of the oldest record. Numbers name records in a stored state, and differ between nodes.
   private var firstNumber: UInt64 = 0
   /// The number of each key's newest record. Only accessed by key, never iterated.
-  private var numbers: [IdempotencyKeyHeader.Fingerprint: UInt64] = [:]
+  private var numbers: [IdempotentCommandPrefix.Fingerprint: UInt64] = [:]
   /// The size of all outcomes, and the number of the oldest record that may have one.
   private(set) var outcomeBytes = 0
   private var firstWithOutcome: UInt64 = 0
@@ -88,7 +88,7 @@ struct IdempotencyTable: Sendable {
   /// Decides whether to run a command, and makes room for its key.
   ///
   /// - Parameter state: The stored state, which gets the same changes.
-  mutating func judge(_ stamp: IdempotencyKeyHeader, at time: UInt64, in state: MachineState?) -> Verdict {
+  mutating func judge(_ stamp: IdempotentCommandPrefix, at time: UInt64, in state: MachineState?) -> Verdict {
     if let number = numbers[stamp.key], case let known = records[Int(number - firstNumber)],
       known.age(at: time) < stamp.millisecondsMax
     {
@@ -108,7 +108,7 @@ struct IdempotencyTable: Sendable {
 
   /// Records the outcome of a command. Beyond the limit, the oldest outcomes are forgotten, but their keys stay.
   mutating func remember(
-    _ outcome: Bytes, for stamp: IdempotencyKeyHeader, at time: UInt64, in state: MachineState?
+    _ outcome: Bytes, for stamp: IdempotentCommandPrefix, at time: UInt64, in state: MachineState?
   ) {
     append(Record(stamp, time: time, outcome: outcome), in: state)
     firstWithOutcome = max(firstWithOutcome, firstNumber)

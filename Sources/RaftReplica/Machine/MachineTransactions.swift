@@ -13,7 +13,7 @@ package protocol MachineTransactions<Command, Outcome>: AnyObject, Sendable {
   func commit()
 }
 
-/// A state machine that needs a `DurableMachineStateDevice`.
+/// A state machine that needs a `DurableMachineMetadataDevice`.
 package protocol DirectoryBackedMachine: StoredStateMachine {
   /// Its ``MachineTransactions``; nil until it is kept in a state.
   var opened: AnyObject? { get }
@@ -35,7 +35,7 @@ extension StateMachine {
 final class OpenDurableMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
   let machine: Machine
   private let state: MachineState
-  private let folder: DurableMachineStateDevice
+  private let folder: DurableMachineMetadataDevice
   private var isInTransaction = false
   /// Whether the files had a state when they were opened.
   private let hadState: Bool

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// A replica as its backups see it: the source of snapshots and entries, and the keeper of the schedule. Use it on its loop.
-package protocol BackupSource: ObservableReplica {
+package protocol BackupSource: AppliedEntryNotifier {
   var currentStatus: NodeStatus { get }
   /// The cluster name that backups record.
   var backupName: String? { get }

@@ -5,7 +5,7 @@ package protocol OperatorReplicaAccess: BackupSource {
   var currentMetrics: ReplicaMetrics { get }
   var memoryUsage: MemoryUsage { get }
   var admission: AdmissionGate { get }
-  var recentActivity: RecentActivity { get }
+  var recentActivity: StatusPageHistory { get }
   var unreadyReason: String? { get }
   var isProtected: Bool { get }
   var isWithdrawn: Bool { get }

@@ -1,7 +1,7 @@
 import RaftTransport
 
 /// A replica that calls handlers on its loop when its state has changed.
-package protocol ObservableReplica: AnyObject, Sendable {
+package protocol AppliedEntryNotifier: AnyObject, Sendable {
   var loop: EventLoop { get }
   func alsoWhenApplied(_ handler: @escaping () -> Void)
 }
@@ -23,7 +23,7 @@ package final class ThrottledTask: @unchecked Sendable {
   /// Schedules the first run. The work runs for as long as this object exists.
   ///
   /// - Parameter period: The length of a period in milliseconds. Periods begin at its multiples.
-  package init(following replica: any ObservableReplica, period: UInt64, _ work: @escaping () -> Void) {
+  package init(following replica: any AppliedEntryNotifier, period: UInt64, _ work: @escaping () -> Void) {
     (loop, self.period, self.work) = (replica.loop, period, work)
     alarm.action = { [weak self, weak alarm] _ in
       if let self { fire() } else { alarm?.stop() }

@@ -2,7 +2,7 @@ import RaftTransport
 import Synchronization
 
 /// The progress of a ``LoopCall``. It isn't nested in that generic type, because each lock would then ask the runtime for it.
-private struct LoopCallProgress: ~Copyable, Sendable {
+private struct LoopCallCancellationState: ~Copyable, Sendable {
   private struct State {
     var waiter: UnsafeContinuation<Void, Never>?
     var hasBegun = false
@@ -46,7 +46,7 @@ private struct LoopCallProgress: ~Copyable, Sendable {
 package final class LoopCall<Value: Sendable, Failure: Error>: @unchecked Sendable {
   package typealias Done = @Sendable (Result<Value, Failure>) -> Void
 
-  private let progress = LoopCallProgress()
+  private let progress = LoopCallCancellationState()
   private var withdraw: (() -> Void)?
   private var result: Result<Value, Failure>
 

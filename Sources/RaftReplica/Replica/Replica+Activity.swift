@@ -1,8 +1,8 @@
 extension Replica {
-  package var recentActivity: RecentActivity { host.activity }
+  package var recentActivity: StatusPageHistory { host.activity }
   package var ownCounts: SubscriberCountBroadcaster { host.counts.ownCounts }
   package var peerCounts: PeerSubscriberCounts { host.counts.peerCounts }
-  package var ownDeliveries: LocalPubSubDeliveries { host.ownDeliveries }
+  package var ownDeliveries: PubSubDeliveryHistory { host.ownDeliveries }
   package var peerDeliveries: PeerPubSubDeliveryWaiters { host.counts.peerDeliveries }
 
   /// The lines for a log that name flushes, and changes of settings, users and members.

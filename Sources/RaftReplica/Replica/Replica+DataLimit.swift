@@ -21,7 +21,7 @@ extension Replica {
   package var dataSize: ReplicaDataUsage { host.dataSize }
 
   /// The state machine's own limit, for the status.
-  package var dataPolicy: DataSizePolicy {
+  package var dataPolicy: ReportedMaxmemorySettings {
     get { onLoop { host.dataPolicy } }
     set { onLoop { host.dataPolicy = newValue } }
   }

@@ -56,7 +56,7 @@ extension Replica {
     // A committed command that can't be decoded would stop every replica.
     guard access.blank.commandCheck(ByteReader(command)) else { throw ReplicaError.notExecuted(.unreadable) }
     let retention = host.options.idempotencyKeyRetention
-    let stamp = IdempotencyKeyHeader(
+    let stamp = IdempotentCommandPrefix(
       key: key, command: command,
       retention: retention.lowerBound.wholeMilliseconds...retention.upperBound.wholeMilliseconds,
       bytesMax: host.options.idempotencyKeyBytesMax)

@@ -14,7 +14,7 @@ extension Replica {
   package static func start(
     _ machine: Machine, at endpoint: Endpoint, peers: [String], store: any LogStore & SnapshotStore,
     kind: StoreKind, options: ReplicaOptions, seed: UInt64, on loop: EventLoop, budget: MemoryBudget? = nil,
-    outcomeFiles: (any OutcomeFile, any OutcomeFile)? = nil,
+    outcomeFiles: (any ReplayCheckFile, any ReplayCheckFile)? = nil,
     clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?
   ) throws -> Replica<Machine> {
     var (options, random) = (try options.validated().completed(for: machine), RandomSource(seed: seed))

@@ -107,8 +107,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let seed = options.seed.map { endpoint.description.utf8.reduce($0) { RandomSource.mix($0 ^ UInt64($1)) } }
     let random = RandomSource(seed: seed ?? .random(in: 0 ... .max))
     let blank = Applier(machine, options: options)
-    var memberFile: MemberFile?
-    if case .memory(let path?) = store { memberFile = try MemberFile(at: path, for: endpoint.description) }
+    var memberFile: DisklessNodeMembershipFile?
+    if case .memory(let path?) = store {
+      memberFile = try DisklessNodeMembershipFile(at: path, for: endpoint.description)
+    }
     let opened = try await fitted.open(
       blank: blank, address: endpoint.description, newNode: NodeID(.random(in: 1 ... .max)), options: options)
     let replica = Replica(
@@ -126,7 +128,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   init(
     _ opened: OpenedStore<Machine>, _ blank: Applier<Machine>, endpoint: Endpoint, peers: [String],
-    memberFile: MemberFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop
+    memberFile: DisklessNodeMembershipFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop
   ) {
     address = endpoint.description
     self.loop = loop
@@ -369,7 +371,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   @usableFromInline
   package func submit(
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
-    on terms: RequestDeadlineContext?,
+    on terms: RequestClientAndStartTime?,
     then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
   ) {
     guard rejection(of: command) == nil else { return done(.failure(.notExecuted(.notSupportedYet))) }

@@ -18,14 +18,14 @@ package struct CrashingCommandLogSplit {
   /// of acknowledged writes is cut off.
   package init(before revision: UInt64, in report: VolumeReport) throws {
     guard let mark = report.fatalMark, mark.revision == revision else {
-      throw VolumeOperationError.unfit(
+      throw StoppedNodeDirectoryError.unfit(
         "the node in \(report.path) has no record of a crash at revision \(revision); "
           + "use a node that reports a crash at startup, and the revision in that message")
     }
     var entries = try ForcedQuorumRecovery.entries(at: report.path, from: mark.entry.index)
     // A node may apply committed entries before it has stored them, and then it may lack earlier ones too.
     guard entries.first?.id == mark.entry, case .payload(let payload) = entries[0].content else {
-      throw VolumeOperationError.unfit(
+      throw StoppedNodeDirectoryError.unfit(
         "the node in \(report.path) crashed before it had stored \(mark.title); use another node that crashed at this revision"
       )
     }

@@ -14,7 +14,7 @@ struct OutcomeJournalRecord {
 }
 
 /// A file of an ``OutcomeJournal``. Its contents must outlive the process, but need no sync.
-package protocol OutcomeFile: Sendable {
+package protocol ReplayCheckFile: Sendable {
   func read() -> Bytes
   /// Returns whether all bytes were written.
   func write(_ bytes: Bytes, at offset: Int) -> Bool
@@ -27,11 +27,11 @@ package protocol OutcomeFile: Sendable {
 /// file consists of blocks with checksums, and ends before the first damaged one. A failed write only loses its block.
 struct OutcomeJournal {
   private struct Segment {
-    let file: any OutcomeFile
+    let file: any ReplayCheckFile
     var bytes = 0
     var lastIndex = LogIndex.zero
 
-    init(_ file: any OutcomeFile, visit: (OutcomeJournalRecord) -> Void) {
+    init(_ file: any ReplayCheckFile, visit: (OutcomeJournalRecord) -> Void) {
       self.file = file
       let contents = file.read()
       var reader = ByteReader(contents)
@@ -56,7 +56,7 @@ struct OutcomeJournal {
 
   /// Opens the journal, and passes each of its outcomes to `visit`, in no particular order.
   init(
-    in files: (any OutcomeFile, any OutcomeFile), build: UInt32, fileBytesMax: Int,
+    in files: (any ReplayCheckFile, any ReplayCheckFile), build: UInt32, fileBytesMax: Int,
     visit: (OutcomeJournalRecord) -> Void
   ) {
     (current, former) = (Segment(files.0, visit: visit), Segment(files.1, visit: visit))
@@ -113,7 +113,7 @@ struct OutcomeJournal {
 }
 
 /// The file `OUTCOMES-1` or `OUTCOMES-2` in a replica's directory. Earlier releases ignore them.
-final class DiskOutcomeJournalFile: OutcomeFile {
+final class DiskReplayCheckFile: ReplayCheckFile {
   private static let names = ["OUTCOMES-1", "OUTCOMES-2"]
   private let descriptor: Int32
 
@@ -123,7 +123,7 @@ final class DiskOutcomeJournalFile: OutcomeFile {
 
   deinit { close(descriptor) }
 
-  static func pair(in directory: String) throws(StoreError) -> (any OutcomeFile, any OutcomeFile) {
+  static func pair(in directory: String) throws(StoreError) -> (any ReplayCheckFile, any ReplayCheckFile) {
     (try Self(names[0], in: directory), try Self(names[1], in: directory))
   }
 

@@ -40,7 +40,8 @@ package final class ReplayDeterminismCheck: @unchecked Sendable {
   ///   - log: The recovered log; nil if the replica is new.
   ///   - tell: Writes a line before it returns, for a program that ends without reading the replica's events.
   init(
-    in files: (any OutcomeFile, any OutcomeFile), of node: NodeID, continuing log: RecoveredState<Bytes>?,
+    in files: (any ReplayCheckFile, any ReplayCheckFile), of node: NodeID,
+    continuing log: RecoveredState<Bytes>?,
     build: UInt32, fileBytesMax: Int, tell: @escaping (String) -> Void
   ) {
     let end = log.map { $0.entries.last?.id ?? $0.base } ?? .zero

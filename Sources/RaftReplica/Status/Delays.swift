@@ -6,7 +6,7 @@ extension FrameKind {
 }
 
 /// The fitness of a node to lead. The node tells the others once a second, unless it is fast and has its priority.
-struct LeaderFitness: ByteCodable, Hashable, Sendable {
+struct LeadershipFitnessReport: ByteCodable, Hashable, Sendable {
   /// The usual time of a sync.
   var syncMilliseconds: UInt32 = 0
   /// The lasting round trip to the nearest majority; 0 if it is unknown.
@@ -24,7 +24,7 @@ struct LeaderFitness: ByteCodable, Hashable, Sendable {
   }
 }
 
-extension LeaderFitness {
+extension LeadershipFitnessReport {
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     syncMilliseconds = try reader.readUInt32()
     majorityMilliseconds = try reader.readUInt32()

@@ -6,7 +6,7 @@ import RaftCore
 /// whole cluster evicts its cache. That member stops instead, which loses nothing.
 struct DiskDataCapacity {
   /// A room in bytes.
-  struct Size: Equatable {
+  struct RejectAndEvictLimits: Equatable {
     /// The size beyond which writes are rejected.
     var current: Int
     /// The size beyond which keys are evicted. It ignores files that have only just filled the disk.
@@ -15,13 +15,13 @@ struct DiskDataCapacity {
 
   /// The latest figure of each member. It outlasts a member's absence. Counter-example to counting only those that
   /// answer: a large member restarts, and for a few seconds the smallest one decides.
-  private var rooms: [(id: NodeID, size: Size)] = []
+  private var rooms: [(id: NodeID, size: RejectAndEvictLimits)] = []
   /// The room that a majority of the voters has; nil if they have no disks, or haven't told.
-  private(set) var limit: Size?
+  private(set) var limit: RejectAndEvictLimits?
   /// The voters for which `limit` was computed.
   private var voters: [NodeID] = []
   /// The room of this node; nil without a disk.
-  private(set) var own: Size?
+  private(set) var own: RejectAndEvictLimits?
   private var confirmedAt: UInt64 = 0
 
   /// Returns the size of the data that fits into a node's directory.
@@ -58,30 +58,30 @@ struct DiskDataCapacity {
     var lasting = max(own?.lasting ?? 0, bytes)
     // A cache rather evicts a few keys than rejects writes.
     if space.isLow && bytes >= lasting / 16 * 15 || now >= confirmedAt + 15 * 60_000 { lasting = bytes }
-    own = Size(current: space.isLow ? bytes : lasting, lasting: lasting)
+    own = RejectAndEvictLimits(current: space.isLow ? bytes : lasting, lasting: lasting)
     // A figure that is nearly reached stays confirmed. Otherwise, its time could end in the middle of an export.
     if bytes >= lasting / 16 * 15 { confirmedAt = now }
   }
 
-  private subscript(id: NodeID) -> Size? { rooms.first { $0.id == id }?.size }
+  private subscript(id: NodeID) -> RejectAndEvictLimits? { rooms.first { $0.id == id }?.size }
 
   /// Records a member's room; nil if it has no disk.
-  mutating func note(_ size: Size?, of id: NodeID, in configuration: Configuration) {
+  mutating func note(_ size: RejectAndEvictLimits?, of id: NodeID, in configuration: Configuration) {
     // Every beat comes here, and hardly any has news.
     guard size != self[id] || voters != configuration.voters else { return }
     voters = configuration.voters
     rooms.removeAll { $0.id == id || configuration.member($0.id) == nil }
     if let size { rooms.append((id, size)) }
-    func ofMajority(_ bytes: (Size) -> Int) -> Int {
+    func ofMajority(_ bytes: (RejectAndEvictLimits) -> Int) -> Int {
       let sizes = voters.map { self[$0].map(bytes) ?? .max }.sorted(by: >)
       return sizes.isEmpty ? .max : sizes[sizes.count / 2]
     }
-    let common = Size(current: ofMajority { $0.current }, lasting: ofMajority { $0.lasting })
+    let common = RejectAndEvictLimits(current: ofMajority { $0.current }, lasting: ofMajority { $0.lasting })
     limit = common.current == .max ? nil : common
   }
 }
 
-extension DiskDataCapacity.Size {
+extension DiskDataCapacity.RejectAndEvictLimits {
   /// Reads the room in a beat; nil if it has none.
   init?(from reader: inout ByteReader) {
     // The text of an error would cost more than the rest of the beat.

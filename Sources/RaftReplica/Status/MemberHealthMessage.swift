@@ -89,7 +89,7 @@ struct MemberHealthTable {
     var recent = RecentRoundTrips()
     var load: ProcessLoad?
     /// The member's placement and its arrival time; nil if it has none to tell.
-    var placement: (value: LeaderFitness, receivedAt: UInt64)?
+    var placement: (value: LeadershipFitnessReport, receivedAt: UInt64)?
   }
 
   private(set) var peers: [Peer] = []
@@ -130,7 +130,7 @@ struct MemberHealthTable {
     if let position = peers.firstIndex(where: { $0.id == id }) { peers[position].load = load }
   }
 
-  mutating func take(_ placement: LeaderFitness, from id: NodeID, now: UInt64) {
+  mutating func take(_ placement: LeadershipFitnessReport, from id: NodeID, now: UInt64) {
     if let position = peers.firstIndex(where: { $0.id == id }) {
       peers[position].placement = (placement, now)
     }

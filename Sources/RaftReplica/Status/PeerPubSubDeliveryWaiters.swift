@@ -28,7 +28,7 @@ package struct PubSubDeliveryTally {
   package func count(on channel: UInt64) -> Int { totals[channel] ?? 0 }
 
   /// Adds this node's deliveries, if it knows them.
-  package mutating func add(_ own: LocalPubSubDeliveries, at revision: UInt64) {
+  package mutating func add(_ own: PubSubDeliveryHistory, at revision: UInt64) {
     guard own.deliveredThrough() >= revision, let known = own.deliveries(at: revision) else { return }
     includesOwn = true
     add(known)
@@ -43,7 +43,7 @@ package struct PubSubDeliveryTally {
   }
 }
 
-/// The publishers at this node that wait for the ``LocalPubSubDeliveries`` of its peers. Use it on the loop.
+/// The publishers at this node that wait for the ``PubSubDeliveryHistory`` of its peers. Use it on the loop.
 ///
 /// The copies in ``PeerSubscriberCounts`` aren't enough, because nodes apply a command at different times. A subscriber may leave in
 /// between, with or without the message.

@@ -62,7 +62,7 @@ public struct PeerMetrics: Hashable, Sendable {
 final class ReplicaMetricsStorage {
   var metrics = ReplicaMetrics()
   var board = ActiveProblems()
-  var harm = DegradationMonitor()
+  var harm = RecurringProblemDetector()
   /// Returns whether clients must log in; nil without a server that has users.
   var needsLogin: (() -> Bool?)?
   var health = MemberHealthTable()

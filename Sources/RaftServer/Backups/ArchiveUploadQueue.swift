@@ -12,7 +12,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
   private let loop: EventLoop
   private let worker: BackupWorker
   private var store: (any BackupStore)?
-  private var handler: ((Result<BackupHistoryChange, BackupError>) -> Void)?
+  private var handler: ((Result<LogArchiveStateChange, BackupError>) -> Void)?
   /// The last segment that was tried.
   private var last: (span: UInt64, after: LogIndex, through: LogIndex, isStored: Bool)?
 
@@ -22,7 +22,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
   }
 
   /// Returns the last entry of a span that is stored, even if the cluster doesn't know that yet.
-  func stored(of span: LogArchiveAndRetention.ArchivedLogRange) -> LogIndex {
+  func stored(of span: ArchiveAndRetentionState.ArchivedLogRange) -> LogIndex {
     guard let last, last.span == span.id else { return LogIndex(span.stored) }
     return max(LogIndex(span.stored), last.isStored ? last.through : last.after)
   }
@@ -32,8 +32,8 @@ final class ArchiveUploadQueue: @unchecked Sendable {
   /// A repeated segment keeps its end, and so its name. Counter-example to adding the newer entries: only the step after
   /// the upload fails, and each attempt leaves a longer copy.
   func upload(
-    after: LogIndex, of span: LogArchiveAndRetention.ArchivedLogRange, from replica: any BackupSource,
-    then handler: @escaping (Result<BackupHistoryChange, BackupError>) -> Void
+    after: LogIndex, of span: ArchiveAndRetentionState.ArchivedLogRange, from replica: any BackupSource,
+    then handler: @escaping (Result<LogArchiveStateChange, BackupError>) -> Void
   ) {
     let repeated = last?.span == span.id && last?.after == after ? last?.through : nil
     let through = repeated ?? replica.appliedLog.endOfSegment(after: after).last
@@ -52,9 +52,9 @@ final class ArchiveUploadQueue: @unchecked Sendable {
   }
 
   private func put(
-    _ entries: [Entry<Bytes>], of span: LogArchiveAndRetention.ArchivedLogRange, isForOldReaders: Bool
+    _ entries: [Entry<Bytes>], of span: ArchiveAndRetentionState.ArchivedLogRange, isForOldReaders: Bool
   )
-    -> Result<BackupHistoryChange, BackupError>
+    -> Result<LogArchiveStateChange, BackupError>
   {
     guard let end = entries.last?.id.index else {
       return .failure(BackupError("the node no longer has the entries"))

@@ -92,11 +92,11 @@ final class BackupChecker: @unchecked Sendable {
   }
 
   private func report(
-    _ check: BackupVerificationResult, of history: LogArchiveAndRetention, on lane: DestinationChecks,
+    _ check: BackupVerificationResult, of history: ArchiveAndRetentionState, on lane: DestinationChecks,
     after duration: UInt64
   ) {
     guard let replica, !replica.isStopped else { return }
-    let note = BackupHistoryChange.checked(span: history.span.id, from: history.span.from, check)
+    let note = LogArchiveStateChange.checked(span: history.span.id, from: history.span.from, check)
     replica.changeBackups(BackupChange(note), within: 5_000) { [self] _ in
       // A slow destination needs most of its time for the uploads.
       let pause =

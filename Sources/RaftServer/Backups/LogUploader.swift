@@ -23,7 +23,7 @@ final class LogUploader: @unchecked Sendable {
   private var lane: ArchiveUploadQueue
   /// The state at the last look.
   private var known = BackupState()
-  private var rests: [UnarchivedEntries] = []
+  private var rests: [FinalArchiveUploader] = []
   /// The callers that wait for the rests, and the timer that serves them.
   private var waiters: [(deadline: UInt64, done: () -> Void)] = []
   private var timer: LoopTimer?
@@ -93,7 +93,7 @@ final class LogUploader: @unchecked Sendable {
 
   /// Begins a span. The first one continues an earlier backup, if the log still reaches back to it.
   private func begin(
-    _ history: LogArchiveAndRetention, in range: ClosedRange<LogIndex>, of cluster: ClusterID
+    _ history: ArchiveAndRetentionState, in range: ClosedRange<LogIndex>, of cluster: ClusterID
   ) {
     guard replica?.isLeader == true else { return }
     var start = range.upperBound.rawValue
@@ -109,14 +109,14 @@ final class LogUploader: @unchecked Sendable {
     report(.begin(span: history.span.id, cluster: cluster.rawValue, after: start))
   }
 
-  private func fail(_ span: LogArchiveAndRetention.ArchivedLogRange, _ reason: String) {
+  private func fail(_ span: ArchiveAndRetentionState.ArchivedLogRange, _ reason: String) {
     waitsUntil = loop.milliseconds + Self.retryMilliseconds
     guard let replica, replica.isLeader, replica.latestBackups?.history?.failure == "" else { return }
     tell("log archiving failed: \(reason)", true)
     report(.failed(span: span.id, reason: reason))
   }
 
-  private func report(_ note: BackupHistoryChange) {
+  private func report(_ note: LogArchiveStateChange) {
     guard let replica, !replica.isStopped else { return }
     reportCount += 1
     replica.changeBackups(BackupChange(note), within: 5_000) { [self] result in
@@ -143,13 +143,13 @@ extension LogUploader: LogArchiver {
     guard let replica, let state = replica.latestBackups else { return done() }
     isStopping = true
     follow(state, replica)
-    if let rest = UnarchivedEntries(of: state, on: lane, replica) {
+    if let rest = FinalArchiveUploader(of: state, on: lane, replica) {
       let status = replica.currentStatus
       let turn = status.members.count { $0.id < status.id }
       rest.begin(at: loop.milliseconds + UInt64(turn) * Self.turnMilliseconds)
       rests.append(rest)
     }
-    waiters.append((loop.milliseconds + UnarchivedEntries.waitMilliseconds, done))
+    waiters.append((loop.milliseconds + FinalArchiveUploader.waitMilliseconds, done))
     advanceRests()
   }
 
@@ -159,7 +159,7 @@ extension LogUploader: LogArchiver {
     loop.async { [self] in
       if let replica, let state = replica.latestBackups { follow(state, replica) }
       for rest in rests { rest.begin(at: 0) }
-      waiters.append((loop.milliseconds + UnarchivedEntries.waitMilliseconds, done))
+      waiters.append((loop.milliseconds + FinalArchiveUploader.waitMilliseconds, done))
       advanceRests()
     }
   }
@@ -170,7 +170,7 @@ extension LogUploader: LogArchiver {
       if let span = state.history?.span, span.id == known.storedSpan?.id { known.history?.span = span }
       // A span that has dropped entries ends too, but the place couldn't take them.
       if state.history?.droppedAt ?? 0 <= known.history?.droppedAt ?? 0,
-        let rest = UnarchivedEntries(of: known, on: lane, replica)
+        let rest = FinalArchiveUploader(of: known, on: lane, replica)
       {
         rests.append(rest)
         lane = ArchiveUploadQueue(place: lane.place, beside: loop)
@@ -213,6 +213,6 @@ extension LogUploader: LogArchiver {
 extension Entry where Payload == Bytes {
   /// The time at which the leader appended the entry; nil if it isn't a batch.
   var batchTime: UInt64? {
-    if case .payload(let payload) = content { (try? BatchReader(payload))?.time } else { nil }
+    if case .payload(let payload) = content { (try? WriteBatchReader(payload))?.time } else { nil }
   }
 }

@@ -23,7 +23,7 @@ package struct SavedSnapshot {
   private let open: () throws -> Chunks
 
   /// Opens a `SnapshotFile`.
-  package init(file path: String) throws(VolumeOperationError) {
+  package init(file path: String) throws(StoppedNodeDirectoryError) {
     let file = try SnapshotFileReader(path)
     var start = ByteReader(try file.next() ?? [])
     (label, last, bytes) = (try? SnapshotMachineHeader(from: &start), file.head.last, file.head.bytes)
@@ -40,7 +40,8 @@ package struct SavedSnapshot {
 
   /// Opens a file with nothing but the chunks of a ``HeldSnapshot``. Returns nil if it doesn't begin like one.
   init?(chunks path: String) {
-    guard let file = try? OpenedFile(path, in: path.hasPrefix("/") ? "" : "."), let size = try? file.size(),
+    guard let file = try? ReadOnlyOpenFile(path, in: path.hasPrefix("/") ? "" : "."),
+      let size = try? file.size(),
       let start = try? file.read(from: 0, 17), !start.starts(with: "RAFTSNAP".utf8),
       let last = try? EntryID(decoding: Bytes(start.dropFirst()))
     else { return nil }
@@ -72,11 +73,11 @@ package struct SavedSnapshot {
   /// - Returns: The schedule of backups, which is paused in that directory.
   package func restore<Machine: StateMachine>(
     _ machine: Machine, into folder: String, as identity: NodeIdentity
-  ) throws(VolumeOperationError) -> BackupState.Schedule? {
+  ) throws(StoppedNodeDirectoryError) -> BackupState.Schedule? {
     let version =
       label?.version ?? (Machine.version > 1 && hasMachineVersions ? UInt32(clamping: Machine.version) : 1)
     var paused: BackupState.Schedule?
-    func save<Other: StateMachine>(_ machine: Other, isPacked: Bool) throws(VolumeOperationError) {
+    func save<Other: StateMachine>(_ machine: Other, isPacked: Bool) throws(StoppedNodeDirectoryError) {
       var applier: Applier<Other>
       do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
       paused = applier.backups.pause(in: nil)
@@ -95,7 +96,7 @@ package struct SavedSnapshot {
     guard Machine.knownBackups != nil || replay != nil else {
       // Counter-example to filling the state directly: the machine fails and rolls back, and the directory starts as a new,
       // empty node.
-      try save(OpaqueStateMachine(), isPacked: true)
+      try save(SnapshotPassthroughMachine(), isPacked: true)
       do throws(StoreError) {
         _ = try ReplicaStore.openVolume(
           VolumeOptions(path: folder), for: Applier(machine, options: ReplicaOptions()))

@@ -154,7 +154,7 @@ private func onFileThread<Value: Sendable>(_ work: @escaping @Sendable () throws
     }
   } catch let error as BackupError {
     throw StoreError.failed("\(error)")
-  } catch let refusal as VolumeOperationError {
+  } catch let refusal as StoppedNodeDirectoryError {
     throw StoreError.failed("\(refusal)")
   }
 }

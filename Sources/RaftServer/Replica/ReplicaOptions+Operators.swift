@@ -23,7 +23,7 @@ extension ReplicaOptions {
     }
     return { [weak replica] connection, bytes in
       withExtendedLifetime(scheduler) {}
-      return replica.flatMap { OperatorConnection(connection, firstBytes: bytes, of: $0) }
+      return replica.flatMap { SingleRequestConnection(connection, firstBytes: bytes, of: $0) }
     }
   }
 }

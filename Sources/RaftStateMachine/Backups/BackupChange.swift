@@ -69,7 +69,7 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
       var schedule = try BackupState.Schedule(from: &reader)
       schedule.logSeconds = try reader.readUInt32()
       self = .schedule(schedule)
-    case 9: self.init(try BackupHistoryChange(from: &reader))
+    case 9: self.init(try LogArchiveStateChange(from: &reader))
     default: throw MalformedBytes("unknown change of backups \(kind)", offset: reader.offset - 1)
     }
   }
@@ -170,7 +170,7 @@ extension BackupState {
   /// Counter-example to continuing: every backup contains its own unfinished run. A trial restore finishes that run
   /// within seconds, and writes into the bucket of the cluster that is still in use.
   package mutating func pause() -> Schedule? {
-    history = history.map { LogArchiveAndRetention(place: $0.place, span: .init(id: 0)) }
+    history = history.map { ArchiveAndRetentionState(place: $0.place, span: .init(id: 0)) }
     guard let schedule else { return nil }
     (next, run, failure) = (.max, nil, nil)
     return schedule

@@ -73,7 +73,7 @@ public struct BackupState: Hashable, Sendable {
     public var time: UInt64
     /// The reason.
     public var reason: String
-    package var note: BackupHistoryChange?
+    package var note: LogArchiveStateChange?
 
     package init(node: String, time: UInt64, reason: String) {
       (self.node, self.time, self.reason) = (node, time, reason)
@@ -94,7 +94,7 @@ public struct BackupState: Hashable, Sendable {
   public var failures: UInt64 = 0
   /// The revision of the last change.
   public var revision: UInt64 = 0
-  package var history: LogArchiveAndRetention?
+  package var history: ArchiveAndRetentionState?
 
   /// The time after a failure until another node tries, in milliseconds.
   package static let retryMilliseconds: UInt64 = 300_000
@@ -174,7 +174,7 @@ extension BackupState: ByteCodable {
     guard format > 1 else { return }
     let logSeconds = try reader.readUInt32()
     schedule?.logSeconds = logSeconds
-    history = try LogArchiveAndRetention(from: &reader)
+    history = try ArchiveAndRetentionState(from: &reader)
     if format > 2 { history?.audit = try BackupVerificationState(from: &reader) }
   }
 }

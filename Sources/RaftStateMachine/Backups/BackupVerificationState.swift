@@ -20,7 +20,7 @@ package struct BackupVerificationResult: Hashable, Sendable {
   package var needsBackup = false
 }
 
-/// The facts that feature level 8 adds to a ``LogArchiveAndRetention``.
+/// The facts that feature level 8 adds to an ``ArchiveAndRetentionState``.
 package struct BackupVerificationState: Hashable, Sendable {
   /// The member that has made the last backup; nil if that backup may be in another place.
   package var writer: NodeID?
@@ -59,7 +59,7 @@ extension BackupState {
   }
 }
 
-extension LogArchiveAndRetention {
+extension ArchiveAndRetentionState {
   /// Gives up the moments that the last check has found lost.
   mutating func acceptLoss() {
     guard let from = audit?.check?.from, span.from > 0, from > span.from else { return }

@@ -7,7 +7,7 @@ package enum ReplicaRecordKeys {
   /// The only Raft group so far.
   private static let group: UInt32 = 0
 
-  enum Table: UInt8 {
+  enum RecordKindPrefix: UInt8 {
     /// Consensus store, one record: term, vote, and what is known about the end of the log.
     case state = 16
     /// Consensus store, one record: the start of the log, and the snapshot that it follows.
@@ -46,12 +46,13 @@ package enum ReplicaRecordKeys {
   }
 
   package static func isEntry(_ key: Bytes) -> Bool {
-    key.count == 13 && key[4] == Table.entry.rawValue && key[0] | key[1] | key[2] | key[3] == 0
+    key.count == 13 && key[4] == RecordKindPrefix.entry.rawValue && key[0] | key[1] | key[2] | key[3] == 0
   }
 
   static func isChunk(_ key: Bytes) -> Bool { key.starts(with: self.key(.piece)) }
 
-  private static func key(_ table: Table, _ first: UInt64? = nil, _ second: UInt64? = nil) -> Bytes {
+  private static func key(_ table: RecordKindPrefix, _ first: UInt64? = nil, _ second: UInt64? = nil) -> Bytes
+  {
     Bytes(upTo: 21) {
       $0.append(bigEndian: group)
       $0.append(table.rawValue)

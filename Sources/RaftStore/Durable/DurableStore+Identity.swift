@@ -28,7 +28,7 @@ extension DurableStore {
   }
 
   func tellStatesOfCluster() throws(StoreError) {
-    if let home = states as? any ClusterBoundStateStorage, let cluster = try identity()?.cluster {
+    if let home = states as? any ClusterIDRecordingStorage, let cluster = try identity()?.cluster {
       try home.enter(cluster)
     }
   }

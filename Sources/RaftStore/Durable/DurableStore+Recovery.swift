@@ -3,12 +3,12 @@ import RaftCore
 // Recovery after a restart, and the checks on what it finds.
 
 /// A store that can leave the commands of its log on the device when it recovers.
-package protocol LazilyRecoveringLogStore: LogStore, SnapshotStore {
+package protocol PayloadSkippingLogStore: LogStore, SnapshotStore {
   /// Like ``LogStore/recover()``. If `isSparing` and the store keeps a state, the entries come without their commands.
   mutating func recover(isSparing: Bool) throws(StoreError) -> RecoveredState<Bytes>?
 }
 
-extension DurableStore: LazilyRecoveringLogStore {
+extension DurableStore: PayloadSkippingLogStore {
   /// Reads the contents of both stores, and removes anything that a crash left unfinished.
   ///
   /// - Throws: ``StoreError/corrupt(_:)`` naming the damage. If a log has a hole, or ends before its own last

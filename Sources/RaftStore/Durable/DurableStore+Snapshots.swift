@@ -98,7 +98,7 @@ extension DurableStore: SnapshotStore {
   private mutating func beginReception(
     _ piece: InstallSnapshot, _ isOfFiles: Bool
   ) throws(StoreError) -> SnapshotReceiveState {
-    if isOfFiles, let home = states as? any FileSnapshotStateStorage {
+    if isOfFiles, let home = states as? any CheckpointableStateStorage {
       return SnapshotReceiveState(
         progress: SnapshotReceiveProgress(piece), files: try home.receive(bytes: piece.bytes))
     }
@@ -128,7 +128,7 @@ extension DurableStore: SnapshotStore {
   ///
   /// - Throws: ``StoreError``.
   public mutating func receivedState(_ snapshot: Snapshot) throws(StoreError) -> MachineState? {
-    guard let home = states as? any FileSnapshotStateStorage, let folder = reception?.folder,
+    guard let home = states as? any CheckpointableStateStorage, let folder = reception?.folder,
       reception?.progress.fingerprint == snapshot.fingerprint
     else { return nil }
     lastState += 1

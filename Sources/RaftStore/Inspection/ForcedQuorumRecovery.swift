@@ -2,7 +2,7 @@ import RaftCore
 
 /// Recovers a node whose cluster can't go on. The node becomes the only voter of a new cluster.
 package enum ForcedQuorumRecovery {
-  /// Changes the directory of a stopped node that has passed ``VolumeCheck``.
+  /// Changes the directory of a stopped node that has passed ``OfflineVolumeChecker``.
   ///
   /// Identity, hard state and the new end of the log are written as one batch to one database,
   /// with one sync. A crash therefore leaves either the unchanged member of the old cluster or the member of
@@ -15,26 +15,28 @@ package enum ForcedQuorumRecovery {
   ///   - cut: The first entry to remove, which the stored state must not include; nil to keep the whole log.
   ///   - last: The entry that takes its place.
   /// - Returns: The entry that names the node the only voter.
-  /// - Throws: ``VolumeOperationError``. In that case nothing has changed, unless the device failed.
+  /// - Throws: ``StoppedNodeDirectoryError``. In that case nothing has changed, unless the device failed.
   package static func form(
     at path: String, _ identity: NodeIdentity, replacingFrom cut: LogIndex? = nil,
     with last: Entry<Bytes>? = nil
-  ) throws(VolumeOperationError) -> EntryID {
+  ) throws(StoppedNodeDirectoryError) -> EntryID {
     try withStore(at: path) { store throws(StoreError) in
       try store.becomeOnlyVoter(identity, replacingFrom: cut, with: last)
     }
   }
 
   /// Returns the end of a stopped node's log.
-  package static func entries(at path: String, from first: LogIndex) throws(VolumeOperationError) -> [Entry<
-    Bytes
-  >] {
+  package static func entries(at path: String, from first: LogIndex) throws(StoppedNodeDirectoryError)
+    -> [Entry<
+      Bytes
+    >]
+  {
     try withStore(at: path) { store throws(StoreError) in try store.readEntries(from: first, to: nil) }
   }
 
   private static func withStore<Value>(
     at path: String, _ body: (inout DurableStore<RocksBackend>) throws(StoreError) -> Value
-  ) throws(VolumeOperationError) -> Value {
+  ) throws(StoppedNodeDirectoryError) -> Value {
     // Opening a volume would create one if it is missing.
     _ = try VolumeDirectory(reading: path)
     do throws(StoreError) {

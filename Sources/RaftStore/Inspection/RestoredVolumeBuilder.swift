@@ -17,13 +17,13 @@ package enum RestoredVolumeBuilder {
   ///   - open: Opens the directory, if the machine needs that done in its own way.
   ///   - fill: Writes the state, and returns its feature level. Counter-example to starting at level 1: the level
   ///     rises only after a check of all data, and until then the node refuses most commands.
-  /// - Throws: ``VolumeOperationError``.
+  /// - Throws: ``StoppedNodeDirectoryError``.
   package static func make(
     at path: String, last: @autoclosure () -> EntryID, _ identity: NodeIdentity,
     version: @autoclosure () -> UInt32 = 1,
     open: ((VolumeOptions) throws(StoreError) -> DurableStore<RocksBackend>)? = nil,
     _ fill: (MachineState) throws(StoreError) -> UInt8
-  ) throws(VolumeOperationError) {
+  ) throws(StoppedNodeDirectoryError) {
     try inEmptyDirectory(path) { () throws(StoreError) in
       let options = VolumeOptions(path: path)
       var store = if let open { try open(options) } else { try Volume.open(options, keepsState: true) }
@@ -48,7 +48,7 @@ package enum RestoredVolumeBuilder {
   package static func make(
     at path: String, last: EntryID, _ identity: NodeIdentity, level: UInt8, version: UInt32, isPacked: Bool,
     _ write: (SnapshotDraft, IndexedConfiguration) throws(StoreError) -> Snapshot
-  ) throws(VolumeOperationError) {
+  ) throws(StoppedNodeDirectoryError) {
     try inEmptyDirectory(path) { () throws(StoreError) in
       var options = VolumeOptions(path: path)
       // The program that wrote the snapshot may be older than the tool that restores it.
@@ -73,7 +73,7 @@ package enum RestoredVolumeBuilder {
   }
 
   private static func inEmptyDirectory(_ path: String, _ write: () throws(StoreError) -> Void)
-    throws(VolumeOperationError)
+    throws(StoppedNodeDirectoryError)
   {
     if VolumeDirectory.isDirectory(path) {
       let names: [String]

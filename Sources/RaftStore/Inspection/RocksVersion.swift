@@ -20,7 +20,7 @@ package struct RocksVersion: Equatable {
         .max { ($0.count, $0) < ($1.count, $1) }
     }
     guard let state = latest("data-", in: path), let name = latest("OPTIONS-", in: "\(path)/\(state)"),
-      let start = try? OpenedFile(name, in: "\(path)/\(state)").read(from: 0, 1_024)
+      let start = try? ReadOnlyOpenFile(name, in: "\(path)/\(state)").read(from: 0, 1_024)
     else { return nil }
     self.init(inOptions: String(decoding: start, as: UTF8.self))
   }

@@ -42,10 +42,10 @@ package enum SnapshotFile {
 
   /// Reads a whole file and checks everything in it.
   ///
-  /// - Throws: ``VolumeOperationError`` if it cannot be read or is incomplete.
+  /// - Throws: ``StoppedNodeDirectoryError`` if it cannot be read or is incomplete.
   package static func verify(
     _ path: String, tell: (UInt64, UInt64) -> Void = { _, _ in }
-  ) throws(VolumeOperationError) -> Head {
+  ) throws(StoppedNodeDirectoryError) -> Head {
     let reader = try SnapshotFileReader(path)
     while try reader.next() != nil { tell(reader.offset, reader.head.bytes) }
     return reader.head
@@ -67,7 +67,7 @@ extension SnapshotFile.Head {
     return writer.bytes
   }
 
-  init(_ content: Bytes, in path: String) throws(VolumeOperationError) {
+  init(_ content: Bytes, in path: String) throws(StoppedNodeDirectoryError) {
     guard content.starts(with: SnapshotFile.mark), content.count > SnapshotFile.mark.count else {
       throw .unfit("\(path) is not a snapshot file")
     }
@@ -106,8 +106,8 @@ package final class SnapshotFileWriter {
 
   /// Creates a file.
   ///
-  /// - Throws: ``VolumeOperationError`` if the file already exists or cannot be written.
-  package init(_ path: String, _ head: SnapshotFile.Head) throws(VolumeOperationError) {
+  /// - Throws: ``StoppedNodeDirectoryError`` if the file already exists or cannot be written.
+  package init(_ path: String, _ head: SnapshotFile.Head) throws(StoppedNodeDirectoryError) {
     self.path = path
     encoder = SnapshotFileEncoder(head)
     guard access(path, F_OK) != 0 else { throw .unfit("\(path) already exists; choose another name") }
@@ -123,18 +123,18 @@ package final class SnapshotFileWriter {
   }
 
   /// Appends the next bytes of the snapshot.
-  package func add(_ content: Bytes) throws(VolumeOperationError) { try write(encoder.add(content)) }
+  package func add(_ content: Bytes) throws(StoppedNodeDirectoryError) { try write(encoder.add(content)) }
 
   /// Makes the file durable and gives it its final name.
   ///
-  /// - Throws: ``VolumeOperationError`` if it cannot be written, or the bytes do not match the header.
-  package func finish() throws(VolumeOperationError) {
+  /// - Throws: ``StoppedNodeDirectoryError`` if it cannot be written, or the bytes do not match the header.
+  package func finish() throws(StoppedNodeDirectoryError) {
     try write(encoder.finish())
     do throws(StoreError) { try draft.finish(as: path) } catch { throw .failed("\(error)") }
     isFinished = true
   }
 
-  private func write(_ content: Bytes) throws(VolumeOperationError) {
+  private func write(_ content: Bytes) throws(StoppedNodeDirectoryError) {
     do throws(StoreError) { try draft.append(content[...]) } catch { throw .failed("\(error)") }
   }
 }
@@ -152,8 +152,8 @@ package final class SnapshotFileReader {
 
   /// Opens a file.
   ///
-  /// - Throws: ``VolumeOperationError`` if it cannot be read or is not a snapshot file.
-  package init(_ path: String) throws(VolumeOperationError) {
+  /// - Throws: ``StoppedNodeDirectoryError`` if it cannot be read or is not a snapshot file.
+  package init(_ path: String) throws(StoppedNodeDirectoryError) {
     self.path = path
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
@@ -161,7 +161,7 @@ package final class SnapshotFileReader {
     }
     self.descriptor = descriptor
     var start: Bytes = []
-    do throws(VolumeOperationError) {
+    do throws(StoppedNodeDirectoryError) {
       start = try Self.read(SnapshotFile.headBytes, from: descriptor, path)
       head = try SnapshotFile.Head(start, in: path)
     } catch {
@@ -175,8 +175,8 @@ package final class SnapshotFileReader {
 
   /// Returns the next bytes of the snapshot. Returns nil at the end, after verifying the complete snapshot.
   ///
-  /// - Throws: ``VolumeOperationError`` if the file is damaged, truncated, or continues after its end.
-  package func next() throws(VolumeOperationError) -> Bytes? {
+  /// - Throws: ``StoppedNodeDirectoryError`` if the file is damaged, truncated, or continues after its end.
+  package func next() throws(StoppedNodeDirectoryError) -> Bytes? {
     guard !isAtEnd else { return nil }
     let start = try take(8)
     guard start.count == 8 else { throw cutOff }
@@ -196,7 +196,7 @@ package final class SnapshotFileReader {
     return content
   }
 
-  private func end(_ expected: UInt32, before last: Bytes) throws(VolumeOperationError) -> Bytes? {
+  private func end(_ expected: UInt32, before last: Bytes) throws(StoppedNodeDirectoryError) -> Bytes? {
     guard FastChecksum.crc32c(last, in: 0..<4, seed: checksum) == expected, offset == head.bytes,
       fingerprint.value == head.fingerprint, try take(1).isEmpty
     else { throw damaged }
@@ -204,22 +204,22 @@ package final class SnapshotFileReader {
     return nil
   }
 
-  private var damaged: VolumeOperationError {
+  private var damaged: StoppedNodeDirectoryError {
     .unfit("\(path) is damaged after byte \(offset) of the snapshot: use another copy")
   }
 
-  private var cutOff: VolumeOperationError {
+  private var cutOff: StoppedNodeDirectoryError {
     .unfit("\(path) is truncated after byte \(offset) of \(head.bytes) of the snapshot: use another copy")
   }
 
-  private func take(_ count: Int) throws(VolumeOperationError) -> Bytes {
+  private func take(_ count: Int) throws(StoppedNodeDirectoryError) -> Bytes {
     try Self.read(count, from: descriptor, path)
   }
 
   /// Reads `count` bytes, or fewer at the end of the file.
   private static func read(
     _ count: Int, from descriptor: Int32, _ path: String
-  ) throws(VolumeOperationError) -> Bytes {
+  ) throws(StoppedNodeDirectoryError) -> Bytes {
     guard let content = FileSystemCalls.read(count, from: descriptor) else {
       throw .failed("the file \(path) cannot be read: \(systemReason())")
     }

@@ -38,8 +38,8 @@ package struct SnapshotFileEncoder: Sendable {
 
   /// Returns the last bytes of the file.
   ///
-  /// - Throws: ``VolumeOperationError`` if the snapshot does not match the header.
-  package mutating func finish() throws(VolumeOperationError) -> Bytes {
+  /// - Throws: ``StoppedNodeDirectoryError`` if the snapshot does not match the header.
+  package mutating func finish() throws(StoppedNodeDirectoryError) -> Bytes {
     guard bytes == head.bytes, fingerprint.value == head.fingerprint else {
       throw .unfit("the snapshot arrived damaged: \(bytes) bytes of \(head.bytes); try again")
     }

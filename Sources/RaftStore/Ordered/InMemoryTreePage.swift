@@ -8,9 +8,9 @@ import RaftCore
 /// `@unchecked Sendable` because the memory changes only while exactly one page refers to it, which is checked
 /// first.
 struct InMemoryTreePage: @unchecked Sendable {
-  private var storage: ManagedBuffer<InMemoryPageView.Header, UInt64>
+  private var storage: ManagedBuffer<InMemoryTreePageView.Header, UInt64>
   /// The pairs. They are valid until the page changes or goes away.
-  private(set) var content: InMemoryPageView
+  private(set) var content: InMemoryTreePageView
 
   var weight: Int {
     defer { keepAlive() }
@@ -33,15 +33,15 @@ struct InMemoryTreePage: @unchecked Sendable {
   }
 
   private init(prefix: UnsafeRawBufferPointer, capacity: Int) {
-    let words = (InMemoryPageView.prefixMax + capacity + 7) / 8
+    let words = (InMemoryTreePageView.prefixMax + capacity + 7) / 8
     storage = .create(minimumCapacity: words) { buffer in
-      InMemoryPageView.Header(
+      InMemoryTreePageView.Header(
         prefixCount: prefix.count, end: buffer.withUnsafeMutablePointerToElements { $0 + words })
     }
     content = storage.withUnsafeMutablePointers { header, start in
       precondition(UnsafeRawPointer(header + 1) == UnsafeRawPointer(start), "the prefix follows the header")
       BorrowedKeyOrValue(prefix).copy(to: start)
-      return InMemoryPageView(header: header)
+      return InMemoryTreePageView(header: header)
     }
   }
 
@@ -88,7 +88,7 @@ struct InMemoryTreePage: @unchecked Sendable {
       let shared = content.key(at: range.upperBound - 1).withUnsafeBytes(first.sharedCount)
       return page(
         with: range,
-        prefix: UnsafeRawBufferPointer(rebasing: first[..<min(shared, InMemoryPageView.prefixMax)]))
+        prefix: UnsafeRawBufferPointer(rebasing: first[..<min(shared, InMemoryTreePageView.prefixMax)]))
     }
   }
 
@@ -100,8 +100,8 @@ struct InMemoryTreePage: @unchecked Sendable {
     key.withMemory { memory in
       let shared =
         content.count == 0
-        ? min(key.count, InMemoryPageView.prefixMax) : memory.sharedCount(with: content.prefix)
-      let size = InMemoryPageView.size(of: value, for: key, prefixCount: shared)
+        ? min(key.count, InMemoryTreePageView.prefixMax) : memory.sharedCount(with: content.prefix)
+      let size = InMemoryTreePageView.size(of: value, for: key, prefixCount: shared)
       if content.count == 0 || shared < content.prefix.count {
         self = page(
           with: 0..<content.count, prefix: UnsafeRawBufferPointer(rebasing: memory[..<shared]), extra: size)
@@ -117,7 +117,7 @@ struct InMemoryTreePage: @unchecked Sendable {
   /// Replaces the short value at the end of a path that was just found with one of the same length. No page changes its
   /// size or its weight.
   mutating func overwrite(
-    with value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer, along path: TreePath
+    with value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer, along path: OrderedTreeSearchHint
   ) {
     makeUnique()
     let position = path.first ?? content.place(of: key)

@@ -59,7 +59,8 @@ public struct MemoryBackend: OrderedStore {
 
   /// Lends the whole value of `key` to `body`, unless there is none. It tries `path` first, and then updates it.
   package func withValue(
-    of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (UnsafeRawBufferPointer) -> Void
+    of key: UnsafeRawBufferPointer, along path: inout OrderedTreeSearchHint,
+    _ body: (UnsafeRawBufferPointer) -> Void
   ) {
     _ = tree.withValue(of: key, along: &path) { $0.withMemory(body) }
   }
@@ -67,7 +68,7 @@ public struct MemoryBackend: OrderedStore {
   /// Sets or removes the value of `key` if `accepts` returns true for its whole former value, which is nil if there is
   /// none. Returns whether it did.
   package mutating func put(
-    _ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer, along path: TreePath,
+    _ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer, along path: OrderedTreeSearchHint,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
     tree.put(value.map { BorrowedKeyOrValue($0) }, for: key, along: path) {

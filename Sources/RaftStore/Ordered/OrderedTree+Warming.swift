@@ -18,7 +18,7 @@ extension OrderedTree {
     // Asking a page whether it's a leaf would already wait for it.
     var (first, depth) = (root.content, 0)
     while !first.isLeaf { (first, depth) = (first.child(at: 0), depth + 1) }
-    typealias Search = (key: UnsafeRawBufferPointer, leaf: InMemoryPageView)
+    typealias Search = (key: UnsafeRawBufferPointer, leaf: InMemoryTreePageView)
     withUnsafeTemporaryAllocation(byteCount: MemoryBackend.warmedMax * Self.warmedKeyBytes, alignment: 1) {
       keys in
       withUnsafeTemporaryAllocation(of: Search.self, capacity: MemoryBackend.warmedMax) { searches in

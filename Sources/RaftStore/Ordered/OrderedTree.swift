@@ -17,14 +17,15 @@ struct OrderedTree: Sendable {
   /// Returns what `body` makes of the value of a key, or nil if there is none.
   @inline(__always)
   func withValue<Result>(of key: UnsafeRawBufferPointer, _ body: (BorrowedKeyOrValue) -> Result) -> Result? {
-    var path = TreePath()
+    var path = OrderedTreeSearchHint()
     return withValue(of: key, along: &path, body)
   }
 
   /// Does the same, but tries `path` first. Afterwards, `path` leads to the place where the key belongs.
   @inline(__always)
   func withValue<Result>(
-    of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (BorrowedKeyOrValue) -> Result
+    of key: UnsafeRawBufferPointer, along path: inout OrderedTreeSearchHint,
+    _ body: (BorrowedKeyOrValue) -> Result
   ) -> Result? {
     defer { root.keepAlive() }
     guard let (leaf, position) = root.content.find(key, along: &path) else { return nil }
@@ -47,7 +48,8 @@ struct OrderedTree: Sendable {
   /// Sets or removes the value of a key if `accepts` returns true for the former one. Returns whether it did.
   @discardableResult @inline(__always)
   mutating func put(
-    _ value: BorrowedKeyOrValue?, for key: UnsafeRawBufferPointer, along path: TreePath = TreePath(),
+    _ value: BorrowedKeyOrValue?, for key: UnsafeRawBufferPointer,
+    along path: OrderedTreeSearchHint = OrderedTreeSearchHint(),
     if accepts: (BorrowedKeyOrValue?) -> Bool = { _ in true }
   ) -> Bool {
     var path = path
@@ -93,7 +95,7 @@ struct OrderedTree: Sendable {
   }
 }
 
-extension InMemoryPageView {
+extension InMemoryTreePageView {
   private static var countMax: Int { 128 }
   private static var sizeMax: Int { 8_192 }
 
@@ -114,8 +116,8 @@ extension InMemoryPageView {
 
   /// Returns the place of a key, or nil if it's absent. If `path` doesn't lead there, a search replaces it.
   @inline(__always)
-  fileprivate func find(_ key: UnsafeRawBufferPointer, along path: inout TreePath) -> (
-    leaf: InMemoryPageView, position: Int
+  fileprivate func find(_ key: UnsafeRawBufferPointer, along path: inout OrderedTreeSearchHint) -> (
+    leaf: InMemoryTreePageView, position: Int
   )? {
     var (page, rest, depth) = (self, path, 0)
     while let position = rest.first, position <= page.count {
@@ -125,7 +127,7 @@ extension InMemoryPageView {
       }
       (page, rest) = (page.child(at: position), rest.rest)
     }
-    (page, path) = (self, TreePath())
+    (page, path) = (self, OrderedTreeSearchHint())
     while true {
       let (position, isFound) = page.position(of: key)
       guard !page.isLeaf else {
@@ -179,7 +181,8 @@ extension InMemoryPageView {
 extension InMemoryTreePage {
   /// Adds, replaces or removes the pair at the end of a path that was just found.
   fileprivate mutating func put(
-    _ value: BorrowedKeyOrValue?, for key: UnsafeRawBufferPointer, along path: TreePath, isFound: Bool
+    _ value: BorrowedKeyOrValue?, for key: UnsafeRawBufferPointer, along path: OrderedTreeSearchHint,
+    isFound: Bool
   ) {
     let position = path.first ?? content.place(of: key)
     guard content.isLeaf else {

@@ -9,10 +9,11 @@ package final class RocksDatabase {
   let writeBufferBytes = 0
   let flushBytes = 0
   let memoryBytes = 0
-  let copies: SnapshotDirectories? = nil
+  let copies: TemporarySnapshotDirectories? = nil
 
   init(
-    at path: String, _ settings: Options, holding folder: (any Sendable)?, _ copies: SnapshotDirectories?
+    at path: String, _ settings: Options, holding folder: (any Sendable)?,
+    _ copies: TemporarySnapshotDirectories?
   ) throws(StoreError) {
     throw Volume.unsupported
   }

@@ -8,7 +8,7 @@ import RaftCore
 /// The value's key holds a stub. The index repeats that stub, so that no value of a state machine can pass for one, and so
 /// that a flush finds the chunks of the values that it replaces.
 struct ChunkedValue {
-  /// The first bytes of the keys. They follow those of ``BorrowedStateKey/KeyPrefixByte``.
+  /// The first bytes of the keys. They follow those of ``BorrowedStateKey/KeyOwnerPrefix``.
   static var indexMark: UInt8 { 3 }
   static var chunkMark: UInt8 { 4 }
   /// The longest key whose value may have chunks, each of which repeats the key.

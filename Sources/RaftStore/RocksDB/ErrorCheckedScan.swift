@@ -26,7 +26,7 @@ struct ErrorCheckedScan {
   /// visited last may have been wrong.
   func run(from lower: Bytes, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool) throws(StoreError) {
     var cursor = RocksCursor(database, at: instant, before: upper)
-    let reads = FileReadCounter()
+    let reads = RocksThreadReadCounter()
     // The blocks of a stretch must stay in the cache, where they are no longer compressed.
     let stretchBytes = UInt64(min(max(database.cacheBytes / 32, 1), 256 << 10))
     var next = Optional(lower)
@@ -55,7 +55,7 @@ struct ErrorCheckedScan {
 
   /// Checks the stretch that the cursor has just passed.
   private func confirm(
-    _ steps: Int, from start: Bytes, with cursor: RocksCursor, _ reads: borrowing FileReadCounter
+    _ steps: Int, from start: Bytes, with cursor: RocksCursor, _ reads: borrowing RocksThreadReadCounter
   ) throws(StoreError) {
     let (end, before, skipped) = (cursor.key, reads.bytes, reads.tombstones)
     // Views are scanned on other threads, whose tombstones the state doesn't see.
@@ -97,7 +97,7 @@ struct ErrorCheckedScan {
 }
 
 /// The library's count of what the current thread has read from files.
-struct FileReadCounter: ~Copyable {
+struct RocksThreadReadCounter: ~Copyable {
   private let counters: OpaquePointer
 
   init() {

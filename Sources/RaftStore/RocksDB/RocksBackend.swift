@@ -2,13 +2,13 @@ import RaftCore
 
 /// A store of a ``Volume``. Depending on the volume's format, it is a RocksDB database, or plain files.
 public struct RocksBackend: OrderedStore {
-  private enum BackingStore {
+  private enum DatabaseLogOrSnapshots {
     case database(RocksDatabase)
     case log(VolumeLog)
     case snapshots(VolumeSnapshots)
   }
 
-  private let storage: BackingStore
+  private let storage: DatabaseLogOrSnapshots
   private var copies = 0
 
   init(_ database: RocksDatabase) { storage = .database(database) }

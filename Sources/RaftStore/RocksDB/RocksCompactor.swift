@@ -26,9 +26,9 @@ final class RocksCompactor: Sendable {
   /// minutes. After five seconds, the flush counts as hanging, and after ten, requests time out.
   private static let patience = 3_000
 
-  let files: RocksSSTFileOperations
+  let files: RocksCompactionOperations
   let limits: CompactionThresholds
-  let longestRecord = MaxRecordSizeBound()
+  let longestRecord = PrefetchRecordSizeBound()
   private let path: String
   private let settings: RocksDatabase.Options
   private let waiting = Mutex((work: PendingWork(), isRunning: false))
@@ -40,7 +40,7 @@ final class RocksCompactor: Sendable {
   init(
     of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options, limits: CompactionThresholds
   ) {
-    (files, self.path, self.settings) = (RocksSSTFileOperations(handle: handle), path, settings)
+    (files, self.path, self.settings) = (RocksCompactionOperations(handle: handle), path, settings)
     self.limits = limits
   }
 

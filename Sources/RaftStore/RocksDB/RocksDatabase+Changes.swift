@@ -115,7 +115,7 @@ extension RocksDatabase {
   /// Brings the draft back into the system's cache, from which the library has dropped it. Otherwise, the thread
   /// that applies entries would fetch it from the disk block by block.
   private func readDraft() throws(StoreError) {
-    let (file, step) = (try OpenedFile(Self.draftName, in: path), 128 << 10)
+    let (file, step) = (try ReadOnlyOpenFile(Self.draftName, in: path), 128 << 10)
     let size = try file.size()
     for offset in stride(from: 0, to: size, by: step) {
       _ = try file.read(from: offset, min(step, Int(size - offset)))

@@ -50,7 +50,7 @@ extension RocksDatabase {
     compactor.longestRecord.note(bytes: records.longestPairBytes)
     // A release that may still open the files wouldn't keep this record up to date.
     if mayChunk, let record = compactor.longestRecord.takeChange() {
-      records.trailer = [(MaxRecordSizeBound.key, record)]
+      records.trailer = [(PrefetchRecordSizeBound.key, record)]
     }
     return records
   }

@@ -40,7 +40,7 @@ extension RocksDatabase: CacheableStateDevice {
   }
 
   package func source(of read: () -> Void) -> SlowestTierRead {
-    let files = FileReadCounter()
+    let files = RocksThreadReadCounter()
     let (before, used) = (files.bytes, SystemClock.nanoseconds(CLOCK_THREAD_CPUTIME_ID))
     let begin = SystemClock.nanoseconds(CLOCK_MONOTONIC)
     read()

@@ -30,7 +30,7 @@ package final class RocksDatabase: @unchecked Sendable {
   private let lock = Mutex(())
   let place: DatabaseDirectory
   /// The location for copies of its files, or nil if none are made.
-  let copies: SnapshotDirectories?
+  let copies: TemporarySnapshotDirectories?
   let compactor: RocksCompactor
   /// The tombstones that an ``ErrorCheckedScan`` of the current contents has passed again. Counter-example to counting them as
   /// skipped: all those of a stretch seem to lie at its end, and each stretch leaves a removed range that holds nothing.
@@ -38,7 +38,8 @@ package final class RocksDatabase: @unchecked Sendable {
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.
   init(
-    at path: String, _ settings: Options, holding folder: (any Sendable)?, _ copies: SnapshotDirectories?
+    at path: String, _ settings: Options, holding folder: (any Sendable)?,
+    _ copies: TemporarySnapshotDirectories?
   ) throws(StoreError) {
     place = DatabaseDirectory(path, holding: folder)
     self.copies = copies
@@ -100,7 +101,7 @@ package final class RocksDatabase: @unchecked Sendable {
   /// After a read error, the bound stays unknown, which is safe.
   private func loadLongestRecord() {
     guard compactor.files.bytes > 0 else { return compactor.longestRecord.didScan(upTo: nil) }
-    if let record = try? get(MaxRecordSizeBound.key) { compactor.longestRecord.load(record) }
+    if let record = try? get(PrefetchRecordSizeBound.key) { compactor.longestRecord.load(record) }
   }
 
   /// Sets the sizes of buffers, levels and files.
@@ -400,7 +401,8 @@ extension RocksDatabase: StateDevice {
 
   /// Only differences on one thread mean anything, and only while other threads scan nothing but views.
   package var skippedTombstones: Int {
-    Int(truncatingIfNeeded: FileReadCounter().tombstones &- repeatedTombstones.load(ordering: .relaxed))
+    Int(
+      truncatingIfNeeded: RocksThreadReadCounter().tombstones &- repeatedTombstones.load(ordering: .relaxed))
   }
 
   /// Removes the directory once the database is no longer used.

@@ -66,7 +66,7 @@ struct RocksLogFileInspector {
   /// RocksDB names only the manifest if just a few bytes are missing.
   static func openDatabase(
     at folder: String, _ options: RocksDatabase.Options, holding volume: VolumeDirectory? = nil,
-    _ copies: SnapshotDirectories? = nil
+    _ copies: TemporarySnapshotDirectories? = nil
   ) throws(StoreError) -> RocksDatabase {
     do throws(StoreError) {
       return try RocksDatabase(at: folder, options, holding: volume, copies)

@@ -16,7 +16,7 @@ public final class SnapshotFolder: @unchecked Sendable {
   /// The offset of each file in the snapshot.
   private let starts: [UInt64]
   /// The file that was read last. It stays open because chunks are read in order.
-  private let opened = Mutex<OpenedFile?>(nil)
+  private let opened = Mutex<ReadOnlyOpenFile?>(nil)
   private let owner: VolumeDirectory
 
   /// The size of the snapshot in bytes.
@@ -113,7 +113,7 @@ public final class SnapshotFolder: @unchecked Sendable {
   ) throws(StoreError) {
     let result = opened.withLock { opened -> Result<Bytes, StoreError> in
       do throws(StoreError) {
-        if opened?.name != name { opened = try OpenedFile(name, in: path) }
+        if opened?.name != name { opened = try ReadOnlyOpenFile(name, in: path) }
         return .success(try opened?.read(from: offset, count) ?? [])
       } catch {
         return .failure(error)
@@ -136,7 +136,7 @@ public final class SnapshotFolder: @unchecked Sendable {
       if file.name.hasSuffix(".sst") {
         guard link(source, copy) == 0 else { throw .file(copy, cannotBe: "created") }
       } else {
-        let content = try OpenedFile(file.name, in: path).read(from: 0, Int(file.bytes))
+        let content = try ReadOnlyOpenFile(file.name, in: path).read(from: 0, Int(file.bytes))
         let written = try SequentialFileWriter(copy)
         try written.append(content[...])
         try written.sync()
@@ -167,7 +167,7 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
   init(of path: String) throws(StoreError) {
     files = []
     for name in try VolumeDirectory.names(in: path) {
-      files.append(File(name: name, bytes: try OpenedFile(name, in: path).size()))
+      files.append(File(name: name, bytes: try ReadOnlyOpenFile(name, in: path).size()))
     }
   }
 
@@ -215,7 +215,7 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
 }
 
 /// A file that is open for reading.
-package final class OpenedFile {
+package final class ReadOnlyOpenFile {
   let name: String
   private let path: String
   private let descriptor: Int32

@@ -4,7 +4,7 @@ import RaftSystem
 /// A key of a state, in memory that is valid only during the call that passes it. On the device, it's a byte for
 /// its owner, followed by the owner's key.
 struct BorrowedStateKey {
-  enum KeyPrefixByte: UInt8 {
+  enum KeyOwnerPrefix: UInt8 {
     case node, machine
     /// The owner of the state machine's numbers. Scans of the other keys never reach them.
     case counts
@@ -25,11 +25,11 @@ struct BorrowedStateKey {
 
   private let mark: UInt8
   private let content: UnsafeRawBufferPointer
-  /// The hash for a ``KeyHashIndex``.
+  /// The hash for a ``KeyPositionHashTable``.
   let hash: UInt32
 
-  init(_ owner: KeyPrefixByte, _ content: UnsafeRawBufferPointer) {
-    (mark, self.content, hash) = (owner.rawValue, content, KeyHashIndex.hash(content))
+  init(_ owner: KeyOwnerPrefix, _ content: UnsafeRawBufferPointer) {
+    (mark, self.content, hash) = (owner.rawValue, content, KeyPositionHashTable.hash(content))
   }
 
   /// Creates a key from its stored form and its known hash.
@@ -39,12 +39,12 @@ struct BorrowedStateKey {
 
   /// Returns the ``hash`` of a key's stored form.
   static func hash(ofStored stored: UnsafeRawBufferPointer) -> UInt32 {
-    KeyHashIndex.hash(UnsafeRawBufferPointer(rebasing: stored.dropFirst()))
+    KeyPositionHashTable.hash(UnsafeRawBufferPointer(rebasing: stored.dropFirst()))
   }
 
   /// Returns the stored form of the end of a scan. Nil stands for the end of all keys of the state machine.
   static func machineEnd(_ upper: Bytes?) -> Bytes {
-    upper.map(KeyPrefixByte.machine.stored) ?? KeyPrefixByte.counts.stored([])
+    upper.map(KeyOwnerPrefix.machine.stored) ?? KeyOwnerPrefix.counts.stored([])
   }
 
   /// Returns the owner's key.

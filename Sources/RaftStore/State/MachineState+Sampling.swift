@@ -27,7 +27,7 @@ extension MachineState {
     #if RocksDB
     guard let database else { return }
     let cursor = RocksCursor(database, at: nil, before: BorrowedStateKey.machineEnd(upper), fillsCache: false)
-    cursor.seek(BorrowedStateKey.KeyPrefixByte.machine.stored(lower))
+    cursor.seek(BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower))
     while cursor.isValid {
       if isWanted(cursor.pairBytes), let key = cursor.key {
         guard let value = try? cursor.value(upTo: length), visit(BorrowedStateKey.content(of: key), value)

@@ -13,7 +13,7 @@ extension MachineState {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     scanStored(
-      from: BorrowedStateKey.KeyPrefixByte.machine.stored(lower), to: BorrowedStateKey.machineEnd(upper),
+      from: BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower), to: BorrowedStateKey.machineEnd(upper),
       upTo: length
     ) { visit(BorrowedStateKey.content(of: $0), $1) }
   }
@@ -21,8 +21,8 @@ extension MachineState {
   /// Visits the owner's pairs with `lower <= key < upper` in ascending order.
   package func scanOwn(from lower: Bytes, to upper: Bytes, _ visit: (Bytes, Bytes) -> Bool) {
     scanStored(
-      from: BorrowedStateKey.KeyPrefixByte.node.stored(lower),
-      to: BorrowedStateKey.KeyPrefixByte.node.stored(upper),
+      from: BorrowedStateKey.KeyOwnerPrefix.node.stored(lower),
+      to: BorrowedStateKey.KeyOwnerPrefix.node.stored(upper),
       upTo: .max
     ) {
       visit(BorrowedStateKey.content(of: $0), $1.bytes)

@@ -91,7 +91,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Returns the bytes in `range` of the value of `key`, or nil if there is none.
   public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
-    BorrowedStateKey.KeyPrefixByte.machine.withKey(key) { key in
+    BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key) { key in
       if let part = recent.withChange(to: key, { $0?.part(range) }) { return part }
       return partBelow(range, of: key)
     }
@@ -104,7 +104,7 @@ public final class MachineState: @unchecked Sendable {
   /// value, or nil if there was none.
   public func exchange(_ value: Bytes?, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
     noteSize(of: value, for: key)
-    return BorrowedStateKey.KeyPrefixByte.machine.withKey(key) { key in
+    return BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key) { key in
       let value = value.map { BorrowedKeyOrValue($0) }
       if let place = recent.place(of: key) {
         defer { recent.update(value, at: place, for: key) }
@@ -180,7 +180,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Gives `key` the value that it had at the last seal.
   package func revert(_ key: Bytes) {
-    BorrowedStateKey.KeyPrefixByte.machine.withKey(key) { key in
+    BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key) { key in
       guard recent.hides(key) else { return recent.dropChange(to: key) }
       // A scan has merged the key's tombstone into a range, which only a new change can override.
       recent.set(partBelow(0..<Int.max, of: key).map { BorrowedKeyOrValue($0.bytes) }, for: key)
@@ -194,8 +194,8 @@ public final class MachineState: @unchecked Sendable {
   /// device.
   public func delete(from lower: Bytes, to upper: Bytes) {
     recent.remove(
-      from: BorrowedStateKey.KeyPrefixByte.machine.stored(lower),
-      to: BorrowedStateKey.KeyPrefixByte.machine.stored(upper))
+      from: BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower),
+      to: BorrowedStateKey.KeyOwnerPrefix.machine.stored(upper))
   }
 
   /// Visits pairs like `scan(from:to:upTo:_:)`, but usually reads a database only once, and leaves its cache alone.
@@ -203,7 +203,7 @@ public final class MachineState: @unchecked Sendable {
   package func skim(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
-    let lower = BorrowedStateKey.KeyPrefixByte.machine.stored(lower)
+    let lower = BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower)
     let runs = TombstoneRuns(from: lower, on: device, debt: 0)
     read { device throws(StoreError) in
       try LayeredScan(layers: layers(), base: unchecked ?? device, length: length, tombstones: runs)
@@ -221,7 +221,7 @@ public final class MachineState: @unchecked Sendable {
   // MARK: - For its owner
 
   /// The device, if the state machine lives in its own files.
-  package var folder: DurableMachineStateDevice? { device as? DurableMachineStateDevice }
+  package var folder: DurableMachineMetadataDevice? { device as? DurableMachineMetadataDevice }
 
   /// Records a failure of those files.
   package func fail(_ error: StoreError) { failure = failure ?? error }
@@ -347,12 +347,12 @@ public final class MachineState: @unchecked Sendable {
     return isSealed ? [recent, sealed] : [recent]
   }
 
-  func set(_ value: Bytes?, for key: Bytes, _ owner: BorrowedStateKey.KeyPrefixByte, isNew: Bool = false) {
+  func set(_ value: Bytes?, for key: Bytes, _ owner: BorrowedStateKey.KeyOwnerPrefix, isNew: Bool = false) {
     noteSize(of: value, for: key)
     owner.withKey(key) { recent.set(value.map { BorrowedKeyOrValue($0) }, for: $0, isNew: isNew) }
   }
 
-  func value(of key: Bytes, _ owner: BorrowedStateKey.KeyPrefixByte) -> Bytes? {
+  func value(of key: Bytes, _ owner: BorrowedStateKey.KeyOwnerPrefix) -> Bytes? {
     owner.withKey(key) { key in
       if let value = recent.withChange(to: key, { $0?.bytes }) { return value }
       if let value = withOlderChange(to: key, { $0?.bytes }) { return value }
@@ -443,7 +443,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Returns whether the state can read a key without the device. If so, it lends the value, if there is one.
   func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    BorrowedStateKey.KeyPrefixByte.machine.withKey(key) { key in
+    BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key) { key in
       if recent.lendValue(of: key, to: body) != nil { return true }
       if isSealed, sealed.lendValue(of: key, to: body) != nil { return true }
       return written.lendValue(of: key, to: body) != nil || filter.excludes(key.hash)
@@ -453,7 +453,7 @@ public final class MachineState: @unchecked Sendable {
   @inline(__always)
   private func noteSize(of value: Bytes?, for key: Bytes) {
     if let value, value.count >= StateCachePrefetcher.longBytes {
-      cache?.noteLong(key.withUnsafeBytes(KeyHashIndex.hash))
+      cache?.noteLong(key.withUnsafeBytes(KeyPositionHashTable.hash))
     }
   }
 

@@ -23,13 +23,13 @@ public final class MachineStateView: @unchecked Sendable {
   public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
     guard failure == nil else { return nil }
     for layer in layers {
-      let change = BorrowedStateKey.KeyPrefixByte.machine.withKey(key) {
+      let change = BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key) {
         layer.withChange(to: $0) { $0?.part(range) }
       }
       if let change { return change }
     }
     do throws(StoreError) {
-      return try view.part(range, of: BorrowedStateKey.KeyPrefixByte.machine.stored(key))
+      return try view.part(range, of: BorrowedStateKey.KeyOwnerPrefix.machine.stored(key))
     } catch {
       failure = error
       return nil
@@ -47,7 +47,7 @@ public final class MachineStateView: @unchecked Sendable {
   ) {
     guard failure == nil else { return }
     let (lower, upper) = (
-      BorrowedStateKey.KeyPrefixByte.machine.stored(lower), BorrowedStateKey.machineEnd(upper)
+      BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower), BorrowedStateKey.machineEnd(upper)
     )
     do throws(StoreError) {
       try LayeredScan(layers: layers, base: view, length: length).run(from: lower, to: upper) {

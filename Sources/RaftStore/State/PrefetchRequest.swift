@@ -26,7 +26,7 @@ package struct PrefetchRequest: Sendable {
     rehearsal = (topic.reduce(0 as UInt32) { $0 &* 31 &+ UInt32($1) }, run)
   }
 
-  var hash: UInt32 { key.withUnsafeBytes(KeyHashIndex.hash) }
+  var hash: UInt32 { key.withUnsafeBytes(KeyPositionHashTable.hash) }
 
   func records(behind value: UnsafeRawBufferPointer) -> [PrefetchRequest] {
     guard let further, value.count <= Self.leadBytesMax else { return [] }

@@ -23,7 +23,7 @@ struct RecordCacheShard: Sendable {
   /// The places of dropped records, which still name the memory that they had.
   private var unused: [Int32] = []
   private var arena = KeyValueArena()
-  private var index = KeyHashIndex()
+  private var index = KeyPositionHashTable()
   /// The position of the last candidate for eviction. A new record takes the place of an evicted one, so it stays for a
   /// whole round.
   private var hand = 0

@@ -123,7 +123,7 @@ package final class StateCachePrefetcher: Sendable {
     let edition = records.edition
     var (value, isRead, isShort) = (Bytes?.none, false, true)
     useDevice {
-      isRead = device.load(BorrowedStateKey.KeyPrefixByte.machine.stored(record.key)) { found in
+      isRead = device.load(BorrowedStateKey.KeyOwnerPrefix.machine.stored(record.key)) { found in
         isShort = found.count < Self.longBytes
         if isShort { (value, fetched.further) = (Bytes(found), record.records(behind: found)) }
       }
@@ -135,7 +135,7 @@ package final class StateCachePrefetcher: Sendable {
   /// Adds a fetched record to the cache, unless a flush has overtaken it.
   package func keep(_ fetched: FetchedRecord) {
     guard let (key, value, edition) = fetched.found else { return }
-    BorrowedStateKey.KeyPrefixByte.machine.withKey(key) {
+    BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key) {
       records.add(value.map { BorrowedKeyOrValue($0) }, for: $0, asOf: edition)
     }
   }
@@ -160,7 +160,7 @@ package final class StateCachePrefetcher: Sendable {
   }
 
   private func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    BorrowedStateKey.KeyPrefixByte.machine.withKey(key) { records.lendValue(of: $0, to: body) != nil }
+    BorrowedStateKey.KeyOwnerPrefix.machine.withKey(key) { records.lendValue(of: $0, to: body) != nil }
   }
 
   private func isLong(_ hash: UInt32) -> Bool { longKeys.withLock { $0.contains(hash) } }

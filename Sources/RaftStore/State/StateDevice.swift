@@ -39,7 +39,7 @@ public protocol StateHome: Sendable {
 }
 
 /// Storage whose states are databases, so that their files can serve as snapshots.
-protocol FileSnapshotStateStorage: StateHome {
+protocol CheckpointableStateStorage: StateHome {
   /// Opens a new generation with the files of a snapshot.
   func open(_ generation: UInt64, sharing files: SnapshotFolder) throws(StoreError) -> any StateDevice
 

@@ -20,7 +20,7 @@ struct UnflushedStateChanges: Sendable {
 
   private var pairs: [Pair] = []
   private var arena = KeyValueArena()
-  private var index = KeyHashIndex()
+  private var index = KeyPositionHashTable()
   /// The positions of unused pairs.
   private var unused: [Int32] = []
   /// The positions of the pairs by key, and those that have been used since the keys were last sorted.

@@ -12,7 +12,7 @@ package final class VolumeClusterHistory: Sendable {
 }
 
 /// A home of states that could be taken for those of another cluster.
-protocol ClusterBoundStateStorage: StateHome {
+protocol ClusterIDRecordingStorage: StateHome {
   /// Records the node's cluster durably.
   func enter(_ cluster: ClusterID) throws(StoreError)
 }

@@ -79,7 +79,7 @@ struct SystemVolume: LogVolumeAccess {
   }
 
   func checkDatabase(against synced: any SyncedWriteCount) throws(StoreError) {
-    try ConsensusDatabase.check(at: logPath, options, against: synced)
+    try LegacyRocksLogMaintenance.check(at: logPath, options, against: synced)
   }
 
   func openDatabase() throws(StoreError) -> any LegacyLogDatabase {

@@ -3,7 +3,7 @@ import RaftSystem
 import Synchronization
 
 /// The states of a machine that lives in its own files, each in a directory of the volume: `machine-1`, and so on.
-final class MachineDirectories: ClusterBoundStateStorage {
+final class MachineDirectories: ClusterIDRecordingStorage {
   static let prefix = "machine-"
 
   private let volume: VolumeDirectory
@@ -51,7 +51,7 @@ final class MachineDirectories: ClusterBoundStateStorage {
     let place = OpenGenerationDirectory("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
     try VolumeDirectory.makePrivateDirectory(place.path)
     opened.withLock { $0.append(WeakReference(place: place)) }
-    return DurableMachineStateDevice(place, clusters: clusters)
+    return DurableMachineMetadataDevice(place, clusters: clusters)
   }
 
   func removeAll(but generation: UInt64) throws(StoreError) {

@@ -105,7 +105,7 @@ extension DurableStore<RocksBackend> {
   ///   - path: The directory of the volume.
   ///   - progress: Returns the last entry applied to a state.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of the manifest.
-  package func expectState(in path: String, progress: VolumeCheck.Progress) throws(StoreError) {
+  package func expectState(in path: String, progress: OfflineVolumeChecker.Progress) throws(StoreError) {
     guard states is StateDirectories, let base = try LogBaseRecord.read(in: consensus),
       base.base.index > .zero
     else {
@@ -132,10 +132,10 @@ extension DurableStore<RocksBackend> {
 }
 
 /// The states of a node's state machine, each in its own database: `data-1`, and so on.
-private final class StateDirectories: FileSnapshotStateStorage {
+private final class StateDirectories: CheckpointableStateStorage {
   private let folder: VolumeDirectory
   private let options: VolumeOptions
-  private let copies: SnapshotDirectories
+  private let copies: TemporarySnapshotDirectories
   private let open = Mutex<[WeakReference]>([])
 
   /// A reference that does not keep a directory in use. One to the database itself would slow all its reference counting.
@@ -146,7 +146,7 @@ private final class StateDirectories: FileSnapshotStateStorage {
   init(in folder: VolumeDirectory, _ options: VolumeOptions) throws(StoreError) {
     self.folder = folder
     self.options = options
-    copies = try SnapshotDirectories(in: folder)
+    copies = try TemporarySnapshotDirectories(in: folder)
   }
 
   private func path(of generation: UInt64) -> String { "\(folder.path)/data-\(generation)" }

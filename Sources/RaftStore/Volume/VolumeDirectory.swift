@@ -54,8 +54,8 @@ package final class VolumeDirectory: @unchecked Sendable {
 
   /// Locks a directory without changing anything in it.
   ///
-  /// - Throws: ``VolumeOperationError`` if it is not a volume or is in use.
-  init(reading path: String) throws(VolumeOperationError) {
+  /// - Throws: ``StoppedNodeDirectoryError`` if it is not a volume or is in use.
+  init(reading path: String) throws(StoppedNodeDirectoryError) {
     self.path = path
     _ = try Self.format(reading: path)
     lock = try Self.takeLock(reading: path)
@@ -63,7 +63,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     format = try Self.format(reading: path)
   }
 
-  private static func format(reading path: String) throws(VolumeOperationError) -> Format {
+  private static func format(reading path: String) throws(StoppedNodeDirectoryError) -> Format {
     var status = stat()
     guard stat(path, &status) == 0 else {
       throw .noVolume("the directory \(path) cannot be read: \(systemReason())")
@@ -86,7 +86,7 @@ package final class VolumeDirectory: @unchecked Sendable {
     "\(path) is of format \(format), and this version reads formats 1 to 3"
   }
 
-  private static func takeLock(reading path: String) throws(VolumeOperationError) -> Int32 {
+  private static func takeLock(reading path: String) throws(StoppedNodeDirectoryError) -> Int32 {
     // A volume that was never opened, or was copied without the lock file, is not in use.
     let descriptor = open("\(path)/LOCK", O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
@@ -254,7 +254,7 @@ package final class VolumeDirectory: @unchecked Sendable {
 }
 
 /// An error from inspecting or changing the directory of a stopped node by hand.
-package enum VolumeOperationError: Error, Hashable, Sendable, CustomStringConvertible {
+package enum StoppedNodeDirectoryError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The directory is not a volume, or not one of this version.
   case noVolume(String)
   /// A process is using the directory.

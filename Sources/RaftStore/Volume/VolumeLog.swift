@@ -43,7 +43,7 @@ package final class VolumeLog: Sendable {
     }
     // The former process may have ended before the new format was durable.
     try volume.syncMark()
-    try ConsensusDatabase.remove(from: folder)
+    try LegacyRocksLogMaintenance.remove(from: folder)
     return log
   }
 
@@ -83,7 +83,7 @@ package final class VolumeLog: Sendable {
       storage = .segments(log)
       return true
     }
-    if hasMoved { try ConsensusDatabase.remove(from: folder) }
+    if hasMoved { try LegacyRocksLogMaintenance.remove(from: folder) }
   }
 
   package func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {

@@ -2,7 +2,7 @@ import RaftCore
 import Synchronization
 
 /// The data store of a volume, in the directory `snapshots`. It is a RocksDB database in formats 1 and 2, and
-/// ``SnapshotChunkFileStore`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
+/// ``FileSnapshotStore`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
 package final class VolumeSnapshots: Sendable {
   private let volume: any LogVolumeAccess
   private let folder: any SegmentDirectory
@@ -17,17 +17,17 @@ package final class VolumeSnapshots: Sendable {
     if volume.format == .files {
       // The former process may have ended before the new format was durable.
       try volume.syncMark()
-      try ConsensusDatabase.remove(from: folder)
-      opened = try SnapshotChunkFileStore(in: folder)
+      try LegacyRocksLogMaintenance.remove(from: folder)
+      opened = try FileSnapshotStore(in: folder)
     } else {
       // Without the database, the files are the only snapshots.
-      let hasChunks = try !SnapshotChunkFileStore.numbers(in: folder).isEmpty
+      let hasChunks = try !FileSnapshotStore.numbers(in: folder).isEmpty
       if hasChunks, try !folder.names().contains("CURRENT") {
         throw .corrupt(
           "\(volume.path)/VOLUME says format \(volume.format.rawValue), and \(folder.path) holds the files of format 3: "
             + "VOLUME has been replaced by an old copy, or \(folder.path)/CURRENT is missing")
       }
-      try SnapshotChunkFileStore.remove(from: folder)
+      try FileSnapshotStore.remove(from: folder)
       opened = try openDatabase()
     }
     self.volume = volume
@@ -42,12 +42,12 @@ package final class VolumeSnapshots: Sendable {
     try log.moveToSegments()
     guard log.isInSegments else { return }
     let hasMoved = try storage.withLock { storage throws(StoreError) in
-      guard !(storage is SnapshotChunkFileStore) else { return false }
-      let files: SnapshotChunkFileStore
+      guard !(storage is FileSnapshotStore) else { return false }
+      let files: FileSnapshotStore
       do throws(StoreError) {
-        files = try SnapshotChunkFileStore(copying: storage, to: folder)
+        files = try FileSnapshotStore(copying: storage, to: folder)
       } catch {
-        try? SnapshotChunkFileStore.remove(from: folder)
+        try? FileSnapshotStore.remove(from: folder)
         // The database is intact, so a disk without room for the copy needn't stop the node.
         guard case .failed = error else { throw error }
         return false
@@ -56,7 +56,7 @@ package final class VolumeSnapshots: Sendable {
       storage = files
       return true
     }
-    if hasMoved { try ConsensusDatabase.remove(from: folder) }
+    if hasMoved { try LegacyRocksLogMaintenance.remove(from: folder) }
   }
 
   /// Calls `body` with the store. It must not use this object in any other way.

@@ -9,7 +9,7 @@ import RaftCore
 public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
   private struct RunningState {
     let context: TransportContext
-    let accepted: AcceptedStreams
+    let accepted: InboundPeerStreamLinks
     let listening: Task<Void, Never>
   }
 
@@ -33,7 +33,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
     let listening = try await listen(on: network, context)
     loop = context.loop
     context.loop.async { [self] in
-      let accepted = AcceptedStreams(context) { [weak self] address in
+      let accepted = InboundPeerStreamLinks(context) { [weak self] address in
         for link in self?.dialed ?? [] where link.address == address { link.heardFrom() }
       }
       running = RunningState(context: context, accepted: accepted, listening: listening)

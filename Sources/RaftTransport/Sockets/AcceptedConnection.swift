@@ -24,7 +24,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   /// An empty list, kept for its memory.
   private var spareEffects: [InboundLink.Effect] = []
   private var timer: LoopTimer?
-  private var arrivals = PartialFrameTimer()
+  private var arrivals = FrameProgressReportTimer()
   private var idleClock = ConnectionIdleTimer()
   private var isOver = false
   /// Whether a TLS handshake is in progress.
@@ -248,7 +248,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     guard arrivals.isDue(at: now), let peer, let trafficClass else { return }
     let milliseconds = arrivals.report(at: now, frameBegan: link?.frameBegan ?? now)
     owner?.whileArriving?(
-      PartialFrameArrival(
+      PartialFrameArrivalEvent(
         peer: peer.node, boot: peer.boot, trafficClass: trafficClass, milliseconds: milliseconds))
   }
 

@@ -21,7 +21,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   /// The receiver of events.
   public weak var delegate: (any TransportDelegate)?
   /// Called up to 50 times a second for each link on which a frame is arriving in chunks.
-  package var whileArriving: ((PartialFrameArrival) -> Void)?
+  package var whileArriving: ((PartialFrameArrivalEvent) -> Void)?
   /// This node's identity, or nil until ``setIdentity(_:)`` is called. Peers that dial earlier are turned
   /// away and try again.
   public private(set) var identity: LocalIdentity?
@@ -60,8 +60,8 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   private var reserve: [AcceptedConnection] = []
   /// The number of connections that the process has descriptors for.
   private var room = Int.max
-  private var shares: PeerClientConnectionQuotas {
-    PeerClientConnectionQuotas(room: room, links: outbound.count, options)
+  private var shares: InboundConnectionQuotas {
+    InboundConnectionQuotas(room: room, links: outbound.count, options)
   }
   package var clientConnectionsMax: Int { shares.clients }
   /// The number of rejected connections, by reason.

@@ -83,7 +83,7 @@ package final class SerialWorker: Sendable {
 extension SerialWorker {
   /// The duty to run the first job. If a simulation ends and drops it, the jobs are dropped too. Otherwise, they would keep
   /// their worker and its owner alive for good.
-  private final class FirstJobClaim: Sendable {
+  private final class DroppedJobsGuard: Sendable {
     let worker: SerialWorker
     let isUsed = Atomic(false)
 
@@ -96,7 +96,7 @@ extension SerialWorker {
 
   /// Returns a call of ``runFirst(in:)`` that a world makes later, or never.
   func firstJob(in world: (any SimulatedLoopEnvironment)?) -> Job {
-    let claim = FirstJobClaim(self)
+    let claim = DroppedJobsGuard(self)
     return {
       claim.isUsed.store(true, ordering: .relaxed)
       claim.worker.runFirst(in: world)

@@ -108,6 +108,8 @@ package struct BackupUpload {
   }
 
   private static func end(of encoder: inout SnapshotFileEncoder) throws(BackupError) -> Bytes {
-    do throws(VolumeOperationError) { return try encoder.finish() } catch { throw BackupError("\(error)") }
+    do throws(StoppedNodeDirectoryError) { return try encoder.finish() } catch {
+      throw BackupError("\(error)")
+    }
   }
 }

@@ -9,6 +9,6 @@ package enum EnvironmentVariables {
     #else
     let list = environ
     #endif
-    return SystemProcess.texts(in: list)
+    return ChildProcessCalls.texts(in: list)
   }
 }

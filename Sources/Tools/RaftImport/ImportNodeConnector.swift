@@ -10,7 +10,7 @@ struct ImportNodeConnector {
   private var endpoints: [Endpoint]
 
   init(_ node: NodeConnectionOptions) throws {
-    (endpoints, seconds) = (try NodeAddresses.endpoints(node.givenIP), node.patience)
+    (endpoints, seconds) = (try NodeAddressParser.endpoints(node.givenIP), node.patience)
   }
 
   /// Connects to the first node that answers, or to its leader, and logs in.

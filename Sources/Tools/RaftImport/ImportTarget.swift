@@ -7,7 +7,7 @@ import RaftSystem
 
 /// The node that receives an import, over several pipelined connections. A node runs one group of a connection's
 /// commands at a time, so with only one it would be idle while it waits for the disks.
-final class ImportTarget: ImportCommandRunner {
+final class ImportTarget: ImportSourceOrTarget {
   /// The owner of an answer.
   private enum ReplyOwner {
     case key(RDBKey)

@@ -16,7 +16,7 @@ actor EmptyBootstrapGuard {
   nonisolated let mayWait: Bool
   /// Where the provision file sends the node's backups.
   nonisolated var destination: String? { backups?.destination }
-  private nonisolated let backups: EarlierBackups?
+  private nonisolated let backups: PredecessorClusterBackups?
   private let source: RestoreSource?
   private let logger: Logger
   private var obstacle: Problem?
@@ -24,7 +24,7 @@ actor EmptyBootstrapGuard {
   init(_ settings: NodeSettings, backups declared: ProvisionFile.Backups?, _ logger: Logger) {
     let name = settings.replica.backupName
     if case .scheduled(let destination, _, _, _)? = declared {
-      backups = EarlierBackups(in: destination, named: name, ignoring: settings.ignoredCluster)
+      backups = PredecessorClusterBackups(in: destination, named: name, ignoring: settings.ignoredCluster)
       mayWait = settings.store == .durable
     } else {
       (backups, mayWait) = (nil, false)
@@ -81,7 +81,8 @@ actor EmptyBootstrapGuard {
   }
 
   /// A blocking request can't be cancelled, so a slow one is left behind.
-  private static func obstacle(among backups: EarlierBackups, restoring source: RestoreSource?) async
+  private static func obstacle(among backups: PredecessorClusterBackups, restoring source: RestoreSource?)
+    async
     -> Result<Problem?, any Error>
   {
     let (results, sink) = AsyncStream.makeStream(of: Result<Problem?, any Error>.self)

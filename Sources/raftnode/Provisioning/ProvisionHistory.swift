@@ -3,7 +3,7 @@ import RaftKVSupport
 import RaftOperator
 
 /// The values that provision files have declared, and which member's copy has which. It is the content of the cluster's
-/// `SharedProvisionState`, and tells a change from a stale copy:
+/// `ReplicatedProvisionState`, and tells a change from a stale copy:
 ///
 /// - A new value counts as soon as one member's copy changes to it.
 /// - An earlier value, or one that a new member brings along, counts only if all copies agree on it. Otherwise, the start of a
@@ -23,7 +23,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
   private static let format: UInt8 = 2
 
   /// How a copy came to its value.
-  private enum ValueOrigin: UInt8 {
+  private enum MemberValueChangeKind: UInt8 {
     case joined = 1
     case edited = 2
     /// It had the value already when another one took effect.
@@ -33,9 +33,9 @@ struct ProvisionHistory: ByteCodable, Equatable {
   private struct MemberDeclaredValue: Equatable {
     /// The fingerprint; 0 if the line was dropped.
     var value: UInt64
-    var origin: ValueOrigin
+    var origin: MemberValueChangeKind
     /// The passwords that make up the value.
-    var passwords: [UInt64: ValueOrigin] = [:]
+    var passwords: [UInt64: MemberValueChangeKind] = [:]
   }
 
   private struct UserOrSettingHistory: Equatable {
@@ -56,7 +56,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
         return !copies.values.contains { $0.value == 0 ? $0.origin != .outdated : !isInEffect && isNew($0) }
       }
       // Outdated copies also agree once the only member with the new value has been removed, which is no rollback.
-      func allAgree(_ origin: (MemberDeclaredValue) -> ValueOrigin?) -> Bool {
+      func allAgree(_ origin: (MemberDeclaredValue) -> MemberValueChangeKind?) -> Bool {
         let origins = copies.values.map(origin)
         return !origins.contains(nil) && (isInEffect || origins.contains { $0 != .outdated })
       }
@@ -99,7 +99,7 @@ struct ProvisionHistory: ByteCodable, Equatable {
       cluster == node.cluster
         ? members.intersection(node.members + [node.address]) : members.intersection([node.address]))
     cluster = node.cluster
-    let origin: ValueOrigin = members.insert(node.address).inserted ? .joined : .edited
+    let origin: MemberValueChangeKind = members.insert(node.address).inserted ? .joined : .edited
     for subject in Set(copy.keys).union(entries.keys) {
       let (parts, former) = (copy[subject] ?? [], entries[subject]?.copies[node.address])
       let value = parts.isEmpty ? 0 : parts.reduce(0, &+) | 1
@@ -220,8 +220,8 @@ struct ProvisionHistory: ByteCodable, Equatable {
     return list
   }
 
-  private static func origin(from reader: inout ByteReader) throws(MalformedBytes) -> ValueOrigin {
-    guard let origin = ValueOrigin(rawValue: try reader.readUInt8()) else {
+  private static func origin(from reader: inout ByteReader) throws(MalformedBytes) -> MemberValueChangeKind {
+    guard let origin = MemberValueChangeKind(rawValue: try reader.readUInt8()) else {
       throw MalformedBytes("an unknown origin", offset: reader.offset)
     }
     return origin

@@ -42,7 +42,7 @@ actor ProvisionReconciler {
     var changes: Changes
     var outcome = Outcome()
     /// The history to store; nil if it is unchanged.
-    var record: SharedProvisionState?
+    var record: ReplicatedProvisionState?
     var appliesUsers = false
     var appliesRest = false
 
@@ -70,7 +70,7 @@ actor ProvisionReconciler {
 
   init(
     _ file: ProvisionFile, _ cluster: any ProvisioningReplicaAccess,
-    historyBytesMax: Int = SharedProvisionState.contentBytesMax
+    historyBytesMax: Int = ReplicatedProvisionState.contentBytesMax
   ) {
     (self.file, self.cluster, self.historyBytesMax) = (file, cluster, historyBytesMax)
   }
@@ -128,7 +128,7 @@ actor ProvisionReconciler {
     plan.appliesUsers = usersAppliedTo != node.cluster || isWronglyOpen
     plan.appliesRest = appliedTo != node.cluster || isWronglyOpen
     var others: [ProvisionItemKey: [String]] = [:]
-    if node.level >= SharedProvisionState.level {
+    if node.level >= ReplicatedProvisionState.level {
       let record = try await cluster.provisionRecord(consistency)
       let stored = try? ProvisionHistory(decoding: record.content)
       var history = stored ?? emptyHistory
@@ -158,9 +158,9 @@ actor ProvisionReconciler {
 
   /// Returns the record with a new history; nil if there is nothing to store.
   private func update(
-    _ record: SharedProvisionState, from stored: ProvisionHistory?, to history: ProvisionHistory,
+    _ record: ReplicatedProvisionState, from stored: ProvisionHistory?, to history: ProvisionHistory,
     by address: String
-  ) -> SharedProvisionState? {
+  ) -> ReplicatedProvisionState? {
     guard history != stored else { return nil }
     var record = record
     record.content = history.encoded()

@@ -47,12 +47,12 @@ extension ProvisioningReplicaAccess {
     return outcome != .changed
   }
 
-  func provisionRecord(_ consistency: ReadConsistency) async throws -> SharedProvisionState {
+  func provisionRecord(_ consistency: ReadConsistency) async throws -> ReplicatedProvisionState {
     let answer = try await answer(.by(.keyHolder, .run([InternalOperationCall.provision.call])), consistency)
     guard case .replies(let replies) = answer, case .bulk(let bytes)? = replies.first else {
       throw ReplicaError.unknown(.unreadable)
     }
-    return try SharedProvisionState(decoding: bytes)
+    return try ReplicatedProvisionState(decoding: bytes)
   }
 
   /// Removes this node's copy from the history. Returns false if another node has changed the history first.

@@ -79,7 +79,7 @@ struct RequestInvariants {
   }
 
   /// Checks the answer to a write.
-  mutating func check(_ completion: WriteCompletion<CommandListMachine>, at node: Int)
+  mutating func check(_ completion: FinishedWriteResult<CommandListMachine>, at node: Int)
     throws(Violation)
   {
     switch completion {

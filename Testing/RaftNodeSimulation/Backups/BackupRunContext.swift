@@ -2,7 +2,7 @@ import RaftCore
 
 /// The things that the nodes, the operator and the judge of one run of backups share.
 final class BackupRunContext {
-  let timeline: Timeline
+  let timeline: SimulationTimeline
   let record: ExpectedDataHistory
   let promises: RetentionChecker
   let buckets = [SimulatedDestination("s3://first"), SimulatedDestination("s3://second")]
@@ -18,7 +18,7 @@ final class BackupRunContext {
   var isStopping = false
   private(set) var counts: [BackupCoverageCounter: Int] = [:]
 
-  init(_ plan: BackupScenario, on timeline: Timeline) {
+  init(_ plan: BackupScenario, on timeline: SimulationTimeline) {
     (self.timeline, record, promises) = (
       timeline, ExpectedDataHistory(on: timeline), RetentionChecker(on: timeline)
     )

@@ -21,11 +21,11 @@ final class ExpectedDataHistory: @unchecked Sendable {
 
   /// The changes in their order, after one that stands for the empty cluster.
   private(set) var changes: [Change]
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   private var machine = KeyValueMachine()
   private var revision: UInt64 = 0
 
-  init(on timeline: Timeline) {
+  init(on timeline: SimulationTimeline) {
     self.timeline = timeline
     changes = [Change(revision: 0, time: 0, data: Self.data(in: KeyValueMachine()))]
   }

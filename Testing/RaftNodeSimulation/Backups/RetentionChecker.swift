@@ -3,11 +3,11 @@ import RaftServer
 
 /// The schedules as the operator has meant them, and the rule that no node deletes what they keep.
 final class RetentionChecker {
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   /// Each schedule, with the time at which the cluster acknowledged its replacement.
   private var schedules: [(schedule: BackupState.Schedule, end: UInt64)] = []
 
-  init(on timeline: Timeline) { self.timeline = timeline }
+  init(on timeline: SimulationTimeline) { self.timeline = timeline }
 
   /// The newest schedule, even if it was turned off.
   var newest: BackupState.Schedule? { schedules.last?.schedule }

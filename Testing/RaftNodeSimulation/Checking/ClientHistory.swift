@@ -61,9 +61,9 @@ final class ClientHistory {
   /// The number of requests that may have taken an element from the queue, without a reply.
   var unknownPops = 0
   private(set) var values: [SentValue] = []
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
 
-  init(on timeline: Timeline) { self.timeline = timeline }
+  init(on timeline: SimulationTimeline) { self.timeline = timeline }
 
   func makeValue(for key: String, by client: Int, padding: Int = 0) -> SentValue {
     let value = SentValue(values.count + 1, key: key, client: client, padding: padding, at: timeline.now)

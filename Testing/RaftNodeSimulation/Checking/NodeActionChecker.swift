@@ -8,14 +8,14 @@ import RaftServer
 /// `@unchecked Sendable` because a simulation runs on one thread.
 final class NodeActionChecker: @unchecked Sendable {
   private static let namespace = Bytes("default".utf8)
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   private var machine = KeyValueMachine()
   private var outcomes: [UInt64: KeyValueOutcome] = [:]
   private var last: (revision: UInt64, time: UInt64) = (0, 0)
   /// The revision of the last eviction that removed a key.
   private var lastEviction: UInt64 = 0
 
-  init(on timeline: Timeline) { self.timeline = timeline }
+  init(on timeline: SimulationTimeline) { self.timeline = timeline }
 
   /// Takes a command that any node has applied.
   func check(_ applied: AppliedCommand<KeyValueCommand, KeyValueOutcome>) {

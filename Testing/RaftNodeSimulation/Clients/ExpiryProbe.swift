@@ -14,7 +14,7 @@ final class ExpiryProbe {
   private var pendingCount = 0
 
   var isBusy: Bool { pendingCount > 0 }
-  private var timeline: Timeline { stage.timeline }
+  private var timeline: SimulationTimeline { stage.timeline }
 
   init(numberingClientsFrom firstNumber: Int, on stage: ClientRunContext, random: RandomSource) {
     self.firstNumber = firstNumber

@@ -8,7 +8,7 @@ import RaftSimulation
 final class ClientRunContext {
   let plan: NodeSimulationPlan
   let hosts: SimulatedHosts
-  let timeline: Timeline
+  let timeline: SimulationTimeline
   let history: ClientHistory
   /// Whether clients start new work, and whether they reconnect.
   var isWorking = false
@@ -45,7 +45,7 @@ final class SimulatedClient {
   let ownCounters = [SingleClientCounter(), SingleClientCounter()]
   private let user: String?
 
-  var timeline: Timeline { stage.timeline }
+  var timeline: SimulationTimeline { stage.timeline }
   var history: ClientHistory { stage.history }
 
   init(_ number: Int, isJSON: Bool, user: String?, on stage: ClientRunContext, random: RandomSource) {

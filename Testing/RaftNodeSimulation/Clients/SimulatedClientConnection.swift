@@ -60,7 +60,7 @@ final class SimulatedClientConnection {
   private let name: String
   private let isJSON: Bool
   private let socket: SimulatedSocket
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   private let plan: NodeSimulationPlan
   private let hosts: SimulatedHosts
   /// The process that listened when the client connected.

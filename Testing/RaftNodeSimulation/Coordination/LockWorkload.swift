@@ -25,7 +25,9 @@ final class LockWorkload: @unchecked Sendable {
     try CoordinationViolation.unless(tokens == Set(tokens).sorted(), "the tokens don't rise: \(tokens)")
     try CoordinationViolation.unless(counts == Set(counts).sorted(), "the counts don't rise: \(counts)")
     try await cluster.settle()
-    let state = try await observer.withLock("job") { _ in try await LockState(of: "job", in: observer) }
+    let state = try await observer.withLock("job") { _ in
+      try await LockHolderAndWaiters(of: "job", in: observer)
+    }
     try CoordinationViolation.unless(state.isHeld && state.holder != nil, "the holder isn't shown")
   }
 

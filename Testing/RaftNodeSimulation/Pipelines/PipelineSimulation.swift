@@ -20,7 +20,7 @@ package struct PipelineSimulation {
   private static let repetitions = 100
 
   private let plan: NodeSimulationPlan
-  private let timeline = Timeline()
+  private let timeline = SimulationTimeline()
   private let hosts: SimulatedHosts
   private var random: RandomSource
 

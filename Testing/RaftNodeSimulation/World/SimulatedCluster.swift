@@ -8,7 +8,7 @@ import RaftSimulation
 ///
 /// Time passes only inside the calls, and is given in milliseconds. The nodes start when it first does.
 package final class SimulatedCluster {
-  let timeline = Timeline()
+  let timeline = SimulationTimeline()
   let hosts: SimulatedHosts
   private var random: RandomSource
 

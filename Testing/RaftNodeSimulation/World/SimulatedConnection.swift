@@ -5,10 +5,12 @@ import RaftSimulation
 /// A client's connection to a node of a ``SimulatedCluster``. Time passes while it waits.
 package final class SimulatedConnection {
   private let socket: SimulatedSocket
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   private var reader = StrictReplyReader()
 
-  init(_ socket: SimulatedSocket, on timeline: Timeline) { (self.socket, self.timeline) = (socket, timeline) }
+  init(_ socket: SimulatedSocket, on timeline: SimulationTimeline) {
+    (self.socket, self.timeline) = (socket, timeline)
+  }
 
   package func close() { socket.close() }
 

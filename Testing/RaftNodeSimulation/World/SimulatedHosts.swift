@@ -10,14 +10,14 @@ final class SimulatedHosts {
   var statusMilliseconds = 100
   /// Adds parts to a node at each start.
   var equip: SimulatedProcess.Equip?
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   private let plan: NodeSimulationPlan
   private let audit: NodeActionChecker?
   private var random: RandomSource
   private var hasFaults = false
   private var isOver = false
 
-  init(_ plan: NodeSimulationPlan, on timeline: Timeline, random: RandomSource) {
+  init(_ plan: NodeSimulationPlan, on timeline: SimulationTimeline, random: RandomSource) {
     (self.plan, self.timeline, self.random) = (plan, timeline, random)
     (network, audit) = (
       SocketNetwork(plan, on: timeline), plan.hasOneHistory ? NodeActionChecker(on: timeline) : nil

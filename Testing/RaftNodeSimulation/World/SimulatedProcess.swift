@@ -20,7 +20,7 @@ final class SimulatedProcess: @unchecked Sendable {
   private(set) var hasStopped = false
   /// The answer to the last ``askForStatus()``.
   private(set) var status: NodeStatus?
-  private let timeline: Timeline
+  private let timeline: SimulationTimeline
   private var disk: SimulatedDisk?
   private let audit: NodeActionChecker?
   private let equip: Equip

@@ -81,7 +81,7 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
   private mutating func checkOrigin(of entry: Entry<Bytes>, _ report: (String) -> Void) throws(MalformedBytes)
   {
     if case .configuration(let next) = entry.content { configuration = next }
-    guard case .payload(let batch) = entry.content, let origin = try BatchReader(batch).origin,
+    guard case .payload(let batch) = entry.content, let origin = try WriteBatchReader(batch).origin,
       let configuration, configuration.member(origin) == nil
     else { return }
     report("entry \(entry.id) is a batch of \(origin), which is not a member")

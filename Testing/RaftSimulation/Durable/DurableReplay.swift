@@ -15,7 +15,7 @@ struct DurableReplay<Durable: DurableStateMachine> {
   /// Returns a new machine, whose directory lasts as long as it does.
   func opened() throws(StoreError) -> Machine {
     var machine = machine
-    let state = MachineState(DurableMachineStateDevice(try ScratchDirectory(in: parent)), generation: 1)
+    let state = MachineState(DurableMachineMetadataDevice(try ScratchDirectory(in: parent)), generation: 1)
     machine.keep(in: state)
     if let failure = state.failure { throw failure }
     return machine

@@ -73,7 +73,7 @@ final class SimulatedDirectories: StateHome, @unchecked Sendable {
       if let left { left } else { try Place(DirectoryCrashImage(), synced: DirectoryCrashImage(), in: self) }
     places.removeAll { $0.generation == generation }
     places.append((generation, place))
-    return DurableMachineStateDevice(place)
+    return DurableMachineMetadataDevice(place)
   }
 
   func removeAll(but generation: UInt64) { places.removeAll { $0.generation != generation } }

@@ -8,11 +8,11 @@ import RaftStore
 /// The files of a host's checks.
 ///
 /// It is `@unchecked Sendable` because a world runs on one thread.
-private final class SimulatedConsistencyStorage: ConsistencyCheckStorage, @unchecked Sendable {
+private final class SimulatedConsistencyStorage: ConsistencyCheckResultStorage, @unchecked Sendable {
   var record: Bytes?
 
   func keep(_ record: Bytes) { self.record = record }
-  func setAside(_ state: FrozenState) -> String { "aside" }
+  func setAside(_ state: FrozenStateMachineView) -> String { "aside" }
 }
 
 /// The world's record of planted differences.

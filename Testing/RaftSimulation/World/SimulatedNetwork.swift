@@ -45,9 +45,9 @@ enum LinkChange {
 /// A slow task that a host performs for its `ClusterMembership`.
 enum ClusterTask {
   /// Writes the member file.
-  case write(SavedMembership?)
+  case write(MemoryNodeSavedMembership?)
   /// Stores the initial state in a cluster.
-  case enter(ClusterMembership.InitialState)
+  case enter(ClusterMembership.InitialIdentityAndLog)
 }
 
 /// The connections between hosts. Each is an ordered stream that can break. Protocol messages can also be

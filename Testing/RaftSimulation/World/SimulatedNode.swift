@@ -46,7 +46,7 @@ final class SimulatedNode<Machine: StateMachine> {
     /// Whether it keeps asking to be removed.
     var isLeaving = false
     /// The content being written to the member file.
-    var draft: SavedMembership??
+    var draft: MemoryNodeSavedMembership??
 
     init(_ cluster: ClusterMembership, _ applier: Applier<Machine>, boot: UInt64) {
       self.cluster = cluster

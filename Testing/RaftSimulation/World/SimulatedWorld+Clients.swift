@@ -111,7 +111,7 @@ extension SimulatedWorld {
   }
 
   /// Handles the end of a write.
-  func finish(_ completion: WriteCompletion<Machine>, at slot: Int) {
+  func finish(_ completion: FinishedWriteResult<Machine>, at slot: Int) {
     guard case .write(let ticket, let result) = completion else { return }
     judge(ticket, result, at: slot)
     guard let client = endAttempt(ticket, at: slot) else {

@@ -3,7 +3,7 @@ import RaftReplica
 import Synchronization
 
 /// A file of recorded outcomes that keeps every write, as a real one does when only its process is killed.
-final class MemoryOutcomeFile: OutcomeFile {
+final class MemoryOutcomeFile: ReplayCheckFile {
   private let contents = Mutex<Bytes>([])
 
   func read() -> Bytes { contents.withLock { $0 } }

@@ -37,7 +37,7 @@ struct CollectionTests {
   func hints() {
     let (bench, forgetful) = (CommandBench(level: 8), CommandBench(level: 8))
     var numbers = Numbers(state: 1)
-    var stale = LegacyBlockFinder()
+    var stale = LegacyRankBlockFinder()
     for step in 0..<2_400 {
       let line =
         step == 1_500
@@ -47,7 +47,7 @@ struct CollectionTests {
       // Hints that lack newer blocks, and name removed ones.
       if step == 900 { stale = bench.keyspace.blocks }
       if step > 900, step % 7 == 0 { bench.keyspace.blocks = stale }
-      forgetful.keyspace.blocks = LegacyBlockFinder()
+      forgetful.keyspace.blocks = LegacyRankBlockFinder()
       let isSame = bench.run(line) == forgetful.run(line) && bench.keyspace.meter == forgetful.keyspace.meter
       #expect(isSame, "step \(step): \(line)")
     }

@@ -78,7 +78,7 @@ struct HiddenWorkTests {
     #expect(bench.run("ZADD z 600 a") == .integer(1))
     let forgetful = CommandBench()
     forgetful.keyspace = bench.keyspace
-    forgetful.keyspace.blocks = LegacyBlockFinder()
+    forgetful.keyspace.blocks = LegacyRankBlockFinder()
     #expect(bench.run("ZADD z 601 b") == forgetful.run("ZADD z 601 b"))
     #expect(bench.keyspace.meter == forgetful.keyspace.meter)
     _ = bench.run("ZADD z" + (516...768).map { " \($0) \($0)\($0 > 747 ? long : "")" }.joined())

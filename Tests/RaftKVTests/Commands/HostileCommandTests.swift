@@ -221,7 +221,7 @@ struct HostileCommandTests {
   @Test("Patterns can be removed in any order")
   func removedPatterns() {
     let connection = started("PSUBSCRIBE a b c\r\nPUNSUBSCRIBE a c x\r\n")
-    let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: PubSubChannel($0)) }
+    let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: PubSubChannelName($0)) }
     #expect(counts == [0, 1, 0])
     #expect(connection.state.subscriptions.bytes == 292)
   }

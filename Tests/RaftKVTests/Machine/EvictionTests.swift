@@ -20,7 +20,7 @@ extension MachineLog {
   }
 
   fileprivate mutating func read(_ keys: [String]) {
-    let digests = keys.map { KeyRecency.digest(namespace: Self.namespace, key: Bytes($0.utf8)) }
+    let digests = keys.map { KeyAccessTable.digest(namespace: Self.namespace, key: Bytes($0.utf8)) }
     apply(.run([InternalOperationCall.used(digests).call]))
   }
 

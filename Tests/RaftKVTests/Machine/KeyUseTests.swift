@@ -84,7 +84,7 @@ struct KeyUseTests {
     log.ask(["GET k", "@1 GET k", "GET k"])
     log.run("@1 SET logged v")
     log.apply(try #require(LoggedReadQuery(.get(namespace: [0x31], key: Bytes("logged".utf8)))).command)
-    #expect(log.machine.use.takeReads {} == [KeyRecency.digest(namespace: [0x31], key: [0x6B])])
+    #expect(log.machine.use.takeReads {} == [KeyAccessTable.digest(namespace: [0x31], key: [0x6B])])
   }
 
   @Test("a scan of many times the limit displaces the popular keys under LRU, and not under LFU")

@@ -69,7 +69,7 @@ struct PageInvariants {
 
   private mutating func visit(_ page: Bytes, height: Int, count: Int, from lower: Bytes, isRoot: Bool) throws
   {
-    let draft = try MutableTreePage(PageCopy(number: 0, count: count, bytes: page), isLeaf: height == 0)
+    let draft = try MutableTreePage(LoadedTreePage(number: 0, count: count, bytes: page), isLeaf: height == 0)
     let isAlone = isRoot && height == 0
     try Self.require(isAlone ? page.count <= TreeRoot.pageBytesMax : !draft.isOverfull, "a page is overfull")
     try Self.require(isAlone || draft.rows.count > (isRoot ? 1 : 0), "a page has too few rows")

@@ -92,7 +92,7 @@ private struct ModeledTree {
   }
 
   mutating func prune() throws {
-    let count = min(TreePruner.keptCountMax + 1 + random.index(below: model.count / 2), model.count)
+    let count = min(TreeRangeRemover.keptCountMax + 1 + random.index(below: model.count / 2), model.count)
     let start = position(upTo: model.count - count)
     try TreeEditor.remove(start..<start + count, from: &collection, &store)
     model.removeSubrange(start..<start + count)

@@ -91,7 +91,7 @@ struct VictimChoiceTests {
     for number in (100..<400).reversed() { log.run(["SET \(number) v"]) }
     let machine = log.machine
     let choice = machine.victims.choose(
-      freeing: 1 << 20, below: 1, by: EvictionRanking(.allKeysLRU, KeyRecency()), in: machine.keyspace)
+      freeing: 1 << 20, below: 1, by: EvictionRanking(.allKeysLRU, KeyAccessTable()), in: machine.keyspace)
     guard case .victims(let victims) = choice else {
       Issue.record("no victims")
       return
@@ -105,7 +105,7 @@ struct VictimChoiceTests {
     arguments: [EvictionPolicy.allKeysLRU, .volatileLRU])
   func laps(policy: EvictionPolicy) throws {
     var log = MachineLog(cache: policy, inDatabase: true)
-    var (sweep, ranking) = (EvictionCandidateScan(policy), EvictionRanking(policy, KeyRecency()))
+    var (sweep, ranking) = (EvictionCandidateScan(policy), EvictionRanking(policy, KeyAccessTable()))
     if policy.isVolatile { log.run((0..<300).map { "SET lasting:\($0) v" }) }
     var (visits, oldest) = (Int.max, 0)
     for number in 0..<200 { log.run(["SET \(number) v EX 9999"]) }
@@ -259,7 +259,7 @@ struct VictimChoiceTests {
 
   @Test("a full table of uses forgets the oldest ones")
   func forgetting() {
-    var (recency, random) = (KeyRecency(slotsMax: 256), RandomSource(seed: 1))
+    var (recency, random) = (KeyAccessTable(slotsMax: 256), RandomSource(seed: 1))
     let digests = (0..<2_000).map { _ in random.next() }
     for (time, digest) in digests.enumerated() { recency.note(digest, at: UInt64(time + 1)) }
     let known = digests.indices.filter { recency.lastUse(of: digests[$0]) == UInt64($0 + 1) }

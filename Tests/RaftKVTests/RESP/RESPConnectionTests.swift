@@ -92,7 +92,7 @@ struct RESPConnectionTests {
     }
 
     /// Logs in without checking passwords. Those of existing users are always accepted.
-    private mutating func carryOut(_ step: UserTableOperation, at context: ApplyContext) -> UserTableResult {
+    private mutating func carryOut(_ step: AuthOrACLOperation, at context: ApplyContext) -> UserTableResult {
       let login = connection.state.session.login
       switch step {
       case .confirm: return knowsUsers ? .confirmed : .unconfirmed

@@ -39,7 +39,7 @@ struct RequestBufferTests {
         bytes.removeSubrange(place..<Int.random(in: place...bytes.count, using: &random))
       }
       let words: Words? = bytes.withUnsafeBytes {
-        var scanner = RESPArgumentScanner($0, wordBytesMax: 1_000)
+        var scanner = RESPFramingScanner($0, wordBytesMax: 1_000)
         let size = scanner.measureRequest()
         var count: Int?
         let copy = Bytes(upTo: 100) { count = scanner.copyRequest(to: &$0) }

@@ -12,7 +12,7 @@ struct ServerKindTests {
   func modes() async throws {
     let stage = try await Stage(clients: 1)
     let lines = ["CLUSTER INFO", "READONLY", "SENTINEL MASTERS", "INFO cluster", "HELLO"]
-    let modes: [(RedisMode, [String])] = [
+    let modes: [(AdvertisedRedisMode, [String])] = [
       (.standalone, ["disabled", "disabled", "unknown command", "enabled:0", "standalone role master"]),
       (.sentinel, ["disabled", "disabled", "mymaster", "enabled:0", "standalone role master"]),
       (.cluster, ["state:ok", "+OK", "unknown command", "enabled:1", "cluster role master"]),

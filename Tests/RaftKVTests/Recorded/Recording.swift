@@ -159,7 +159,7 @@ struct Recording: Sendable, CustomTestStringConvertible {
 
   /// Returns the Redis commands in the payload of an entry.
   static func calls(in payload: Bytes) throws -> [KeyValueCall] {
-    var (batch, calls) = (try BatchReader(payload), [KeyValueCall]())
+    var (batch, calls) = (try WriteBatchReader(payload), [KeyValueCall]())
     while var operation = try batch.next() {
       guard operation.kind == .command else { continue }
       var command = try KeyValueCommand(from: &operation.command)

@@ -46,14 +46,14 @@ enum CommonCollectionCommands {
       items: record.count * (members && values ? 2 : 1),
       bytes: record.packed.bytes.count + record.tree.page.count)
     if !record.isPacked, !store.hasExpiredFields(record) {
-      try CollectionMemberTable(record).lendUnpacked(&store) { member, value in
+      try CollectionMemberAccessor(record).lendUnpacked(&store) { member, value in
         if members { list.add(member) }
         if values { list.add(value) }
       }
       return list.finish()
     }
     guard record.isPacked, !record.packed.hasExpiries else {
-      for (member, value) in try CollectionMemberTable(record).all(&store) {
+      for (member, value) in try CollectionMemberAccessor(record).all(&store) {
         if members { list.add(member) }
         if values { list.add(value) }
       }
@@ -88,7 +88,8 @@ enum CommonCollectionCommands {
       return .array([.bulk("0"), .array([])])
     }
     let options = try MemberScanOptions(call)
-    let (found, next) = try CollectionMemberTable(collection).page(from: cursor, count: options.count, &store)
+    let (found, next) = try CollectionMemberAccessor(collection).page(
+      from: cursor, count: options.count, &store)
     // Only the store's own meter may reject a command, because later commands are then sent again.
     var items = SizeLimitedReplyList(store.meter)
     for (member, value) in found {
@@ -126,12 +127,12 @@ enum CommonCollectionCommands {
       return wanted == nil ? .null : .array([])
     }
     guard let wanted else {
-      return try CollectionMemberTable(collection).chosen(1, walk: call.context.walk, &store).first.map {
+      return try CollectionMemberAccessor(collection).chosen(1, walk: call.context.walk, &store).first.map {
         .bulk($0.field)
       } ?? .null
     }
     let mayRepeat = wanted < 0
-    let chosen = try CollectionMemberTable(collection).chosen(
+    let chosen = try CollectionMemberAccessor(collection).chosen(
       Int(wanted.magnitude), mayRepeat: mayRepeat, walk: call.context.walk, &store)
     if kind == .sortedSet, call.count > 3 {
       // The score is formatted again each time that a member repeats.

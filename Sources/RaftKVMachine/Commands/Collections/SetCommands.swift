@@ -130,7 +130,7 @@ enum SetCommands {
     guard call.count <= 3 else { throw .syntax }
     let count = call.count == 3 ? try call.count(2) : 1
     guard var set = try set(call.key, call, &store) else { return call.count == 3 ? .set([]) : .null }
-    let chosen = try CollectionMemberTable(set.record).chosen(
+    let chosen = try CollectionMemberAccessor(set.record).chosen(
       min(count, set.count), walk: call.context.walk, &store
     )
     .map(\.field)
@@ -254,7 +254,7 @@ enum SetCommands {
     if limit > 0 ? call.rules.stopsCountingAtLimit : call.rules.worksByPages {
       var sets: [StoredCollection?] = []
       for key in keys { sets.append(try set(key, call, &store)?.record) }
-      return .integer(Int64(try CollectionMemberTable.countCommon(in: sets, upTo: limit, &store)))
+      return .integer(Int64(try CollectionMemberAccessor.countCommon(in: sets, upTo: limit, &store)))
     }
     let count = try intersection(keys, call, &store).count
     return .integer(Int64(limit == 0 ? count : min(count, limit)))

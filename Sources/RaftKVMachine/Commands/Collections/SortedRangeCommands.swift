@@ -121,7 +121,7 @@ enum SortedRangeCommands {
     _ call: CommandCall, _ request: RangeRequest, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     guard let set = try SortedSetCommands.sortedSet(call, &store) else { return .array([]) }
-    let found: PackedScoredMembers = try members(request, in: set, &store)
+    let found: ScoredMemberReplyBuffer = try members(request, in: set, &store)
     return try found.reply(
       hasScores: request.hasScores, mayBeFlat: call.mayReplyFlat, by: call.rules, &store.meter)
   }

@@ -117,10 +117,10 @@ enum SortedUnionCommands {
       ScoredMember(member, set.kind == .set ? 1 : StoredSortedSet.score(value))
     }
     if candidates == nil, set.kind == .sortedSet, set.hasTree { return try StoredSortedSet(set).all(&store) }
-    guard let candidates else { return try CollectionMemberTable(set).all(&store).map(scored) }
+    guard let candidates else { return try CollectionMemberAccessor(set).all(&store).map(scored) }
     var found: [ScoredMember] = []
     for member in candidates.map(\.member) {
-      if let value = try CollectionMemberTable.value(of: member, in: set, &store) {
+      if let value = try CollectionMemberAccessor.value(of: member, in: set, &store) {
         found.append(scored(member, value))
       }
     }
@@ -204,7 +204,7 @@ enum SortedUnionCommands {
     {
       var sets: [StoredCollection?] = []
       for key in keys { sets.append(try input(key, call, &store)) }
-      return .integer(Int64(try CollectionMemberTable.countCommon(in: sets, upTo: limit, &store)))
+      return .integer(Int64(try CollectionMemberAccessor.countCommon(in: sets, upTo: limit, &store)))
     }
     let members = try joined(.intersection, SetOperationArguments(keys), call, &store)
     let (limit, count) = (try call.limit(keys.count + 2), members.count)

@@ -51,7 +51,7 @@ package enum DumpCommands {
     case .list: try StoredList(collection).elements(0..<collection.count, &store)
     case .set: try StoredSet(collection).members(&store)
     case .stream: try parts(ofStream: collection, &store)
-    default: try CollectionMemberTable(collection).all(&store).flatMap { [$0.field, $0.value] }
+    default: try CollectionMemberAccessor(collection).all(&store).flatMap { [$0.field, $0.value] }
     }
   }
 

@@ -36,7 +36,7 @@ enum ObjectCommand {
       throw CommandError(
         "ERR OBJECT FREQ differs between nodes, so scripts and transactions that may write can't use it")
     }
-    let digest = KeyRecency.digest(namespace: call.namespace, key: call[2])
+    let digest = KeyAccessTable.digest(namespace: call.namespace, key: call[2])
     let known = use.statistics(of: digest, version: value.version, in: store)
     return .integer(Int64(clamping: wantsFrequency ? known.counter : known.idleSeconds))
   }

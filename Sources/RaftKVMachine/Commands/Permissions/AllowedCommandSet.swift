@@ -24,7 +24,7 @@ package struct AllowedCommandSet: Hashable, Sendable {
   }
 
   private mutating func apply(_ rule: String) {
-    switch ACLRuleTarget(rule: rule) {
+    switch ACLRuleCommands(rule: rule) {
     case .commands(let commands):
       for info in commands {
         if contains(info) != rule.hasPrefix("+") { words[info.number / 64] ^= 1 << UInt64(info.number % 64) }

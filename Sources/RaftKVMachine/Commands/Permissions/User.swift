@@ -111,7 +111,7 @@ public struct User: ByteCodable, Hashable {
     }
     commands = try Self.list(from: &reader).map { String(decoding: $0, as: UTF8.self) }
     guard commands.count <= Self.commandRulesMax,
-      commands.allSatisfy({ ACLRuleTarget(rule: $0) != nil })
+      commands.allSatisfy({ ACLRuleCommands(rule: $0) != nil })
     else {
       throw MalformedBytes("an ACL command rule is unknown to this version", offset: reader.offset)
     }
@@ -164,6 +164,6 @@ public struct UserChange: ByteCodable, Hashable {
 extension User {
   /// The feature level that the log needs for this user. Version 0.3 can't read a rule with a later command.
   var level: UInt8 {
-    commands.map(ACLRuleTarget.level).filter { $0 > 5 }.max() ?? 2
+    commands.map(ACLRuleCommands.level).filter { $0 > 5 }.max() ?? 2
   }
 }

@@ -9,7 +9,7 @@ import Synchronization
 final class CompiledScriptCache: Sendable {
   private struct CachedScript {
     /// The scripts by their texts, for each edition. At an old level, reads and entries use different ones.
-    var scripts = LuaLibrary.BehaviorVersion.allCases.map { _ in KnownScripts() }
+    var scripts = LuaLibrary.BehaviorVersion.allCases.map { _ in CompiledScriptMap() }
     var count = 0
     var bytes = 0
   }
@@ -21,7 +21,7 @@ final class CompiledScriptCache: Sendable {
   static let textBytesMax = bytesMax / 8
   private let known = Mutex(CachedScript())
   /// The memory in which the scripts run.
-  let spareRun = ReusableScriptRun()
+  let spareRun = SpareLuaRunCache()
 
   func script(for text: Bytes, by rules: Rules) throws(LuaSyntaxError) -> CompiledScript {
     let edition = RedisLuaAPI.shared(by: rules).edition

@@ -173,7 +173,7 @@ enum StreamCommands {
   /// Returns the range of places between two IDs. Either of them may be open or exclusive.
   static func places(
     _ lower: ArraySlice<UInt8>, _ upper: ArraySlice<UInt8>
-  ) throws(CommandError) -> SortedIndexRange {
+  ) throws(CommandError) -> SortedIndexKeyRange {
     func bound(_ text: ArraySlice<UInt8>, isLower: Bool) throws(CommandError) -> StreamID {
       if text.elementsEqual("-".utf8) { return .zero }
       if text.elementsEqual("+".utf8) { return .last }
@@ -186,7 +186,7 @@ enum StreamCommands {
       return other
     }
     let (start, end) = (try bound(lower, isLower: true), try bound(upper, isLower: false))
-    return SortedIndexRange(lower: start.place, upper: end.place + [0])
+    return SortedIndexKeyRange(lower: start.place, upper: end.place + [0])
   }
 
   private static func entries(
@@ -238,7 +238,7 @@ enum StreamCommands {
       index += 2
     }
     guard var stream = try stream(call.key, call, &store) else { throw .noSuchKey }
-    let top = try stream.entries.lastRecords(at: SortedIndexRange(), limit: 1, &store).first.map {
+    let top = try stream.entries.lastRecords(at: SortedIndexKeyRange(), limit: 1, &store).first.map {
       StreamID($0.place)
     }
     guard top.map({ id >= $0 }) ?? true else {

@@ -98,7 +98,7 @@ enum StreamInfoCommands {
             .init(.bulk("consumers"), .array(consumers)),
           ]))
     }
-    let records = try stream.entries.records(at: SortedIndexRange(), limit: limit, &store)
+    let records = try stream.entries.records(at: SortedIndexKeyRange(), limit: limit, &store)
     let entries = try StreamEntryCodec.replies(for: records, &store.meter)
     let left: [Reply] = [.bulk("groups"), .bulk("first-entry"), .bulk("last-entry")]
     return try facts(of: stream, &store).filter { !left.contains($0.key) } + [
@@ -110,8 +110,8 @@ enum StreamInfoCommands {
     .Pair]
   {
     let state = stream.state
-    let first = try stream.entries.records(at: SortedIndexRange(), limit: 1, &store).first
-    let last = try stream.entries.lastRecords(at: SortedIndexRange(), limit: 1, &store).first
+    let first = try stream.entries.records(at: SortedIndexKeyRange(), limit: 1, &store).first
+    let last = try stream.entries.lastRecords(at: SortedIndexKeyRange(), limit: 1, &store).first
     let ends = try StreamEntryCodec.replies(for: [first, last].compactMap { $0 }, &store.meter)
     return [
       .init(.bulk("length"), .integer(Int64(stream.count))),

@@ -88,7 +88,7 @@ enum StreamReadCommands {
       ids.append(id.text)
       guard let stream, id < last, let next = id.next else { continue }
       let records = try stream.entries.records(
-        at: SortedIndexRange(lower: next.place), limit: request.limit, &store)
+        at: SortedIndexKeyRange(lower: next.place), limit: request.limit, &store)
       if !records.isEmpty {
         found.append(.init(.bulk(key), .array(try StreamEntryCodec.replies(for: records, &store.meter))))
       }
@@ -102,7 +102,7 @@ enum StreamReadCommands {
   {
     if word.elementsEqual("$".utf8) { return nil }
     guard word.elementsEqual("+".utf8), store.rules.readsLastEntry else { return try StreamID(word) }
-    let newest = try stream?.entries.lastRecords(at: SortedIndexRange(), limit: 1, &store).first
+    let newest = try stream?.entries.lastRecords(at: SortedIndexKeyRange(), limit: 1, &store).first
     return newest.flatMap { StreamID($0.place).previous }
   }
 
@@ -200,7 +200,7 @@ enum StreamReadCommands {
     var pending = StreamPendingEntryList(of: group, in: stream)
     try pending.save(&store)
     let entries = try pending.entries(
-      of: consumer, at: SortedIndexRange(lower: next.place), limit: request.limit, &store)
+      of: consumer, at: SortedIndexKeyRange(lower: next.place), limit: request.limit, &store)
     var replies: [Reply] = []
     for var entry in entries {
       let reply = try stream.reply(for: entry.id, &store)

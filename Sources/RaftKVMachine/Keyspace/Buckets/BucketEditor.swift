@@ -131,7 +131,8 @@ enum BucketEditor {
       try add(moved, as: upper, to: &collection, &store)
       try store.rewrite(&bucket.page, of: &collection, as: kept)
       let (span, bytes) = kept.count > moved.count ? (lower, kept) : (upper, moved)
-      bucket = CollectionMemberBucket(span: span, page: PageCopy(number: span.number, count: 0, bytes: bytes))
+      bucket = CollectionMemberBucket(
+        span: span, page: LoadedTreePage(number: span.number, count: 0, bytes: bytes))
     }
   }
 

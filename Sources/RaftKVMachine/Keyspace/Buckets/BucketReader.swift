@@ -31,7 +31,7 @@ enum BucketReader {
     var bytes = exchange(&source.spareLeaf.bytes, with: [])
     bytes.removeAll(keepingCapacity: true)
     let span = try find(search, in: collection, &source) { bytes.append(contentsOf: $0.elements) }
-    source.spareLeaf = PageCopy(number: span.number, count: 0, bytes: bytes)
+    source.spareLeaf = LoadedTreePage(number: span.number, count: 0, bytes: bytes)
     return CollectionMemberBucket(span: span, page: source.spareLeaf)
   }
 

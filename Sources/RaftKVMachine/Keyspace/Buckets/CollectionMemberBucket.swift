@@ -35,7 +35,7 @@ struct BucketHashRange: Hashable {
 /// A copy of a bucket. Its page has the depth (1 byte), and then entries like those of a leaf, without overflow records.
 struct CollectionMemberBucket {
   let span: BucketHashRange
-  var page: PageCopy
+  var page: LoadedTreePage
 
   var isOverfull: Bool { page.bytes.count > BucketTable.bucketBytesMax }
 

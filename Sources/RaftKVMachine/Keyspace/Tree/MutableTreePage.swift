@@ -27,7 +27,7 @@ struct MutableTreePage {
   /// Creates a branch without children.
   init() { isLeaf = false }
 
-  init(_ page: PageCopy, isLeaf: Bool) throws(CommandError) {
+  init(_ page: LoadedTreePage, isLeaf: Bool) throws(CommandError) {
     (self.isLeaf, bytes) = (isLeaf, page.bytes)
     let isValid = page.bytes.lend { isLeaf ? readLeaf($0, page.count) : readBranch($0, page.count) }
     guard isValid else { throw .damagedCollection }

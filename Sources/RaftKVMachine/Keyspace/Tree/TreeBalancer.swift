@@ -50,9 +50,9 @@ struct TreeBalancer {
 
   private static func openPath(toDepth end: Int, in collection: StoredCollection, _ store: inout Keyspace)
     throws(CommandError)
-    -> [PageCopy]
+    -> [LoadedTreePage]
   {
-    var path = [PageCopy(number: 0, count: collection.tree.count, bytes: collection.tree.page)]
+    var path = [LoadedTreePage(number: 0, count: collection.tree.count, bytes: collection.tree.page)]
     for depth in 0..<end {
       let row = path[depth].bytes.lend { bytes -> MutableTreePage.Row? in
         guard let branch = BranchPage(bytes, total: path[depth].count),
@@ -70,15 +70,15 @@ struct TreeBalancer {
   private static func child(
     _ row: MutableTreePage.Row, in collection: StoredCollection, _ store: inout Keyspace
   )
-    throws(CommandError) -> PageCopy
+    throws(CommandError) -> LoadedTreePage
   {
-    PageCopy(
+    LoadedTreePage(
       number: row.number, count: row.count, bytes: try TreeReader.page(row.number, of: collection, &store))
   }
 
   /// Stores a draft in as many pages as it needs, which replace some children of a branch.
   private func write(
-    _ draft: MutableTreePage, over pages: [PageCopy], as children: Range<Int>,
+    _ draft: MutableTreePage, over pages: [LoadedTreePage], as children: Range<Int>,
     of branch: inout MutableTreePage,
     in collection: inout StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) {
@@ -104,7 +104,7 @@ struct TreeBalancer {
   }
 
   private func replace(
-    root: inout PageCopy, with changed: MutableTreePage, in collection: inout StoredCollection,
+    root: inout LoadedTreePage, with changed: MutableTreePage, in collection: inout StoredCollection,
     _ store: inout Keyspace
   ) throws(CommandError) {
     var draft = changed

@@ -102,8 +102,8 @@ enum TreeEditor {
     _ store: inout Keyspace
   ) throws(CommandError) {
     var left = count
-    if count > TreePruner.keptCountMax, store.rules.worksByPages {
-      left = try TreePruner.prune(cursor.rank..<cursor.rank + count, from: &collection, &store).count
+    if count > TreeRangeRemover.keptCountMax, store.rules.worksByPages {
+      left = try TreeRangeRemover.prune(cursor.rank..<cursor.rank + count, from: &collection, &store).count
     }
     while left > 0 {
       if left < count { cursor = try TreeReader.seek(.rank(cursor.rank), in: collection, &store) }
@@ -174,7 +174,9 @@ enum TreeEditor {
   static func open(
     levels: Int, toRank rank: Int, in collection: inout StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) {
-    var (page, rank) = (PageCopy(number: 0, count: collection.tree.count, bytes: collection.tree.page), rank)
+    var (page, rank) = (
+      LoadedTreePage(number: 0, count: collection.tree.count, bytes: collection.tree.page), rank
+    )
     for depth in 0..<levels {
       if depth > 0 { page.bytes = try TreeReader.page(page.number, of: collection, &store) }
       var (number, ranks) = (UInt64(0), Range<Int>?.none)

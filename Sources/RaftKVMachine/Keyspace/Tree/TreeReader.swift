@@ -3,7 +3,7 @@ import RaftCore
 /// The pages of collections: those of a node, or those of a snapshot file.
 protocol PageSource {
   /// The last leaf that was read. Only its memory is used again, because allocating a few KiB is slow.
-  var spareLeaf: PageCopy { get set }
+  var spareLeaf: LoadedTreePage { get set }
   /// Lends a page or an overflow record to `read`, and returns whether it exists.
   mutating func lendIfStored(
     _ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void
@@ -27,7 +27,7 @@ extension PageSource {
 
 /// A position before an entry of a leaf, or at the leaf's end. It is valid until the tree changes.
 struct TreeCursor {
-  var leaf: PageCopy
+  var leaf: LoadedTreePage
   /// The rank of the leaf's first entry.
   var firstRank = 0
   /// The position in the leaf, in entries and in bytes.
@@ -85,7 +85,7 @@ enum TreeReader {
   static func seek(
     _ target: TreeSearchTarget, in collection: StoredCollection, _ source: inout some PageSource
   ) throws(CommandError) -> TreeCursor {
-    var cursor = TreeCursor(leaf: PageCopy(number: 0, count: collection.tree.count, bytes: []))
+    var cursor = TreeCursor(leaf: LoadedTreePage(number: 0, count: collection.tree.count, bytes: []))
     guard collection.tree.height > 0 else {
       try source.noteVisits(units: WorkMeter.wordUnits + collection.tree.page.count / 4, keptBytes: 0)
       collection.tree.page.lend { cursor.enter($0, at: target) }

@@ -58,7 +58,7 @@ struct TreeRoot: Hashable, Sendable {
 }
 
 /// A copy of a page.
-struct PageCopy {
+struct LoadedTreePage {
   /// The number of its record; 0 for the root.
   var number: UInt64
   /// The number of entries in and below it, which only its parent knows.

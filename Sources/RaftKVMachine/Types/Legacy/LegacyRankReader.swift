@@ -1,7 +1,7 @@
 import RaftCore
 
 /// Reads the order of a sorted set or a stream without a tree, by rank and by place. ``LegacyRankIndex`` maintains its blocks.
-struct LegacyRankReader<List: SortedIndexResultList> {
+struct LegacyRankReader<List: SortedIndexReadCollector> {
   private let collection: StoredCollection
 
   init(_ collection: StoredCollection) { self.collection = collection }
@@ -13,15 +13,15 @@ struct LegacyRankReader<List: SortedIndexResultList> {
       !last.start.isEmpty,
       last.starts(before: place)
     {
-      return max(collection.count - (try self.places(in: SortedIndexRange(lower: place), &store).count), 0)
+      return max(collection.count - (try self.places(in: SortedIndexKeyRange(lower: place), &store).count), 0)
     }
     let start = try skipBlocks(&store) { block, _ in block.ends(before: place) }
-    let rest = try self.places(in: SortedIndexRange(lower: start.place, upper: place), &store)
+    let rest = try self.places(in: SortedIndexKeyRange(lower: start.place, upper: place), &store)
     // Blocks from a damaged snapshot can claim more records than there are.
     return min(start.rank + rest.count, collection.count)
   }
 
-  private func places(in range: SortedIndexRange, _ store: inout Keyspace) throws(CommandError)
+  private func places(in range: SortedIndexKeyRange, _ store: inout Keyspace) throws(CommandError)
     -> [ArraySlice<
       UInt8
     >]
@@ -42,7 +42,7 @@ struct LegacyRankReader<List: SortedIndexResultList> {
   }
 
   /// Returns the ranks of the records in a range of places.
-  func ranks(of range: SortedIndexRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
+  func ranks(of range: SortedIndexKeyRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
     let lower = try range.lower.isEmpty ? 0 : rank(of: range.lower, &store)
     return lower..<max(lower, try rank(of: range.upper, &store))
   }
@@ -53,12 +53,12 @@ struct LegacyRankReader<List: SortedIndexResultList> {
   ) throws(CommandError) -> List {
     guard !range.isEmpty else { return List() }
     let first = range.lowerBound
-    guard first > 0 else { return try records(at: SortedIndexRange(), limit: range.count, &store) }
+    guard first > 0 else { return try records(at: SortedIndexKeyRange(), limit: range.count, &store) }
     // A step back to the previous block costs several steps forward.
     let isNearEnd = collection.count - first < collection.count / 8
     let start = try isNearEnd ? searchBack(for: first, &store) : skipBlocks(&store) { $1 <= first }
     return try records(
-      at: SortedIndexRange(lower: start.place), offset: first - start.rank, limit: range.count, &store)
+      at: SortedIndexKeyRange(lower: start.place), offset: first - start.rank, limit: range.count, &store)
   }
 
   /// Returns the start of the first block that isn't skipped, and the rank at that start.
@@ -86,7 +86,7 @@ struct LegacyRankReader<List: SortedIndexResultList> {
     place: Bytes, rank: Int
   ) {
     var start = try collection.hasBlocks ? block(endingAt: LegacyRankBlock.lastEnd, &store)?.start ?? [] : []
-    let last = try self.places(in: SortedIndexRange(lower: LegacyRankIndex.behind(start)), &store)
+    let last = try self.places(in: SortedIndexKeyRange(lower: LegacyRankIndex.behind(start)), &store)
     var rank = collection.count - last.count
     if last.indices.contains(sought - rank) { return (Bytes(last[sought - rank]), sought) }
     while rank > sought, let previous = try block(endingAt: start, &store) {
@@ -102,7 +102,7 @@ struct LegacyRankReader<List: SortedIndexResultList> {
   ///   - offset: The number of records to skip at the start.
   ///   - limit: The maximum number of records.
   func records(
-    at places: SortedIndexRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
+    at places: SortedIndexKeyRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
   ) throws(CommandError) -> List {
     guard limit > 0 else { return List() }
     var (found, position, bytes) = (List(), 0, 0)
@@ -122,12 +122,12 @@ struct LegacyRankReader<List: SortedIndexResultList> {
 
   /// Returns the last records in a range of places, in reverse order.
   func lastRecords(
-    at places: SortedIndexRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
+    at places: SortedIndexKeyRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
   ) throws(CommandError) -> List {
     if store.rules.readsBackByBlocks, (0...Self.fewMax).contains(offset), (1...Self.fewMax).contains(limit) {
       let last = try lastPlaces(offset + limit, in: places, &store)
       guard last.count > offset else { return List() }
-      let range = SortedIndexRange(lower: Bytes(last[0]), upper: places.upper)
+      let range = SortedIndexKeyRange(lower: Bytes(last[0]), upper: places.upper)
       return try records(at: range, limit: last.count - offset, &store).backwards()
     }
     let ranks = try self.ranks(of: places, &store)
@@ -139,7 +139,7 @@ struct LegacyRankReader<List: SortedIndexResultList> {
   private static var fewMax: Int { 512 }
 
   /// Returns up to `wanted` places from the end of a range, in order.
-  private func lastPlaces(_ wanted: Int, in range: SortedIndexRange, _ store: inout Keyspace)
+  private func lastPlaces(_ wanted: Int, in range: SortedIndexKeyRange, _ store: inout Keyspace)
     throws(CommandError)
     -> [ArraySlice<UInt8>]
   {
@@ -149,7 +149,8 @@ struct LegacyRankReader<List: SortedIndexResultList> {
     while true {
       let lower = LegacyRankIndex.behind(current?.start ?? [])
       let isFirst = !range.lower.lexicographicallyPrecedes(lower)
-      let here = try places(in: SortedIndexRange(lower: isFirst ? range.lower : lower, upper: upper), &store)
+      let here = try places(
+        in: SortedIndexKeyRange(lower: isFirst ? range.lower : lower, upper: upper), &store)
       found.insert(contentsOf: here.suffix(wanted - found.count), at: 0)
       guard !isFirst, found.count < wanted, let start = current?.start else { return found }
       (upper, current) = (lower, try block(endingAt: start, &store))

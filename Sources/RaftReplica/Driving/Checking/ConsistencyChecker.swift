@@ -18,13 +18,13 @@ struct ConsistencyChecker: Sendable {
   let isEnforced: Bool
   private(set) var record = StoredConsistencyCheckState()
   /// The place for the record and for replaced states; nil if there is none.
-  private(set) var shelf: (any ConsistencyCheckStorage)?
+  private(set) var shelf: (any ConsistencyCheckResultStorage)?
   /// The check whose digest this node is computing.
   private var hashing: EntryID?
   /// The entry after which this node asks for a check.
   private var wantsAfter: EntryID?
   /// The state of the latest check, while operators may compare it, and the time at which it is released.
-  private(set) var kept: (state: FrozenState, until: Ticks)?
+  private(set) var kept: (state: FrozenStateMachineView, until: Ticks)?
   /// The last note from each connected member.
   private var heard: [(node: NodeID, note: ConsistencyCheckMessage, at: Ticks)] = []
   private(set) var nextNote = Ticks.zero
@@ -59,8 +59,8 @@ struct ConsistencyChecker: Sendable {
   var settleMilliseconds: UInt64 { min(30_000, intervalMilliseconds ?? 0) }
 
   /// Continues from the record of an earlier process.
-  mutating func resume(from stored: StoredConsistencyCheckState?, on shelf: any ConsistencyCheckStorage)
-    -> [ConsistencyCheckAction]
+  mutating func resume(from stored: StoredConsistencyCheckState?, on shelf: any ConsistencyCheckResultStorage)
+    -> [ConsistencyCheckEffect]
   {
     self.shelf = shelf
     guard let stored else { return [] }
@@ -74,9 +74,10 @@ struct ConsistencyChecker: Sendable {
 
   /// Starts the check that an entry asks for. Call this as soon as the entry has been applied.
   mutating func begin(
-    _ round: ConsistencyCheckRound, of state: FrozenState, isKept: Bool, in node: ConsistencyCheckInputs
+    _ round: ConsistencyCheckRound, of state: FrozenStateMachineView, isKept: Bool,
+    in node: ConsistencyCheckInputs
   )
-    -> [ConsistencyCheckAction]
+    -> [ConsistencyCheckEffect]
   {
     let actions = merge([round])
     // A node that catches up passes old requests, and after a restart those that it has answered.
@@ -89,11 +90,11 @@ struct ConsistencyChecker: Sendable {
   }
 
   mutating func didHash(_ entry: EntryID, _ digest: Bytes, in node: ConsistencyCheckInputs)
-    -> [ConsistencyCheckAction]
+    -> [ConsistencyCheckEffect]
   {
     if hashing == entry { hashing = nil }
     let warning = "the state of this node cannot be encoded, or memory ran short, so it was not verified"
-    let actions: [ConsistencyCheckAction] = digest.isEmpty ? [.notify(.warning, warning)] : []
+    let actions: [ConsistencyCheckEffect] = digest.isEmpty ? [.notify(.warning, warning)] : []
     guard var round = record.ledger.rounds.first(where: { $0.entry == entry }) else { return actions }
     _ = useKeptState(at: entry.index, in: node)
     round.record(digest, of: id, version: version)
@@ -101,7 +102,7 @@ struct ConsistencyChecker: Sendable {
   }
 
   /// Returns the state of the check at `index` if this node still has it, and keeps it for longer.
-  mutating func useKeptState(at index: LogIndex, in node: ConsistencyCheckInputs) -> FrozenState? {
+  mutating func useKeptState(at index: LogIndex, in node: ConsistencyCheckInputs) -> FrozenStateMachineView? {
     guard let state = kept?.state, state.last.index == index else { return nil }
     kept = (state, node.deadline(in: Self.keptMilliseconds))
     return state
@@ -150,7 +151,7 @@ struct ConsistencyChecker: Sendable {
   }
 
   mutating func receive(_ note: ConsistencyCheckMessage, from peer: NodeID, in node: ConsistencyCheckInputs)
-    -> [ConsistencyCheckAction]
+    -> [ConsistencyCheckEffect]
   {
     guard isOn, node.configuration.member(peer) != nil else { return [] }
     forget(peer)
@@ -163,7 +164,7 @@ struct ConsistencyChecker: Sendable {
 
   // MARK: - Conclusions
 
-  private mutating func merge(_ rounds: [ConsistencyCheckRound]) -> [ConsistencyCheckAction] {
+  private mutating func merge(_ rounds: [ConsistencyCheckRound]) -> [ConsistencyCheckEffect] {
     let before = record
     record.merge(rounds, on: id)
     guard record != before else { return [] }
@@ -181,8 +182,8 @@ struct ConsistencyChecker: Sendable {
   }
 
   /// Returns the consequences of a new difference, and of a new verdict on this node.
-  private func verdicts(since before: StoredConsistencyCheckState) -> [ConsistencyCheckAction] {
-    var actions: [ConsistencyCheckAction] = []
+  private func verdicts(since before: StoredConsistencyCheckState) -> [ConsistencyCheckEffect] {
+    var actions: [ConsistencyCheckEffect] = []
     if let round = record.ledger.differing, round.entry != before.ledger.differing?.entry {
       actions.append(.notify(.difference, "the states of the members differ at entry \(round.entry.index)"))
     }

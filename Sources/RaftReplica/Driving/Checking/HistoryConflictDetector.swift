@@ -16,9 +16,9 @@ struct HistoryConflictDetector: Sendable {
     let until: Ticks
   }
 
-  var record = CommitFingerprintState()
+  var record = StoredLogHistory()
   /// The place for the record; nil if there is none.
-  var shelf: (any ConsistencyCheckStorage)?
+  var shelf: (any ConsistencyCheckResultStorage)?
   /// The first index that the stored record may say too little about. Until that is compacted, the log has the facts.
   var unsavedFrom: LogIndex?
   /// The latest term whose leader was known when the peers got a note.

@@ -4,7 +4,7 @@ import RaftCore
 /// decides which state is right.
 struct RepairSource: Sendable {
   /// A copy of this node's state for the repair of another. There is one at a time.
-  struct StateCopy: Sendable {
+  struct OutgoingRepairSnapshot: Sendable {
     let borrower: NodeID
     /// The number of the repair.
     let id: UInt64
@@ -14,14 +14,14 @@ struct RepairSource: Sendable {
     var deadline: Ticks
   }
 
-  private(set) var loan: StateCopy?
+  private(set) var loan: OutgoingRepairSnapshot?
   let chunkBytes: UInt64
 
   /// Answers a request for a chunk. The borrower repeats requests that get no answer.
   mutating func lend(
     to peer: NodeID, _ number: UInt64, lowest: LogIndex, offset: UInt64, isRepairing: Bool,
     in node: ConsistencyCheckInputs
-  ) -> [ConsistencyCheckAction] {
+  ) -> [ConsistencyCheckEffect] {
     let deadline = node.deadline(in: StateRepair.timeoutMilliseconds)
     guard let loan else {
       guard offset == 0 else {
@@ -29,7 +29,7 @@ struct RepairSource: Sendable {
       }
       guard !isRepairing else { return answer(peer, number, .refusal("the source is being repaired itself")) }
       guard node.applied.index >= lowest else { return [] }
-      self.loan = StateCopy(borrower: peer, id: number, deadline: deadline)
+      self.loan = OutgoingRepairSnapshot(borrower: peer, id: number, deadline: deadline)
       return [.store(.lend)]
     }
     guard loan.borrower == peer, loan.id == number else { return answer(peer, number, .wait) }
@@ -37,7 +37,7 @@ struct RepairSource: Sendable {
     return loan.snapshot.map { read($0, at: offset) } ?? answer(peer, number, .wait)
   }
 
-  private func read(_ snapshot: Snapshot, at offset: UInt64) -> [ConsistencyCheckAction] {
+  private func read(_ snapshot: Snapshot, at offset: UInt64) -> [ConsistencyCheckEffect] {
     guard offset < snapshot.bytes else { return [] }
     return [
       .store(.check(.read(snapshot, offset: offset, count: Int(min(snapshot.bytes - offset, chunkBytes)))))
@@ -45,17 +45,17 @@ struct RepairSource: Sendable {
   }
 
   private func answer(_ peer: NodeID, _ number: UInt64, _ body: RepairMessage.Body)
-    -> [ConsistencyCheckAction]
+    -> [ConsistencyCheckEffect]
   {
     [.send(RepairMessage(id: number, body: body), to: peer)]
   }
 
-  mutating func didCopy(_ snapshot: Snapshot) -> [ConsistencyCheckAction] {
+  mutating func didCopy(_ snapshot: Snapshot) -> [ConsistencyCheckEffect] {
     loan?.snapshot = snapshot
     return read(snapshot, at: 0)
   }
 
-  mutating func didRead(_ snapshot: Snapshot, at offset: UInt64, _ bytes: Bytes?) -> [ConsistencyCheckAction]
+  mutating func didRead(_ snapshot: Snapshot, at offset: UInt64, _ bytes: Bytes?) -> [ConsistencyCheckEffect]
   {
     guard let loan, loan.snapshot == snapshot else { return [] }
     guard let bytes else { return refuse("the source no longer has the snapshot") }
@@ -63,7 +63,7 @@ struct RepairSource: Sendable {
   }
 
   /// Ends the loan, and tells the borrower why.
-  mutating func refuse(_ reason: String) -> [ConsistencyCheckAction] {
+  mutating func refuse(_ reason: String) -> [ConsistencyCheckEffect] {
     guard let loan else { return [] }
     return answer(loan.borrower, loan.id, .refusal(reason)) + release()
   }
@@ -74,12 +74,12 @@ struct RepairSource: Sendable {
   }
 
   /// Releases a copy that isn't asked for. One that is still being written must be finished first.
-  mutating func advance(to now: Ticks) -> [ConsistencyCheckAction] {
+  mutating func advance(to now: Ticks) -> [ConsistencyCheckEffect] {
     guard let loan, loan.snapshot != nil, now >= loan.deadline else { return [] }
     return release()
   }
 
-  private mutating func release() -> [ConsistencyCheckAction] {
+  private mutating func release() -> [ConsistencyCheckEffect] {
     loan.take()?.snapshot.map { [.store(.check(.release($0)))] } ?? []
   }
 }

@@ -52,7 +52,7 @@ struct StateRepair: Sendable {
   var completeCopy: Snapshot? { attempt?.stage == .copied ? attempt?.snapshot : nil }
 
   mutating func begin(_ id: UInt64, from source: NodeID, lowest: LogIndex, in node: ConsistencyCheckInputs)
-    -> [ConsistencyCheckAction]
+    -> [ConsistencyCheckEffect]
   {
     let (name, deadline) = (node.configuration.name(of: source), node.deadline(in: Self.timeoutMilliseconds))
     attempt = Attempt(id: id, source: source, lowest: lowest, deadline: deadline)
@@ -62,7 +62,7 @@ struct StateRepair: Sendable {
   }
 
   /// Repeats a lost request, or gives up.
-  mutating func advance(in node: ConsistencyCheckInputs) -> [ConsistencyCheckAction] {
+  mutating func advance(in node: ConsistencyCheckInputs) -> [ConsistencyCheckEffect] {
     guard let attempt, attempt.stage == .asking || attempt.stage == .copied else { return [] }
     let actions = attempt.stage == .asking && node.now >= attempt.askAgainAt ? ask(in: node) : []
     guard node.now >= attempt.deadline else { return actions }
@@ -73,7 +73,7 @@ struct StateRepair: Sendable {
     return actions + fail(reason)
   }
 
-  private mutating func ask(in node: ConsistencyCheckInputs) -> [ConsistencyCheckAction] {
+  private mutating func ask(in node: ConsistencyCheckInputs) -> [ConsistencyCheckEffect] {
     guard let attempt else { return [] }
     self.attempt?.askAgainAt = node.deadline(in: 1_000)
     let body = RepairMessage.Body.ask(lowest: attempt.lowest, offset: attempt.storedBytes)
@@ -82,7 +82,7 @@ struct StateRepair: Sendable {
 
   /// Handles an answer of the source.
   mutating func receive(_ message: RepairMessage, from peer: NodeID, in node: ConsistencyCheckInputs)
-    -> [ConsistencyCheckAction]
+    -> [ConsistencyCheckEffect]
   {
     guard attempt?.id == message.id, attempt?.source == peer, attempt?.stage == .asking else { return [] }
     switch message.body {
@@ -103,7 +103,7 @@ struct StateRepair: Sendable {
 
   /// Handles a stored chunk. Returns nil if it doesn't belong to a repair.
   mutating func didStore(_ piece: InstallSnapshot, isSound: Bool, in node: ConsistencyCheckInputs)
-    -> [ConsistencyCheckAction]?
+    -> [ConsistencyCheckEffect]?
   {
     guard attempt?.stage == .storing, attempt?.snapshot?.fingerprint == piece.fingerprint else { return nil }
     guard isSound else { return fail("the snapshot arrived damaged") }
@@ -117,7 +117,7 @@ struct StateRepair: Sendable {
   mutating func willInstall() { attempt?.stage = .installing }
 
   /// Handles a snapshot that has replaced the state, from this repair or from the leader.
-  mutating func didReplaceState(at index: LogIndex, aside: String?) -> [ConsistencyCheckAction] {
+  mutating func didReplaceState(at index: LogIndex, aside: String?) -> [ConsistencyCheckEffect] {
     guard attempt?.stage == .installing else { return giveWay() }
     status?.index = index
     status?.aside = aside
@@ -125,17 +125,17 @@ struct StateRepair: Sendable {
   }
 
   /// Gives way to a leader's snapshot, because a store receives only one at a time.
-  mutating func giveWay() -> [ConsistencyCheckAction] { fail("the leader sent a snapshot in the meantime") }
+  mutating func giveWay() -> [ConsistencyCheckEffect] { fail("the leader sent a snapshot in the meantime") }
 
   /// Ends a repair that hasn't changed the state, if there is one.
-  private mutating func fail(_ reason: String) -> [ConsistencyCheckAction] {
+  private mutating func fail(_ reason: String) -> [ConsistencyCheckEffect] {
     guard let attempt, attempt.stage != .installing else { return [] }
     status?.failure = reason
-    let discard = attempt.snapshot.map { [ConsistencyCheckAction.discard($0)] } ?? []
+    let discard = attempt.snapshot.map { [ConsistencyCheckEffect.discard($0)] } ?? []
     return discard + [.notify(.repairFailed, "the repair failed, and changed nothing: \(reason)")] + end()
   }
 
-  private mutating func end() -> [ConsistencyCheckAction] {
+  private mutating func end() -> [ConsistencyCheckEffect] {
     guard let ended = attempt.take() else { return [] }
     status?.isRunning = false
     return [.send(RepairMessage(id: ended.id, body: .end), to: ended.source), .updateWithdrawal]

@@ -68,7 +68,7 @@ private struct SnapshotRecordCursor {
 
   /// Skips what the replica writes before the machine's records: the head, the sessions, the parts of large commands, and
   /// the idempotency keys.
-  mutating func skipHead() throws(VolumeOperationError) {
+  mutating func skipHead() throws(StoppedNodeDirectoryError) {
     let mark = UInt8(try number(1))
     guard mark != SnapshotMachineHeader.mark else {
       throw .unfit(
@@ -80,7 +80,7 @@ private struct SnapshotRecordCursor {
       throw .unfit(
         "the data needs feature level \(level); use the version of raftnode that the nodes run")
     }
-    let head = try SnapshotContentHeader(mark: mark) { () throws(VolumeOperationError) in try number(8) }
+    let head = try SnapshotContentHeader(mark: mark) { () throws(StoppedNodeDirectoryError) in try number(8) }
     for _ in 0..<(try number(8)) {
       _ = try take(24)
       for _ in 0..<(try number(8)) { _ = (try take(8), try take(try number(4))) }
@@ -93,16 +93,18 @@ private struct SnapshotRecordCursor {
   }
 
   /// Returns the next key and value; nil at the end.
-  mutating func record() throws(VolumeOperationError) -> (key: ArraySlice<UInt8>, value: ArraySlice<UInt8>)? {
+  mutating func record() throws(StoppedNodeDirectoryError) -> (
+    key: ArraySlice<UInt8>, value: ArraySlice<UInt8>
+  )? {
     guard try number(1) != 0 else { return nil }
     return (try take(try number(4)), try take(try number(4)))
   }
 
-  private mutating func number(_ count: UInt64) throws(VolumeOperationError) -> UInt64 {
+  private mutating func number(_ count: UInt64) throws(StoppedNodeDirectoryError) -> UInt64 {
     try take(count).reversed().reduce(0) { $0 << 8 | UInt64($1) }
   }
 
-  private mutating func take(_ count: UInt64) throws(VolumeOperationError) -> ArraySlice<UInt8> {
+  private mutating func take(_ count: UInt64) throws(StoppedNodeDirectoryError) -> ArraySlice<UInt8> {
     if offset < start || offset + count > start + UInt64(buffer.count) {
       (start, buffer) = (
         offset, offset + count > file.bytes ? [] : try file.read(Int(count) + step, at: offset)

@@ -56,7 +56,7 @@ package struct RDBExport {
       guard let (namespace, key) = KeyLayout.split(StoredTable.values.prefix + rest),
         let value = try StoredValue(encoded: record)
           ?? PagedValueHead(record: record)?.value(in: namespace, scan: { try records.scan($0, $1) })
-      else { throw VolumeOperationError.unfit("the copy of the data has a damaged key") }
+      else { throw StoppedNodeDirectoryError.unfit("the copy of the data has a damaged key") }
       guard value.expiry ?? .max > time, only ?? namespace == namespace else { return }
       guard let database = only == nil ? NumberedDatabases.number(of: namespace, among: databaseCount) : 0
       else {
@@ -104,7 +104,7 @@ package struct RDBExport {
     _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: LogToWallClockOffset,
     from records: IndexedSnapshotFile,
     to writer: RDBWriter
-  ) throws(VolumeOperationError) {
+  ) throws(StoppedNodeDirectoryError) {
     do throws(CommandError) {
       try RDBValueEncoder.export(value, in: namespace, at: time, offset, to: writer) {
         prefix, visit throws(CommandError) in

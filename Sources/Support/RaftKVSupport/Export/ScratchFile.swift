@@ -11,7 +11,7 @@ package final class ScratchFile {
 
   /// Creates the file in `TMPDIR`, or else in `/var/tmp`. The directory `/tmp` is often in memory.
   package init(space: @escaping (String) -> (free: UInt64, total: UInt64)? = PlatformFileOperations.space)
-    throws(VolumeOperationError)
+    throws(StoppedNodeDirectoryError)
   {
     self.space = space
     folder = getenv("TMPDIR").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 } ?? "/var/tmp"
@@ -23,7 +23,7 @@ package final class ScratchFile {
 
   deinit { if descriptor >= 0 { close(descriptor) } }
 
-  package func append(_ content: ArraySlice<UInt8>) throws(VolumeOperationError) {
+  package func append(_ content: ArraySlice<UInt8>) throws(StoppedNodeDirectoryError) {
     let end = bytes + UInt64(content.count)
     // A node may use the same disk. A short file leaves only its own size, so that it also fits on a crowded one.
     if end >> 20 > bytes >> 20, let (free, total) = space(folder),
@@ -36,19 +36,19 @@ package final class ScratchFile {
   }
 
   /// Returns up to `count` bytes; none at the end of the file.
-  package func read(_ count: Int, at offset: UInt64) throws(VolumeOperationError) -> Bytes {
+  package func read(_ count: Int, at offset: UInt64) throws(StoppedNodeDirectoryError) -> Bytes {
     guard let content = FileSystemCalls.read(count, at: offset, from: descriptor) else {
       throw failure("read")
     }
     return content
   }
 
-  package func removeAll() throws(VolumeOperationError) {
+  package func removeAll() throws(StoppedNodeDirectoryError) {
     guard ftruncate(descriptor, 0) == 0 else { throw failure("emptied") }
     bytes = 0
   }
 
-  private func failure(_ action: String, _ reason: String = systemReason()) -> VolumeOperationError {
+  private func failure(_ action: String, _ reason: String = systemReason()) -> StoppedNodeDirectoryError {
     .failed(
       "a temporary file in \(folder) cannot be \(action): \(reason); set TMPDIR to use another directory")
   }

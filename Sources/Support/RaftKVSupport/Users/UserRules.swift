@@ -228,7 +228,7 @@ extension User {
   private mutating func change(commands rule: Bytes) throws(ACLRuleError) {
     let word = rule.keyword.lowercased()
     let name = String(word.dropFirst())
-    guard let target = ACLRuleTarget(rule: word) else { throw .unknownCommand }
+    guard let target = ACLRuleCommands(rule: word) else { throw .unknownCommand }
     // First arguments ignore case, so `+select|shop` would open the namespace SHOP too.
     if case .firstArgument(let argument, of: "select") = target, Int(argument) == nil { throw .namedDatabase }
     if name == "@all" {

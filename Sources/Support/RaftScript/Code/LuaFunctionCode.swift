@@ -41,7 +41,7 @@ final class LuaFunctionCode {
   private let constantCount: Int
 
   init(parameters: [LuaLocalVariable], takesRest: Bool, slotCount: Int, captures: [Capture], body: LuaBlock) {
-    let code = LuaBytecodeWriter(slotCount: slotCount)
+    let code = LuaInstructionEmitter(slotCount: slotCount)
     for variable in parameters { code.declare(variable, from: variable.slot) }
     code.breakable { body.write(code) }
     code.add(.finish)

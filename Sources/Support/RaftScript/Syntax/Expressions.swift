@@ -11,24 +11,24 @@ class LuaExpression {
   init(line: Int) { self.line = line }
 
   /// Computes the value into a register. If that belongs to a variable, only the last instruction may change it.
-  final func write(to target: Int, _ code: LuaBytecodeWriter) { code.scope { compute(target, code) } }
+  final func write(to target: Int, _ code: LuaInstructionEmitter) { code.scope { compute(target, code) } }
 
-  fileprivate func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     code.add(.move, target, code.constant(.nil))
   }
 
   /// Returns an operand that holds the value until the current scope ends.
-  func operand(_ code: LuaBytecodeWriter) -> Int {
+  func operand(_ code: LuaInstructionEmitter) -> Int {
     let register = code.reserve()
     write(to: register, code)
     return register
   }
 
   /// Computes all values as the open values. Returns false, and writes nothing, if there is always exactly one.
-  func writeOpen(_ code: LuaBytecodeWriter) -> Bool { false }
+  func writeOpen(_ code: LuaInstructionEmitter) -> Bool { false }
 
   /// Returns jumps that are taken if the value's truth equals `truth`.
-  func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
+  func jumps(if truth: Bool, _ code: LuaInstructionEmitter) -> [Int] {
     code.scope { [code.add(.test, 0, operand(code), flag: truth)] }
   }
 
@@ -41,10 +41,10 @@ final class ConstantExpression: LuaExpression {
     self.constant = constant
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     code.add(.move, target, operand(code))
   }
-  override func operand(_ code: LuaBytecodeWriter) -> Int { code.constant(constant) }
+  override func operand(_ code: LuaInstructionEmitter) -> Int { code.constant(constant) }
 }
 
 /// A local variable of the current function.
@@ -55,11 +55,11 @@ final class LocalVariableExpression: LuaExpression {
     (self.name, self.variable) = (name, variable)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     code.add(variable.isShared ? .loadCell : .move, target, variable.slot)
   }
   /// Copies only a shared variable, because no other can change within an expression.
-  override func operand(_ code: LuaBytecodeWriter) -> Int {
+  override func operand(_ code: LuaInstructionEmitter) -> Int {
     variable.isShared ? super.operand(code) : variable.slot
   }
   override var title: LuaVariableDescription? { LuaVariableDescription(kind: .local, name: name) }
@@ -73,7 +73,7 @@ final class UpvalueExpression: LuaExpression {
     (self.name, self.index) = (name, index)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     code.add(.loadOuter, target, detail: index)
   }
   override var title: LuaVariableDescription? { LuaVariableDescription(kind: .upvalue, name: name) }
@@ -85,7 +85,7 @@ final class GlobalVariableExpression: LuaExpression {
     self.name = name
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     let key = code.constant(.string(name))
     code.charge(LuaExecutionCost.node)
     code.add(.loadGlobal, target, key, guess: code.guess(for: key), line: line)
@@ -95,8 +95,10 @@ final class GlobalVariableExpression: LuaExpression {
 
 /// `...`
 final class VarargExpression: LuaExpression {
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) { code.add(.loadRest, target) }
-  override func writeOpen(_ code: LuaBytecodeWriter) -> Bool {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
+    code.add(.loadRest, target)
+  }
+  override func writeOpen(_ code: LuaInstructionEmitter) -> Bool {
     code.charge(LuaExecutionCost.node)
     code.add(.openRest)
     return true
@@ -110,11 +112,11 @@ final class ParenthesizedExpression: LuaExpression {
     self.inner = inner
     super.init(line: inner.line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     code.charge(LuaExecutionCost.item)
     inner.write(to: target, code)
   }
-  override func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
+  override func jumps(if truth: Bool, _ code: LuaInstructionEmitter) -> [Int] {
     code.charge(LuaExecutionCost.item)
     return inner.jumps(if: truth, code)
   }
@@ -127,7 +129,7 @@ final class FunctionExpression: LuaExpression {
     super.init(line: line)
     depth = 1 + function.layout.depth
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     code.charge(LuaExecutionCost.object + LuaExecutionCost.entry * function.captures.count)
     code.add(.makeClosure, target, detail: code.function(function))
   }
@@ -140,7 +142,7 @@ final class IndexExpression: LuaExpression {
     (self.object, self.key) = (object, key)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     let operand = object.operand(code)
     code.load(key.operand(code), of: operand, object, to: target, line: line)
   }
@@ -161,12 +163,14 @@ final class CallExpression: LuaExpression {
     calledTitle = method.map { LuaVariableDescription(kind: .method, name: $0) } ?? function.title
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) { write(.call, target, code) }
-  override func writeOpen(_ code: LuaBytecodeWriter) -> Bool {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
+    write(.call, target, code)
+  }
+  override func writeOpen(_ code: LuaInstructionEmitter) -> Bool {
     code.scope { write(.callOpen, 0, code) }
     return true
   }
-  private func write(_ operation: LuaInstruction.Operation, _ target: Int, _ code: LuaBytecodeWriter) {
+  private func write(_ operation: LuaInstruction.Operation, _ target: Int, _ code: LuaInstructionEmitter) {
     let called = code.reserve()
     if let method {
       let object = code.reserve()
@@ -191,7 +195,7 @@ final class ArithmeticExpression: LuaExpression {
     (self.operation, self.left, self.right) = (operation, left, right)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     let (one, two) = (left.operand(code), right.operand(code))
     code.charge(LuaExecutionCost.node)
     code.add(operation.instruction, target, one, two, detail: code.titles([left, right]), line: line)
@@ -207,7 +211,7 @@ final class ComparisonExpression: LuaExpression {
     (self.comparison, self.left, self.right) = (comparison, left, right)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     let holds = jumps(if: true, code)
     code.add(.move, target, code.constant(.boolean(false)))
     let end = code.add(.jump)
@@ -215,7 +219,7 @@ final class ComparisonExpression: LuaExpression {
     code.add(.move, target, code.constant(.boolean(true)))
     code.direct([end])
   }
-  override func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
+  override func jumps(if truth: Bool, _ code: LuaInstructionEmitter) -> [Int] {
     code.scope {
       let (one, two) = (left.operand(code), right.operand(code))
       code.charge(LuaExecutionCost.node)
@@ -240,7 +244,7 @@ final class LogicalExpression: LuaExpression {
     (self.left, self.right, self.isAnd) = (left, right, isAnd)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     // Counter-example to computing the left side into a variable: `a = b and a`.
     let result = target < code.slotCount ? code.reserve() : target
     code.charge(LuaExecutionCost.node)
@@ -250,7 +254,7 @@ final class LogicalExpression: LuaExpression {
     code.direct([decided])
     if result != target { code.add(.move, target, result) }
   }
-  override func jumps(if truth: Bool, _ code: LuaBytecodeWriter) -> [Int] {
+  override func jumps(if truth: Bool, _ code: LuaInstructionEmitter) -> [Int] {
     code.charge(LuaExecutionCost.node)
     let decided = left.jumps(if: !isAnd, code)
     let others = right.jumps(if: truth, code)
@@ -268,7 +272,7 @@ final class UnaryExpression: LuaExpression {
     (self.operation, self.inner) = (operation, inner)
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     let value = inner.operand(code)
     code.charge(LuaExecutionCost.node)
     code.add(operation, target, value, detail: code.titles([inner]), line: line)
@@ -282,7 +286,7 @@ final class ConcatenationExpression: LuaExpression {
     self.parts = parts
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     let first = code.free
     for part in parts {
       let register = code.reserve()
@@ -301,7 +305,7 @@ final class TableExpression: LuaExpression {
     self.fields = fields
     super.init(line: line)
   }
-  fileprivate override func compute(_ target: Int, _ code: LuaBytecodeWriter) {
+  fileprivate override func compute(_ target: Int, _ code: LuaInstructionEmitter) {
     // A deposit, because a field may raise an error, or recurse, before the table is charged.
     code.charge(LuaExecutionCost.item * fields.count)
     let pairCount = fields.count { $0.key != nil }

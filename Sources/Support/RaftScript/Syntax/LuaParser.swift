@@ -202,7 +202,7 @@ struct LuaParser {
       try advance()
       let block = try parseBlock()
       try expect("end", toClose: ("do", start))
-      return try statement(BlockStatement(block, line: start), [], [block])
+      return try statement(DoBlockStatement(block, line: start), [], [block])
     case "repeat":
       try advance()
       let known = scope.variables.count

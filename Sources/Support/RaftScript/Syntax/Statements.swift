@@ -6,7 +6,7 @@ class LuaStatement {
 
   init(line: Int) { self.line = line }
 
-  func write(_ code: LuaBytecodeWriter) {}
+  func write(_ code: LuaInstructionEmitter) {}
 }
 
 /// A sequence of statements.
@@ -19,7 +19,7 @@ final class LuaBlock {
     depth = 1 + statements.reduce(0) { max($0, $1.depth) }
   }
 
-  func write(_ code: LuaBytecodeWriter) {
+  func write(_ code: LuaInstructionEmitter) {
     for statement in statements {
       code.charge(LuaExecutionCost.node)
       code.scope { statement.write(code) }
@@ -27,7 +27,8 @@ final class LuaBlock {
   }
 
   /// Writes the body of a loop whose variables are in their registers, and returns its label.
-  @discardableResult func writeInLoop(_ variables: [LuaLocalVariable] = [], _ code: LuaBytecodeWriter) -> Int
+  @discardableResult func writeInLoop(_ variables: [LuaLocalVariable] = [], _ code: LuaInstructionEmitter)
+    -> Int
   {
     let start = code.label()
     for variable in variables { code.declare(variable, from: variable.slot) }
@@ -44,7 +45,7 @@ final class LocalStatement: LuaStatement {
     (self.variables, self.values) = (variables, values)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     if variables.count == 1, values.count == 1 {
       values[0].write(to: variables[0].slot, code)
       code.declare(variables[0], from: variables[0].slot)
@@ -64,7 +65,7 @@ final class LocalFunctionStatement: LuaStatement {
     (self.variable, self.function) = (variable, function)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     guard variable.isShared else { return function.write(to: variable.slot, code) }
     code.declare(variable, from: code.constant(.nil))
     code.add(.storeCell, variable.slot, function.operand(code))
@@ -81,7 +82,7 @@ final class AssignmentStatement: LuaStatement {
     (self.targets, self.values) = (targets, values)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     if targets.count == 1, values.count == 1 {
       if let target = targets[0] as? LocalVariableExpression, !target.variable.isShared {
         return values[0].write(to: target.variable.slot, code)
@@ -105,7 +106,7 @@ final class AssignmentStatement: LuaStatement {
     }
   }
 
-  private func assign(_ value: Int, to target: LuaExpression, _ place: Place, _ code: LuaBytecodeWriter) {
+  private func assign(_ value: Int, to target: LuaExpression, _ place: Place, _ code: LuaInstructionEmitter) {
     switch target {
     case let target as LocalVariableExpression:
       code.add(target.variable.isShared ? .storeCell : .move, target.variable.slot, value)
@@ -126,16 +127,16 @@ final class CallStatement: LuaStatement {
     self.call = call
     super.init(line: call.line)
   }
-  override func write(_ code: LuaBytecodeWriter) { _ = call.writeOpen(code) }
+  override func write(_ code: LuaInstructionEmitter) { _ = call.writeOpen(code) }
 }
 
-final class BlockStatement: LuaStatement {
+final class DoBlockStatement: LuaStatement {
   let block: LuaBlock
   init(_ block: LuaBlock, line: Int) {
     self.block = block
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) { block.write(code) }
+  override func write(_ code: LuaInstructionEmitter) { block.write(code) }
 }
 
 final class IfStatement: LuaStatement {
@@ -145,7 +146,7 @@ final class IfStatement: LuaStatement {
     (self.branches, self.otherwise) = (branches, otherwise)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     var ends: [Int] = []
     for (place, branch) in branches.enumerated() {
       code.charge(LuaExecutionCost.node)
@@ -166,7 +167,7 @@ final class WhileStatement: LuaStatement {
     (self.condition, self.body) = (condition, body)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     code.breakable {
       let entry = code.add(.jump)
       let start = body.writeInLoop([], code)
@@ -183,7 +184,7 @@ final class RepeatStatement: LuaStatement {
     (self.condition, self.body) = (condition, body)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     code.breakable {
       let start = body.writeInLoop([], code)
       code.direct(condition.jumps(if: false, code), to: start)
@@ -200,7 +201,7 @@ final class NumericForStatement: LuaStatement {
     (self.variable, self.bounds, self.body) = (variable, bounds, body)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     code.breakable {
       let first = code.reserve(3)
       for (place, bound) in bounds.enumerated() {
@@ -225,7 +226,7 @@ final class GenericForStatement: LuaStatement {
     (self.variables, self.source, self.body) = (variables, source, body)
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     code.breakable {
       let first = code.write(source, count: 3)
       let entry = code.add(.jump)
@@ -243,7 +244,7 @@ final class ReturnStatement: LuaStatement {
     self.values = values
     super.init(line: line)
   }
-  override func write(_ code: LuaBytecodeWriter) {
+  override func write(_ code: LuaInstructionEmitter) {
     let first = code.free
     if values.count == 1, let name = values[0] as? LocalVariableExpression {
       code.charge(LuaExecutionCost.item)
@@ -255,5 +256,5 @@ final class ReturnStatement: LuaStatement {
 }
 
 final class BreakStatement: LuaStatement {
-  override func write(_ code: LuaBytecodeWriter) { code.addBreak() }
+  override func write(_ code: LuaInstructionEmitter) { code.addBreak() }
 }

@@ -87,7 +87,7 @@ struct BackupImport: ParsableArguments {
         + "--undo would revert only an accident."
       try write(into: target, clock, json: node.json, intent) { restorer in
         try machine.visitKeys(in: keys.only, matching: keys.pattern) {
-          try restorer.add(ImportDesiredKeyState($0))
+          try restorer.add(KeyStateToRestore($0))
         }
       }
     }
@@ -100,10 +100,11 @@ struct BackupImport: ParsableArguments {
   /// Writes the keys, after a dry run for the question if one is needed, and prints the result.
   private func write(
     into target: ImportTarget, _ clock: ClusterTimeOffset, json: Bool, _ intent: String,
-    keys: (KeyRestorer) throws -> Void
+    keys: (BackupKeyRestorer) throws -> Void
   ) throws {
     func run(isDry: Bool) throws -> RestoreTally {
-      let restorer = KeyRestorer(target, RestoreTally(isDryRun: isDry, isUndo: undo != nil), clock: clock)
+      let restorer = BackupKeyRestorer(
+        target, RestoreTally(isDryRun: isDry, isUndo: undo != nil), clock: clock)
       do {
         try keys(restorer)
         return try restorer.finish()

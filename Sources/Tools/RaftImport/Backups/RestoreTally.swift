@@ -17,8 +17,8 @@ struct RestoreTally {
   }
 
   private typealias Listed = (
-    namespace: Bytes, key: Bytes, change: UndoExemptWrite?, origin: ImportDesiredKeyState.ID?,
-    dependency: ImportDesiredKeyState.ID?
+    namespace: Bytes, key: Bytes, change: UndoExemptWrite?, origin: KeyStateToRestore.NamespaceAndKey?,
+    dependency: KeyStateToRestore.NamespaceAndKey?
   )
 
   let isDryRun: Bool
@@ -32,7 +32,7 @@ struct RestoreTally {
   /// The keys that went back only to another client's change.
   private var partly: [Listed] = []
   /// The keys that an undo hasn't given their former values.
-  private(set) var unrestored: [ImportDesiredKeyState.ID] = []
+  private(set) var unrestored: [KeyStateToRestore.NamespaceAndKey] = []
 
   init(isDryRun: Bool, isUndo: Bool) { (self.isDryRun, self.isUndo) = (isDryRun, isUndo) }
 
@@ -41,12 +41,12 @@ struct RestoreTally {
 
   subscript(action: Action) -> Int { actions[action] ?? 0 }
 
-  mutating func note(_ action: Action, _ key: ImportDesiredKeyState) {
+  mutating func note(_ action: Action, _ key: KeyStateToRestore) {
     actions[action, default: 0] += 1
     if self[action] <= 5 { examples.append((action, key.namespace, key.name)) }
   }
 
-  mutating func count(_ key: ImportDesiredKeyState, as outcome: Outcome) {
+  mutating func count(_ key: KeyStateToRestore, as outcome: Outcome) {
     switch outcome {
     case .changed(let action):
       changed += 1

@@ -10,7 +10,7 @@ struct KeyDigestReader {
   /// The size that a value is taken to have if its server doesn't tell.
   static let guessedBytes = 65_536
 
-  let server: any ImportCommandRunner
+  let server: any ImportSourceOrTarget
   let terms: ValueDigest.ComparisonRules
 
   /// - Parameter sizes: The approximate sizes of the values.

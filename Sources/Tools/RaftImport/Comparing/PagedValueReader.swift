@@ -10,12 +10,12 @@ final class PagedValueReader {
   ]
 
   private let key: RDBKey
-  private let server: any ImportCommandRunner
+  private let server: any ImportSourceOrTarget
   private let take: (RDBValueItem) -> Void
   /// The number of members in the next page.
   private var count = 4
 
-  init(_ key: RDBKey, on server: any ImportCommandRunner, take: @escaping (RDBValueItem) -> Void) {
+  init(_ key: RDBKey, on server: any ImportSourceOrTarget, take: @escaping (RDBValueItem) -> Void) {
     (self.key, self.server, self.take) = (key, server, take)
   }
 

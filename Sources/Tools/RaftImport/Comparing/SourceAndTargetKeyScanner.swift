@@ -58,7 +58,7 @@ final class SourceAndTargetKeyScanner {
       return try catalogs[0].nextKeys()
     }
     guard let scan = scans.first else { return [] }
-    let server: any ImportCommandRunner =
+    let server: any ImportSourceOrTarget =
       if let shard = scan.shard { sides.source.probes[shard] } else { sides.target }
     let page = try ScanReplyPage(
       try server.run([(scan.database, ScanReplyPage.request(from: scan.cursor))])[0])

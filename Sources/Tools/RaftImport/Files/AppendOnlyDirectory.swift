@@ -41,7 +41,7 @@ enum AppendOnlyDirectory {
   }
 
   /// Returns nil if the path is no directory.
-  private static func manifest(in path: String) throws(VolumeOperationError) -> String? {
+  private static func manifest(in path: String) throws(StoppedNodeDirectoryError) -> String? {
     guard path != "-", let all = try? VolumeDirectory.names(in: path) else { return nil }
     let names = all.filter { $0.hasSuffix(".manifest") && !$0.hasPrefix("temp-") && !$0.hasPrefix(".") }
     guard names.count == 1 else {

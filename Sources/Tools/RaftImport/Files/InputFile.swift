@@ -16,7 +16,7 @@ struct InputFile {
   /// Opens a file, or standard input for `-`.
   static func open(_ path: String) throws -> InputFile {
     let descriptor = path == "-" ? STDIN_FILENO : RaftSystem.open(path, O_RDONLY | O_CLOEXEC)
-    func piece(at offset: UInt64?) throws(VolumeOperationError) -> Bytes {
+    func piece(at offset: UInt64?) throws(StoppedNodeDirectoryError) -> Bytes {
       if descriptor >= 0, let bytes = FileSystemCalls.read(chunkBytes, at: offset, from: descriptor) {
         return bytes
       }
@@ -40,7 +40,7 @@ struct InputFile {
   }
 
   /// Returns the error for a file that is refused as a whole.
-  func refusal(_ reason: String) -> VolumeOperationError {
+  func refusal(_ reason: String) -> StoppedNodeDirectoryError {
     .unfit("\(name) can't be imported: \(reason). Nothing was written")
   }
 }

@@ -23,7 +23,7 @@ final class RedisDataFiles {
 
   private var base: InputFile?
   private var baseBytes: UInt64 = 0
-  private var replay: AOFReplay?
+  private var replay: InMemoryAOFReplay?
 
   convenience init(path: String, _ line: ProgressLine) throws {
     let parts = try AppendOnlyDirectory.parts(at: path)
@@ -112,12 +112,12 @@ final class RedisDataFiles {
     pendingIDs = pendingIDs.mapValues { $0.sorted() }
   }
 
-  private func replayed(_ files: [AOFFile], _ tell: @escaping Progress) throws -> AOFReplay {
+  private func replayed(_ files: [AOFFile], _ tell: @escaping Progress) throws -> InMemoryAOFReplay {
     let progress: Progress = { offset in
       try tell(offset)
       try ImportMemoryLimit.checkRoom()
     }
-    let replay = AOFReplay()
+    let replay = InMemoryAOFReplay()
     var logs = files
     for index in logs.indices {
       try logs[index].read(progress: progress) { try replay.plan($0) }

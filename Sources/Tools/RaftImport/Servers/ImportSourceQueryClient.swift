@@ -7,7 +7,7 @@ import RaftSystem
 import RaftTransport
 
 /// Asks one Redis about its present state, on an ordinary connection.
-final class ImportSourceQueryClient: ImportCommandRunner {
+final class ImportSourceQueryClient: ImportSourceOrTarget {
   /// A key as it was at one offset of the changes.
   typealias Copy = (key: RDBKey, dump: Bytes?, expiry: UInt64?, offset: UInt64)
 

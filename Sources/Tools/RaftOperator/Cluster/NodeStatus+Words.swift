@@ -27,7 +27,7 @@ extension NodeStatus {
 
   /// Returns the member with an address or id. Of several at one address, it is the one that is running.
   func member(named name: String) throws(NodeError) -> MemberStatus {
-    let address = NodeAddresses.member(name)
+    let address = NodeAddressParser.member(name)
     let named = members.filter { $0.address == address || "\($0.id)" == name }
     guard let member = named.first(where: \.isReachable) ?? named.first else {
       throw .senseless(

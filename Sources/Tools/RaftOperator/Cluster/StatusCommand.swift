@@ -26,7 +26,7 @@ struct StatusCommand: OperatorCommand {
   @Option(
     help: ArgumentHelp(
       "Only say whether the cluster keeps working if this member stops now: status 0 if it does, and 1 if not.",
-      valueName: "member"), transform: NodeAddresses.member)
+      valueName: "member"), transform: NodeAddressParser.member)
   var canStop: String?
 
   func validate() throws {

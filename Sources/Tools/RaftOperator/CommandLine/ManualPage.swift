@@ -125,7 +125,7 @@ struct ManualPage {
     for status in ExitStatus.allCases { item("\(status.rawValue)", status.explanation) }
     section("ENVIRONMENT")
     item(
-      NodeAddresses.variable,
+      NodeAddressParser.variable,
       "Nodes of the cluster, separated by commas, for commands without --ip. Running a node ignores it."
     )
     item(

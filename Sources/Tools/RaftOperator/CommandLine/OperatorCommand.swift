@@ -12,10 +12,12 @@ package struct NodeConnectionOptions: ParsableArguments {
     name: .customLong("ip"),
     help: ArgumentHelp(
       "Any node of the cluster, or several, separated by commas. The first one that answers is used. "
-        + NodeAddresses.defaultHelp, valueName: "host:port,..."))
+        + NodeAddressParser.defaultHelp, valueName: "host:port,..."))
   package var givenIP: String?
 
-  package var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
+  package var ip: String {
+    NodeAddressParser.list(givenIP ?? NodeAddressParser.standard).joined(separator: ",")
+  }
 
   @Flag(help: "Print the answer as a JSON object.")
   package var json = false
@@ -29,9 +31,9 @@ package struct NodeConnectionOptions: ParsableArguments {
 
   package init() {}
 
-  package func validate() throws { try NodeAddresses.validate(givenIP, patience) }
+  package func validate() throws { try NodeAddressParser.validate(givenIP, patience) }
 
-  var addresses: [String] { NodeAddresses.list(ip) }
+  var addresses: [String] { NodeAddressParser.list(ip) }
 
   package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
     try send(request) { () throws(NodeError) in
@@ -120,7 +122,7 @@ struct LoginOptions: ParsableArguments {
 }
 
 /// Parses the addresses of nodes, as given to `--ip`.
-package enum NodeAddresses {
+package enum NodeAddressParser {
   /// The environment variable with the addresses of a cluster, for commands without `--ip`.
   static let variable = "RAFTNODE_ADDRS"
 
@@ -187,7 +189,7 @@ extension OperatorCommand {
     } catch let error as KeyValueError {
       StandardError.write("raftnode: \(error.advice)")
       throw ArgumentParser.ExitCode(error.status.rawValue)
-    } catch let refusal as VolumeOperationError {
+    } catch let refusal as StoppedNodeDirectoryError {
       StandardError.write("raftnode: \(refusal)")
       throw ArgumentParser.ExitCode(refusal.status.rawValue)
     } catch let status as ArgumentParser.ExitCode {
@@ -227,7 +229,7 @@ struct TransferLeadershipCommand: OperatorCommand {
   @OptionGroup var node: NodeConnectionOptions
   @Argument(
     help: "Address or id of the member. (default: the one with the most complete log)",
-    transform: NodeAddresses.member)
+    transform: NodeAddressParser.member)
   var member: String?
 
   func perform() throws {

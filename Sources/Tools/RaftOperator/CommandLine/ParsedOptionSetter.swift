@@ -3,19 +3,19 @@ import RaftKVMachine
 import RaftProcess
 
 /// A set of values that options change. A new instance has the defaults, which the help shows.
-package protocol OptionAssignmentTarget: Sendable {
+package protocol CommandLineOptionValues: Sendable {
   init()
 }
 
 /// The change that a given option makes to the settings.
-package struct ParsedOptionSetter<Target: OptionAssignmentTarget>: Sendable {
+package struct ParsedOptionSetter<Target: CommandLineOptionValues>: Sendable {
   /// The value as it is understood, in the unit of the help.
   fileprivate let value: String?
   fileprivate let set: @Sendable (_ option: String, _ target: inout Target) throws(UsageError) -> Void
 }
 
 /// Other options that an option requires.
-package struct OptionDependency<Target: OptionAssignmentTarget>: Sendable {
+package struct OptionDependency<Target: CommandLineOptionValues>: Sendable {
   private let options: String
   private let isMet: @Sendable (Target) -> Bool
 
@@ -35,7 +35,7 @@ extension Option {
   /// Creates an option whose value is a number.
   ///
   /// - Parameter fallback: The default as the help describes it, if it depends on something.
-  package init<Target: OptionAssignmentTarget, Number: FixedWidthInteger & Sendable>(
+  package init<Target: CommandLineOptionValues, Number: FixedWidthInteger & Sendable>(
     _ path: any WritableKeyPath<Target, Number> & Sendable, name: NameSpecification = .long,
     _ range: OptionRange,
     needs need: OptionDependency<Target>? = nil, default fallback: String? = nil, _ help: String
@@ -45,14 +45,14 @@ extension Option {
   }
 
   /// Creates an option whose value is a number, and nil by default.
-  package init<Target: OptionAssignmentTarget, Number: FixedWidthInteger & Sendable>(
+  package init<Target: CommandLineOptionValues, Number: FixedWidthInteger & Sendable>(
     _ path: any WritableKeyPath<Target, Number?> & Sendable, _ range: OptionRange,
     needs need: OptionDependency<Target>? = nil, default fallback: String, _ help: String
   ) where Value == ParsedOptionSetter<Target>? {
     self.init(.long, range, need, fallback, help) { $0[keyPath: path] = Number(clamping: $1) }
   }
 
-  private init<Target: OptionAssignmentTarget>(
+  private init<Target: CommandLineOptionValues>(
     _ name: NameSpecification, _ range: OptionRange, _ need: OptionDependency<Target>?, _ fallback: String,
     _ help: String, _ set: @escaping @Sendable (inout Target, Int) -> Void
   ) where Value == ParsedOptionSetter<Target>? {
@@ -67,7 +67,7 @@ extension Option {
   }
 
   /// Creates an option whose value is one of several words.
-  package init<Target: OptionAssignmentTarget, Choice: RawRepresentable<String> & CaseIterable & Sendable>(
+  package init<Target: CommandLineOptionValues, Choice: RawRepresentable<String> & CaseIterable & Sendable>(
     _ path: any WritableKeyPath<Target, Choice> & Sendable, needs need: OptionDependency<Target>? = nil,
     default fallback: String? = nil, _ help: String
   ) where Value == ParsedOptionSetter<Target>? {
@@ -90,7 +90,7 @@ extension Option {
   }
 
   /// Creates the option that gives a setting of the cluster its first value.
-  package init<Target: OptionAssignmentTarget>(
+  package init<Target: CommandLineOptionValues>(
     _ path: any WritableKeyPath<Target, InitialClusterSettings> & Sendable, _ setting: ClusterSetting,
     _ what: String
   ) where Value == ParsedOptionSetter<Target>? {
@@ -149,16 +149,16 @@ func optionName(ofProperty property: String) -> String {
 
 extension ParsableArguments {
   /// Applies all given options to the settings, in the order of their declaration.
-  package func set<Target: OptionAssignmentTarget>(_ target: inout Target) throws(UsageError) {
+  package func set<Target: CommandLineOptionValues>(_ target: inout Target) throws(UsageError) {
     for (name, setting) in given(Target.self) { try setting.set("--\(name)", &target) }
   }
 
   /// Returns the values of the given options as they are understood, by name.
-  package func values<Target: OptionAssignmentTarget>(_ type: Target.Type) -> [String: String] {
+  package func values<Target: CommandLineOptionValues>(_ type: Target.Type) -> [String: String] {
     Dictionary(given(type).compactMap { name, setting in setting.value.map { (name, $0) } }) { $1 }
   }
 
-  private func given<Target: OptionAssignmentTarget>(_ type: Target.Type) -> [(
+  private func given<Target: CommandLineOptionValues>(_ type: Target.Type) -> [(
     String, ParsedOptionSetter<Target>
   )] {
     Mirror(reflecting: self).children.compactMap { property, option in

@@ -20,7 +20,8 @@ struct BenchCommand: OperatorCommand {
   @Option(
     name: .customLong("ip"),
     help: ArgumentHelp(
-      "The nodes. Clients are spread over them. \(NodeAddresses.defaultHelp)", valueName: "host:port,..."))
+      "The nodes. Clients are spread over them. \(NodeAddressParser.defaultHelp)", valueName: "host:port,...")
+  )
   var givenIP: String?
 
   @Option(name: .customLong("protocol"), help: "The protocol: resp, which is that of Redis, or json.")
@@ -103,7 +104,7 @@ struct BenchCommand: OperatorCommand {
   /// Returns the benchmark that the options describe.
   func plan() throws -> BenchPlan {
     var plan = BenchPlan()
-    plan.nodes = try NodeAddresses.endpoints(givenIP).map { ($0.host, $0.port) }
+    plan.nodes = try NodeAddressParser.endpoints(givenIP).map { ($0.host, $0.port) }
     (plan.wireProtocol, plan.writeCommand, plan.readCommand) = (wireProtocol, writeCommand, readCommand)
     (plan.clients, plan.pipeline, plan.rate) = (clients, pipeline, rate)
     (plan.seconds, plan.warmUpSeconds, plan.requests) = (duration, warmup, requests)

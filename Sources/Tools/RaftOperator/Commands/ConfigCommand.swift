@@ -21,7 +21,7 @@ struct ConfigCommand: ParsableCommand {
   private static let ownNames = NamespaceSettings.supported.map(\.name)
 
   /// The option that chooses a namespace instead of the cluster.
-  struct Scope: ParsableArguments {
+  struct NamespaceOption: ParsableArguments {
     @Option(
       name: .shortAndLong, help: "The namespace, or the number of a database. (default: the whole cluster)")
     var namespace: String?
@@ -92,7 +92,7 @@ struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Show one setting, or all of them.")
 
     @OptionGroup var node: NodeConnectionOptions
-    @OptionGroup var scope: Scope
+    @OptionGroup var scope: NamespaceOption
     @Argument(help: "The name of the setting. (default: all)", completion: .list(names)) var name: String?
 
     func validate() throws { if let name { _ = try scope.setting(named: name) } }
@@ -118,7 +118,7 @@ struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Change a setting on all nodes.")
 
     @OptionGroup var node: NodeConnectionOptions
-    @OptionGroup var scope: Scope
+    @OptionGroup var scope: NamespaceOption
     @Argument(help: "The name of the setting.", completion: .list(names)) var name: String
     @Argument(help: "The new value, such as 50ms, 2GB or allkeys-lru.") var value: String
     @OptionGroup var confirmation: ConfirmationPrompt
@@ -151,7 +151,7 @@ struct ConfigCommand: ParsableCommand {
       abstract: "Let a namespace follow the cluster's settings again.")
 
     @OptionGroup var node: NodeConnectionOptions
-    @OptionGroup var scope: Scope
+    @OptionGroup var scope: NamespaceOption
     @Argument(help: "The name of the setting. (default: all)", completion: .list(ownNames)) var name: String?
     @OptionGroup var confirmation: ConfirmationPrompt
 
@@ -171,7 +171,7 @@ struct ConfigCommand: ParsableCommand {
   }
 }
 
-extension ConfigCommand.Scope {
+extension ConfigCommand.NamespaceOption {
   /// Returns one setting of the namespace, or all for nil.
   func settingsToReset(_ name: String?) throws(ValidationError) -> [ClusterSetting] {
     guard namespace != nil else {

@@ -9,7 +9,7 @@ enum DirectoryOwner {
   /// Counter-example to changing the owner of the files afterwards: the command is killed before that. Or an
   /// attacker controls the service, and its directory contains links to other users' files, which would
   /// change their owner as well.
-  static func become(of path: String) throws(VolumeOperationError) {
+  static func become(of path: String) throws(StoppedNodeDirectoryError) {
     var facts = stat()
     guard geteuid() == 0, stat(path, &facts) == 0, facts.st_uid != 0 else { return }
     guard setgroups(0, nil) == 0, setgid(facts.st_gid) == 0, setuid(facts.st_uid) == 0 else {

@@ -34,7 +34,7 @@ struct ExportCommand: OperatorCommand {
   func perform() throws {
     let isPiped = file == "-"
     guard isPiped || access(file, F_OK) != 0 else {
-      throw VolumeOperationError.noVolume("\(file) already exists; choose another name")
+      throw StoppedNodeDirectoryError.noVolume("\(file) already exists; choose another name")
     }
     guard !isPiped || isatty(STDOUT_FILENO) != 1 else {
       throw UsageError("standard output is a terminal; redirect it, or name a file")
@@ -89,13 +89,13 @@ struct ExportCommand: OperatorCommand {
     guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 
-  private static func pipe(_ piece: Bytes) throws(VolumeOperationError) {
+  private static func pipe(_ piece: Bytes) throws(StoppedNodeDirectoryError) {
     guard FileSystemCalls.write(piece[...], to: STDOUT_FILENO) else {
       throw .failed("standard output cannot be written: \(systemReason())")
     }
   }
 
-  private static func onDisk<Value>(_ body: () throws -> Value) throws(VolumeOperationError) -> Value {
+  private static func onDisk<Value>(_ body: () throws -> Value) throws(StoppedNodeDirectoryError) -> Value {
     do { return try body() } catch { throw .failed("\(error)") }
   }
 

@@ -18,7 +18,7 @@ package struct FetchedBackup {
   ///   - source: A file, the address of a backup, or a bucket or directory, for its newest backup.
   ///   - volume: The directory that the command will create. The download is next to it in the meantime,
   ///     or inside it if only that is writable, as at a mount point. Without one, it is a temporary file.
-  /// - Throws: ``NodeError`` if the backup doesn't exist or can't be read, and `VolumeOperationError` if it can't be
+  /// - Throws: ``NodeError`` if the backup doesn't exist or can't be read, and `StoppedNodeDirectoryError` if it can't be
   ///   stored.
   init(_ source: String, beside volume: String?) throws {
     guard source.contains("://") else {
@@ -35,7 +35,7 @@ package struct FetchedBackup {
       StandardError.write("raftnode: \(volume == nil ? "reading" : "restoring") \(place)/\(name)")
       try Self.fetch(name, from: store, as: file)
     } catch {
-      if error.code == Self.localFailure { throw VolumeOperationError.failed("\(error)") }
+      if error.code == Self.localFailure { throw StoppedNodeDirectoryError.failed("\(error)") }
       throw NodeError(error, at: source)
     }
   }

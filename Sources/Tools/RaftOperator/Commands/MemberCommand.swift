@@ -35,7 +35,7 @@ struct MemberCommand: ParsableCommand {
       abstract: "Remove a member, which then shuts down with status \(ExitStatus.removed.rawValue).")
 
     @OptionGroup var node: NodeConnectionOptions
-    @Argument(help: "Address or id of the member.", transform: NodeAddresses.member) var member: String
+    @Argument(help: "Address or id of the member.", transform: NodeAddressParser.member) var member: String
 
     func perform() throws { try MemberCommand.change("remove", member, node, "removed") }
   }
@@ -45,7 +45,7 @@ struct MemberCommand: ParsableCommand {
       abstract: "Make a learner a voter, once it has caught up.")
 
     @OptionGroup var node: NodeConnectionOptions
-    @Argument(help: "Address or id of the member.", transform: NodeAddresses.member) var member: String
+    @Argument(help: "Address or id of the member.", transform: NodeAddressParser.member) var member: String
 
     func perform() throws { try MemberCommand.change("promote", member, node, "is a voter now") }
   }
@@ -55,7 +55,7 @@ struct MemberCommand: ParsableCommand {
       abstract: "Make a voter a learner, which receives all data but has no vote.")
 
     @OptionGroup var node: NodeConnectionOptions
-    @Argument(help: "Address or id of the member.", transform: NodeAddresses.member) var member: String
+    @Argument(help: "Address or id of the member.", transform: NodeAddressParser.member) var member: String
 
     func perform() throws { try MemberCommand.change("demote", member, node, "is a learner now") }
   }

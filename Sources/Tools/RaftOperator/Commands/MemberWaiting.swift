@@ -11,10 +11,10 @@ struct MemberWaitOptions: ParsableArguments {
     name: .customLong("ip"),
     help: ArgumentHelp(
       "Any node of the cluster, or several, separated by commas. The first one that answers is used. "
-        + NodeAddresses.defaultHelp, valueName: "host:port,..."))
+        + NodeAddressParser.defaultHelp, valueName: "host:port,..."))
   var givenIP: String?
 
-  var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
+  var ip: String { NodeAddressParser.list(givenIP ?? NodeAddressParser.standard).joined(separator: ",") }
 
   @Flag(help: "Print the answer as a JSON object.")
   var json = false
@@ -26,9 +26,9 @@ struct MemberWaitOptions: ParsableArguments {
 
   @OptionGroup var security: SecurityOptions
 
-  func validate() throws { try NodeAddresses.validate(givenIP, patience) }
+  func validate() throws { try NodeAddressParser.validate(givenIP, patience) }
 
-  var addresses: [String] { NodeAddresses.list(ip) }
+  var addresses: [String] { NodeAddressParser.list(ip) }
 
   /// Repeats a step until it is done, or the time is up. It reports what it is waiting for whenever that
   /// changes.
@@ -194,7 +194,7 @@ extension MemberCommand {
         """)
 
     @OptionGroup var node: MemberWaitOptions
-    @Argument(help: "Address or id of the member to replace.", transform: NodeAddresses.member) var old:
+    @Argument(help: "Address or id of the member to replace.", transform: NodeAddressParser.member) var old:
       String
     @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var new: String
 

@@ -23,7 +23,7 @@ struct OfflineDataCheckCommand: OperatorCommand {
   }
 }
 
-extension VolumeOperationError {
+extension StoppedNodeDirectoryError {
   var status: ExitStatus {
     switch self {
     case .noVolume: .usage
@@ -35,10 +35,10 @@ extension VolumeOperationError {
 
 extension VolumeReport {
   /// Verifies a directory, and shows its progress on a terminal.
-  static func looking(at path: String) throws(VolumeOperationError) -> VolumeReport {
+  static func looking(at path: String) throws(StoppedNodeDirectoryError) -> VolumeReport {
     let line = ProgressLine()
     defer { line.end() }
-    var report = try VolumeCheck.report(on: path, progress: AppliedPositionRecord.lastEntry) {
+    var report = try OfflineVolumeChecker.report(on: path, progress: AppliedPositionRecord.lastEntry) {
       line.tell("checking \($0)")
     }
     if let mark = report.fatalMark, !report.hasApplied(mark) {

@@ -66,7 +66,7 @@ struct RecoverCommand: OperatorCommand {
       throw UsageError(
         "--force-new-cluster is missing; it makes the node the only voter of a new cluster")
     }
-    let endpoint = try ip.map { try NodeAddresses.endpoint($0, of: "--ip").description }
+    let endpoint = try ip.map { try NodeAddressParser.endpoint($0, of: "--ip").description }
     let id = try id ?? Environment.text(of: "RAFTNODE_RECOVERY_ID").map(RecoveryHistoryFile.id)
     // This reads the key of the environment, which the directory's owner may be unable to. A recovery also works without one.
     _ = try? SecurityOptions.parse([])
@@ -120,7 +120,7 @@ struct RecoverCommand: OperatorCommand {
   }
 
   /// Answers a recovery that has run before. Until other nodes join, its result still holds, so that is no failure.
-  private func skip(_ id: String, as known: NodeIdentity, isAlone: Bool) throws(VolumeOperationError) {
+  private func skip(_ id: String, as known: NodeIdentity, isAlone: Bool) throws(StoppedNodeDirectoryError) {
     let text = "the recovery '\(id)' has already run on \(volume); nothing was changed"
     guard isAlone else {
       throw .unfit("\(text). Start the node as it is. If the majority is lost again, use another ID")
@@ -133,7 +133,7 @@ struct RecoverCommand: OperatorCommand {
   }
 
   /// Refuses if the other members serve clients, even as a cluster that an earlier recovery has made.
-  private static func checkMajorityIsLost(among others: [String]) throws(VolumeOperationError) {
+  private static func checkMajorityIsLost(among others: [String]) throws(StoppedNodeDirectoryError) {
     var asked: [ClusterID] = []
     let findings = ClusterProbe.views(of: others, seconds: ClusterProbe.secondsMax)
     for finding in findings.sorted(by: { $0.address < $1.address }) {
@@ -162,11 +162,12 @@ struct RecoverCommand: OperatorCommand {
 
   private func cut(before revision: UInt64, in report: VolumeReport) throws -> CrashingCommandLogSplit {
     guard report.fatalMark != nil || access(savedPath(revision), F_OK) != 0 else {
-      throw VolumeOperationError.unfit("\(volume) is already recovered; start its node, and recover no other")
+      throw StoppedNodeDirectoryError.unfit(
+        "\(volume) is already recovered; start its node, and recover no other")
     }
     let cut = try CrashingCommandLogSplit(before: revision, in: report)
     guard discardApplied || !cut.wasApplied else {
-      throw VolumeOperationError.unfit(
+      throw StoppedNodeDirectoryError.unfit(
         "the node in \(volume) has applied \(cut.mark.title) before, so discarding it loses acknowledged writes; "
           + "let the node finish its replay, or start the version that ran before. To lose them, add --discard-applied"
       )
@@ -221,6 +222,6 @@ struct RecoverCommand: OperatorCommand {
     }
     print("type the node's address to continue: ", terminator: "")
     fflush(nil)
-    return readLine().map(NodeAddresses.member) == address
+    return readLine().map(NodeAddressParser.member) == address
   }
 }

@@ -58,7 +58,7 @@ struct SnapshotCommand: ParsableCommand {
     var json = false
 
     func perform() throws {
-      let address = try NodeAddresses.endpoint(ip, of: "--ip").description
+      let address = try NodeAddressParser.endpoint(ip, of: "--ip").description
       let past = try PointInTimeRestoreSource(source, at: moment, beside: volume)
       defer { past.copy.remove() }
       let file = past.copy.file
@@ -93,7 +93,7 @@ struct SnapshotCommand: ParsableCommand {
     }
 
     /// Creates the directory, and returns the place of the backups that are paused in it.
-    private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeOperationError)
+    private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(StoppedNodeDirectoryError)
       -> String?
     {
       // A directory that was there before may be a mount point, or hold other files.
@@ -108,7 +108,7 @@ struct SnapshotCommand: ParsableCommand {
           "\(source) belongs to a custom state machine, so only its program can replay its log; "
             + "let it call Replica.restore with the destination and the point in time")
       }
-      return try saved.restore(OpaqueStateMachine(), into: volume, as: identity)?.place
+      return try saved.restore(SnapshotPassthroughMachine(), into: volume, as: identity)?.place
     }
   }
 
@@ -116,7 +116,7 @@ struct SnapshotCommand: ParsableCommand {
   static func verified(volume: String) throws -> VolumeReport {
     let report = try VolumeReport.looking(at: volume)
     guard report.isSound else {
-      throw VolumeOperationError.failed(
+      throw StoppedNodeDirectoryError.failed(
         "\(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; ")). Remove it, and check the disk"
       )
     }
@@ -125,7 +125,7 @@ struct SnapshotCommand: ParsableCommand {
 
   /// Verifies a snapshot file, and returns its head. Correct checksums don't prove who made the file, so this
   /// also checks that a node can start from the contents.
-  static func verified(_ file: String) throws(VolumeOperationError) -> SnapshotFile.Head {
+  static func verified(_ file: String) throws(StoppedNodeDirectoryError) -> SnapshotFile.Head {
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
     let head = try SnapshotFile.verify(file) { line.tell("reading \(file): \($0) of \($1) bytes") }
@@ -135,7 +135,7 @@ struct SnapshotCommand: ParsableCommand {
       if saved.label == nil {
         try saved.check(with: KeyValueMachine(backend: .blank))
       } else {
-        try saved.check(with: OpaqueStateMachine())
+        try saved.check(with: SnapshotPassthroughMachine())
       }
     } catch {
       throw .unfit("\(file) is not a snapshot that a node can start from: \(error)")

@@ -20,11 +20,11 @@ extension SnapshotCommand {
       name: .customLong("ip"),
       help: ArgumentHelp(
         "Any node of the cluster, preferably not the leader. "
-          + "(default: the first of \(NodeAddresses.variable) in the environment, or 127.0.0.1:5000)",
+          + "(default: the first of \(NodeAddressParser.variable) in the environment, or 127.0.0.1:5000)",
         valueName: "host:port"))
     var givenIP: String?
 
-    var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).first ?? "" }
+    var ip: String { NodeAddressParser.list(givenIP ?? NodeAddressParser.standard).first ?? "" }
 
     @Option(
       "How long to wait for each answer; 1 to 86400.", valueName: "seconds", read: QuantityParser.seconds)
@@ -41,15 +41,15 @@ extension SnapshotCommand {
     var json = false
 
     func validate() throws {
-      guard NodeAddresses.list(givenIP ?? "").count <= 1 else {
+      guard NodeAddressParser.list(givenIP ?? "").count <= 1 else {
         throw ValidationError("--ip must name one node, which makes the copy")
       }
-      try NodeAddresses.validate(givenIP, patience)
+      try NodeAddressParser.validate(givenIP, patience)
     }
 
     func perform() throws {
       guard access(file, F_OK) != 0 else {
-        throw VolumeOperationError.noVolume("\(file) already exists; choose another name")
+        throw StoppedNodeDirectoryError.noVolume("\(file) already exists; choose another name")
       }
       let line = ProgressLine()
       defer { line.end() }

@@ -14,7 +14,7 @@ enum TruncatedCommandsFile {
 
   private static func line(of entry: Entry<Bytes>, decodes: Bool) -> String {
     var commands: [JSONValue] = []
-    if decodes, case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) {
+    if decodes, case .payload(let payload) = entry.content, var batch = try? WriteBatchReader(payload) {
       while var operation = try? batch.next() {
         if operation.kind == .keyedCommand { _ = try? operation.command.readRaw(OperationKind.keyStampBytes) }
         guard operation.kind == .command || operation.kind == .keyedCommand,

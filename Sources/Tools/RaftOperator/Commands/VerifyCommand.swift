@@ -27,7 +27,7 @@ struct VerifyCommand: OperatorCommand {
 
   func perform() throws {
     let checks = try node.awaitCheck(from: try beginCheck(), repeating: askForCheck, in: node.view)
-    var report = VerifyReport(checks, askedAt: node.addresses[0])
+    var report = VerifyMembersReport(checks, askedAt: node.addresses[0])
     if limit > 0 { report.compareKeys(limit: limit, through: side) }
     node.show(report.text, report.fields)
     if report.status != .success { throw ArgumentParser.ExitCode(report.status.rawValue) }
@@ -117,11 +117,12 @@ extension MemberCommand {
         """)
 
     @OptionGroup var node: MemberWaitOptions
-    @Argument(help: "Address or id of the member whose data is replaced.", transform: NodeAddresses.member)
+    @Argument(
+      help: "Address or id of the member whose data is replaced.", transform: NodeAddressParser.member)
     var member: String
     @Option(
       help: ArgumentHelp("Address or id of the member whose data is right.", valueName: "member"),
-      transform: NodeAddresses.member)
+      transform: NodeAddressParser.member)
     var from: String
 
     func perform() throws {
@@ -139,7 +140,7 @@ extension MemberCommand {
       let checks = try node.awaitCheck(
         from: index.next,
         in: { () throws(NodeError) in try ClusterProbe.view(of: address, seconds: node.secondsToAnswer) })
-      let report = VerifyReport(checks, askedAt: node.addresses[0])
+      let report = VerifyMembersReport(checks, askedAt: node.addresses[0])
       node.show(
         "\(target.address) has the data of \(source.address) now."
           + (aside.map { " Its former data is in \($0)." } ?? "") + "\n" + report.text,

@@ -26,7 +26,7 @@ struct ChangesAfterBackup {
       {
         index = last.id.index.rawValue
         for case .payload(let payload) in entries.map(\.content) {
-          guard var batch = try? BatchReader(payload) else { continue }
+          guard var batch = try? WriteBatchReader(payload) else { continue }
           while let operation = try? batch.next() {
             var body = operation.command
             if operation.kind == .timeOffset, let offset = try? LogToWallClockOffset(from: &body) {

@@ -3,7 +3,7 @@ import RaftKVClient
 
 /// The keys that a write may change, and those that decide what it does. In doubt, a key counts as both.
 struct CommandKeyDependencies {
-  typealias Key = ImportDesiredKeyState.ID
+  typealias Key = KeyStateToRestore.NamespaceAndKey
 
   /// The keys that it depends on. An output is missing here only if the write has replaced it, whatever it held.
   private(set) var inputs: [Key] = []
@@ -14,7 +14,7 @@ struct CommandKeyDependencies {
   private init() {}
 
   /// - Parameter calls: A client's call, followed by those of its script.
-  init(of calls: ArraySlice<ExecutedCalls.Call>) {
+  init(of calls: ArraySlice<ExecutedCallsForUndo.Call>) {
     for call in calls { add(call) }
     guard calls.first?.info?.isScript == true else { return }
     // A script may write only because of what it reads: it releases a lock if it finds its token there.
@@ -22,7 +22,7 @@ struct CommandKeyDependencies {
     inputs = outputs
   }
 
-  private mutating func add(_ call: ExecutedCalls.Call) {
+  private mutating func add(_ call: ExecutedCallsForUndo.Call) {
     guard let info = call.info?.part(for: call.arguments) else { return }
     let words = call.arguments
     let keys = info.keyIndices(of: words).map { Key(namespace: call.namespace, name: words[$0]) }
@@ -51,7 +51,7 @@ struct CommandKeyDependencies {
     outputs += keys
   }
 
-  private mutating func addSort(_ call: ExecutedCalls.Call, of keys: [Key]) {
+  private mutating func addSort(_ call: ExecutedCallsForUndo.Call, of keys: [Key]) {
     inputs += keys
     for (place, option) in call.options(from: 2).dropLast().enumerated() {
       let next = call.arguments[place + 3]
@@ -67,7 +67,7 @@ struct CommandKeyDependencies {
   }
 
   /// Whether a call has left its keys in a state that doesn't depend on their former one.
-  private static func replacesKeys(_ call: ExecutedCalls.Call, named name: String) -> Bool {
+  private static func replacesKeys(_ call: ExecutedCallsForUndo.Call, named name: String) -> Bool {
     guard call.reply != nil else { return false }
     switch name {
     case "del", "unlink", "mset", "setex", "psetex": return true

@@ -48,9 +48,9 @@ struct LoggedChange {
   var author: Bytes? { cause == .expiry || cause == .eviction ? nil : user ?? User.defaultName }
 
   /// The key; nil if the change isn't that of one key.
-  var key: ImportDesiredKeyState.ID? {
+  var key: KeyStateToRestore.NamespaceAndKey? {
     guard case .key(let name, let namespace) = subject else { return nil }
-    return ImportDesiredKeyState.ID(namespace: namespace, name: name)
+    return KeyStateToRestore.NamespaceAndKey(namespace: namespace, name: name)
   }
 
   private var time: String { CalendarTime.text(milliseconds: context.timeOfDay) }

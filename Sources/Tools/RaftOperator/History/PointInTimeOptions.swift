@@ -94,7 +94,7 @@ package struct KeyFilterOptions: ParsableArguments {
   package init() {}
 
   /// Returns the test for a single key.
-  var includes: (ImportDesiredKeyState.ID) -> Bool {
+  var includes: (KeyStateToRestore.NamespaceAndKey) -> Bool {
     { [only, pattern] key in (only == nil || only == key.namespace) && pattern?.matches(key.name) ?? true }
   }
 
@@ -104,7 +104,7 @@ package struct KeyFilterOptions: ParsableArguments {
       switch change.subject {
       case .key(let name, let namespace):
         return (key == nil || key == name)
-          && includes(ImportDesiredKeyState.ID(namespace: namespace, name: name))
+          && includes(KeyStateToRestore.NamespaceAndKey(namespace: namespace, name: name))
       case .keys(let namespace): return only == nil || namespace == nil || only == namespace
       case .other: return only == nil && key == nil && pattern == nil
       }

@@ -115,8 +115,8 @@ package struct PointInTimeRestoreSource {
         throw NodeError(failure, at: source)
       }
       guard let error = error as? StoreError else { throw error }
-      if case .failed = error { throw VolumeOperationError.failed("\(error)") }
-      throw VolumeOperationError.unfit("\(error)")
+      if case .failed = error { throw StoppedNodeDirectoryError.failed("\(error)") }
+      throw StoppedNodeDirectoryError.unfit("\(error)")
     }
   }
 
@@ -132,10 +132,10 @@ package struct PointInTimeRestoreSource {
     defer { TemporaryFileCleanup.remove(folder) }
     // The history keeps all changes of the latest command, and no others.
     var history = ChangeHistory(bytesMax: 0, eventsMax: observe == nil ? 0 : .max)
-    if observe != nil { history.trail = ExecutedCalls() }
+    if observe != nil { history.trail = ExecutedCallsForUndo() }
     try withSnapshot(showsProgress: observe == nil) { saved in
       guard saved.label == nil else {
-        throw VolumeOperationError.unfit(
+        throw StoppedNodeDirectoryError.unfit(
           "\(source) belongs to a custom state machine, whose data only its program can read")
       }
       try saved.examine(

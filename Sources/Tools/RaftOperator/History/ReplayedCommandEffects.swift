@@ -20,7 +20,7 @@ struct ReplayedCommandEffects {
   private let command: KeyValueCommand
   private let outcome: KeyValueOutcome
   /// Each call of the client, followed by those of its script, with the positions of their changes.
-  private var runs: [(calls: ArraySlice<ExecutedCalls.Call>, changes: Range<Int>)] = []
+  private var runs: [(calls: ArraySlice<ExecutedCallsForUndo.Call>, changes: Range<Int>)] = []
 
   init(_ applied: AppliedCommand<KeyValueCommand, KeyValueOutcome>, in machine: KeyValueMachine) {
     (context, outcome) = (applied.context, applied.outcome)
@@ -86,7 +86,7 @@ struct ReplayedCommandEffects {
   }
 
   /// Assigns each event to the call that has caused it.
-  private mutating func add(_ events: [KeyEvent], of calls: [ExecutedCalls.Call]) {
+  private mutating func add(_ events: [KeyEvent], of calls: [ExecutedCallsForUndo.Call]) {
     var (rest, first) = (events[...], 0)
     while first < calls.count {
       let (last, start) = (first + calls[first].innerCount, changes.count)
@@ -102,7 +102,9 @@ struct ReplayedCommandEffects {
     add(rest, of: nil, script: nil)
   }
 
-  private mutating func add(_ events: ArraySlice<KeyEvent>, of call: ExecutedCalls.Call?, script: String?) {
+  private mutating func add(
+    _ events: ArraySlice<KeyEvent>, of call: ExecutedCallsForUndo.Call?, script: String?
+  ) {
     let caller = call?.info?.name
     for event in events {
       let cause = LoggedChange.Cause(event)
@@ -124,7 +126,8 @@ struct ReplayedCommandEffects {
   }
 
   /// Deliveries, claims and acknowledgements have no events. A worker's poll that gets nothing isn't a change.
-  private static func streams(whoseGroupsAreChangedBy call: ExecutedCalls.Call, named name: String) -> [Bytes]
+  private static func streams(whoseGroupsAreChangedBy call: ExecutedCallsForUndo.Call, named name: String)
+    -> [Bytes]
   {
     guard let reply = call.reply else { return [] }
     let isChange: Bool
@@ -166,7 +169,7 @@ struct ReplayedCommandEffects {
   }
 }
 
-extension ExecutedCalls.Call {
+extension ExecutedCallsForUndo.Call {
   var info: CommandInfo? { KeyValueCall(namespace: namespace, arguments: arguments).info }
 
   /// Returns the words from a position on, in capitals.

@@ -8,7 +8,7 @@ import RaftCore
 /// A flush has affected only the keys that existed, which a later replay finds out. Until ``resolve(existing:)``, a key
 /// therefore has a cause that may turn out to be none.
 struct UndoAffectedKeys {
-  typealias Key = ImportDesiredKeyState.ID
+  typealias Key = KeyStateToRestore.NamespaceAndKey
 
   private enum Cause {
     /// The accident has changed this key; nil if the key is unknown.

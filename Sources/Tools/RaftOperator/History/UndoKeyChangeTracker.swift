@@ -6,7 +6,7 @@ import RaftServer
 ///
 /// A flush has one course for all its keys, so only the keys that a command has named take memory.
 struct UndoKeyChangeTracker {
-  typealias Key = ImportDesiredKeyState.ID
+  typealias Key = KeyStateToRestore.NamespaceAndKey
 
   /// A change that has taken a value or an element from one key to another.
   struct Move {
@@ -27,7 +27,7 @@ struct UndoKeyChangeTracker {
     var earlier: UndoExemptWrite?
   }
 
-  private enum Role: CaseIterable { case accident, other, nobody }
+  private enum ChangeOrigin: CaseIterable { case accident, other, nobody }
 
   let revisions: ClosedRange<UInt64>
   private let isChosenKey: (LoggedChange) -> Bool
@@ -60,7 +60,7 @@ struct UndoKeyChangeTracker {
       ($0, role(of: $0))
     }
     // No state is known between two changes of one revision, so the one of another client must count as the later.
-    for role in Role.allCases {
+    for role in ChangeOrigin.allCases {
       for (change, own) in changes where own == role { take(change, as: role) }
     }
     for (change, role) in changes where change.cause == .eviction && role == .accident {
@@ -69,14 +69,14 @@ struct UndoKeyChangeTracker {
     for write in command.writes { take(write, of: command) }
   }
 
-  private func role(of change: LoggedChange) -> Role {
+  private func role(of change: LoggedChange) -> ChangeOrigin {
     if change.cause != .expiry, revisions.contains(change.context.revision), isChosenAuthor(change) {
       return .accident
     }
     return change.cause == .client ? .other : .nobody
   }
 
-  private mutating func take(_ change: LoggedChange, as role: Role) {
+  private mutating func take(_ change: LoggedChange, as role: ChangeOrigin) {
     let step = UndoExemptWrite(revision: change.context.revision, user: change.user, command: change.command)
     func after(_ course: KeyChangesToUndo?) -> KeyChangesToUndo? {
       Self.course(course, after: step, of: role)
@@ -100,7 +100,7 @@ struct UndoKeyChangeTracker {
     }
   }
 
-  private static func course(_ course: KeyChangesToUndo?, after step: UndoExemptWrite, of role: Role)
+  private static func course(_ course: KeyChangesToUndo?, after step: UndoExemptWrite, of role: ChangeOrigin)
     -> KeyChangesToUndo?
   {
     guard var next = course, next.later == nil else {

@@ -24,7 +24,7 @@ package final class UndoPlan {
   private let choice: KeyFilterOptions
   private let values: ScratchFile
   private var accident: UndoKeyChangeTracker
-  private var traces: [UndoKeyChangeTracker.Key: ImportDesiredKeyState.StateBeforeUndo] = [:]
+  private var traces: [UndoKeyChangeTracker.Key: KeyStateToRestore.StateBeforeUndo] = [:]
   /// The keys that were absent before the accident.
   private var created: [UndoKeyChangeTracker.Key] = []
   /// The questions of the ``UndoAffectedKeys`` whose keys existed.
@@ -84,9 +84,9 @@ package final class UndoPlan {
   ///
   /// - Parameter settle: Writes the visited keys, and returns those that haven't got their former values back.
   package func visitKeys(
-    _ visit: (ImportDesiredKeyState) throws -> Void, settle: () throws -> [ImportDesiredKeyState.ID]
+    _ visit: (KeyStateToRestore) throws -> Void, settle: () throws -> [KeyStateToRestore.NamespaceAndKey]
   ) throws {
-    var moved = UndoMoveConflicts(of: accident, created: created)
+    var moved = UndoRenameProtectedKeys(of: accident, created: created)
     // A key that others have changed is never written, so it needn't wait for its sources.
     let waiting = moved.receivers.filter { accident.keys[$0]?.later == nil }
     try visitAll { if !waiting.contains($0.id) { try visit($0) } }
@@ -100,12 +100,12 @@ package final class UndoPlan {
     }
   }
 
-  private func visitAll(_ visit: (ImportDesiredKeyState) throws -> Void) throws {
+  private func visitAll(_ visit: (KeyStateToRestore) throws -> Void) throws {
     func offer(_ key: UndoKeyChangeTracker.Key, _ value: DumpedKey?) throws {
       let (course, write) = (accident.course(of: key), accident.influence.dependentWrite(to: key))
-      var wanted = ImportDesiredKeyState(
+      var wanted = KeyStateToRestore(
         namespace: key.namespace, name: key.name, value: value,
-        trace: traces[key] ?? ImportDesiredKeyState.StateBeforeUndo(),
+        trace: traces[key] ?? KeyStateToRestore.StateBeforeUndo(),
         later: course?.later, earlier: course?.earlier ?? write?.change)
       if uncertain.contains(key) {
         (wanted.isUncertain, wanted.later) = (true, course?.later ?? write?.change)
@@ -148,18 +148,18 @@ package final class UndoPlan {
       guard let gap = replay.failure, gap.code == LogArchive.gapCode else { throw error }
       let text = "the log archive is unreadable after \(replay.reachedText): \(gap)"
       guard replay.reached.revision >= revisions.upperBound else {
-        throw VolumeOperationError.unfit("\(text); only changes up to there can be undone")
+        throw StoppedNodeDirectoryError.unfit("\(text); only changes up to there can be undone")
       }
       line.warn("warning: \(text); a key that others have removed since then may come back")
     }
     guard isWhole || revisions.upperBound == .max || replay.reached.revision >= revisions.upperBound else {
-      throw VolumeOperationError.unfit(
+      throw StoppedNodeDirectoryError.unfit(
         "the log archive ends earlier, at \(replay.reachedText); wait until "
           + "the change is archived, or use FIRST-latest"
       )
     }
     guard count > 0 else {
-      throw VolumeOperationError.unfit(
+      throw StoppedNodeDirectoryError.unfit(
         "no change up to \(replay.reachedText) matches the options; see raftnode history")
     }
     line.warn("changes to undo: \(count); searched to \(replay.reachedText)")
@@ -215,7 +215,7 @@ package final class UndoPlan {
       } else {
         created.append(key)
       }
-    case .trace(let key): traces[key] = try ImportDesiredKeyState.StateBeforeUndo(of: key, in: machine)
+    case .trace(let key): traces[key] = try KeyStateToRestore.StateBeforeUndo(of: key, in: machine)
     case .existence(let key, let question):
       if machine.savedHead(of: key.name, in: key.namespace) != nil { existing.insert(question) }
     case .flush(let namespace):

@@ -23,7 +23,7 @@ package struct ProvisionFile: Sendable {
   }
 
   private struct ConfigLine: ParsableArguments {
-    @OptionGroup var scope: ConfigCommand.Scope
+    @OptionGroup var scope: ConfigCommand.NamespaceOption
     @Argument var words: [String] = []
   }
 

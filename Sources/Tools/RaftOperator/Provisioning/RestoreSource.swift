@@ -62,7 +62,7 @@ package struct RestoreSource: Hashable, Sendable {
     _ = try SnapshotCommand.verified(past.copy.file)
     try past.withSnapshot { saved in
       guard saved.label == nil else {
-        throw VolumeOperationError.unfit(
+        throw StoppedNodeDirectoryError.unfit(
           "\(source) is the backup of a custom state machine, not of a key-value node")
       }
       _ = try saved.restore(KeyValueMachine(), into: volume, as: NodeIdentity(bootstrapAt: address))
@@ -97,7 +97,7 @@ package struct RestoreSource: Hashable, Sendable {
   package static func status(after error: any Error) -> ExitStatus {
     switch error {
     case let error as NodeError: error.status
-    case let refusal as VolumeOperationError: refusal.status
+    case let refusal as StoppedNodeDirectoryError: refusal.status
     case is StoreError: .storeFailed
     default: .usage
     }

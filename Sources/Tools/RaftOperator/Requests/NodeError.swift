@@ -91,7 +91,7 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
       "\(address) does not answer: \(obstacle)"
         + (obstacle.mayHaveArrived
           ? ""
-          : ". To query other nodes, use --ip HOST:PORT,...; \(NodeAddresses.variable) sets the default")
+          : ". To query other nodes, use --ip HOST:PORT,...; \(NodeAddressParser.variable) sets the default")
     case .nobody(let errors): errors.map(Self.withoutAdvice).joined(separator: "; ")
     case .refused(let failure) where failure.code == "not_leader":
       "the node knows no leader at the moment (not_leader, \(failure.outcome))"

@@ -21,7 +21,7 @@ package struct ChildCommandLine: Sendable {
   private let words: [Bytes]
 
   /// Takes the last arguments of this process, whose bytes the parser would have changed unless they are UTF-8.
-  private init(last count: Int) { words = SystemProcess.arguments.suffix(count) }
+  private init(last count: Int) { words = ChildProcessCalls.arguments.suffix(count) }
 
   init(shellLine: String) { words = ["/bin/sh", "-c", shellLine].map { Bytes($0.utf8) } }
 
@@ -49,7 +49,7 @@ package struct ChildCommandLine: Sendable {
     throws(NodeError) -> pid_t
   {
     let arguments = [ChildProcessSupervisor.name, role.rawValue, "\(number)"].map { Bytes($0.utf8) } + words
-    guard let process = SystemProcess.startCopy(arguments, variables: variables, input: input) else {
+    guard let process = ChildProcessCalls.startCopy(arguments, variables: variables, input: input) else {
       throw Self.systemFailure
     }
     return process
@@ -67,11 +67,11 @@ package struct ChildCommandLine: Sendable {
     else { return }
     guard role != .guarding else {
       ChildProcessSupervisor.run(
-        ChildCommandLine(last: arguments.count - 3), link: ChildSupervisorConnection(number))
+        ChildCommandLine(last: arguments.count - 3), link: LinkToChildSupervisor(number))
     }
     if role == .helper { setsid() }
     if number != 0 {
-      SystemProcess.endWithParent()
+      ChildProcessCalls.endWithParent()
       // Counter-example to starting at once: the guard is still in this process group when that is killed, and a daemon that
       // the command has started outlives the lock.
       while getppid() == number, getpgid(number) == getpgrp() { usleep(1_000) }

@@ -11,7 +11,7 @@ struct ChildProcessSupervisor {
   /// The milliseconds between SIGTERM and SIGKILL for processes that outlive the command or the caller.
   private static let grace = 5_000
 
-  private let link: ChildSupervisorConnection
+  private let link: LinkToChildSupervisor
   private var tree = ProcessTree()
   private var isLinked = true
   private var terminateAt = Int.max
@@ -21,9 +21,9 @@ struct ChildProcessSupervisor {
   private var unsentSignals: [Int32] = []
   private var leftovers = OrphanProcessPolicy()
 
-  private init(_ link: ChildSupervisorConnection) { self.link = link }
+  private init(_ link: LinkToChildSupervisor) { self.link = link }
 
-  static func run(_ program: ChildCommandLine, link: ChildSupervisorConnection) -> Never {
+  static func run(_ program: ChildCommandLine, link: LinkToChildSupervisor) -> Never {
     SystemThread.name(name)
     var own = ChildProcessSupervisor(link)
     do {
@@ -58,7 +58,7 @@ struct ChildProcessSupervisor {
     var hasTerminated = false
     while true {
       takeOrders()
-      let isLate = hasTerminated || ChildSupervisorConnection.now >= terminateAt
+      let isLate = hasTerminated || LinkToChildSupervisor.now >= terminateAt
       let hasChildren = ProcessTree.reap { child, result in
         guard child == command else { return }
         (command, status) = (nil, isLate ? nil : result)
@@ -69,14 +69,14 @@ struct ChildProcessSupervisor {
       guard hasChildren || hasOrphans else { return status }
       if let command {
         for number in exchange(&unsentSignals, with: []) { kill(command, number) }
-      } else if graceEnd != nil || ChildSupervisorConnection.now >= leftovers.deadline {
+      } else if graceEnd != nil || LinkToChildSupervisor.now >= leftovers.deadline {
         if leftovers.mayStay, graceEnd == nil { return status }
         end(within: Self.grace)
       }
       let deadline = graceEnd.map { min($0, killAt) } ?? min(terminateAt, leftovers.deadline)
       if graceEnd != nil {
         if !hasTerminated { leftovers.noteVictims(tree.members()) }
-        if ChildSupervisorConnection.now >= deadline {
+        if LinkToChildSupervisor.now >= deadline {
           let (hasReached, foreign) = tree.killAll()
           // Otherwise, a daemon that was started through `sudo` would hold the lock for ever.
           if command == nil, !hasReached, !foreign.isEmpty {
@@ -109,11 +109,11 @@ struct ChildProcessSupervisor {
       }
     }
     if !isLinked { end(within: Self.grace) }
-    if ChildSupervisorConnection.now >= terminateAt { graceEnd = graceEnd ?? killAt }
+    if LinkToChildSupervisor.now >= terminateAt { graceEnd = graceEnd ?? killAt }
   }
 
   private mutating func end(within milliseconds: Int) {
-    graceEnd = min(graceEnd ?? .max, ChildSupervisorConnection.now + milliseconds)
+    graceEnd = min(graceEnd ?? .max, LinkToChildSupervisor.now + milliseconds)
   }
 
   private func wait(for signals: SignalPipe, until deadline: Int) {
@@ -123,7 +123,7 @@ struct ChildProcessSupervisor {
     // The timeout of `poll` stands still while the machine sleeps, so it must be short.
     let timeout =
       deadline == .max && tree.adoptsOrphans
-      ? -1 : min(max(deadline - ChildSupervisorConnection.now, 10), 100)
+      ? -1 : min(max(deadline - LinkToChildSupervisor.now, 10), 100)
     poll(&sources, 2, Int32(timeout))
     _ = signals.take()
   }

@@ -88,7 +88,7 @@ struct LockCommand: OperatorCommand {
           store.warnOfOutages()
           // Cron would send a mail for this line.
           if wait != 0, isatty(STDERR_FILENO) == 1,
-            let holder = try? await LockState(of: name, in: store).holder
+            let holder = try? await LockHolderAndWaiters(of: name, in: store).holder
           {
             StandardErrorNotices.write("raftnode: waiting for \(name.debugDescription), held by \(holder)")
           }
@@ -107,7 +107,7 @@ struct LockCommand: OperatorCommand {
   private func showHolder() throws {
     let access = ClientConnectionSettings(node, namespace: hold.namespace)
     try MainThreadSignalLoop.run { [name, isJSON = node.json] _ in
-      let state = try await access.use { try await LockState(of: name, in: $0) }
+      let state = try await access.use { try await LockHolderAndWaiters(of: name, in: $0) }
       let holder = state.holder.map { "\($0)" } ?? "a client that doesn't describe itself"
       let words = "\(state.isHeld ? "held by \(holder)" : "free"); \(state.waiterCount) waiting"
       let object = JSONLine.text([

@@ -35,13 +35,13 @@ struct OrphanProcessPolicy {
   mutating func commandEnded(with status: Int32?) {
     hasCommandEnded = true
     guard let status, !(Self.stopSignals + [SIGHUP]).contains(status - 128) else { return }
-    commandEnd = ChildSupervisorConnection.now
+    commandEnd = LinkToChildSupervisor.now
   }
 
   /// Remembers the processes that are about to be terminated, unless they share the fate of the command.
   mutating func noteVictims(_ processes: [pid_t]) {
     guard let commandEnd else { return }
-    wereCutShort = ChildSupervisorConnection.now < commandEnd + linger
+    wereCutShort = LinkToChildSupervisor.now < commandEnd + linger
     victims = processes.map { id in
       guard let line = FileSystemCalls.contents(of: "/proc/\(id)/comm", upTo: 64) else { return "\(id)" }
       return "\(id) \(String(decoding: line.dropLast(), as: UTF8.self).debugDescription)"

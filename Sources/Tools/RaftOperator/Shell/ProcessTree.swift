@@ -6,18 +6,19 @@ import RaftSystem
 /// can't share the terminal with the rest of its pipeline.
 struct ProcessTree {
   /// Whether orphans stay in the tree. If not, it knows only those that ``members()`` has seen before.
-  let adoptsOrphans = SystemProcess.adoptOrphans()
+  let adoptsOrphans = ChildProcessCalls.adoptOrphans()
   /// The children from before an `exec`, such as the reader of `> >(logger)`.
-  private let inheritedChildren = SystemProcess.all.filter { $0.parent == getpid() }.map(\.id)
+  private let inheritedChildren = ChildProcessCalls.all.filter { $0.parent == getpid() }.map(\.id)
   private var seen: Set<pid_t> = []
 
   /// Returns the processes, parents first. Otherwise, a shell whose child is killed could start its next step.
   mutating func members() -> [pid_t] {
-    let all = SystemProcess.all
+    let all = ChildProcessCalls.all
     var children = Dictionary(grouping: all, by: \.parent)
     let own = getpid()
     var found = all.filter {
-      $0.parent == own ? !inheritedChildren.contains($0.id) : seen.contains($0.id) && !seen.contains($0.parent)
+      $0.parent == own
+        ? !inheritedChildren.contains($0.id) : seen.contains($0.id) && !seen.contains($0.parent)
     }.map(\.id)
     var position = 0
     while position < found.count {

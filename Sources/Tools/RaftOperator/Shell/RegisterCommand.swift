@@ -48,7 +48,7 @@ struct RegisterCommand: OperatorCommand {
     let guarded = try SupervisedProcess(command, hold)
     let access = ClientConnectionSettings(node, namespace: hold.namespace, lifetime: hold.ttl)
     let health = try check.map {
-      try ShellHealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl)
+      try RegisteredServiceHealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl)
     }
     try MainThreadSignalLoop.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
       try await access.use { store in
@@ -79,7 +79,7 @@ struct RegisterCommand: OperatorCommand {
 
   /// Keeps the key while the service is healthy, until the task is cancelled.
   private static func keep(
-    _ registration: ServiceRegistration, of key: String, while health: ShellHealthCheck?,
+    _ registration: ServiceRegistration, of key: String, while health: RegisteredServiceHealthCheck?,
     in foreground: MainThreadSignalLoop
   ) async {
     var registration = registration

@@ -3,7 +3,7 @@ import RaftSystem
 /// A command that runs once, below a ``ChildProcessSupervisor``.
 struct SupervisedProcess: Sendable {
   private let program: ChildCommandLine
-  private let link: ChildSupervisorConnection
+  private let link: LinkToChildSupervisor
   /// The guard's end. It stays open here too, so that no message raises SIGPIPE.
   private let farEnd: Int32
 
@@ -13,7 +13,7 @@ struct SupervisedProcess: Sendable {
     guard socketpair(AF_UNIX, SystemSocket.stream, 0, &ends) == 0 else {
       throw ChildCommandLine.systemFailure
     }
-    (link, farEnd) = (ChildSupervisorConnection(ends[0]), ends[1])
+    (link, farEnd) = (LinkToChildSupervisor(ends[0]), ends[1])
     link.send(.linger, options.linger ?? (options.leaveRunning ? 0 : 10_000))
     if options.leaveRunning { link.send(.leaveRunning) }
   }
@@ -49,7 +49,7 @@ struct SupervisedProcess: Sendable {
     } onCancel: {
       link.send(.endWithin, 1_000)
     }
-    var report: (message: ChildSupervisorConnection.Message, number: Int)?
+    var report: (message: LinkToChildSupervisor.Message, number: Int)?
     link.receive { if $0 != .exited { report = ($0, $1) } }
     if let report { return report.message == .ended ? Int32(report.number) : nil }
     while tree.killAll().hasReached { usleep(10_000) }

@@ -1,0 +1,113 @@
+import RaftCore
+import RaftServer
+import RaftText
+import RaftTransport
+
+extension MonitoringHTTPHandler {
+  func answer(_ request: HTTPRequest) {
+    guard !replica.answerProbe(at: request.path, then: { [self] in send($0, to: request) }) else { return }
+    logIn(request) { [self] login in
+      if let refusal = refusal(of: login) { return send(refusal, to: request) }
+      answer(request, for: viewer(login, of: request)) { [self] in send($0, to: request) }
+    }
+  }
+
+  private func answer(
+    _ request: HTTPRequest, for viewer: StatusPageViewer, then send: @escaping (HTTPResponse) -> Void
+  ) {
+    switch request.path {
+    case "/activity":
+      send(HTTPResponse(page.activity(of: replica, figures: replica.knownFigures, for: viewer)))
+    case "/namespaces": page.namespaces(of: replica, for: viewer, then: send)
+    case "/keys": KeyBrowser(replica: replica, viewer: viewer, request: request, send: send).answer()
+    // A browser asks for a password only after a 401, and while `default` is open, no other path has one.
+    case "/login":
+      send(viewer.isProven ? HTTPResponse(.ok, "ok") : HTTPResponse(.unauthorized, "log in with a password"))
+    case "/metrics" where viewer.userPermissions.allows("dbsize"):
+      // A scrape must get its answer even while a long command runs.
+      context.namespaces.refresh(on: replica, age: 5_000, timeout: 200) { [self] in
+        let figures = replica.knownFigures
+        send(
+          replica.page(at: request.path) { [self] in
+            $0.write(context, figures: figures)
+            $0.write(context.namespaces.rows(for: viewer.userPermissions, figures: figures))
+          })
+      }
+    default:
+      send(replica.page(at: request.path) { [self] in $0.write(context, figures: replica.knownFigures) })
+    }
+  }
+
+  // MARK: - Users
+
+  private func viewer(_ login: Login, of request: HTTPRequest) -> StatusPageViewer {
+    let entry = context.access.source?.users()?.entry(for: login)
+    let isProven =
+      !login.isAnonymous
+      && (entry?.user.hasNoPassword == false || login == context.access.login(of: connection))
+    return StatusPageViewer(
+      login: login, userPermissions: entry?.userPermissions ?? .beforeLogin, isProven: isProven,
+      seesData: isProven
+        || page.showsKeysToAll && request.isAddressed(toOneOf: memberAddresses))
+  }
+
+  private var memberAddresses: [String] {
+    replica.currentStatus.members.flatMap { [$0.address, $0.clientAddress ?? $0.address] }
+  }
+
+  /// Passes the login of a request to `body`, or answers that it has failed.
+  private func logIn(_ request: HTTPRequest, then body: @escaping (Login) -> Void) {
+    let access = context.access
+    let own = access.login(of: connection)
+    guard let field = request.authorization else { return body(own) }
+    guard let credentials = Credentials(basic: field) else {
+      return send(HTTPResponse(.unauthorized, "only basic authentication is supported"), to: request)
+    }
+    access.logIn(credentials, from: connection) { [self] result in
+      if case .failure(let refusal) = result, refusal.isFailedAttempt {
+        context.statistics.denials.note(
+          .init(
+            reason: "auth", context: "toplevel", object: "login", user: credentials.user,
+            client: "addr=\(connection.remoteAddress) cmd=http", time: replica.loop.wallMilliseconds &* 1_000)
+        )
+      }
+      switch result {
+      case .success(let login): body(login)
+      // Clients can't log in before the node knows the users. Without a key, any client may see why the node
+      // isn't ready.
+      case .failure(.notReady) where !access.needsKey(own),
+        .failure(.unconfirmed) where !access.needsKey(own):
+        body(own)
+      case .failure(.notReady), .failure(.unconfirmed):
+        send(HTTPResponse(.unavailable, "the node has not loaded the users yet"), to: request)
+      case .failure(.busy): send(HTTPResponse(.unavailable, "too many logins are waiting"), to: request)
+      case .failure(.wrong), .failure(.notNeeded):
+        send(HTTPResponse(.unauthorized, "wrong user or password"), to: request)
+      }
+    }
+  }
+
+  /// Checks whether the client may see the state of the cluster. Users need the permission for `INFO`, which every
+  /// role has.
+  private func refusal(of login: Login) -> HTTPResponse? {
+    let access = context.access
+    let required = HTTPResponse(.unauthorized, "log in as a user with the role monitor")
+    guard !access.needsKey(login), !access.isOutdated(login) else { return required }
+    guard let users = access.source?.users() else { return nil }
+    guard let entry = users.entry(for: login) else { return required }
+    return entry.userPermissions.allows("info") ? nil : HTTPResponse(.forbidden, "this user may not run INFO")
+  }
+}
+
+extension Credentials {
+  /// Reads an `Authorization` header. Returns nil if it isn't valid basic authentication.
+  init?(basic field: Bytes) {
+    let scheme = field.prefix { $0 != UInt8(ascii: " ") }
+    guard String(decoding: scheme, as: UTF8.self).lowercased() == "basic" else { return nil }
+    let text = field[scheme.endIndex...].drop { $0 == UInt8(ascii: " ") }
+    guard let pair = Bytes(base64: text), let colon = pair.firstIndex(of: UInt8(ascii: ":")) else {
+      return nil
+    }
+    self.init(user: Bytes(pair[..<colon]), password: Bytes(pair[(colon + 1)...]))
+  }
+}

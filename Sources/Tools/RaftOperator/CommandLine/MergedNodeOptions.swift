@@ -1,0 +1,216 @@
+import ArgumentParser
+import RaftKVSupport
+import RaftProcess
+import RaftSystem
+
+/// The options of a node from all sources. The command line overrides the environment, which overrides the
+/// file of `--config`. The result is one command line, so all values pass the same checks.
+package struct MergedNodeOptions {
+  /// The value of an option, and where it comes from.
+  package struct ValueWithSource: Hashable {
+    package let name: String
+    /// The value; `true` or `false` for a flag.
+    package let value: String
+    package let origin: String
+  }
+
+  /// The options that are in force, in the order of their sources.
+  package private(set) var given: [ValueWithSource] = []
+  /// The command line with the options of the other sources.
+  package private(set) var arguments: [String]
+  /// Remarks on variables that have no effect.
+  package private(set) var warnings: [String] = []
+  /// The names of all options without dashes, in the order of their declaration.
+  package let names: [String]
+  private let flags: [String]
+
+  package static let commandLine = "command line"
+  private static let prefix = "RAFTNODE_"
+  /// Options that replace each other. A shell may have `RAFTNODE_KEY` for its commands, and start a node
+  /// with `--certificate`.
+  private static let rivals = [
+    "key": ["certificate", "certificate-key", "authority"], "certificate": ["key"], "store": ["database"],
+    "database": ["store"],
+  ]
+
+  /// Collects the options that `type` declares.
+  package init(
+    of type: any ParsableArguments.Type, _ arguments: [String], environment: [String: String]
+  ) throws(UsageError) {
+    let declared = Mirror(reflecting: type.init()).children
+      .map { (name: optionName(ofProperty: $0.label ?? ""), isFlag: $0.value is Flag<Bool>) }
+      .filter { !["database-flag", "check-config"].contains($0.name) }
+    (names, flags) = (declared.map(\.name), declared.filter(\.isFlag).map(\.name) + ["database"])
+    self.arguments = arguments
+    given = options(in: arguments)
+    try add(options(in: environment))
+    if let path = given.first(where: { $0.name == "config" })?.value {
+      let file = try ConfigurationFile(at: try ArgumentParsing.path(path))
+      warnings += file.warnings
+      try add(try options(in: file))
+    }
+  }
+
+  /// Returns the variable of an option.
+  package static func variable(of name: String) -> String {
+    prefix + name.uppercased().replacing("-", with: "_")
+  }
+
+  /// Returns the origins of the options that a message names, unless they are on the command line.
+  package func origins(namedIn message: String) -> [String] {
+    let words = message.split { !$0.isLetter && $0 != "-" }
+    return given.filter { $0.origin != Self.commandLine && words.contains("--\($0.name)") }
+      .map { "--\($0.name) is from \($0.origin)" }
+  }
+
+  /// Returns the error for the Redis directives on the command line, after the parser has refused it; nil if there are none.
+  package var refusalOfRedisOptions: String? {
+    let options = arguments.filter { $0.hasPrefix("--") }.map { String($0.dropFirst(2).prefix { $0 != "=" }) }
+    return RedisConfDirectiveAdvice.refusal(ofAll: options.filter { !names.contains($0) })
+  }
+
+  /// Adds the options that no earlier source has decided.
+  private mutating func add(_ options: [ValueWithSource]) throws(UsageError) {
+    let decided = given.flatMap { [$0.name] + ($0.value == "false" ? [] : Self.rivals[$0.name] ?? []) }
+    for option in options where !decided.contains(option.name) {
+      guard !option.value.isEmpty else {
+        // Templates leave unused values empty. But a secret that wasn't filled in must not go unnoticed.
+        if ["key", "certificate"].contains(option.name) {
+          warnings.append("--\(option.name) is empty in \(option.origin), and has no effect")
+        }
+        continue
+      }
+      guard flags.contains(option.name) else {
+        given.append(option)
+        arguments.append("--\(option.name)=\(option.value)")
+        continue
+      }
+      guard let isOn = ArgumentParsing.isOn(option.value) else {
+        throw UsageError("\(option.origin): \(option.name) is '\(option.value)'; it must be true or false")
+      }
+      given.append(ValueWithSource(name: option.name, value: "\(isOn)", origin: option.origin))
+      if isOn { arguments.append("--\(option.name)") }
+    }
+  }
+
+  /// Returns the options of a command line. The parser reports its faults.
+  private func options(in arguments: [String]) -> [ValueWithSource] {
+    arguments.indices.compactMap { position in
+      let parts = arguments[position].split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+      let spelling = ParsedCommandLine.shortNames[String(parts[0])] ?? String(parts[0])
+      let name = String(spelling.dropFirst(2))
+      guard spelling.hasPrefix("--"), names.contains(name) else { return nil }
+      let value = parts.count > 1 ? String(parts[1]) : arguments.dropFirst(position + 1).first
+      return (flags.contains(name) ? "true" : value).map {
+        ValueWithSource(name: name, value: $0, origin: Self.commandLine)
+      }
+    }
+  }
+
+  private mutating func options(in environment: [String: String]) -> [ValueWithSource] {
+    environment.sorted { $0.key < $1.key }.compactMap { variable, value in
+      guard variable.hasPrefix(Self.prefix) else { return nil }
+      if let name = names.first(where: { Self.variable(of: $0) == variable }) {
+        return ValueWithSource(name: name, value: Self.content(of: value), origin: variable)
+      }
+      if !Self.hasOtherUse(variable, value) {
+        let directive = variable.dropFirst(Self.prefix.count).lowercased().replacing("_", with: "-")
+        let advice =
+          RedisConfDirectiveAdvice.refusal(of: directive).map { "; \($0)" }
+          ?? similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
+        warnings.append("\(variable) is not an option, and has no effect\(advice)")
+      }
+      return nil
+    }
+  }
+
+  /// Returns a value without the quotes and the comment that Docker and systemd keep from a file of variables.
+  ///
+  /// A path that exists as written stays. Counter-example: version 0.4 stored a node's data in a directory whose name ends
+  /// with the comment, and after an upgrade the node starts empty.
+  private static func content(of value: String) -> String {
+    let whole = ArgumentParsing.unquoted(TextFile.trimmed(value))
+    guard whole.contains(where: \.isWhitespace), whole.contains("#"), access(whole, F_OK) != 0 else {
+      return whole
+    }
+    return ArgumentParsing.unquoted(ConfigurationFile.withoutComment(TextFile.trimmed(value)))
+  }
+
+  /// Whether a variable is for commands, the service or tests, or describes a service of Kubernetes.
+  private static func hasOtherUse(_ variable: String, _ value: String) -> Bool {
+    let words = variable.split(separator: "_").dropFirst()
+    let others: [Substring] = [
+      "ADDRS", "USER", "PASSWORD", "OPTIONS", "SOCKETS", "FEATURE", "TEST", "CHURN", "DOCS", "VERSION",
+    ]
+    return others.contains(words.first ?? "") || words.contains("SERVICE") || value.hasPrefix("tcp://")
+      || (words.contains("PORT") && words.contains("TCP"))
+  }
+
+  private func options(in file: ConfigurationFile) throws(UsageError) -> [ValueWithSource] {
+    var options: [ValueWithSource] = []
+    for entry in file.entries {
+      guard let name = names.first(where: { Self.letters($0) == Self.letters(entry.name) }), name != "config"
+      else {
+        if RedisConfDirectiveAdvice.advice(for: entry.name) != nil,
+          let refusal = refusalOfRedisDirectives(in: file)
+        {
+          throw UsageError("\(entry.place): \(refusal)")
+        }
+        let advice = similar(to: entry.name).map { "; did you mean \($0)?" } ?? ""
+        throw UsageError("\(entry.place): '\(entry.name)' is not a configuration file option\(advice)")
+      }
+      if let first = options.first(where: { $0.name == name }) {
+        throw UsageError("\(entry.place): \(name) is already set at \(first.origin)")
+      }
+      guard let value = entry.value ?? (flags.contains(name) ? "true" : nil) else {
+        throw UsageError("\(entry.place): \(name) has no value")
+      }
+      options.append(ValueWithSource(name: name, value: TextFile.trimmed(value), origin: entry.place))
+    }
+    return options
+  }
+
+  /// In a `redis.conf`, `timeout` has Redis's meaning, although an option has that name too.
+  private func refusalOfRedisDirectives(in file: ConfigurationFile) -> String? {
+    let options = names.filter { $0 != "timeout" }.map(Self.letters)
+    return RedisConfDirectiveAdvice.refusal(
+      ofAll: file.entries.map(\.name).filter { !options.contains(Self.letters($0)) })
+  }
+
+  /// Returns what `--log-level`, `logLevel` and `RAFTNODE_LOG_LEVEL` have in common.
+  private static func letters(_ name: String) -> String {
+    name.dropFirst(name.hasPrefix(prefix) ? prefix.count : 0).lowercased().filter { $0 != "-" && $0 != "_" }
+  }
+
+  /// Returns the option whose name differs least, if it is close.
+  private func similar(to name: String) -> String? {
+    let letters = Self.letters(name)
+    let distances = names.filter { $0 != "config" }.map { option in
+      let other = Self.letters(option)
+      let isPart =
+        min(letters.count, other.count) >= 3 && (letters.hasPrefix(other) || other.hasPrefix(letters))
+      return (option, min(Array(letters.prefix(64)).difference(from: Array(other)).count, isPart ? 2 : .max))
+    }
+    return distances.min { $0.1 < $1.1 }.flatMap { $0.1 <= 2 ? $0.0 : nil }
+  }
+}
+
+extension MergedNodeOptions {
+  /// Returns a table of all options, with their values and origins.
+  ///
+  /// - Parameter values: The values as the node understands them, by the name of the option. The others are
+  ///   shown as given, or as the help of the program describes their defaults.
+  package func table(of program: any DocumentedRootCommand.Type, values: [String: String]) -> String {
+    let help = ManualPage(of: program).root.shownArguments
+    let rows = names.filter { $0 != "database" }.map { name in
+      let option = given.first { $0.name == name || (name == "store" && $0.name == "database") }
+      let abstract = help.first { $0.spellings.contains("--\(name)") }?.abstract ?? ""
+      let described = abstract.ranges(of: "default: ").last.map {
+        String(abstract[$0.upperBound...].dropLast())
+      }
+      let value = values[name] ?? option?.value ?? (flags.contains(name) ? "false" : described ?? "none")
+      return [name, value, option?.origin ?? "default"]
+    }
+    return TextTable(["OPTION", "VALUE", "ORIGIN"], rows).text
+  }
+}
