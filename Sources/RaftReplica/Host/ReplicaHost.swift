@@ -131,8 +131,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     // Two lives of a real node must differ, even with a fixed seed.
     let boot = loop.world == nil ? UInt64.random(in: 0 ... .max) : random.next()
     cluster = ClusterMembership(
-      opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil,
-      peers: peers,
+      opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil, peers: peers,
       file: memberFile.map { ClusterMembership.MemberFileState(note: $0.note, isDamaged: $0.isDamaged) },
       options: options, seed: random.next())
     transport = DispatchTransport(loop: loop, options: options.transport, seed: random.next())
