@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Checks that no `async` function of an optimized program uses more memory for its variables than its callers allocate.
 
-The compiler can get that size wrong; see `InlineArrayOfFour`. The sanitizers' builds aren't optimized, so they don't show it."""
+The compiler can get that size wrong; see `InlineArrayOfFour`. The sanitizers' builds aren't optimized, so they don't
+show it.
+"""
 
 import re
 import struct
