@@ -175,3 +175,12 @@ final class ConnectionAuthorizer {
   }
 
 }
+
+extension PermissionDenial {
+  /// Whether no permission could help, because the subcommand doesn't exist. Such a request isn't reported as denied.
+  /// Otherwise, a library that probes for a newer subcommand on every connection would flood `ACL LOG`.
+  func concernsUnknownSubcommand(in request: Words, of info: CommandInfo) -> Bool {
+    guard case .command = self else { return false }
+    return request.count > 1 && !info.subcommands.isEmpty && info.part(for: request) === info
+  }
+}

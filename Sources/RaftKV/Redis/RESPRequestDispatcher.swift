@@ -116,8 +116,7 @@ final class RESPRequestDispatcher {
       return refusal
     }
     if !gate.allowsAnyRequest(for: info), let denial = gate.denial(of: request, info, in: session.namespace) {
-      return gate.doubtsDenial(of: info)
-        ? LoginRefusal.unconfirmed.text : denial.text(for: session.login.user)
+      return text(of: denial, request, info)
     }
     if isDataFull, CommandDispatchKind(info) == .exec ? transaction.mayGrowData : info.addsData(with: request)
     {
@@ -135,6 +134,15 @@ final class RESPRequestDispatcher {
       })
     else { return nil }
     return "ERR key is too long (\(request.length(of: position)) bytes; the limit is \(options.keyBytesMax))"
+  }
+
+  /// Returns the error for a request that its user may not send.
+  @inline(never)
+  private func text(of denial: PermissionDenial, _ request: Words, _ info: CommandInfo) -> String {
+    if denial.concernsUnknownSubcommand(in: request, of: info) {
+      return UnsupportedCommandAdvice.refusal(of: request[1], in: info)
+    }
+    return gate.doubtsDenial(of: info) ? LoginRefusal.unconfirmed.text : denial.text(for: session.login.user)
   }
 
   /// Adds a valid command on data to the pipeline.
@@ -286,7 +294,7 @@ final class RESPRequestDispatcher {
   /// Records a request for `ACL LOG`, if its user certainly has no permission for it.
   private func noteDenial(of request: Words, _ info: CommandInfo, _ facts: () -> NodeInfoFields) {
     guard let denial = gate.denial(of: request, info, in: session.namespace), denial != .loginRequired,
-      !gate.doubtsDenial(of: info)
+      !gate.doubtsDenial(of: info), !denial.concernsUnknownSubcommand(in: request, of: info)
     else { return }
     let facts = facts()
     gate.note(

@@ -41,6 +41,21 @@ struct ServerKindTests {
     await stage.stop()
   }
 
+  @Test("an unknown subcommand gets the same error with any permissions, and stays out of ACL LOG")
+  func unknownSubcommands() async throws {
+    let stage = try await Stage(clients: 2)
+    stage.play([(0, "ACL SETUSER app on nopass +echo", "=+OK"), (1, "AUTH app x", "=+OK")])
+    for command in CommandTable.parts where !command.subcommands.isEmpty {
+      let request = "\(command.name) nosuch"
+      #expect(stage.ask(1, request) == stage.ask(0, request))
+    }
+    stage.play([
+      (1, "CLIENT MAINT_NOTIFICATIONS ON", "-ERR unknown subcommand"), (0, "ACL LOG", "=*0"),
+      (1, "CLIENT LIST", "-NOPERM"), (1, "COMMAND", "-NOPERM"), (0, "ACL LOG", "object client|list"),
+    ])
+    await stage.stop()
+  }
+
   @Test("connections have the commands and fields of Redis 7.4")
   func newer() async throws {
     let stage = try await Stage(clients: 2, isDurable: true)
