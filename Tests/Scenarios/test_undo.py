@@ -34,6 +34,8 @@ def place(raftnode: Path) -> Iterator[Place]:
     with Cluster(raftnode, 1, store="memory") as cluster:
         place = Place(cluster)
         place.schedule("--log-lag", "1s")
+        # Until the first segment has its end marker, a reader can't tell the archive from one that has lost its end.
+        eventually("the log archive has begun", lambda: place.state()["log"]["from"])
         yield place
 
 
