@@ -24,6 +24,7 @@ struct RESPFramingScanner {
 
   /// Reads a request, writes its ``Words``, and returns their number. Returns nil, and stays before the request, if that
   /// can't be measured or doesn't fit.
+  @inline(__always)
   mutating func copyRequest(to words: inout ByteArrayBuilder) -> Int? {
     var ahead = self
     guard let count = ahead.number(after: "*"), count > 0 else { return nil }

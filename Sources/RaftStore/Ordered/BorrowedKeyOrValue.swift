@@ -81,8 +81,15 @@ package func compare(_ left: Bytes, _ right: Bytes) -> Int {
 @inline(__always)
 package func compare(memory left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Int {
   guard let first = left.baseAddress, let second = right.baseAddress else { return left.count - right.count }
-  let order = memcmp(first, second, left.count < right.count ? left.count : right.count)
+  let order = compareMemory(first, second, left.count < right.count ? left.count : right.count)
   return order == 0 ? left.count &- right.count : Int(order)
+}
+
+/// `memcmp`, declared to change nothing. Whether Swift knows that by itself depends on the order of the module's files.
+/// If it doesn't, each comparison retains and releases the arrays that lend their memory.
+@_effects(readonly)
+func compareMemory(_ left: UnsafeRawPointer, _ right: UnsafeRawPointer, _ count: Int) -> Int32 {
+  memcmp(left, right, count)
 }
 
 extension UnsafeRawBufferPointer {

@@ -87,6 +87,7 @@ struct InMemoryTreePageView {
   }
 
   /// Returns the length of a value; nil if it's long.
+  @inline(__always)
   func shortValueCount(at position: Int) -> Int? {
     let field = record(at: position).valueField
     return field < Self.longMark ? field : nil
@@ -201,7 +202,7 @@ struct InMemoryTreePageView {
   private func comparePrefix(with key: UnsafeRawBufferPointer) -> Int {
     let skipped = header.pointee.prefixCount
     guard let start = key.baseAddress, key.count >= skipped else { return compare(memory: prefix, key) }
-    return Int(memcmp(header + 1, start, skipped))
+    return Int(compareMemory(header + 1, start, skipped))
   }
 
   /// Compares a key of the page with one that starts with the prefix.
@@ -209,7 +210,7 @@ struct InMemoryTreePageView {
   private func compareKey(in slot: UInt64, with rest: Rest) -> Int {
     let record = record(in: slot)
     guard record.keyField < Self.longMark else { return compareLongKey(record.keyField, with: rest) }
-    let order = memcmp(
+    let order = compareMemory(
       record.start + 4, rest.start, record.keyField < rest.count ? record.keyField : rest.count)
     return order == 0 ? record.keyField &- rest.count : Int(order)
   }
