@@ -56,9 +56,16 @@ class Trial:
     old: Path
     new: Path
 
+    def has_exit_crash(self, node: Node, words: str) -> bool:
+        """Before 0.5, RocksDB could abort after a complete stop, if it closed while `exit` destroyed its mutexes."""
+        is_affected = node.executable == self.old and self.release.level < RELEASES["0.5.0"].level
+        return is_affected and " info stopped\n" in words and "pthread " in words
+
     def replace(self, node: Node, executable: Path, extra: Sequence[str] = ()) -> None:
-        if status := node.stop():
-            raise Violation(f"{node.address} has shut down with status {status}")
+        known = len(node.log)
+        status, words = node.stop(), node.log[known:]
+        if status and not (status == -signal.SIGABRT and self.has_exit_crash(node, words)):
+            raise Violation(f"{node.address} has shut down with status {status}:\n{words[:4_000]}")
         self.load.await_writes()
         node.start(executable, extra)
         node.await_ready()
