@@ -211,6 +211,30 @@ def test_the_current_values_include_a_key_that_is_written_meanwhile(shell: Shell
     assert (lines[1049], lines[-1]) == ('put\tk2050\t"newer"\n', 'put\tk0\t"last"\n')
 
 
+def test_user_add_warns_while_default_is_open_and_causes_no_denial(raftnode: Path, tmp_path: Path) -> None:
+    with Cluster(raftnode, 1, store="memory") as cluster, Shell(raftnode, tmp_path, [cluster.nodes[0].port]) as shell:
+
+        def warns(words: str) -> bool:
+            return "without a password" in shell.run(f"echo secret | raftnode user add {words}")
+
+        assert warns("app --role write")
+        # The first admin, and an admin's own demotion, take the right to list users from the command's client.
+        assert warns("root --role admin")
+        shell.environment.update(RAFTNODE_USER="root", RAFTNODE_PASSWORD="secret")
+        assert warns("second --role admin")
+        assert warns("root --role read")
+        shell.environment["RAFTNODE_USER"] = "second"
+        assert not warns("default --role read")
+        assert not warns("other --role read")
+        with cluster.nodes[0].redis() as client:
+            client.insist("AUTH", "second", "secret")
+            client.insist("ACL", "SETUSER", "cannot-list", "on", ">secret", "+acl|setuser")
+            shell.run("echo secret | raftnode user add new --role read --user cannot-list")
+            assert not client.insist("ACL", "LOG").items
+            assert "forbidden" in shell.run("echo secret | raftnode user add x --role read --user app", 75)
+            assert b"acl_access_denied_cmd:1\r" in client.insist("INFO", "stats").raw
+
+
 def test_a_limited_user_with_tls(raftnode: Path, tmp_path: Path) -> None:
     arguments = ["--key", str(tmp_path / "key"), "--plain-clients", "all"]
     cluster = Cluster(raftnode, 1, store="memory", arguments=arguments, starts=False)

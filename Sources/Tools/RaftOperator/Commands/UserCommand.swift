@@ -75,7 +75,7 @@ struct UserCommand: ParsableCommand {
     @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
-      let reply = try node.ask(NodeRequest("user", [("action", "list")]))
+      let reply = try node.ask(UserCommand.listRequest)
       let rows = try UserRow.list(of: reply, from: node.ip).map { user in
         [user.name, user.isOn ? "on" : "off", user.needsPassword ? "yes" : "no", user.rules]
           .map { $0.escapingControls { $0.escaped(asASCII: true) } }
@@ -99,17 +99,24 @@ struct UserCommand: ParsableCommand {
       let name = account.name
       let password = try PasswordInput.read(for: name)
       let rules = ["reset", "on", ">" + password] + account.rules
+      // This comes first, because the change can end the client's right to list users: the first admin does, and
+      // so does its own new role or password. Asking afterwards would lose the warning, and log a denial.
+      var wasOpen: Bool?
+      do throws(NodeError) { wasOpen = try isDefaultOpen() } catch {
+        guard error.mayConcernOnlyUserList else { throw error }
+      }
       let reply = try node.ask(UserCommand.change(name, rules))
       let place = account.namespace.map { " in \($0)" } ?? ""
       node.show(reply, "\(name) can log in, with the role \(account.role.rawValue)\(place)")
-      let users = try? node.ask(NodeRequest("user", [("action", "list")]))
-      guard let users, let all = try? UserRow.list(of: users, from: node.ip) else { return }
-      guard let open = all.first(where: { $0.name == "default" }), open.isOn, !open.needsPassword else {
-        return
-      }
+      guard name != "default", (try? wasOpen ?? isDefaultOpen()) == true else { return }
       StandardError.write(
         "raftnode: anyone can still read and change data without a password, as the user default; to prevent that "
           + "once there is an admin: raftnode user remove default")
+    }
+
+    private func isDefaultOpen() throws(NodeError) -> Bool {
+      try UserRow.list(of: node.ask(UserCommand.listRequest), from: node.ip)
+        .contains { $0.name == "default" && $0.isOn && !$0.needsPassword }
     }
   }
 
@@ -131,10 +138,24 @@ struct UserCommand: ParsableCommand {
     }
   }
 
+  fileprivate static var listRequest: NodeRequest { NodeRequest("user", [("action", "list")]) }
+
   fileprivate static func change(_ name: String, _ rules: [String]) -> NodeRequest {
     var request = NodeRequest("user", [("action", "set"), ("user", name)])
     request.add("rules", rules)
     return request
+  }
+}
+
+extension NodeError {
+  /// Whether a change of users may succeed after their list has failed with this error. A user may lack only the
+  /// right to list, and a node that has long had no leader rejects the list at once, but lets a change wait.
+  fileprivate var mayConcernOnlyUserList: Bool {
+    switch self {
+    case .refused(let failure): failure.code == "bad_user" || failure.isTemporary
+    case .nobody(let errors): errors.contains(where: \.mayConcernOnlyUserList)
+    default: false
+    }
   }
 }
 
