@@ -48,6 +48,14 @@ class Place:
         self.run("backup", "schedule", self.address, *options)
         eventually("a backup is complete", lambda: self.state()["last"] != former)
 
+    def start_archive(self, lag: str = "1s") -> None:
+        """Sets a schedule with a log archive, and waits until that can be read.
+
+        Before the first segment has its end marker, a reader can't tell the archive from one that has lost its end.
+        """
+        self.schedule("--log-lag", lag)
+        eventually("the log archive has begun", lambda: self.state()["log"]["from"])
+
     def await_stored(self) -> None:
         """Makes one more change, and waits until the log is stored through it."""
         index = self.cluster.await_leader().status()["commit"]

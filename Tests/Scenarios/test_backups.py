@@ -84,8 +84,7 @@ def test_omitted_options_stay(place: Place) -> None:
 
 @pytest.mark.parametrize("ending", ["SIGTERM", "off", "{}-other", "{} --log-lag off"])
 def test_the_rest_is_stored(place: Place, ending: str) -> None:
-    place.schedule("--log-lag", "1h")
-    eventually("there is a span", lambda: place.state()["log"]["from"])
+    place.start_archive("1h")
     place.run("put", "last-write", 1)
     if ending == "SIGTERM":
         for node in place.cluster.nodes:
@@ -101,8 +100,7 @@ def test_the_rest_is_stored(place: Place, ending: str) -> None:
 
 
 def test_a_stop_names_what_it_could_not_store(place: Place) -> None:
-    place.schedule("--log-lag", "1h")
-    eventually("there is a span", lambda: place.state()["log"]["from"])
+    place.start_archive("1h")
     place.folder.rename(place.cluster.folder / "away")
     place.run("put", "last-write", 1)
     leader = place.cluster.await_leader()

@@ -216,7 +216,7 @@ def test_imported_keys_keep_their_lifetimes_across_a_correction(
             send("XADD stream 1-1 a b; XGROUP CREATE stream group 0; XREADGROUP GROUP group reader STREAMS stream >")
             dates = "PEXPIRETIME key; HPEXPIRETIME hash FIELDS 1 field"
             before = send(dates)
-            place.schedule("--log-lag", "1s")
+            place.start_archive()
             (backup,) = place.folder.glob("*/*.snapshot")
             other.insist({"type": "put", "key": "key", "value": "accident"})
             revision = other.insist({"type": "get", "key": "key", "version": True})["data"]["version"]

@@ -33,9 +33,7 @@ LONG = [random.Random(number).randbytes(10_000) for number in range(110)]
 def place(raftnode: Path) -> Iterator[Place]:
     with Cluster(raftnode, 1, store="memory") as cluster:
         place = Place(cluster)
-        place.schedule("--log-lag", "1s")
-        # Until the first segment has its end marker, a reader can't tell the archive from one that has lost its end.
-        eventually("the log archive has begun", lambda: place.state()["log"]["from"])
+        place.start_archive()
         yield place
 
 
@@ -124,7 +122,7 @@ def test_ten_keys_come_back_while_clients_write_and_the_leader_dies(raftnode: Pa
     with Cluster(raftnode) as cluster:
         place, leader = Place(cluster), cluster.await_leader()
         follower = next(node for node in cluster.nodes if node is not leader)
-        place.schedule("--log-lag", "1s")
+        place.start_archive()
         with Load(cluster) as load, follower.redis() as client, deploy(follower) as script:
             send(client, "SET user:1 Ada EX 86400; HSET user:2 a 1 b 2; HEXPIRE user:2 86400 FIELDS 1 a")
             send(client, "ZADD user:3 1.5 a; SADD user:4 a; BF.ADD user:5 a; PFADD user:6 a; SET user:mended 1")

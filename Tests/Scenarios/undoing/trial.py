@@ -55,7 +55,7 @@ class Trial:
             environment = self.calendar.environment
             clusters = [stack.enter_context(Cluster(self.executable, 1, environment=environment)) for _ in range(2)]
             self.place = Place(clusters[0])
-            self.place.schedule("--log-lag", "1s")
+            self.place.start_archive()
             for cluster in clusters:
                 with cluster.nodes[0].redis() as client:
                     for words in preparations():
