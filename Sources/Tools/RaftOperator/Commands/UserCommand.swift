@@ -101,22 +101,26 @@ struct UserCommand: ParsableCommand {
       let rules = ["reset", "on", ">" + password] + account.rules
       // This comes first, because the change can end the client's right to list users: the first admin does, and
       // so does its own new role or password. Asking afterwards would lose the warning, and log a denial.
-      var wasOpen: Bool?
-      do throws(NodeError) { wasOpen = try isDefaultOpen() } catch {
-        guard error.mayConcernOnlyUserList else { throw error }
-      }
+      let wasOpen = try isDefaultOpen()
       let reply = try node.ask(UserCommand.change(name, rules))
       let place = account.namespace.map { " in \($0)" } ?? ""
       node.show(reply, "\(name) can log in, with the role \(account.role.rawValue)\(place)")
-      guard name != "default", (try? wasOpen ?? isDefaultOpen()) == true else { return }
+      guard wasOpen, name != "default" else { return }
       StandardError.write(
         "raftnode: anyone can still read and change data without a password, as the user default; to prevent that "
-          + "once there is an admin: raftnode user remove default")
+          + "once there is an admin, log in with --user and \(PasswordInput.variable), and run: raftnode user remove default"
+      )
     }
 
     private func isDefaultOpen() throws(NodeError) -> Bool {
-      try UserRow.list(of: node.ask(UserCommand.listRequest), from: node.ip)
-        .contains { $0.name == "default" && $0.isOn && !$0.needsPassword }
+      do {
+        return try UserRow.list(of: node.ask(UserCommand.listRequest), from: node.ip)
+          .contains { $0.name == "default" && $0.isOn && !$0.needsPassword }
+      } catch {
+        // A user may have the right to change users, but not to list them. Any other error would fail the change too.
+        guard case .refused(let failure) = error, failure.code == "bad_user" else { throw error }
+        return false
+      }
     }
   }
 
@@ -144,18 +148,6 @@ struct UserCommand: ParsableCommand {
     var request = NodeRequest("user", [("action", "set"), ("user", name)])
     request.add("rules", rules)
     return request
-  }
-}
-
-extension NodeError {
-  /// Whether a change of users may succeed after their list has failed with this error. A user may lack only the
-  /// right to list, and a node that has long had no leader rejects the list at once, but lets a change wait.
-  fileprivate var mayConcernOnlyUserList: Bool {
-    switch self {
-    case .refused(let failure): failure.code == "bad_user" || failure.isTemporary
-    case .nobody(let errors): errors.contains(where: \.mayConcernOnlyUserList)
-    default: false
-    }
   }
 }
 
