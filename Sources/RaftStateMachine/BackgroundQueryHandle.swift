@@ -4,9 +4,12 @@ import RaftSystem
 package final class BackgroundQueryHandle: Sendable {
   /// Lets other threads run. The query calls it every few dozen records.
   package let pause: @Sendable () -> Void
-  package let work = FrozenStateWork()
+  package let work: FrozenStateWork
 
-  package init(pause: @escaping @Sendable () -> Void) { self.pause = pause }
+  package init(timeoutMilliseconds: Int = 0, pause: @escaping @Sendable () -> Void) {
+    self.pause = pause
+    work = FrozenStateWork(timeoutMilliseconds: timeoutMilliseconds)
+  }
 
   /// Whether its answer is still needed. If not, the query should end with any answer, because it holds one of few views.
   package var isWanted: Bool { !work.isCancelled }

@@ -97,6 +97,29 @@ struct MemoryBudgetTests {
     #expect(results == [true, false] && budget[.reads] == 0)
   }
 
+  private static func drawsForLongValue(from budget: MemoryBudget) -> Bool {
+    let read = FrozenStateWork()
+    defer { budget.end(read) }
+    var isGranted = false
+    budget.reading(read) { isGranted = budget.draw(forRead: 2 << 20, valueBytes: 2 << 20) }
+    return isGranted
+  }
+
+  @Test("a long read doesn't wait for another one that is still looking for room")
+  func ungrantedClaim() {
+    let process = Process(large: 1)
+    let pending = Mutex<MemoryBudget?>(nil)
+    let budget = process.budget { _ in
+      // The second read runs while the first one is measuring.
+      guard let budget = pending.withLock({ $0.take() }) else { return false }
+      return !Self.drawsForLongValue(from: budget)
+    }
+    pending.withLock { $0 = budget }
+    #expect(Self.drawsForLongValue(from: budget))
+    // Alone, a read waits for a second, and measures at most every 5 ms.
+    #expect(process.measurementCount < 300)
+  }
+
   @Test(
     "beside unread replies, a long read waits for room, or until it is cancelled", arguments: [false, true])
   func waitingRead(isCancelled: Bool) {

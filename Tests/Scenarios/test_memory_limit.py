@@ -351,6 +351,24 @@ def test_long_replies_wait_for_slow_readers(small):
         assert all(pool.map(lambda client: client.read().text == value, clients))
 
 
+def test_long_reads_wait_for_memory_as_long_as_the_request_timeout(raftnode, tmp_path):
+    # With these sizes, a read has room to start, but none to encode its value beside the unread replies.
+    executable, value = with_memory(raftnode, 512, tmp_path), "v" * 44 * MIB
+    with Cluster(executable, 1, store="memory", arguments=PATIENT) as cluster, ExitStack() as stack:
+        node = cluster.nodes[0]
+        with node.redis(600) as client:
+            client.insist("SET", "long", value)
+        readers = [stack.enter_context(node.json(600)) for _ in range(10)]
+        for client in readers:
+            client.socket.sendall(json.dumps({"type": "get", "key": "long"}).encode() + b"\n")
+        eventually("the unread replies hold much memory", lambda: memory_of(node)["raft_mem_replies"] > 64 * MIB)
+        # This is the pause of the readers. It is longer than a read waits with the default timeout.
+        time.sleep(20)
+        with ThreadPoolExecutor(len(readers)) as pool:
+            errors = pool.map(lambda client: json.loads(client.read_line()).get("error"), readers)
+            assert list(errors) == [None] * len(readers)
+
+
 def test_a_command_waits_for_a_reader_that_pauses(small):
     with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster, ExitStack() as stack:
         node = cluster.nodes[0]

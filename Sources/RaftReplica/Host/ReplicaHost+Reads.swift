@@ -149,7 +149,10 @@ extension ReplicaHost {
   private func answerOnView(_ ticket: UInt64, in running: DriverBox) {
     let state = running.driver.freeApplier.state
     let view = state?.view()
-    let long = BackgroundQueryHandle { [budget = CPUYieldBudget()] in budget.yield() }
+    let timeout = Int(min(options.requestMilliseconds, 1 << 40))
+    let long = BackgroundQueryHandle(timeoutMilliseconds: timeout) { [budget = CPUYieldBudget()] in
+      budget.yield()
+    }
     let moment = running.driver.readMoment()
     // The replica is about to stop if there is no view.
     guard state == nil || view != nil,

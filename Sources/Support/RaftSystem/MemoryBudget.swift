@@ -26,8 +26,10 @@ package final class MemoryBudget: Sendable {
   /// The time that other work gets to end by itself before it is cancelled, and then to free its memory, in milliseconds.
   private static var grace: Int { 250 }
   /// The longest time for which a running read waits for memory, in milliseconds. Beside other work that will free some, it
-  /// outlasts the default timeout of a paused client.
-  private static var readWaitMax: (alone: Int, besideOthers: Int) { (1_000, 15_000) }
+  /// outlasts the request timeout. Otherwise, raising that would not help reads that queue behind slow clients.
+  private static func waitMax(of read: FrozenStateWork) -> (alone: Int, besideOthers: Int) {
+    (1_000, max(read.timeoutMilliseconds, 10_000) + 5_000)
+  }
   /// The same for a committed command.
   package static var commandWaitMax: Int { 3_000 }
   /// The same for a command that would crash, or while clients are receiving long replies, which no error can replace any
@@ -71,6 +73,13 @@ package final class MemoryBudget: Sendable {
   private var claimedBytes: Int {
     frozen.withLock { $0.reduce(0) { $0 + $1.work.claimedBytes.load(ordering: .relaxed) } }
       + commandClaim.load(ordering: .relaxed)
+  }
+
+  /// Whether some work will return a claim. That of a waiting read doesn't count, or two reads without room would wait for
+  /// each other.
+  private var hasGrantedClaims: Bool {
+    commandClaim.load(ordering: .relaxed) > 0
+      || frozen.withLock { $0.contains { $0.work.hasGrantedClaim.load(ordering: .relaxed) } }
   }
 
   /// Returns the size of the large blocks that must be available for all claims and a further one.
@@ -226,21 +235,25 @@ package final class MemoryBudget: Sendable {
     let former = read.heldBytes.load(ordering: .relaxed)
     longestValue.max(valueBytes, ordering: .relaxed)
     let start = SystemClock.milliseconds
-    var end = start + Self.readWaitMax.alone
+    let waitMax = Self.waitMax(of: read)
+    var end = start + waitMax.alone
+    let claim = Self.claim(copies: 3, of: valueBytes)
     var isGranted = false
+    read.hasGrantedClaim.store(false, ordering: .relaxed)
     wait(as: read) {
       // The claim precedes the measurement, so that two threads can't overlook each other.
-      read.claimedBytes.store(Self.claim(copies: 3, of: valueBytes), ordering: .relaxed)
+      read.claimedBytes.store(claim, ordering: .relaxed)
       isGranted = hasRoom(toGrow: held)
       if isGranted { return true }
       read.claimedBytes.store(0, ordering: .relaxed)
       let now = SystemClock.milliseconds
-      if claimedBytes > 0 || self[.replies] >= 1 << 20 {
-        end = min(now + Self.readWaitMax.alone, start + Self.readWaitMax.besideOthers)
+      if hasGrantedClaims || self[.replies] >= 1 << 20 {
+        end = min(now + waitMax.alone, start + waitMax.besideOthers)
       }
       return now >= end || former > 0 && commandWait != nil
     }
     guard isGranted else { return false }
+    read.hasGrantedClaim.store(claim > 0, ordering: .relaxed)
     read.heldBytes.store(held, ordering: .relaxed)
     change(.reads, by: held - former)
     return true
