@@ -162,7 +162,7 @@ def test_declaring_users(operator: Operator) -> None:
     operator.read("security.md", "Starting a secure cluster")
     operator.follow(1, 5)
     operator.copy_key()
-    section = ("security.md", "Declaring users, settings and backups")
+    section = ("provisioning.md", "Declaring users, settings and backups")
     operator.read(*section)
     operator.follow(1)
     for node in operator.members[1:]:
@@ -182,7 +182,7 @@ def test_declaring_users(operator: Operator) -> None:
         login = f"REDISCLI_AUTH=$(cat {name}) redis-cli --tls --cacert ca.pem -h 127.0.0.1 --user root"
         return ["WRONGPASS" not in operator.run(f"{login} -p {node.port} PING") for node in operator.members]
 
-    operator.read("security.md", "Rotating a declared password")
+    operator.read("provisioning.md", "Rotating a declared password")
     operator.follow(1)
     copy_files("new.password")
     operator.follow(2)
