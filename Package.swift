@@ -186,7 +186,7 @@ let package = Package(
     ),
     program(
       "Sources/raftnode",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftJSON RaftSystem RaftProcess RaftOperator RaftImport ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftDigest RaftJSON RaftSystem RaftProcess RaftOperator RaftImport ArgumentParser Logging"
     ),
 
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
@@ -290,7 +290,7 @@ let package = Package(
       isLarge: true),
     tests(
       "RaftNodeTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport RaftNodeSimulation ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftDigest RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport RaftNodeSimulation ArgumentParser Logging"
     ),
     tests("RaftTextTests", "RaftCore RaftJSON RaftText"),
     tests("RaftScriptTests", "RaftCore RaftScript"),

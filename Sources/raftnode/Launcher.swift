@@ -136,6 +136,7 @@ struct Launcher {
     if let provision {
       port.expectsUsers = provision.restrictsDefault
       port.pendingUsers = provision.users
+      port.holdsData = true
     }
     return port
   }

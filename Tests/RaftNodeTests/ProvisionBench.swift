@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftDigest
 import RaftKV
 import RaftKVMachine
 import RaftServer
@@ -32,6 +33,7 @@ final class ProvisionBench {
     var members: [String] = []
     var level = FeatureLevel.highest
     var cluster = "c1"
+    var hashCount = 0
   }
 
   fileprivate final class Shared: Sendable { let state = Mutex(State()) }
@@ -74,6 +76,23 @@ final class ProvisionBench {
     set { shared.state.withLock { $0.level = newValue } }
   }
 
+  /// Returns the number of slow hashes since the last call.
+  func takeHashCount() -> Int { shared.state.withLock { exchange(&$0.hashCount, with: 0) } }
+
+  /// Counts its hashes, which are fast.
+  private var hasher: DeclaredPasswordHasher {
+    DeclaredPasswordHasher { [shared] secret, salt in
+      shared.state.withLock { $0.hashCount += 1 }
+      return SHA256Digest.of(salt + secret)
+    }
+  }
+
+  /// Returns whether a stored user has a password.
+  func accepts(_ name: String, _ password: String) -> Bool {
+    let secret = SHA256Digest.of(Bytes(password.utf8))
+    return user(name)?.passwords.contains { $0.digest == SHA256Digest.of($0.salt + secret) } ?? false
+  }
+
   func read(_ query: KeyValueQuery) -> KeyValueAnswer { shared.state.withLock { $0.machine.read(query) } }
 
   func user(_ name: String) -> User? {
@@ -82,14 +101,30 @@ final class ProvisionBench {
 
   /// Starts a node, as a new member if it is none. It has no `--provision` if the text is nil.
   func start(_ address: String, _ text: String?) async throws {
+    try await becomeReady(address, with: try text.map(provisionFile))
+    while try await checkPasswords(at: address) {}
+    try await settle()
+  }
+
+  /// Starts a node, but only as far as it gets before it is ready.
+  func becomeReady(_ address: String, with file: ProvisionFile?) async throws {
     shared.state.withLock { if !$0.members.contains(address) { $0.members.append(address) } }
     let node = Node(address: address, shared: shared)
-    reconcilers[address] = try text.map {
-      ProvisionReconciler(try provisionFile($0), node, historyBytesMax: historyBytesMax)
+    reconcilers[address] = file.map {
+      ProvisionReconciler($0, node, historyBytesMax: historyBytesMax, hasher: hasher)
     }
     outcomes[address] = try await reconcilers[address]?.run()
-    if text == nil { _ = try await node.withdrawProvisionCopy() }
-    try await settle()
+    if file == nil { _ = try await node.withdrawProvisionCopy() }
+  }
+
+  /// Runs one step of the checks after a start. Returns false if none was left.
+  @discardableResult
+  func checkPasswords(at address: String, first awaited: [String] = []) async throws -> Bool {
+    guard let reconciler = reconcilers[address],
+      try await reconciler.checkPasswords(first: awaited.map { Bytes($0.utf8) })
+    else { return false }
+    outcomes[address] = try await reconciler.run()
+    return true
   }
 
   func edit(_ address: String, _ text: String) async throws {
@@ -115,8 +150,9 @@ final class ProvisionBench {
 
   /// Makes changes as commands do, which leave no trace in the history.
   func command(_ text: String) async throws {
-    _ = try await ProvisionReconciler(try provisionFile(text), Node(address: "", shared: shared, level: 9))
-      .run()
+    let node = Node(address: "", shared: shared, level: 9)
+    let reconciler = ProvisionReconciler(try provisionFile(text), node, hasher: hasher)
+    repeat { _ = try await reconciler.run() } while try await reconciler.checkPasswords(first: [])
     try await settle()
   }
 

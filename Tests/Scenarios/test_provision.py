@@ -124,6 +124,88 @@ def test_changes_apply_and_restarts_change_nothing(raftnode: Path, tmp_path: Pat
         assert "secret" not in node.log
 
 
+def readers(count: int) -> str:
+    return "".join(f"user add u{number} --role read --password-file ../password\n" for number in range(count))
+
+
+@pytest.mark.parametrize("protocol", ["redis", "json"])
+def test_a_new_node_that_keeps_default_serves_only_within_its_limits(raftnode: Path, protocol: str) -> None:
+    def write() -> str:
+        if protocol == "redis":
+            with node.redis() as client:
+                return client.call("SET", "a", 1).raw.decode()
+        with node.json() as other:
+            return json.dumps(other.ask({"type": "put", "key": "a", "value": "1"}))
+
+    with Cluster(raftnode, 1, starts=False) as cluster:
+        (node,) = cluster.nodes
+        declare(cluster, f"{readers(4)}config set maxmemory 1gb")
+        node.start()
+        eventually("a write succeeds", lambda: not (reply := write()).startswith("-") and '"error"' not in reply)
+        with node.redis() as client:
+            assert b"1073741824" in client.call("CONFIG", "GET", "maxmemory").raw
+        assert probe(node)
+
+
+def test_a_node_whose_file_is_refused_serves_no_data(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, arguments=["--request-timeout", "1s"]) as cluster:
+        (node,) = cluster.nodes
+        assert call(node, "ACL SETUSER root on >secret ~* &* +@all", "default") == b"+OK\r\n"
+        assert call(node, "ACL SETUSER app on >secret ~* +@write", "default") == b"+OK\r\n"
+        assert call(node, "ACL SETUSER default off") == b"+OK\r\n"
+        assert node.stop() == 0
+        declare(cluster, "user remove root\nconfig set maxmemory 1gb")
+        node.start()
+        eventually("the file is refused", lambda: "nobody could change" in node.log)
+        assert call(node, "SET a 1", "app").startswith(b"-TRYAGAIN")
+        with node.json() as client:
+            client.insist({"type": "login", "user": "app", "password": "secret"})
+            assert client.ask({"type": "put", "key": "a", "value": "1"})["error"]["code"] == "not_ready"
+        declare(cluster, "config set maxmemory 1gb")
+        eventually("the corrected file counts", lambda: call(node, "SET a 1", "app") == b"+OK\r\n")
+
+
+def test_status_reports_a_file_that_is_not_applied_yet(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
+        (node,) = cluster.nodes
+        declare(cluster, readers(12))
+        node.start()
+        command = f"raftnode status --json --ip {node.address} || true"
+        eventually("status reports it", lambda: "provision_pending" in shell.run(command), 20)
+        eventually("the node is ready", lambda: probe(node))
+        assert "provision_pending" not in shell.run(command)
+
+
+def test_a_ready_node_checks_the_password_of_a_login_first(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, starts=False) as cluster:
+        (node,) = cluster.nodes
+        lines = [f"user add {name} --role read --password-file ../rotated\n" for name in ("one", "other")]
+        declare(cluster, readers(10) + "".join(lines))
+        save(cluster.folder / "rotated", "former")
+        start([node])
+        assert node.stop() == 0
+        save(cluster.folder / "rotated", "newer")
+        start([node])
+        assert node.log.count("the cluster matches") == 1
+        assert b"WRONGPASS" in call(node, "PING", "one", "former")
+        assert call(node, "PING", "other", "newer") == b"+PONG\r\n"
+        eventually("all passwords are compared", lambda: node.log.count("the cluster matches") == 2)
+
+
+def test_a_user_that_needs_a_higher_level_delays_nothing_else(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
+        (node,) = cluster.nodes
+        declare(cluster, f"{SECURE}{readers(1)}acl setuser u0 -command|getkeysandflags\nconfig set maxmemory 1gb")
+        node.start(extra=["--hold-level", "7"])
+        eventually("the node is ready", lambda: probe(node))
+        assert b"1073741824" in call(node, "CONFIG GET maxmemory")
+        output = shell.run(f"RAFTNODE_PASSWORD=secret raftnode status --json --ip {node.address} --user root", 1)
+        assert "the rules of user u0 need feature level 8" in output
+        assert node.stop() == 0
+        start([node])
+        eventually("the user follows the level", lambda: call(node, "PING", "u0") == b"+PONG\r\n")
+
+
 def test_only_the_file_opens_the_cluster_again(raftnode: Path) -> None:
     with Cluster(raftnode, 1, starts=False) as cluster:
         (node,) = cluster.nodes

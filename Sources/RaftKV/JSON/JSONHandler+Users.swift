@@ -57,6 +57,17 @@ extension JSONHandler {
     }
   }
 
+  /// Checks an operation again once the node has applied its provision file. No other operation of the client starts before that.
+  @inline(never)
+  func admitOnceProvisioned(_ operation: ClientOperation, _ number: UInt64) {
+    client.isHeld = true
+    awaitProvision { [self] mayRun in
+      client.isHeld = false
+      mayRun ? admit(operation, number) : client.refuse(number, .notProvisioned)
+      pump()
+    }
+  }
+
   private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: PermissionDenial?) {
     guard let denial else { return carryOut(operation, number, as: login) }
     if denial != .loginRequired { note(denial.reason, operation.name, login.user) }
@@ -132,6 +143,10 @@ extension JSONHandler {
 }
 
 extension RequestRefusal {
+  fileprivate static let notProvisioned = RequestRefusal(
+    .notReady,
+    "this node is in no cluster yet, or has not applied the file of --provision; use another node, and see raftnode status"
+  )
   fileprivate static let needsKey =
     "this needs the key of the cluster, as --key FILE, or a user with the role admin, who has logged in"
   static let needsAdministrator =
@@ -155,6 +170,14 @@ extension ClientOperation {
     case .backup(.show): false
     // The only calls of a JSON client are changes of settings.
     case .administer, .snapshot, .users, .backup, .verify, .write(.run), .writeOnce(.run, _): true
+    default: false
+    }
+  }
+
+  /// Whether the operation reads or changes keys or sessions. An operator needs none of these to repair a cluster.
+  var isOfApplication: Bool {
+    switch self {
+    case .write, .writeOnce, .read, .readStale, .watch, .session: !isAdministrative
     default: false
     }
   }

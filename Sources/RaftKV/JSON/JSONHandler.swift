@@ -234,6 +234,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   ///
   /// - Parameter author: The user whose permissions the state machine checks.
   func carryOut(_ operation: ClientOperation, _ number: UInt64, as author: Login) {
+    if awaitsProvision, operation.isOfApplication { return admitOnceProvisioned(operation, number) }
     statistics.countCommand()
     commandCount &+= 1
     if replica.isWithdrawn, operation.usesData(inDoubt: replica.isStateInDoubt) {

@@ -68,6 +68,25 @@ public final class ClientPort: @unchecked Sendable {
     set { context.access.pendingUsers = newValue }
   }
 
+  /// Replaces ``pendingUsers`` with those whose rules are applied, but whose passwords aren't compared yet. Call it on the loop.
+  package func expectPasswords(of users: [DeclaredUser]) {
+    pendingUsers = []
+    context.access.provision.uncheckedUsers = Dictionary(users.map { ($0.name, $0) }) { first, _ in first }
+  }
+
+  /// The names of those users for which logins are waiting. Read it on the loop.
+  package var awaitedUsers: [Bytes] { context.access.provision.awaitedUsers }
+
+  /// Whether requests for data wait, because the declared limits may not hold yet. Set it like ``expectsUsers``.
+  package var holdsData: Bool {
+    get { context.access.provision.holdsData }
+    set {
+      // The limiter looks at the settings only now and then, and the waiting writes run at once.
+      context.limiter.currentSettings()
+      context.access.provision.holdsData = newValue
+    }
+  }
+
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
   public func accept(
     _ replica: KeyValueReplica, _ connection: StreamConnection, _ firstBytes: Bytes

@@ -2,9 +2,16 @@ import RaftCore
 import RaftServer
 import RaftTransport
 
-// The writes that a connection may have to propose a second time.
+// The operations that a connection may have to start later, or a second time.
 
 extension RESPHandler {
+  @inline(never)
+  func carryOutOnceProvisioned(_ operation: RESPReplicaOperation) {
+    awaitProvision { [self] mayRun in
+      mayRun ? carryOut(operation) : answered(.failure(.notExecuted(.notReady)))
+    }
+  }
+
   /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
   func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
     groupLevel = FeatureLevel.ofReservedCalls

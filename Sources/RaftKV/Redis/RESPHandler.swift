@@ -348,7 +348,8 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   }
 
   /// Runs an operation. The handler stays alive until the answer arrives, which always happens.
-  private func carryOut(_ operation: RESPReplicaOperation) {
+  func carryOut(_ operation: RESPReplicaOperation) {
+    if awaitsProvision, operation.runsCommands { return carryOutOnceProvisioned(operation) }
     if tracking.isOn, let calls = client.cachedCalls {
       trackers.beginGroup(of: client.id, caching: calls)
     }

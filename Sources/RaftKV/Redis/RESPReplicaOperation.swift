@@ -18,6 +18,14 @@ package enum RESPReplicaOperation: Hashable, Sendable {
   indirect case backup(Words)
   /// An operation that needs the list of users.
   indirect case access(AuthOrACLOperation)
+
+  /// Whether the state machine runs the client's commands for it.
+  var runsCommands: Bool {
+    switch self {
+    case .write, .read, .transaction, .readTransaction: true
+    case .watch, .namespaces, .backup, .access: false
+    }
+  }
 }
 
 /// The operation in progress.

@@ -72,11 +72,14 @@ final class ClientAuthenticator: @unchecked Sendable {
 
   /// The maximum number of remembered logins.
   private static let rememberedMax = 16_384
+  /// The longest wait of a login for the check of its user's declared passwords.
+  private static let checkMillisecondsMax: UInt64 = 10_000
 
   private(set) var source: ReplicaAccess?
   /// The replica's summary. It has the users even on an outvoted node, which must still tell its operator from strangers.
   private var summary: KeyValueFastPaths?
   let passwords = PasswordHashingQueue()
+  let provision = ProvisionGate()
   private let key = PasswordHashing.random(SHA256Digest.bytes)
   /// The digests of the user, password, and generation of successful logins.
   private var remembered: Set<Bytes> = []
@@ -201,9 +204,12 @@ final class ClientAuthenticator: @unchecked Sendable {
       source.users() != nil && pendingUser(user.name)?.accepts(credentials.password, for: user) == false
     let admission: Result<Login, LoginRefusal> = isReplaced ? .failure(.notReady) : .success(login)
     if user.hasNoPassword { return handler(credentials.isPasswordAlone ? .failure(.notNeeded) : admission) }
+    let isDeclared = provision.uncheckedUsers[user.name]?.declares(credentials.password)
     check(credentials, of: user, from: client) { [self] isRight in
       switch isRight {
       case nil: handler(.failure(.busy))
+      case _ where isDeclared != nil && isDeclared != isRight:
+        logInOnceChecked(credentials, from: client, then: handler)
       case true?: handler(admission)
       case false? where isCurrent: refuse(as: .wrong, handler)
       case false?:
@@ -252,6 +258,19 @@ final class ClientAuthenticator: @unchecked Sendable {
         return refuse(as: .wrong, handler)
       }
       logIn(credentials, from: client, isCurrent: true, then: handler)
+    }
+  }
+
+  /// Retries a login on which the stored passwords and the declared ones disagree, once the node has decided which count.
+  /// Otherwise, a ready node would accept a revoked password, or reject its successor, until it comes to that user.
+  private func logInOnceChecked(
+    _ credentials: Credentials, from client: StreamConnection,
+    then handler: @escaping (Result<Login, LoginRefusal>) -> Void
+  ) {
+    provision.wait(for: credentials.user, on: client.loop, milliseconds: Self.checkMillisecondsMax) {
+      [self] in
+      guard provision.uncheckedUsers[credentials.user] == nil else { return handler(.failure(.notReady)) }
+      logIn(credentials, from: client, then: handler)
     }
   }
 

@@ -93,17 +93,26 @@ struct ProvisionHistory: ByteCodable, Equatable {
   init() {}
 
   /// Notes what a member's copy declares, and forgets the copies of former members.
-  mutating func note(_ copy: Fingerprints, of node: ProvisioningNodeInfo) {
+  ///
+  /// - Parameter unknown: The passwords that have no fingerprint yet. They stay as they were last noted.
+  mutating func note(
+    _ copy: Fingerprints, of node: ProvisioningNodeInfo, except unknown: Set<ProvisionItemKey>
+  ) {
     // After a restore or recovery, the other addresses may have any files, and a password in the backup must not outlast them.
     keep(
       cluster == node.cluster
         ? members.intersection(node.members + [node.address]) : members.intersection([node.address]))
     cluster = node.cluster
-    let origin: MemberValueChangeKind = members.insert(node.address).inserted ? .joined : .edited
-    for subject in Set(copy.keys).union(entries.keys) {
+    let isNewMember = members.insert(node.address).inserted
+    for subject in Set(copy.keys).union(entries.keys).subtracting(unknown).sorted() {
       let (parts, former) = (copy[subject] ?? [], entries[subject]?.copies[node.address])
       let value = parts.isEmpty ? 0 : parts.reduce(0, &+) | 1
       guard former?.value ?? 0 != value else { continue }
+      // A first password came with its user's rules, even if it's noted later. Otherwise, the one that a new member brings along
+      // would count as an edit, and replace the current one.
+      let rules = former == nil ? subject.rulesOfPassword.flatMap { entries[$0]?.copies[node.address] } : nil
+      let isBroughtAlong = isNewMember || (rules?.origin ?? .edited) != .edited
+      let origin: MemberValueChangeKind = isBroughtAlong ? .joined : .edited
       var noted = MemberDeclaredValue(value: value, origin: origin)
       for part in parts where subject.isPassword { noted.passwords[part] = former?.passwords[part] ?? origin }
       entries[subject, default: UserOrSettingHistory()].copies[node.address] = noted

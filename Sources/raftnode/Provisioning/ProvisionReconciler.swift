@@ -1,4 +1,5 @@
 import RaftCore
+import RaftDigest
 import RaftKV
 import RaftKVMachine
 import RaftKVSupport
@@ -12,6 +13,9 @@ import RaftTransport
 ///
 /// In between, it only compares. If it undid later changes by others, nodes with different copies would keep overwriting each
 /// other's values.
+///
+/// Comparing a password takes two slow hashes, so a start leaves out those of users whose rules are as declared. They follow
+/// through ``checkPasswords(first:)``. A stored fast digest would spare that, but would let a reader of a backup guess passwords.
 actor ProvisionReconciler {
   struct Outcome {
     /// What the file has just changed; nil if no part of it was applied in this run.
@@ -26,6 +30,8 @@ actor ProvisionReconciler {
     var isOpen = false
     /// Whether that is by a newer copy, so that the node admits them against its own.
     var admitsAnonymous = false
+    /// The users that wait for a higher feature level, with that level.
+    var postponed: [Bytes: UInt8] = [:]
   }
 
   /// The changes that the cluster needs to match the file.
@@ -35,6 +41,7 @@ actor ProvisionReconciler {
     var namespaces: [NamespaceSettingChange] = []
     var backups: [BackupChange] = []
     var subjects: Set<ProvisionItemKey> = []
+    var postponed: [Bytes: UInt8] = [:]
     var isOpen = false
   }
 
@@ -43,6 +50,8 @@ actor ProvisionReconciler {
     var outcome = Outcome()
     /// The history to store; nil if it is unchanged.
     var record: ReplicatedProvisionState?
+    /// The changes of users that are due, unlike those that would undo a later command.
+    var users: [UserChange] = []
     var appliesUsers = false
     var appliesRest = false
 
@@ -50,9 +59,13 @@ actor ProvisionReconciler {
     var writes: Bool { applies || record != nil }
     /// The subjects that applying changes.
     var applied: Set<ProvisionItemKey> {
-      changes.subjects.filter { $0.isOfUser ? appliesUsers : appliesRest }
+      let due = Set(users.flatMap { [ProvisionItemKey.user($0.name), .password(of: $0.name)] })
+      return changes.subjects.filter { $0.isOfUser ? appliesUsers && due.contains($0) : appliesRest }
     }
   }
+
+  /// The number of users in one step of ``checkPasswords(first:)``. A changed file or a waiting login waits for that step.
+  private static let checkedUsersMax = 4
 
   private var file: ProvisionFile
   private let cluster: any ProvisioningReplicaAccess
@@ -62,21 +75,34 @@ actor ProvisionReconciler {
   private var usersAppliedTo: String?
   private var isHeld = false
   private let historyBytesMax: Int
-  /// The results that take a tenth of a second for each password, with the inputs that they are for.
-  private var userChanges: [Bytes: (stored: User?, change: UserChange?)] = [:]
+  /// Whether the node has yet to apply its users, or to find that they must wait.
+  private var isStarting = true
+  /// The users whose passwords aren't compared yet, as they were stored at the start.
+  private var unchecked: [Bytes: User] = [:]
+  /// The users that are still to be applied after the others, because of their passwords or the feature level.
+  private var late: Set<Bytes> = []
+  private let hasher: DeclaredPasswordHasher
+  /// The source of new salts. They stay the same between attempts, so that no hash is repeated.
+  private let saltSeed = PasswordHashing.random(SHA256Digest.bytes)
   private var fingerprints: [Bytes: UInt64] = [:]
   /// The history with which a cluster starts. Its salt stays the same between attempts.
   private let emptyHistory = ProvisionHistory()
 
   init(
     _ file: ProvisionFile, _ cluster: any ProvisioningReplicaAccess,
-    historyBytesMax: Int = ReplicatedProvisionState.contentBytesMax
+    historyBytesMax: Int = ReplicatedProvisionState.contentBytesMax,
+    hasher: DeclaredPasswordHasher = DeclaredPasswordHasher()
   ) {
-    (self.file, self.cluster, self.historyBytesMax) = (file, cluster, historyBytesMax)
+    (self.file, self.cluster, self.historyBytesMax, self.hasher) = (file, cluster, historyBytesMax, hasher)
   }
 
-  func replaceFile(with file: ProvisionFile) {
-    (self.file, appliedTo, usersAppliedTo, isHeld, userChanges) = (file, nil, nil, false, [:])
+  func replaceFile(with changed: ProvisionFile) async {
+    // An edited password is compared at once, so that it takes effect with the rest of the edit.
+    let former = Dictionary(uniqueKeysWithValues: file.users.map { ($0.name, $0.digests) })
+    let kept = Set(changed.users.filter { former[$0.name] == $0.digests }.map(\.name))
+    unchecked = unchecked.filter { kept.contains($0.key) }
+    (file, appliedTo, usersAppliedTo, isHeld) = (changed, nil, nil, false)
+    await hasher.keep(Set(changed.users.flatMap(\.digests)))
   }
 
   /// Compares the file with the cluster, and applies it if that is due.
@@ -93,6 +119,8 @@ actor ProvisionReconciler {
         if !plan.writes { return plan.outcome }
       }
       var plan = try await plan(for: node, .linearizable)
+      // A node that was down may learn of a higher level only from these reads.
+      guard await cluster.provisionedNode().level == node.level else { continue }
       isHeld = plan.outcome.isHeld
       if let record = plan.record,
         try await !cluster.make(.run([InternalOperationCall.storeProvision(record).call]))
@@ -100,12 +128,13 @@ actor ProvisionReconciler {
         continue
       }
       guard plan.applies else {
+        isStarting = false
         plan.outcome.changed = changed
         return plan.outcome
       }
       if plan.appliesUsers {
-        if !plan.changes.users.isEmpty, try await !cluster.make(.users(plan.changes.users)) { continue }
-        usersAppliedTo = node.cluster
+        guard try await applyUsers(of: plan) else { continue }
+        (usersAppliedTo, isStarting, late) = (node.cluster, false, Set(plan.changes.postponed.keys))
         await afterUsers()
       }
       if plan.appliesRest {
@@ -121,19 +150,25 @@ actor ProvisionReconciler {
   private func plan(for node: ProvisioningNodeInfo, _ consistency: ReadConsistency) async throws -> Plan {
     // A copy is recorded before it is applied, so the record is read last. Otherwise, this node could see another's new password
     // without its copy, and undo it.
-    var plan = Plan(changes: try await changes(consistency))
+    var plan = Plan(changes: try await changes(consistency, at: node.level))
     let needed = plan.changes.subjects
     // The node admits no client while the cluster is open against its file, so that change is undone.
-    let isWronglyOpen = file.restrictsDefault && plan.changes.isOpen
-    plan.appliesUsers = usersAppliedTo != node.cluster || isWronglyOpen
+    let postponed = plan.changes.postponed
+    let isWronglyOpen = file.restrictsDefault && plan.changes.isOpen && postponed[User.defaultName] == nil
+    let appliesAllUsers = usersAppliedTo != node.cluster || isWronglyOpen
+    late.formIntersection(plan.changes.users.map(\.name) + Array(postponed.keys))
+    plan.users = plan.changes.users.filter { appliesAllUsers || late.contains($0.name) }
+    plan.appliesUsers = appliesAllUsers || !plan.users.isEmpty
+    let unknown = Set(
+      (Array(unchecked.keys) + Array(postponed.keys)).map { ProvisionItemKey.password(of: $0) })
     plan.appliesRest = appliedTo != node.cluster || isWronglyOpen
     var others: [ProvisionItemKey: [String]] = [:]
     if node.level >= ReplicatedProvisionState.level {
       let record = try await cluster.provisionRecord(consistency)
       let stored = try? ProvisionHistory(decoding: record.content)
       var history = stored ?? emptyHistory
-      let copy = try await fingerprints(salt: history.salt)
-      history.note(copy, of: node)
+      let copy = try await fingerprints(salt: history.salt, except: unknown)
+      history.note(copy, of: node, except: unknown)
       let admitted = copy.keys.filter {
         history.admits($0, from: node.address, isInEffect: !needed.contains($0))
       }
@@ -150,7 +185,10 @@ actor ProvisionReconciler {
       for subject in needed { others[subject] = history.members(disagreeingWith: node.address, on: subject) }
       plan.record = update(record, from: stored, to: history, by: node.address)
     }
-    plan.outcome.differing = needed.union(others.keys)
+    let waiting = unknown.union(postponed.keys.map { ProvisionItemKey.user($0) })
+    others = others.filter { !waiting.contains($0.key) }
+    plan.outcome.postponed = postponed
+    plan.outcome.differing = needed.subtracting(waiting).union(others.keys)
     plan.outcome.otherNodes = Set(others.values.joined()).sorted()
     plan.outcome.isOpen = plan.changes.isOpen
     return plan
@@ -173,24 +211,59 @@ actor ProvisionReconciler {
     return record
   }
 
-  private func fingerprints(salt: Bytes) async throws -> ProvisionHistory.Fingerprints {
+  /// Returns a number other than 0 for each declared value. For a secret, it is as slow to guess as a stored password.
+  private func fingerprints(salt: Bytes, except unknown: Set<ProvisionItemKey>) async throws
+    -> ProvisionHistory.Fingerprints
+  {
     var (copy, used) = (ProvisionHistory.Fingerprints(), [Bytes: UInt64]())
-    for (subject, contents) in file.contents {
+    for (subject, contents) in file.contents where !unknown.contains(subject) {
       // With its subject in the salt, a guess has to be tried for each user.
       let salt = salt + subject.encoded()
       for content in contents {
-        let compute = { @Sendable in
-          PasswordHashing.fingerprint(of: content.bytes, salt: salt, isSecret: content.isSecret)
+        var value = fingerprints[salt + content.bytes] ?? 0
+        if value == 0 {
+          let digest =
+            content.isSecret
+            ? try await hasher.digest(of: content.bytes, salt: salt) : SHA256Digest.of(salt + content.bytes)
+          value = digest.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) } | 1
         }
-        var value = fingerprints[salt + content.bytes]
-        if value == nil { value = content.isSecret ? try await BlockingWork.run(compute) : compute() }
-        guard let value else { throw CommandError(ACLRuleError.noMemory.text) }
         copy[subject, default: []].insert(value)
         used[salt + content.bytes] = value
       }
     }
     fingerprints = used
     return copy
+  }
+
+  // MARK: - Passwords
+
+  /// The users whose stored passwords may not be the declared ones.
+  var uncheckedUsers: [DeclaredUser] { file.users.filter { unchecked[$0.name] != nil } }
+
+  /// Compares the passwords of a few unchecked users. The next run applies those that differ.
+  ///
+  /// - Parameter awaited: The users for which logins are waiting.
+  /// - Returns: Whether it has compared any.
+  func checkPasswords(first awaited: [Bytes]) async throws -> Bool {
+    guard !isStarting else { return false }
+    let users = uncheckedUsers
+    let urgent = users.filter { awaited.contains($0.name) }
+    for user in (urgent.isEmpty ? users : urgent).prefix(Self.checkedUsersMax) { try await check(user) }
+    return !users.isEmpty
+  }
+
+  /// Compares with the user as it was at the start. Otherwise, a late check would undo a command that came after readiness.
+  private func check(_ user: DeclaredUser) async throws {
+    guard let stored = unchecked[user.name] else { return }
+    if try await change(of: user, from: stored) != nil { late.insert(user.name) }
+    unchecked[user.name] = nil
+  }
+
+  private func change(of user: DeclaredUser, from stored: User?) async throws -> UserChange? {
+    let salt = Bytes(SHA256Digest.of(saltSeed + user.name).prefix(PasswordHash.saltBytes))
+    return try await user.change(from: stored, newSalt: salt) { [hasher] in
+      try await hasher.digest(of: $0, salt: $1)
+    }
   }
 
   // MARK: - Changes
@@ -202,24 +275,35 @@ actor ProvisionReconciler {
     return users
   }
 
-  private func changes(_ consistency: ReadConsistency) async throws -> Changes {
+  private func userChanges(_ consistency: ReadConsistency, at level: UInt8) async throws -> Changes {
     var changes = Changes()
     let table = try await users(consistency)
     changes.isOpen = table.isOpen
     for user in file.users {
       let stored = table[user.name]?.user
-      if userChanges[user.name].map({ $0.stored != stored }) ?? true {
-        userChanges[user.name] = (stored, try await BlockingWork.run { try user.change(in: table) })
-      }
-      guard let change = userChanges[user.name]?.change else { continue }
-      changes.users.append(change)
-      if !user.hasPassword || stored.map(user.hasSameRules) != true {
+      let hasSameRules = stored.map(user.hasSameRules) == true
+      // New rules need their password at once. Otherwise, other nodes would grant them to a revoked one.
+      if isStarting { unchecked[user.name] = hasSameRules && !user.digests.isEmpty ? stored : nil }
+      if hasSameRules, unchecked[user.name] != nil { continue }
+      try await check(user)
+      // The cluster would refuse the other users with it.
+      if !hasSameRules, user.level > level {
+        changes.postponed[user.name] = user.level
         changes.subjects.insert(.user(user.name))
+        continue
       }
+      guard let change = try await change(of: user, from: stored) else { continue }
+      changes.users.append(change)
+      if !user.hasPassword || !hasSameRules { changes.subjects.insert(.user(user.name)) }
       if user.hasPassword, change.user?.passwords != stored?.passwords {
         changes.subjects.insert(.password(of: user.name))
       }
     }
+    return changes
+  }
+
+  private func changes(_ consistency: ReadConsistency, at level: UInt8) async throws -> Changes {
+    var changes = try await userChanges(consistency, at: level)
     guard case .figures(let figures) = try await cluster.answer(.figures, consistency),
       case .backups(let backups) = try await cluster.answer(.backups, consistency)
     else { throw ReplicaError.unknown(.unreadable) }
@@ -234,6 +318,18 @@ actor ProvisionReconciler {
     changes.subjects.formUnion(changes.namespaces.map { .setting($0.setting, of: $0.namespace) })
     if !changes.backups.isEmpty { changes.subjects.insert(.backups) }
     return changes
+  }
+
+  /// Returns false if another node has changed one of the users first.
+  private func applyUsers(of plan: Plan) async throws -> Bool {
+    guard !plan.users.isEmpty else { return true }
+    do {
+      return try await cluster.make(.users(plan.users))
+    } catch is CommandError where !plan.changes.postponed.isEmpty {
+      // The only admin may be among the postponed users. The others then wait for the level too.
+      isStarting = false
+      throw ReplicaError.notExecuted(.notSupportedYet)
+    }
   }
 
   private func applySettings(of changes: Changes) async throws {

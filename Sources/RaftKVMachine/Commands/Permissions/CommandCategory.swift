@@ -23,15 +23,17 @@ extension CommandTable {
   /// All commands and subcommands, in alphabetical order.
   package static let parts: [CommandInfo] = all.flatMap { [$0] + $0.subcommands }
 
+  /// The parts in each category. Rules name categories so often that a search for each would delay a start with many users.
+  private static let partsByCategory: [String: [CommandInfo]] = Dictionary(
+    uniqueKeysWithValues: CommandCategory.all.map { category in
+      (category, parts.filter { $0.categories.contains(category) })
+    })
+
   /// Returns the commands for a word in a rule, such as `@read`, `get`, `client` with all its subcommands, or
   /// `client|kill`. Returns nil if the word is unknown.
   package static func commands(named word: String) -> [CommandInfo]? {
     if word == "@all" { return parts }
-    if word.hasPrefix("@") {
-      let category = String(word.dropFirst())
-      guard CommandCategory.all.contains(category) else { return nil }
-      return parts.filter { $0.categories.contains(category) }
-    }
+    if word.hasPrefix("@") { return partsByCategory[String(word.dropFirst())] }
     guard let parent = find(Array(word.prefix { $0 != "|" }.utf8)) else { return nil }
     if parent.name == word { return [parent] + parent.subcommands }
     return parent.subcommands.first { $0.name == word }.map { [$0] }

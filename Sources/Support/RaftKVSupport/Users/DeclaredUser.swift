@@ -70,7 +70,7 @@ package struct DeclaredUser: Sendable {
   }
 
   /// The SHA-256 digests of all passwords, in an order that doesn't depend on the file's.
-  private var digests: [Bytes] { Set(fileDigests + ruleDigests).sorted { $0.lexicographicallyPrecedes($1) } }
+  package var digests: [Bytes] { Set(fileDigests + ruleDigests).sorted { $0.lexicographicallyPrecedes($1) } }
 
   package var isOn: Bool { user?.isOn == true }
   package var hasPasswordFile: Bool { !fileDigests.isEmpty }
@@ -88,8 +88,15 @@ package struct DeclaredUser: Sendable {
     digests.map { ($0, true) } + (user?.passwords ?? []).map { ($0.bytes, false) }
   }
 
+  /// The feature level that the cluster needs to store the user.
+  package var level: UInt8 {
+    KeyValueMachine.level(of: .users([UserChange(name: name, expected: 0, user: user)]))
+  }
+
   /// Whether this is `default`, and anonymous clients don't have all permissions.
-  package var restrictsDefault: Bool { user.map { !UserTable(only: $0).isOpen } ?? false }
+  package var restrictsDefault: Bool {
+    name == User.defaultName && user.map { !UserTable(only: $0).isOpen } == true
+  }
 
   package var isAdministrator: Bool {
     guard let user, user.isOn, hasPassword else { return false }
@@ -108,24 +115,37 @@ package struct DeclaredUser: Sendable {
   /// Returns whether a login that a stored user accepts would be the same after the declared change.
   package func accepts(_ password: Bytes, for current: User) -> Bool {
     guard hasSameRules(as: current) else { return false }
-    return current.hasNoPassword || digests.contains(SHA256Digest.of(password))
+    return current.hasNoPassword || declares(password)
       || current.passwords.allSatisfy { user?.passwords.contains($0) == true }
   }
 
-  /// Returns the change that the users need; nil if they need none. Each hash of a password takes a tenth of a second.
-  package func change(in users: UserTable) throws(CommandError) -> UserChange? {
-    let current = users[name]?.user
+  /// Returns whether a password is among ``digests``.
+  package func declares(_ password: Bytes) -> Bool { digests.contains(SHA256Digest.of(password)) }
+
+  /// Returns the change that a stored user needs; nil if it needs none.
+  ///
+  /// - Parameters:
+  ///   - current: The stored user, if there is one.
+  ///   - newSalt: The salt of new passwords, unless a stored one stays.
+  ///   - scrypt: Returns the slow hash of one of ``digests`` with a salt.
+  package func change(
+    from current: User?, newSalt: Bytes, scrypt: @Sendable (Bytes, _ salt: Bytes) async throws -> Bytes
+  ) async throws -> UserChange? {
     var wanted = user
     wanted?.generation = current?.generation ?? 0
     wanted?.firstValidGeneration = current?.firstValidGeneration ?? 0
     // An unchanged password keeps its salt. Otherwise, every restart of a node would change the user.
-    let known = digests.map { current?.password(sha256: $0) }
-    // A login takes one hash for each salt.
-    let salt = known.compactMap { $0?.salt }.first ?? PasswordHashing.random(PasswordHash.saltBytes)
-    for (digest, stored) in zip(digests, known) {
-      guard let hash = stored ?? PasswordHash(sha256: digest, salt: salt) else {
-        throw CommandError(ACLRuleError.noMemory.text)
+    var known: [Bytes: PasswordHash] = [:]
+    for digest in digests {
+      for stored in current?.passwords ?? [] where known[digest] == nil {
+        if try await scrypt(digest, stored.salt) == stored.digest { known[digest] = stored }
       }
+    }
+    // A login takes one hash for each salt.
+    let salt = digests.compactMap { known[$0]?.salt }.first ?? newSalt
+    for digest in digests {
+      if known[digest] == nil { known[digest] = PasswordHash(salt + (try await scrypt(digest, salt))) }
+      guard let hash = known[digest] else { preconditionFailure("a salt or a hash has the wrong length") }
       if wanted?.passwords.contains(hash) == false { wanted?.passwords.append(hash) }
     }
     if let current, Set(current.passwords) == Set(wanted?.passwords ?? []) {

@@ -18,13 +18,6 @@ package enum PasswordHashing {
     return isDone == 1 ? digest : nil
   }
 
-  /// Returns a number other than 0 that tells different contents apart. For a secret, it is as slow to guess as a stored password,
-  /// and nil if there isn't enough memory.
-  package static func fingerprint(of content: Bytes, salt: Bytes, isSecret: Bool) -> UInt64? {
-    let digest = isSecret ? scrypt(content, salt: salt) : SHA256Digest.of(salt + content)
-    return digest.map { $0.prefix(8).reduce(0) { $0 << 8 | UInt64($1) } | 1 }
-  }
-
   /// Compares two digests in constant time.
   package static func areEqual(_ one: Bytes, _ other: Bytes) -> Bool {
     one.count == other.count && zip(one, other).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0

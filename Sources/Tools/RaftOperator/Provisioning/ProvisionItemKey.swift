@@ -22,6 +22,9 @@ package struct ProvisionItemKey: ByteCodable, Hashable, Comparable, Sendable {
   /// Whether it is a user's rules or passwords.
   package var isOfUser: Bool { kind == 1 || isPassword }
 
+  /// For a user's passwords, the key of that user's rules.
+  package var rulesOfPassword: Self? { isPassword ? .user(name) : nil }
+
   private init(_ kind: UInt8, _ name: Bytes, _ namespace: Bytes = []) {
     (self.kind, self.name, self.namespace) = (kind, name, namespace)
   }
