@@ -38,11 +38,14 @@ def list_faults(release: lists.Release, today: Checkout, programs: set[str]) -> 
 
 
 def example_faults(commit: str, today: Checkout) -> list[str]:
-    def faults(path: str) -> list[str]:
-        return [f"{path}: {line}" for line in examples.errors(today, examples.git(ROOT, "show", f"{commit}:{path}"))]
+    programs = examples.of_commit(today, commit)
+
+    def faults(program: str) -> list[str]:
+        sources = {os.path.basename(path): examples.source(ROOT, commit, path) for path in programs[program]}
+        return [f"{program}: {line}" for line in examples.errors(today, sources)]
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        return [fault for found in pool.map(faults, examples.of_commit(today, commit)) for fault in found]
+        return [fault for found in pool.map(faults, programs) for fault in found]
 
 
 def awaited_lines(releases: list[lists.Release]) -> set[str]:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from harness.cluster import Cluster
 from harness.releases import COMMITS
-from recording import cases, files, level5, level6, level7, level8, level9, limits
+from recording import cases, files, level5, level6, level7, level8, level9, level10, limits
 from recording.recorder import Recorder
 
 SCENES = {
@@ -22,6 +22,7 @@ SCENES = {
     "0.5.0": level7.SCENES,
     "0.6.0": level8.SCENES,
     "0.7.0": level9.SCENES,
+    "0.8.0": level10.SCENES,
 }
 # The first release that has each kind of file.
 FILES = {"volume": "0.2.0", "snapshot": "0.2.0", "backup": "0.3.0", "stored-log": "0.5.0"}
@@ -32,6 +33,7 @@ ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
     level7.held_at_level_6: {"RAFTNODE_HOLD_LEVEL": "6"},
     level8.held_at_level_7: {"RAFTNODE_HOLD_LEVEL": "7"},
     level9.held_at_level_8: {"RAFTNODE_HOLD_LEVEL": "8"},
+    level10.held_at_level_9: {"RAFTNODE_HOLD_LEVEL": "9"},
 }
 
 

@@ -3,10 +3,14 @@
 import itertools
 import json
 import pathlib
+import posixpath
 import subprocess
 import tempfile
 
 from .checkout import Checkout
+
+# The mode that git lists for one.
+SYMBOLIC_LINK = "120000"
 
 
 def git(root: pathlib.Path, *arguments: str) -> str:
@@ -16,18 +20,33 @@ def git(root: pathlib.Path, *arguments: str) -> str:
     return result.stdout
 
 
-def of_commit(checkout: Checkout, commit: str) -> list[str]:
-    """The paths of the examples that are a single file of Swift."""
+def of_commit(checkout: Checkout, commit: str) -> dict[str, list[str]]:
+    """The Swift files of each example that isn't a package, by its directory."""
     paths = git(checkout.root, "ls-tree", "-r", "--name-only", commit, "Examples").splitlines()
-    return [path for path in paths if path.endswith("/main.swift") and path.count("/") == 2]
+    packages = tuple(path.removesuffix("Package.swift") for path in paths if path.endswith("/Package.swift"))
+    programs = [path.removesuffix("main.swift") for path in paths if path.endswith("/main.swift")]
+    return {
+        program: [path for path in paths if path.startswith(program) and path.endswith(".swift")]
+        for program in programs
+        if not program.startswith(packages)
+    }
 
 
-def errors(checkout: Checkout, source: str) -> list[str]:
-    """The compiler's errors for a program outside of the package. Warnings about deprecations are none."""
+def source(root: pathlib.Path, commit: str, path: str) -> str:
+    """The text of a file in a commit, or of the file that it links to."""
+    text = git(root, "show", f"{commit}:{path}")
+    if git(root, "ls-tree", commit, path).startswith(SYMBOLIC_LINK):
+        return source(root, commit, posixpath.normpath(posixpath.join(posixpath.dirname(path), text)))
+    return text
+
+
+def errors(checkout: Checkout, sources: dict[str, str]) -> list[str]:
+    """The compiler's errors for the files of a program outside of the package. Warnings about deprecations are none."""
     with tempfile.TemporaryDirectory() as folder:
-        (pathlib.Path(folder) / "main.swift").write_text(source)
+        for name, text in sources.items():
+            (pathlib.Path(folder) / name).write_text(text)
         options = ["-typecheck", "-enable-upcoming-feature", "MemberImportVisibility", *checkout.options]
-        return compiler_errors([*options, "main.swift"], folder)
+        return compiler_errors([*options, *sources], folder)
 
 
 def package_errors(root: pathlib.Path, commit: str, name: str, build: pathlib.Path) -> list[str] | None:

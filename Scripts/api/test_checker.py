@@ -147,8 +147,9 @@ class CheckerTests(unittest.TestCase):
 
     def test_an_example_may_use_what_is_deprecated_but_not_what_is_gone(self):
         source = "func use(_ box: Box) { box.close() }"
-        self.assertEqual(examples.errors(self.checkout, f"import Facade\n{source}"), [])
-        self.assertRegex(examples.errors(self.checkout, f"import Breaking\n{source}")[0], "'close' is inaccessible")
+        self.assertEqual(examples.errors(self.checkout, {"main.swift": f"import Facade\n{source}"}), [])
+        faults = examples.errors(self.checkout, {"main.swift": f"import Breaking\n{source}"})
+        self.assertRegex(faults[0], "'close' is inaccessible")
 
 
 class ListTests(unittest.TestCase):

@@ -18,8 +18,8 @@ PART, TIME_OFFSET = 4, 6
 RESERVED_CALL = struct.pack("<BIIII", RUN, 0, 1, 0, 1)
 # From level 8 on, the call before those of a short transaction, up to their number.
 TRANSACTION_MARK = struct.pack("<III", 0, 1, 6) + b"\0\x08"
-# Evicting, noting used keys, and limiting the memory of commands.
-OWN_CALLS = b"\0\3", b"\0\4", b"\0\x0b"
+# Evicting, noting used keys, limiting the memory of commands, evicting from namespaces, and counting reads.
+OWN_CALLS = b"\0\3", b"\0\4", b"\0\x0b", b"\0\x0d", b"\0\x0f"
 
 
 class WriteAheadFile:

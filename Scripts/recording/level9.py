@@ -104,7 +104,7 @@ def held_at_level_8(recorder: Recorder) -> None:
     recorder.note_state()
     recorder.node.environment.clear()
     recorder.restart()
-    eventually("the level rises", lambda: recorder.node.status()["level"] == 9)
+    eventually("the level rises", lambda: recorder.node.status()["level"] >= 9)
     recorder.each(large.CHANGES)
     recorder.node.await_quiet_log()
     recorder.each(f"{large.READS}; FUNCTION LIST; ZREMRANGEBYRANK Z 5 500; SPOP S 3; LREM L 0 m5")

@@ -93,9 +93,11 @@ class Recorder:
         self.collect(lambda _: (b"%d" % self.protocol, reply.raw))
         return reply
 
-    def configure(self, settings: str) -> None:
-        """Changes settings of the cluster, given as `NAME=VALUE` and separated by spaces."""
+    def configure(self, settings: str, namespace: str | None = None) -> None:
+        """Changes settings of the cluster or of a namespace, given as `NAME=VALUE` and separated by spaces."""
         for request in config_requests(settings):
+            if namespace:
+                request["namespace"] = namespace
             self.settings.append(request)
             self.json.insist(request)
             self.collect(lambda _: (b"2", b"+OK\r\n"))

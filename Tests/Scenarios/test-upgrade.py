@@ -38,6 +38,7 @@ class Release:
 
 
 RELEASES = {
+    "0.8.0": Release(10, (76, "and this version reads level 10")),
     "0.7.0": Release(9, (76, "and this version reads level 9")),
     "0.6.0": Release(8, (76, "and this version reads level 8")),
     "0.5.0": Release(7, (76, "and this version reads level 7")),
