@@ -58,7 +58,7 @@ namespaces: {}
 #  "1":
 #    maxmemory: 2gb
 #    maxmemory-policy: allkeys-lru
-# Options of each node, such as `hold-level: 8`.
+# Options of each node, such as `hold-level: 10`.
 options: {}
 
 backup:

@@ -28,10 +28,15 @@ struct LogEntryGenerator {
   /// The level from which collections are trees, and ticks convert the older ones.
   static let treeLevel: UInt8 = 9
 
-  /// Returns any level, but mostly the latest, or the last one without trees. The two run different code for each collection.
+  /// Returns any level, but mostly the latest, that of the last release, or the last one without trees. Each has code that
+  /// the others don't run.
   static func level(_ random: inout FuzzRandom) -> UInt8 {
     if random.isOne(in: 3) { return UInt8(random.below(Int(FeatureLevel.highest) + 1)) }
-    return random.below(2) == 0 ? FeatureLevel.highest : treeLevel - 1
+    return switch random.below(6) {
+    case 0, 2: FeatureLevel.highest
+    case 4: FeatureLevel.highest - 1
+    default: treeLevel - 1
+    }
   }
 
   private var hasSettings: Bool { level >= FeatureLevel.ofReservedCalls }

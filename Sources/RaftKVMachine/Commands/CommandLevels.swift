@@ -46,9 +46,11 @@ extension FeatureLevel {
       """
     let seventh = "delex delifeq digest hgetdel hgetex hsetex waitaof"
     let eighth = "bf.card bf.insert xackdel xdelex"
+    // Only connections answer these, but a script that names one gets another error once it is known.
+    let tenth = "bgsave lastsave save"
     let lists: [(String, UInt8)] = [
       (first, lowest), (connections, lowest), (scripts, 4), (collections, 5), (sixth, 6), (seventh, 7),
-      (eighth, 8),
+      (eighth, 8), (tenth, 10),
     ]
     let levels = lists.flatMap { names, level in names.split { $0.isWhitespace }.map { (String($0), level) } }
     return Dictionary(levels) { level, _ in level }
