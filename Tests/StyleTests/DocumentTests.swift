@@ -4,7 +4,7 @@ import Testing
 @Suite("What the documents say is there")
 struct DocumentTests {
   static let documents =
-    ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md"]
+    ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md", "Scripts/README.md"]
     + [ScenarioTests.document] + ["Docs", "Examples"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
 
   /// The lines of a text outside of code blocks.
