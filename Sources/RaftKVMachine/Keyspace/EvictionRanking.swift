@@ -36,8 +36,7 @@ struct EvictionRanking {
     case .allKeysLFU, .volatileLFU:
       let use = recency.use(of: digest(of: stored))
       let last = max(header.version, use.revision)
-      return recency.decayed(use.count, since: last) << Self.revisionBits
-        | min(last, 1 << Self.revisionBits - 1)
+      return use.count << Self.revisionBits | min(last, 1 << Self.revisionBits - 1)
     case .volatileTTL: return header.expiry
     case .allKeysRandom, .volatileRandom: return ByteHash.hash(stored, seed: seed)
     case .noEviction: return nil

@@ -22,7 +22,7 @@ package final class KeyAccessTracker: Sendable {
 
   /// Notes the first revision of a second.
   func note(_ revision: UInt64, atSeconds seconds: UInt64) {
-    state.withLock { $0.recency.times.note(revision, at: seconds) }
+    state.withLock { $0.recency.note(revision, atSeconds: seconds) }
   }
 
   /// Notes uses that all replicas learn of from the log.
@@ -77,12 +77,10 @@ package final class KeyAccessTracker: Sendable {
   ) {
     let (revision, now) = (store.revision, store.currentTime / 1_000)
     return state.withLock { state in
-      let use = state.recency.use(of: digest)
-      let last = max(use.revision, version)
+      let last = max(state.recency.lastUse(of: digest), version)
       let idle = last > revision ? 0 : state.recency.times.seconds(since: last, at: now)
-      let counter =
-        KeyAccessCount.firstCounter + KeyAccessCount.steps(after: use.count + (state.readCounts[digest] ?? 0))
-      return (idle, counter - min(idle / 60, counter))
+      let reads = state.readCounts[digest] ?? 0
+      return (idle, state.recency.counter(of: digest, adding: reads, idleSeconds: idle, at: now))
     }
   }
 

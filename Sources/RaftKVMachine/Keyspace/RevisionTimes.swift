@@ -5,17 +5,14 @@ struct RevisionTimes: Sendable {
 
   /// The first revision of some seconds, in ascending order.
   private var samples: [(revision: UInt64, seconds: UInt64)] = []
-  /// The latest time, and a revision from which all are less than a minute old.
+  /// The latest time.
   private(set) var now: UInt64 = 0
-  private(set) var recentFrom: UInt64 = 0
 
   mutating func note(_ revision: UInt64, at seconds: UInt64) {
     guard seconds > now, revision > samples.last?.revision ?? 0 else { return }
     now = seconds
     samples.append((revision, seconds))
     if samples.count == Self.countMax { thin() }
-    let recent = samples.suffix(60).first { seconds - $0.seconds < 60 }
-    recentFrom = recent?.revision ?? revision
   }
 
   private mutating func thin() {

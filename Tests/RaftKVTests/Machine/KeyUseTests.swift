@@ -49,6 +49,39 @@ struct KeyUseTests {
         == [16, 2, 6].map { .integer($0) })
   }
 
+  @Test(
+    "a counter falls by one each minute, however often its key is used",
+    arguments: [1, 5, 50, 100] as [UInt64])
+  func decay(interval: UInt64) {
+    for isLogged in [false, true] {
+      var log = MachineLog(policy: .allKeysLFU)
+      log.run("SET k v")
+      log.ask(Array(repeating: "GET k", count: 2_000))
+      log.apply(log.report)
+      #expect(log.ask(["OBJECT FREQ k"]) == [.integer(25)])
+      // No entry tells the time before a read does.
+      for _ in 0..<300 / interval {
+        log.time += 1_000 * interval
+        if isLogged { log.run("GET k") } else { log.ask(["GET k"]) }
+        log.apply(log.report)
+      }
+      // Five minutes take five steps. A step takes about 180 uses here, so reading once a second gives two back.
+      #expect(log.ask(["OBJECT FREQ k"]) == [.integer(interval == 1 ? 22 : 20)])
+    }
+  }
+
+  @Test("a key that was hot and is now rarely read goes before one that is read often")
+  func formerlyHot() {
+    var table = KeyAccessTable()
+    table.note(1, at: 1, adding: 2_000)
+    for step in UInt64(1)...360 {
+      table.note(step + 1, atSeconds: 5 * step)
+      table.note(1, at: step + 1, adding: 1)
+      table.note(2, at: step + 1, adding: 5)
+    }
+    #expect(table.use(of: 1).count < table.use(of: 2).count)
+  }
+
   @Test("a key is idle since its last read or write, if the policy follows that")
   func idleTime() {
     var log = MachineLog(policy: .allKeysLRU)
