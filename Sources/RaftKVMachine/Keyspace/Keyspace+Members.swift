@@ -268,16 +268,19 @@ extension Keyspace {
   }
 
   /// Visits only the records of a section, with their whole stored keys.
+  ///
+  /// - Parameter isKept: Whether the records count toward the memory of the command.
   mutating func visitStored(
     _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: Bytes = [],
-    to upper: Bytes? = nil, valueBytes: Int = .max, _ visit: (Bytes, Bytes) throws(CommandError) -> Bool
+    to upper: Bytes? = nil, valueBytes: Int = .max, isKept: Bool = true,
+    _ visit: (Bytes, Bytes) throws(CommandError) -> Bool
   ) throws(CommandError) {
     try meter.charge(WorkMeter.lookupUnits)
     if let upper, !lower.lexicographicallyPrecedes(upper) { return }
     var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
     var end = collection.stored(section, upper ?? []).array
     if upper == nil { end[end.count - 1] += 1 }
-    let isKept = collection.kind != .list
+    let isKept = isKept && collection.kind != .list
     var undrawnBytes = 0
     let isWanted = backend.scanWhileWanted(
       from: collection.stored(section, lower).array, to: end, upTo: valueBytes

@@ -185,4 +185,10 @@ struct Rules: Hashable, Sendable {
   /// removed by whole pages, a long string is apart from its key, and trimming a stream with `~` keeps up. Reads follow the log
   /// in this, as in ``storesTrees``.
   var worksByPages: Bool { logLevel >= 10 }
+
+  // MARK: - Since version 0.9
+
+  /// Whether random choices stay even after any removals, trimming a stream with `~` heeds the size of entries and any LIMIT,
+  /// and SORT without sorting reads only the range that it returns.
+  var scalesLikeRedis: Bool { level >= 11 }
 }

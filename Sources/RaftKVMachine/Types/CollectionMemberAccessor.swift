@@ -164,9 +164,7 @@ struct CollectionMemberAccessor {
       var all = try self.all(&store)
       guard !all.isEmpty else { return [] }
       guard !mayRepeat else {
-        // A short request can ask for any number of members.
-        try store.meter.charge(min(count, 1 << 40) * 128)
-        try store.meter.memoryLimit.check(count * 64)
+        try Self.admit(draws: count, &store.meter)
         return (0..<count).map { _ in all[random.below(all.count)] }
       }
       if record.isPacked, count >= all.count { return all }
@@ -175,6 +173,27 @@ struct CollectionMemberAccessor {
       }
       return Array(all.prefix(count))
     }
+    guard store.rules.scalesLikeRedis else {
+      return try chosenByPlace(count, mayRepeat: mayRepeat, &random, &store)
+    }
+    try Self.admit(draws: count, &store.meter)
+    let found =
+      try record.recordCount == 0
+      ? chosenByRank(count, mayRepeat: mayRepeat, &random, &store)
+      : UnorderedMemberSampler.sample(count, mayRepeat: mayRepeat, of: record, using: random, &store)
+    return try store.unexpired(found, of: record) { $0.field }
+  }
+
+  /// Checks the limits before the first draw, because a short request can ask for any number of members.
+  private static func admit(draws count: Int, _ meter: inout WorkMeter) throws(CommandError) {
+    try meter.charge(min(count, 1 << 40) * 128)
+    try meter.memoryLimit.check(count * 64)
+  }
+
+  /// Returns the members at random places, as entries below feature level 11 do. That favors those behind a gap.
+  private func chosenByPlace(
+    _ count: Int, mayRepeat: Bool, _ random: inout SeededRandomNumbers, _ store: inout Keyspace
+  ) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
     var (found, seen) = ([(field: Bytes, value: Bytes)](), Set<Bytes>())
     var misses = 0
     while found.count < count {
@@ -237,18 +256,4 @@ struct CollectionMemberAccessor {
     }
     return SeededRandomNumbers(state: ByteHash.hash(seed, seed: 1))
   }
-}
-
-/// A sequence of pseudorandom numbers with a given seed.
-private struct SeededRandomNumbers {
-  var state: UInt64
-
-  mutating func next() -> UInt64 {
-    state &+= 0x9E37_79B9_7F4A_7C15
-    var mixed = (state ^ state >> 30) &* 0xBF58_476D_1CE4_E5B9
-    mixed = (mixed ^ mixed >> 27) &* 0x94D0_49BB_1331_11EB
-    return mixed ^ mixed >> 31
-  }
-
-  mutating func below(_ end: Int) -> Int { Int(next() % UInt64(max(end, 1))) }
 }

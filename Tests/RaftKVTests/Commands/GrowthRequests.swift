@@ -50,6 +50,7 @@ enum GrowthRequests {
     geoadd places 1 1 new; georadius|georadius_ro places 1 1 1 m; georadiusbymember|georadiusbymember_ro places 7 1 m
     geosearch places FROMMEMBER 7 BYBOX 1 1 m; geosearchstore new places FROMMEMBER 7 BYRADIUS 1 m
     xadd stream $end-1 f v; xadd stream MAXLEN $end $end-1 f v; xtrim stream MINID 3; xtrim stream MAXLEN ~ $end
+    sort|sort_ro zset BY nosort LIMIT 0 2; sort|sort_ro list BY nosort DESC LIMIT $mid 2
     xdel stream $mid; xsetid stream $end-1; xrevrange stream $mid - COUNT 2; xread STREAMS stream +
     xdelex stream DELREF IDS 1 $mid; xackdel stream g ACKED IDS 1 $mid
     xpending stream g; xinfo stream stream; xinfo stream stream FULL

@@ -43,6 +43,12 @@ enum SortCommands {
         index += 1
       }
     }
+
+    /// Returns the positions that LIMIT selects in a result.
+    func window(among total: Int) -> Range<Int> {
+      let first = Int(min(max(offset, 0), Int64(total)))
+      return first..<first + (limit < 0 ? total - first : min(Int(limit), total - first))
+    }
   }
 
   /// The pattern for a value that belongs to a member. It names a key or a field of a hash, where the member
@@ -82,19 +88,12 @@ enum SortCommands {
 
   private static func sort(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let request = try SortRequest(call)
-    var members = try membersToSort(call, request, &store)
-    if !request.isUnsorted {
-      members = try sorted(members, request, call, &store)
-    } else if request.isDescending, try store.header(namespace: call.namespace, key: call.key)?.kind != .set {
-      members.reverse()
-    }
-    let first = Int(min(max(request.offset, 0), Int64(members.count)))
-    let count = request.limit < 0 ? members.count - first : min(Int(request.limit), members.count - first)
+    let members = try selectedMembers(call, request, &store)
     // Patterns without a star look nothing up. Reading a member pays for only a few of them.
     let plain: Int = request.shown.count { $0.star == nil }
-    try store.meter.charge(count * max(plain - 4, 0) * 2 * WorkMeter.wordUnits)
+    try store.meter.charge(members.count * max(plain - 4, 0) * 2 * WorkMeter.wordUnits)
     var items = SizeLimitedReplyList(store.meter)
-    for member in members[first..<first + count] {
+    for member in members {
       guard !request.shown.isEmpty else {
         try items.append(.bulk(member))
         continue
@@ -116,22 +115,55 @@ enum SortCommands {
     return .integer(Int64(list.count))
   }
 
-  private static func membersToSort(
+  /// Returns the members within the LIMIT, in the order of the result.
+  private static func selectedMembers(
     _ call: CommandCall, _ request: SortRequest, _ store: inout Keyspace
-  ) throws(CommandError) -> [Bytes] {
-    guard let header = try store.header(namespace: call.namespace, key: call.key) else { return [] }
+  ) throws(CommandError) -> ArraySlice<Bytes> {
+    let source = try source(call, &store)
+    if let source, source.kind != .set, request.isUnsorted, call.rules.scalesLikeRedis {
+      let window = request.window(among: source.count)
+      guard request.isDescending else { return try members(ranked: window, of: source, &store)[...] }
+      let ranks = source.count - window.upperBound..<source.count - window.lowerBound
+      return ArraySlice(try members(ranked: ranks, of: source, &store).reversed())
+    }
+    var all: [Bytes] = []
+    if let source { all = try membersToSort(of: source, request, &store) }
+    if !request.isUnsorted {
+      all = try sorted(all, request, call, &store)
+    } else if request.isDescending, try store.header(namespace: call.namespace, key: call.key)?.kind != .set {
+      all.reverse()
+    }
+    return all[request.window(among: all.count)]
+  }
+
+  private static func source(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> StoredCollection?
+  {
+    guard let header = try store.header(namespace: call.namespace, key: call.key) else { return nil }
     guard [.list, .set, .sortedSet].contains(header.kind),
       let collection = try store.collection(header.kind, call.key, in: call.namespace)
     else { throw .wrongType }
-    switch collection.kind {
-    case .list: return try StoredList(collection).elements(0..<collection.count, &store)
-    case .sortedSet: return try StoredSortedSet(collection).all(&store).map(\.member)
-    default:
-      let members = try StoredSet(collection).members(&store)
-      guard request.isUnsorted else { return members }
-      for member in members { try store.meter.charge(LexicographicMemberOrder.units(toSort: member)) }
-      return members.sorted(by: LexicographicMemberOrder.precedes)
-    }
+    return collection
+  }
+
+  /// Returns a range of a list or a sorted set.
+  private static func members(ranked ranks: Range<Int>, of source: StoredCollection, _ store: inout Keyspace)
+    throws(CommandError) -> [Bytes]
+  {
+    guard !ranks.isEmpty else { return [] }
+    guard source.kind == .sortedSet else { return try StoredList(source).elements(ranks, &store) }
+    let scored: [ScoredMember] = try StoredSortedSet(source).members(ranked: ranks, &store)
+    return scored.map(\.member)
+  }
+
+  private static func membersToSort(
+    of source: StoredCollection, _ request: SortRequest, _ store: inout Keyspace
+  ) throws(CommandError) -> [Bytes] {
+    guard source.kind == .set else { return try members(ranked: 0..<source.count, of: source, &store) }
+    let all = try StoredSet(source).members(&store)
+    guard request.isUnsorted else { return all }
+    for member in all { try store.meter.charge(LexicographicMemberOrder.units(toSort: member)) }
+    return all.sorted(by: LexicographicMemberOrder.precedes)
   }
 
   private static func sorted(

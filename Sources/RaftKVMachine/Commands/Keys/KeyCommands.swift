@@ -170,13 +170,23 @@ enum KeyCommands {
     for number in [store.randomSeed, store.time, draw] { seed.append(littleEndian: number) }
     var steps = Int(ByteHash.hash(seed, seed: 0) % UInt64(stepsMax))
     var chosen: Bytes?
-    // After the last key, continue with the first one.
-    for lower in [start, []] where steps >= 0 {
+    /// Returns the number of steps that it has taken.
+    func advance(from lower: Bytes, _ store: inout Keyspace) throws(CommandError) -> Int {
+      let before = steps
       try store.scanKeys(namespace: call.namespace, from: lower) { key, _, _ in
         chosen = key
         steps -= 1
         return steps >= 0
       }
+      return before - steps
+    }
+    _ = try advance(from: start, &store)
+    // After the last key, continue with the first one.
+    let lap = try steps >= 0 ? advance(from: [], &store) : 0
+    // The count includes expired keys, so steps can be left. Dropping them would favor the last key.
+    if steps >= 0, lap > 0, store.rules.scalesLikeRedis {
+      steps %= lap
+      _ = try advance(from: [], &store)
     }
     guard let chosen else { return .null }
     call.context.walk?.end(at: chosen, in: call.namespace)

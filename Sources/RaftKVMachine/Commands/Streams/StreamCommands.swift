@@ -73,19 +73,17 @@ enum StreamCommands {
     }
   }
 
+  /// Removes the oldest entries, and returns their number.
+  ///
+  /// - Parameter addedBytes: The size of the entry that the command has added; nil for none.
   private static func trim(
-    _ stream: inout StoredStream, _ trimming: Trimming, _ store: inout Keyspace
+    _ stream: inout StoredStream, _ trimming: Trimming, addedBytes: Int? = nil, _ store: inout Keyspace
   ) throws(CommandError) -> Int {
     var excess = trimming.countMax.map { max(0, stream.count - $0) } ?? 0
     if let lowest = trimming.lowest { excess = try stream.entries.rank(of: lowest.place, &store) }
     if trimming.isLoose {
-      // The default is that of Redis. Entries that can't go by pages are too slow for it.
-      let limit = trimming.limit ?? 10_000
-      excess = min(
-        excess, limit == 0 ? .max : limit, stream.record.changesByPages(by: store.rules) ? .max : 1_000)
-      // Redis removes whole nodes of its tree. Each node but the last initially has 100 entries.
-      let gone = Int(clamping: stream.state.added) - stream.count
-      if excess < stream.count { excess = max(0, (gone + excess) / 100 * 100 - gone) }
+      excess = try stream.approximateTrimCount(
+        of: excess, limit: trimming.limit, addedBytes: addedBytes, &store)
     }
     try stream.removeFirst(excess, &store)
     return excess
@@ -123,8 +121,9 @@ enum StreamCommands {
     guard found != nil || makesStream else { return .null }
     var stream = try found.orNew(call.key, in: call.namespace, &store)
     let id = try request.id(after: stream.state.last, at: store.date)
-    try stream.append(StreamEntryCodec.encoded(call.arguments, from: index + 1), as: id, &store)
-    if try trim(&stream, trimming, &store) > 0 { store.command = "xadd|xtrim" }
+    let entry = StreamEntryCodec.encoded(call.arguments, from: index + 1)
+    try stream.append(entry, as: id, &store)
+    if try trim(&stream, trimming, addedBytes: entry.count, &store) > 0 { store.command = "xadd|xtrim" }
     try stream.save(&store)
     return id.reply
   }

@@ -57,6 +57,18 @@ struct CollectionMemberBucket {
     }
   }
 
+  /// The number of entries.
+  var count: Int {
+    page.bytes.lend {
+      var (reader, count) = (LeafReader(bytes: $0, offset: 1), 0)
+      while !reader.isAtEnd {
+        reader.skip(1)
+        count += 1
+      }
+      return count
+    }
+  }
+
   /// The offsets of all entries.
   var offsets: [Int] {
     page.bytes.lend {
