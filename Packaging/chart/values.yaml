@@ -45,8 +45,8 @@ clusterDomain: cluster.local
 # A user, setting or schedule that you drop from these values stays in the cluster.
 users: {}
 #  app:
-#    role: write         # read, write, monitor or admin
-#    namespace: shop     # optional: confines the user
+#    role: write         # read, write, owner, monitor or admin
+#    namespace: shop     # confines the user; optional, except for an owner
 #    rules: +keys        # optional: more rules of ACL SETUSER
 #    secret: app-login   # optional: your own Secret, with the item password
 removedUsers: []

@@ -1,7 +1,7 @@
 /// A change that operators may have to trace to a client, such as a flush.
 package struct AuditEvent: Hashable, Sendable {
   package enum Kind: Int, CaseIterable, Sendable {
-    case flush, settings, users, members
+    case flush, settings, users, members, functions
 
     /// The words for a viewer who may not learn any names.
     package var summary: String {
@@ -10,6 +10,7 @@ package struct AuditEvent: Hashable, Sendable {
       case .settings: "settings were changed"
       case .users: "users were changed"
       case .members: "an operator changed the members, the clock or the backups"
+      case .functions: "functions were changed"
       }
     }
   }

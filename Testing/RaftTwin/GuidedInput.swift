@@ -25,7 +25,7 @@ package enum GuidedInput {
     var prepared = isLarge ? large : small[Int(LogEntryGenerator.level(&random))]
     if random.isOne(in: isLarge ? 2 : 8) { prepared.level = FeatureLevel.highest }
     let isLimited = prepared.level >= 2 && random.isOne(in: 2)
-    if isLimited { prepared.apply(UserGenerator.entry(UserGenerator.user(&random))) }
+    if isLimited { prepared.apply(UserGenerator.entry(UserGenerator.user(&random, at: prepared.level))) }
     var marks = CallListFlags()
     if prepared.level >= FeatureLevel.ofReservedCalls {
       prepared.apply(.set([SettingChange(.workLimit, to: 2)]))

@@ -60,7 +60,7 @@ struct LogEntryGenerator {
     }
     let filling = lists.map { KeyValueCommand.run($0.map { call($0, in: Self.namespaces[0]) }) }
     let wide = hasSettings ? [KeyValueCommand.set([SettingChange(.workLimit, to: 50)])] : []
-    let users = level >= 2 ? [UserGenerator.entry(UserGenerator.user(&random))] : []
+    let users = level >= 2 ? [UserGenerator.entry(UserGenerator.user(&random, at: level))] : []
     return wide + filling + bulkRemovals() + users + namespaceOpening() + [limits()].compactMap { $0 }
   }
 
@@ -285,7 +285,7 @@ struct LogEntryGenerator {
 
   private mutating func userChange(for machine: KeyValueMachine) -> KeyValueCommand {
     guard case .users(let users) = machine.read(.users) else { return .tick }
-    let user = random.isOne(in: 8) ? nil : UserGenerator.user(&random)
+    let user = random.isOne(in: 8) ? nil : UserGenerator.user(&random, at: level)
     return UserGenerator.entry(user, replacing: users.expectedGeneration(of: UserGenerator.login.user))
   }
 

@@ -5,7 +5,7 @@ import RaftKV
 enum UserGenerator {
   static let login = Login(user: Bytes("app".utf8), generation: 1)
 
-  static func user(_ random: inout FuzzRandom) -> User {
+  static func user(_ random: inout FuzzRandom, at level: UInt8 = FeatureLevel.highest) -> User {
     func pattern() -> Bytes { Bytes(random.one(of: "*", "?*", "*s*", "[a-l]*", "c*").utf8) }
     var user = User(name: login.user)
     user.flags.formUnion([.on, .noPassword])
@@ -20,6 +20,7 @@ enum UserGenerator {
     if random.isOne(in: 3) {
       user.flags.remove(.allDatabases)
       user.databases = [PrepopulatedMachine.namespace]
+      if level >= FeatureLevel.ofOwners, user.keys.count == 1 { user.flags.insert(.owner) }
     }
     if random.isOne(in: 4), let hash = PasswordHash(Bytes(repeating: 1, count: 48)) {
       user.passwords = [hash]

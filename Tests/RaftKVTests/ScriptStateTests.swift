@@ -143,9 +143,10 @@ struct ScriptStateTests {
     let names = ["a", "b", "c"].map { Bytes(digest($0).utf8) }
     for name in names {
       try areLoaded
-        ? StoredScripts.load(text, named: name, &store) : StoredScripts.keep(text, named: name, &store)
+        ? StoredScripts(.shared).load(text, named: name, &store)
+        : StoredScripts(.shared).keep(text, named: name, &store)
     }
-    #expect(names.map { StoredScripts.contains($0, store) } == [false, !areLoaded, true])
+    #expect(names.map { StoredScripts(.shared).contains($0, store) } == [false, !areLoaded, true])
   }
 
   @Test("each of many scripts is found by its text and by its digest")

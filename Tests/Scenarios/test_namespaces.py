@@ -46,7 +46,7 @@ def problems(shell):
 
 
 def test_the_manual_moves_three_servers_into_one_cluster(raftnode, tmp_path):
-    text = (ROOT / "Docs/operating/namespaces.md").read_text()
+    text = (ROOT / "Docs/operating/namespaces.md").read_text().split("## From three Redis servers")[1]
     commands = text.split("```sh\n")[1].split("```")[0]
     ((check, expected),) = re.findall(r"(?m)^Check: `(.*?)` prints `(.*?)`", text)
     with ExitStack() as stack:

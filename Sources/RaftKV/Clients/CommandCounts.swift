@@ -29,7 +29,14 @@ final class CommandCounts: @unchecked Sendable {
   var receivedBytes: UInt64 = 0
   var sentBytes: UInt64 = 0
 
+  /// The counts of the whole node, if these are those of one namespace's owners. Only then is ``callCount`` kept.
+  private let node: CommandCounts?
+  private(set) var callCount: UInt64 = 0
+
+  init(within node: CommandCounts? = nil) { self.node = node }
+
   func reset() {
+    callCount = 0
     (commands, places) = ([], [])
     (errorCount, errors, receivedBytes, sentBytes) = (0, [:], 0, 0)
   }
@@ -52,15 +59,24 @@ final class CommandCounts: @unchecked Sendable {
     commands[place].calls &+= calls
     commands[place].failed &+= failed
     commands[place].durations.record(nanoseconds, times: calls)
+    guard let node else { return }
+    callCount &+= calls
+    node.note(info, calls: calls, failed: failed, nanoseconds: nanoseconds)
   }
 
-  func reject(_ info: CommandInfo) { commands[place(of: info)].rejected &+= 1 }
+  func reject(_ info: CommandInfo) {
+    commands[place(of: info)].rejected &+= 1
+    node?.reject(info)
+  }
 
   /// Counts a command that needs no data.
   func note(_ info: CommandInfo, hasFailed: Bool) {
     let place = place(of: info)
     commands[place].calls &+= 1
     if hasFailed { commands[place].failed &+= 1 }
+    guard let node else { return }
+    callCount &+= 1
+    node.note(info, hasFailed: hasFailed)
   }
 
   /// Counts commands that ran together. A run of the same command is recorded at once, so a pipeline costs little.
@@ -103,6 +119,7 @@ final class CommandCounts: @unchecked Sendable {
 
   /// Counts an error reply. A first word that isn't a code counts as `ERR`.
   func note(error text: String) {
+    node?.note(error: text)
     errorCount &+= 1
     let word = text.utf8.prefix(33).prefix { $0 != 0x20 }
     let isCode = (1...32).contains(word.count) && word.allSatisfy { (0x41...0x5A).contains($0) || $0 == 0x5F }

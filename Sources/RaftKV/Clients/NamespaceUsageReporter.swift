@@ -98,7 +98,7 @@ final class NamespaceUsageReporter: @unchecked Sendable {
     }
     let seesNames = userPermissions?.allows("namespaces") ?? true
     return rows.filter { row in
-      (seesNames || !row.own.isEmpty
+      (seesNames || !row.own.isEmpty || row.name == userPermissions?.ownedNamespace
         || NumberedDatabases.number(of: row.name, among: figures.settings[.databases]) != nil)
         && userPermissions?.allows(namespace: row.name) ?? true
     }.sorted { $0.name.lexicographicallyPrecedes($1.name) }

@@ -88,13 +88,17 @@ extension MonitoringHTTPHandler {
   }
 
   /// Checks whether the client may see the state of the cluster. Users need the permission for `INFO`, which every
-  /// role has.
+  /// role has. An owner's covers only its own namespace.
   private func refusal(of login: Login) -> HTTPResponse? {
     let access = context.access
     let required = HTTPResponse(.unauthorized, "log in as a user with the role monitor")
     guard !access.needsKey(login), !access.isOutdated(login) else { return required }
     guard let users = access.source?.users() else { return nil }
     guard let entry = users.entry(for: login) else { return required }
+    guard entry.userPermissions.ownedNamespace == nil else {
+      return HTTPResponse(
+        .forbidden, "this shows all namespaces, so an owner may not see it; use the role monitor")
+    }
     return entry.userPermissions.allows("info") ? nil : HTTPResponse(.forbidden, "this user may not run INFO")
   }
 }

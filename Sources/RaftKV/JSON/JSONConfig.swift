@@ -95,14 +95,17 @@ extension JSONWriter {
     }
   }
 
-  /// Writes the answer to a write whose outcome has replies: a change of settings, or a write to a full namespace.
+  /// Writes the answer to a write whose outcome has replies: a change of settings, a ``NamespaceOperation``, or a write to a
+  /// full namespace.
   mutating func write(_ replies: [Reply], for template: JSONReplyContext) {
+    if case .array(let parts)? = replies.first { return write(namespace: parts) }
+    let invalid: RequestRefusal.Code = template.kind == .namespace ? .badNamespace : .badConfig
     guard case .error(let text)? = replies.first else { return writeDone(template.kind) }
     let error = CommandError(text)
     let code =
       error.isAboutFullData
       ? ReplicaError.Reason.dataFull.rawValue
-      : (error.isAboutPermission ? RequestRefusal.Code.forbidden : .badConfig).rawValue
+      : (error.isAboutPermission ? RequestRefusal.Code.forbidden : invalid).rawValue
     writeError(type: template.typeText, code: code, message: error.message, mayBeExecuted: false)
   }
 }

@@ -46,7 +46,9 @@ extension JSONHandler {
       }
       let rows = report.rows(for: users.userPermissions(of: login), figures: figures)
       let list = rows.map { $0.json(named: JSONValue(name: $0.name)) }
-      answer(number, .usage(JSONValue(inOrder: ["namespaces": list, "more": report.isIncomplete])))
+      answer(
+        number,
+        .usage(JSONValue(inOrder: ["namespaces": list, "more": report.isIncomplete && ownerView == nil])))
     }
   }
 

@@ -27,8 +27,12 @@ extension JSONHandler {
       }
     }
     guard let users, users.isTouched || !login.isAnonymous else {
+      ownerView = nil
       return carryOut(operation, number, as: .anonymous)
     }
+    let owned = users.ownedNamespaces.isEmpty ? nil : users.userPermissions(of: login).ownedNamespace
+    ownerView = owned.map(JSONOwnerView.init)
+    let operation = ownerView?.placing(operation) ?? operation
     let denial = users.denial(of: operation, by: login)
     // Administrative requests are checked against the latest users, even if this node would allow them.
     guard denial != nil || isAdministrative else {
@@ -168,7 +172,7 @@ extension ClientOperation {
   fileprivate var isAdministrative: Bool {
     switch self {
     case .backup(.show): false
-    // The only calls of a JSON client are changes of settings.
+    // The only calls of a JSON client are changes of settings and namespaces.
     case .administer, .snapshot, .users, .backup, .verify, .write(.run), .writeOnce(.run, _): true
     default: false
     }
@@ -217,7 +221,7 @@ extension UserTable {
         let position = HistoryPosition(index: 0)
         try entry.userPermissions.check(
           .changes(ChangeQuery(filter: request.filter, position: position, bytesMax: 0)), &meter)
-      case .backup(.show): break
+      case .backup(.show): guard entry.userPermissions.ownedNamespace == nil else { return .command("admin") }
       case .usage: guard entry.userPermissions.allows("dbsize") else { return .command("dbsize") }
       case .administer, .snapshot, .backup, .verify:
         guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword else {

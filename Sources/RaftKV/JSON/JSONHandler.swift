@@ -14,6 +14,8 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   var client: JSONConnection
   /// The user who is logged in on the connection.
   var login = Login.anonymous
+  /// The view of the user who sent the latest request, if that is an owner.
+  var ownerView: JSONOwnerView?
   /// The number of the first request that arrived after the node last made sure that it knows the users.
   var confirmedEnd: UInt64 = 0
   /// The reason why the latest read in the log has failed.
@@ -304,7 +306,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   func answer(_ number: UInt64, _ answer: ClientAnswer) {
     guard !isOver else { return }
     let (kind, outcome) = answer.counted
-    let arrivedAt = client.answer(number, with: answer)
+    let arrivedAt = client.answer(number, with: ownerView?.limiting(answer) ?? answer)
     statistics.requests.note(
       .json, kind, outcome, nanoseconds: connection.loop.nanoseconds &- arrivedAt)
     pumpSoon()

@@ -87,6 +87,7 @@ struct JSONRequest: Hashable, Sendable {
     case repair
     case clock
     case config
+    case namespace
   }
 
   let operation: ClientOperation
@@ -112,7 +113,7 @@ struct JSONRequest: Hashable, Sendable {
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
           + "transfer, session, snapshot, incr, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
-          + "config, clock, verify and repair"
+          + "config, namespace, clock, verify and repair"
       )
     }
     operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
@@ -177,6 +178,7 @@ struct JSONRequestFieldReader: JSONRequestFields {
     case .verify: return .verify(try verifyRequest())
     case .repair: return .verify(try repairRequest())
     case .config: return try configOperation()
+    case .namespace: return .write(try namespaceOperation().command)
     case .member:
       return .administer(try administration())
     case .clock: return .administer(try clockCorrection())

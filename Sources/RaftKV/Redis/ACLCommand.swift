@@ -91,7 +91,8 @@ enum ACLCommand {
     guard !info.needsNoLogin else { return .ok }
     var meter = WorkMeter()
     do throws(PermissionDenial) {
-      try entry.userPermissions.check(command, info, in: namespace, &meter)
+      try entry.userPermissions.check(command, info, in: entry.user.ownedNamespace ?? namespace, &meter)
+      if let denial = entry.userPermissions.denial(ofFunctions: part, at: .max) { throw denial }
       return .ok
     } catch {
       return .bulk(error.dryRunText(for: request[2]))

@@ -48,6 +48,9 @@ final class ConnectionAuthorizer {
       info.accepts(argumentCount: request.count)
     else { return nil }
     let denial = userPermissions.denial(of: request, info, in: namespace)
+    if denial == nil, info.touchedState == .functions, !info.subcommands.isEmpty {
+      return userPermissions.denial(ofFunctions: info.part(for: request), at: level)
+    }
     guard case .channel? = denial, info.name == "subscribe" || info.name == "psubscribe", request.count <= 32
     else { return denial }
     let isForLeaders = request.dropFirst().allSatisfy {

@@ -61,6 +61,10 @@ package struct NodeInfoFields: Sendable {
   var topology: @Sendable () -> RedisClusterTopology = { RedisClusterTopology() }
   /// The subscriptions of the node's clients.
   var channels: PubSubRegistry?
+  /// The server that the client sees instead of the node; nil unless its user is an owner.
+  var owned: OwnedServer?
+  /// Returns the numbers of that server's clients.
+  var ownClientCounts: @Sendable () -> (connected: Int, blocked: Int, tracking: Int) = { (1, 0, 0) }
   /// Returns the facts that only `INFO` needs.
   package var usage: @Sendable () -> NodeUsage = { NodeUsage() }
   var details: @Sendable () -> Details = { Details() }
@@ -96,7 +100,7 @@ package struct NodeInfoFields: Sendable {
 // MARK: - INFO
 
 extension NodeInfoFields {
-  private typealias Lines = [(String, String)]
+  typealias Lines = [(String, String)]
 
   /// Returns the reply to `INFO`. It includes the facts that the node knows, and the ones that client
   /// libraries look for at startup.
@@ -106,12 +110,19 @@ extension NodeInfoFields {
     func wants(_ name: String) -> Bool {
       wantsAll || sections.contains(name) || wantsUsual && name != "commandstats" && name != "latencystats"
     }
+    let all = owned.map { self.sections(of: $0) } ?? self.sections(statistics, wants)
+    return all.filter { wants($0.0.lowercased()) }
+      .map { name, lines in "# \(name)\r\n" + lines.map { "\($0.0):\($0.1)\r\n" }.joined() }
+      .joined(separator: "\r\n")
+  }
+
+  private func sections(_ statistics: ClientStatistics, _ wants: (String) -> Bool) -> [(String, Lines)] {
     let (usage, topology, details) = (usage(), topology(), details())
-    let all: [(String, Lines)] = [
+    return [
       ("Server", server(usage, topology.mode)),
       ("Clients", clients(statistics, details)),
       ("Memory", wants("memory") ? memory(usage, details) : []),
-      ("Persistence", persistence(usage, details)),
+      ("Persistence", persistence(details, changes: usage.figures?.changes ?? 0)),
       (
         "Stats",
         counts(statistics, usage) + subscriptions + Self.traffic(statistics, details)
@@ -123,15 +134,12 @@ extension NodeInfoFields {
       ("CPU", Self.processor(usage)),
       ("Modules", []),
       ("Commandstats", wants("commandstats") ? Self.calls(statistics.byCommand) : []),
-      ("Errorstats", statistics.byCommand.errors.sorted { $0.key < $1.key }.map(Self.line(ofError:))),
+      ("Errorstats", Self.errors(statistics.byCommand)),
       ("Latencystats", wants("latencystats") ? Self.latencies(statistics.byCommand) : []),
       ("Cluster", [("cluster_enabled", topology.mode == .cluster ? "1" : "0")]),
       ("Raft", raft(details)),
       ("Keyspace", wants("keyspace") ? databases(usage) : []),
     ]
-    return all.filter { wants($0.0.lowercased()) }
-      .map { name, lines in "# \(name)\r\n" + lines.map { "\($0.0):\($0.1)\r\n" }.joined() }
-      .joined(separator: "\r\n")
   }
 
   private func raft(_ details: Details) -> Lines {
@@ -142,13 +150,17 @@ extension NodeInfoFields {
         "requests=\($0.waiting),msec=\($0.milliseconds),rejected=\($0.rejected)"
       )
     }
-    return [
-      ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
-      ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
-    ] + drops + waits
+    return raftPosition + drops + waits
   }
 
-  private func server(_ usage: NodeUsage, _ mode: AdvertisedRedisMode) -> Lines {
+  var raftPosition: Lines {
+    [
+      ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
+      ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
+    ]
+  }
+
+  func server(_ usage: NodeUsage, _ mode: AdvertisedRedisMode) -> Lines {
     let port = address.split(separator: ":").last.map(String.init) ?? "0"
     return [
       ("redis_version", CommandTable.redisVersion), ("redis_mode", mode.serverMode), ("os", "Linux"),
@@ -171,9 +183,7 @@ extension NodeInfoFields {
   /// Returns the memory section. `used_memory` is the value that `maxmemory` limits. Both are those of the selected namespace if it
   /// has its own limit, because libraries compare them.
   private func memory(_ usage: NodeUsage, _ details: Details) -> Lines {
-    func size(_ name: String, _ bytes: Int?) -> Lines {
-      bytes.map { [(name, "\($0)"), ("\(name)_human", Self.text(bytes: $0))] } ?? []
-    }
+    let size = Self.size
     let (resident, peak) = (usage.process?.residentBytes, max(details.peakDataBytes, dataBytes))
     let ownBytes = own.isEmpty ? nil : usage.figures?.record(of: namespace)?.usage.bytes
     let usedBytes = (own.bytesMax == nil ? nil : ownBytes) ?? dataBytes
@@ -205,10 +215,10 @@ extension NodeInfoFields {
 
   /// Returns the section in which a scheduled backup is a save, and the log is the append-only file. A node never rewrites
   /// its log, and stops if it can't write it.
-  private func persistence(_ usage: NodeUsage, _ details: Details) -> Lines {
+  func persistence(_ details: Details, changes: UInt64) -> Lines {
     [
       ("loading", "0"), ("async_loading", "0"),
-      ("rdb_changes_since_last_save", "\(usage.figures?.changes ?? 0)"),
+      ("rdb_changes_since_last_save", "\(changes)"),
       ("rdb_bgsave_in_progress", details.savingSeconds == nil ? "0" : "1"),
       ("rdb_last_save_time", "\(details.savedAt)"),
       ("rdb_last_bgsave_status", details.isSaveFailing ? "err" : "ok"),
@@ -232,6 +242,10 @@ extension NodeInfoFields {
     let reasons = [("auth", "auth"), ("cmd", "command"), ("key", "key"), ("channel", "channel")]
     return [("evicted_clients", "\(statistics.evictedClients)")]
       + reasons.map { ("acl_access_denied_\($0.0)", "\(statistics.denials.totals[$0.1] ?? 0)") }
+  }
+
+  static func size(_ name: String, _ bytes: Int?) -> Lines {
+    bytes.map { [(name, "\($0)"), ("\(name)_human", text(bytes: $0))] } ?? []
   }
 
   /// Returns a quotient with two decimals; 0 if there is none.
@@ -270,14 +284,19 @@ extension NodeInfoFields {
 
   private var subscriptions: Lines {
     guard let channels else { return [] }
-    return [
-      ("pubsub_channels", "\(channels.nameCount(.plain))"), ("pubsub_patterns", "\(channels.patternCount)"),
-      ("pubsubshard_channels", "\(channels.nameCount(.shard))"),
+    return Self.subscriptions(channels) + [
       ("tracking_total_keys", "\(tracked.keys)"), ("tracking_total_prefixes", "\(tracked.prefixes)"),
     ]
   }
 
-  private static func calls(_ counts: CommandCounts) -> Lines {
+  static func subscriptions(_ channels: PubSubRegistry) -> Lines {
+    [
+      ("pubsub_channels", "\(channels.nameCount(.plain))"), ("pubsub_patterns", "\(channels.patternCount)"),
+      ("pubsubshard_channels", "\(channels.nameCount(.shard))"),
+    ]
+  }
+
+  static func calls(_ counts: CommandCounts) -> Lines {
     counts.commands.map { command in
       let nanoseconds = command.durations.nanoseconds
       let hundredths = nanoseconds / max(command.calls, 1) / 10
@@ -290,7 +309,7 @@ extension NodeInfoFields {
     }
   }
 
-  private static func latencies(_ counts: CommandCounts) -> Lines {
+  static func latencies(_ counts: CommandCounts) -> Lines {
     let parts = [("p50", 0.5), ("p99", 0.99), ("p99.9", 0.999)]
     return counts.commands.filter { $0.durations.count > 0 }.map { command in
       let values = parts.map { "\($0.0)=\(command.durations.quantile($0.1) ?? 0).000" }
@@ -298,8 +317,8 @@ extension NodeInfoFields {
     }
   }
 
-  private static func line(ofError error: (key: String, value: UInt64)) -> (String, String) {
-    ("errorstat_\(error.key)", "count=\(error.value)")
+  static func errors(_ counts: CommandCounts) -> Lines {
+    counts.errors.sorted { $0.key < $1.key }.map { ("errorstat_\($0.key)", "count=\($0.value)") }
   }
 
   private static func processor(_ usage: NodeUsage) -> Lines {

@@ -26,10 +26,11 @@ struct NotifyKeyspaceEventsFlags: Equatable {
 
   var isEmpty: Bool { !classes.contains(UInt8(ascii: "K")) && !classes.contains(UInt8(ascii: "E")) }
 
-  /// Returns the messages for a notice, if it is enabled.
-  func messages(of notice: KeyspaceNotice) -> [(channel: Bytes, message: Bytes)] {
+  /// Returns the messages for a notice, if it is enabled. For the owners of its namespace, that is database 0.
+  func messages(of notice: KeyspaceNotice, forOwners: Bool = false) -> [(channel: Bytes, message: Bytes)] {
     let (event, name) = (notice.event, notice.name)
-    guard classes.contains(notice.letter), let namespace = event.namespace else { return [] }
+    guard classes.contains(notice.letter), let stored = event.namespace else { return [] }
+    let namespace = forOwners ? NumberedDatabases.first : stored
     let database = NumberedDatabases.number(of: namespace).map { Bytes("\($0)".utf8) } ?? namespace
     var messages: [(Bytes, Bytes)] = []
     if classes.contains(UInt8(ascii: "K")) {

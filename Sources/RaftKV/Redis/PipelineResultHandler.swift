@@ -6,8 +6,8 @@ import RaftServer
 final class PipelineResultHandler {
   private let state: RESPRequestDispatcher
   private let pipeline: RESPPipeline
-  private let channels: PubSubRegistry
-  private let counts: CommandCounts
+  private var channels: PubSubRegistry { state.channels }
+  private var counts: CommandCounts { state.counts }
   /// The slots of the latest group.
   var group = PipelinedRequestGroup()
   /// The first command of the pipeline, if it's waiting for an element.
@@ -18,9 +18,7 @@ final class PipelineResultHandler {
   var isInputOver = false
 
   init(_ state: RESPRequestDispatcher) {
-    (self.state, pipeline, channels, counts) = (
-      state, state.pipeline, state.channels, state.statistics.byCommand
-    )
+    (self.state, pipeline) = (state, state.pipeline)
   }
 
   /// Whether a command waits for an element.

@@ -39,7 +39,7 @@ struct PubSubChannelName: Hashable, Sendable {
   }
 }
 
-/// The channel subscriptions of a node's clients, by client number.
+/// The subscriptions of a node's clients to the shared channels, or to those of one ``OwnedServer``, by client number.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 package final class PubSubRegistry: @unchecked Sendable {
@@ -69,9 +69,11 @@ package final class PubSubRegistry: @unchecked Sendable {
   package init() {}
 
   /// Starts to exchange the numbers of subscribers with the other nodes, unless it has started already.
-  func attach(to replica: KeyValueReplica, settings: RedisSettings) {
+  ///
+  /// - Parameter namespace: The one whose owners have these channels; nil for the shared channels.
+  func attach(to replica: KeyValueReplica, settings: RedisSettings, namespace: Bytes? = nil) {
     guard others == nil else { return }
-    others = RemoteSubscriberCounts(of: replica, settings: settings)
+    others = RemoteSubscriberCounts(of: replica, settings: settings, namespace: namespace)
     // The handler ends with `others`. A weak reference would slow down the counting of references in each request.
     others?.follow { [unowned self] in noteChange() }
   }

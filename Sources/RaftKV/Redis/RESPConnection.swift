@@ -31,10 +31,11 @@ package final class RESPConnection {
 
   package init(
     id: UInt64, options: RESPOptions = RESPOptions(), statistics: ClientStatistics = ClientStatistics(),
-    channels: PubSubRegistry = PubSubRegistry(), settings: RedisSettings = RedisSettings()
+    channels: PubSubRegistry = PubSubRegistry(), settings: RedisSettings = RedisSettings(),
+    servers: OwnedServers = OwnedServers()
   ) {
     let server = ServerCommands(options: options, statistics: statistics, settings: settings)
-    state = RESPRequestDispatcher(id: id, server: server, channels: channels)
+    state = RESPRequestDispatcher(id: id, server: server, channels: channels, servers: servers)
     (pipeline, replies) = (state.pipeline, PipelineResultHandler(state))
     (self.statistics, reader, outputBytesMax) = (
       statistics, RESPRequestBuffer(options), options.outputBytesMax
@@ -341,6 +342,7 @@ package final class RESPConnection {
     case .watch?, .namespaces?, .backup?, .access?: state.writer.write(.unreadable)
     }
     statistics.count(tally)
+    state.owned?.count(tally)
   }
 
   /// Handles the result of an ``RESPReplicaOperation/watch(_:)``.

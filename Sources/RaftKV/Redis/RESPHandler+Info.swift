@@ -2,7 +2,7 @@ import RaftCore
 import RaftServer
 import RaftTransport
 
-// The facts for the commands that describe the node and its clients, such as INFO and CLIENT LIST.
+// The facts for the commands that describe the node and its clients, such as INFO, SLOWLOG and CLIENT LIST.
 
 extension RESPHandler {
   /// Describes the node and this client.
@@ -37,18 +37,63 @@ extension RESPHandler {
     facts.waitingClients = clients.waiting.count
     let table = clients.tracking.table
     facts.tracked = (table.clientCount, table.keyCount, table.prefixCount)
+    facts.owned = client.state.owned
+    addOtherClients(to: &facts)
+    return facts
+  }
+
+  /// Whether this client may learn of another one. An owner sees only the clients of its own server.
+  private func sees(_ other: RESPHandler) -> Bool {
+    other !== self && !other.isOver
+      && (client.state.owned == nil || client.state.owned === other.client.state.owned)
+  }
+
+  private func addOtherClients(to facts: inout NodeInfoFields) {
     facts.userOfClient = { [self] id in
-      clients[id].flatMap { $0 === self || $0.isOver ? nil : $0.client.state.session.login.user }
+      clients[id].flatMap { sees($0) ? $0.client.state.session.login.user : nil }
     }
     facts.others = { [self, address = facts.address] in
-      clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: address) }
+      clients.all.filter(sees).map { $0.description(at: address) }
+    }
+    facts.ownClientCounts = { [self] in
+      let others = clients.all.filter(sees)
+      return (
+        others.count + 1, others.count(where: \.client.isWaiting),
+        (others + [self]).count(where: \.tracking.isOn)
+      )
     }
     facts.end = { [self] id, isWaiting, isError in
       // This client is running the command, so it isn't waiting, and its state is in use.
-      guard let other = clients[id], other !== self else { return false }
+      guard let other = clients[id], sees(other) else { return false }
       return other.end(isWaiting: isWaiting, isError: isError)
     }
-    return facts
+  }
+
+  /// Closes the connection or ends a wait, at the request of another client.
+  private func end(isWaiting: Bool, isError: Bool) -> Bool {
+    guard !isOver else { return false }
+    if isWaiting {
+      guard client.unblock(isError: isError) else { return false }
+      connection.loop.async { [self] in pump() }
+    } else {
+      end(telling: [], .killed)
+    }
+    return true
+  }
+
+  @inline(never)
+  func logSlowCalls(since arrival: UInt64) {
+    let settings = clients.settings
+    guard let timer = settings.timer, let calls = client.calls else { return }
+    for (call, microseconds) in timer.takeSlow(among: calls, age: connection.loop.nanoseconds &- arrival) {
+      func note(in log: inout SlowLog) {
+        log.note(
+          call.arguments, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
+          by: connection.remoteAddress, client.state.session.shortName, max: settings.slowCountMax)
+      }
+      note(in: &settings.slow)
+      if let owned = client.state.owned { note(in: &owned.slow) }
+    }
   }
 
   /// The description of this client for CLIENT LIST.
@@ -88,7 +133,9 @@ extension RESPHandler {
   private func usage() -> NodeUsage {
     var usage = NodeUsage()
     usage.process = context.process()
-    usage.commandsPerSecond = context.statistics.commandsPerSecond(at: connection.loop.milliseconds)
+    let now = connection.loop.milliseconds
+    usage.commandsPerSecond =
+      client.state.owned?.commandsPerSecond(at: now) ?? statistics.commandsPerSecond(at: now)
     usage.figures = replica.knownFigures
     return usage
   }

@@ -8,14 +8,14 @@ extension RESPHandler {
   func awaitsDeliveries(before result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
     guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
     var audience = PubSubDeliveringNodes()
-    if clients.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
+    if client.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
       var published: [PubSubChannelName] = []
       for call in client.calls ?? [] {
         if let channel = call.publishedChannel, channel != published.last { published.append(channel) }
       }
-      audience = clients.channels.audience(of: published)
+      audience = client.channels.audience(of: published)
       // Otherwise, the patterns of other nodes could leave no budget for counting the subscribers of this one.
-      clients.channels.renewBudget()
+      client.channels.renewBudget()
     }
     // This node delivers at the end of the turn. Without a wait, a SUBSCRIBE later in the pipeline would get the message.
     audience.includesOwn = client.hasUnacceptedRequests && replica.ownDeliveries.deliveredThrough() < revision
@@ -43,7 +43,7 @@ extension RESPHandler {
   ) {
     var tally = peers
     tally.add(replica.ownDeliveries, at: revision)
-    clients.channels.counting(by: tally, at: revision) { answered(result) }
+    client.channels.counting(by: tally, at: revision) { answered(result) }
     // A blocking command in the group must look again. Otherwise, it would miss an element that arrived during the wait.
     guard !isOver, client.isWaiting else { return }
     client.wake()

@@ -47,7 +47,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     (self.clients, settings, trackers) = (clients, clients.settings, clients.tracking)
     client = RESPConnection(
       id: clients.nextID(on: connection.loop), options: clients.options, statistics: context.statistics,
-      channels: clients.channels, settings: clients.settings)
+      channels: clients.channels, settings: clients.settings, servers: clients.servers)
     (state, channels, outputBytesMax) = (client.state, clients.channels, clients.options.outputBytesMax)
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     state.session.login = login ?? access.login(of: connection)
@@ -71,6 +71,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
     statistics.byCommand.receivedBytes &+= UInt64(bytes.count)
+    state.owned?.counts.receivedBytes &+= UInt64(bytes.count)
     let now = connection.loop.nanoseconds
     if !client.isUnderway {
       (arrival, laterArrival) = (now, nil)
@@ -189,8 +190,14 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
 
   private func send(_ bytes: Bytes) {
     guard !bytes.isEmpty else { return }
-    statistics.byCommand.sentBytes &+= UInt64(bytes.count)
+    countSent(bytes.count)
     state.awaitedEdition == 0 ? connection.write(bytes) : clients.confirmations.hold(bytes, of: self)
+  }
+
+  @inline(__always)
+  private func countSent(_ count: Int) {
+    statistics.byCommand.sentBytes &+= UInt64(count)
+    state.owned?.counts.sentBytes &+= UInt64(count)
   }
 
   /// Sends the next piece of the answers, and returns whether there was one.
@@ -198,7 +205,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   private func sendOutput() -> Bool {
     guard !state.writer.bytes.isEmpty || state.writer.hasRest else { return false }
     let count = state.writer.bytes.count
-    statistics.byCommand.sentBytes &+= UInt64(count)
+    countSent(count)
     if state.awaitedEdition == 0 { connection.write(state.writer.bytes) } else { holdOutput() }
     state.writer.removeChunk(&clients.spareOutput)
     return count > 0
@@ -286,8 +293,8 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
       // The replies to MULTI and its commands leave with that to EXEC, unless a message could overtake them.
       let isHeld = !hadOutput && client.isExecuting && !state.subscriptions.isListening
       let hasSent = !isHeld && sendOutput()
-      if channels.monitors.hasEntries {
-        clients.tellMonitors(of: connection.remoteAddress, at: context.wallMicroseconds())
+      if channels.monitors.hasEntries || state.owned?.channels.monitors.hasEntries == true {
+        clients.tellMonitors(of: self)
         // Counting the memory of a monitor can end any client.
         if isOver { break }
       }
@@ -309,7 +316,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     // Even if the client doesn't read, the memory of its long answer must count.
     if state.writer.hasUnmeasured, let job = client.lendOutput() { encode(job) }
     isPumping = false
-    channels.renewBudget()
+    state.channels.renewBudget()
     if tracking.isOn { trackers.send() }
     settle()
   }
@@ -322,7 +329,8 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     if state.isDataFull { state.areDisksFull = limiter.isLimitedByDisks }
     let edition = access.edition
     guard state.gate.edition != edition else { return }
-    (state.gate.users, state.gate.edition) = (access.users(for: state.session.login), edition)
+    state.follow(access.users(for: state.session.login))
+    state.gate.edition = edition
   }
 
   private func encode(_ job: RESPWriter.EncodingJob) {
@@ -413,7 +421,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   {
     var revision: UInt64?
     if trackers.isFollowing, case .success = result {
-      if tracking.isNoLoop { revision = replica.revisionOfOutcome ?? channels.reported?.revision }
+      if tracking.isNoLoop { revision = replica.revisionOfOutcome ?? state.channels.reported?.revision }
       trackers.catchUp(with: replica)
     }
     guard !isOver else { return }
@@ -450,16 +458,6 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     trackers.send()
   }
 
-  @inline(never)
-  private func logSlowCalls(since arrival: UInt64) {
-    guard let timer = settings.timer, let calls = client.calls else { return }
-    for (call, microseconds) in timer.takeSlow(among: calls, age: connection.loop.nanoseconds &- arrival) {
-      settings.slow.note(
-        call.arguments, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
-        by: connection.remoteAddress, state.session.shortName, max: settings.slowCountMax)
-    }
-  }
-
   private func settle() {
     countMemory()
     guard !isOver else { return }
@@ -469,6 +467,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
       liftOutputLimit()
     }
     statistics.note(max(client.arrival, client.answerTime))
+    state.owned?.commandsPerSecond(at: max(client.arrival, client.answerTime))
     let isBlocked = connection.pendingBytes >= outputBytesMax
     guard client.isFinished else {
       return settle(wantsReading: client.wantsReading(isBlocked: isBlocked), deadline: client.nextDeadline)
@@ -478,17 +477,5 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     clients.confirmations.release(self)
     transfer = transfer ?? RDBTransfer(for: self, as: state.session.login)
     transfer?.pump()
-  }
-
-  /// Closes the connection or ends a wait, at the request of another client.
-  func end(isWaiting: Bool, isError: Bool) -> Bool {
-    guard !isOver else { return false }
-    if isWaiting {
-      guard client.unblock(isError: isError) else { return false }
-      connection.loop.async { [self] in pump() }
-    } else {
-      end(telling: [], .killed)
-    }
-    return true
   }
 }

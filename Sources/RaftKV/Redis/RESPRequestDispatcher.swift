@@ -10,7 +10,11 @@ final class RESPRequestDispatcher {
   let id: UInt64
   let server: ServerCommands
   let statistics: ClientStatistics
-  let channels: PubSubRegistry
+  /// The channels of all users except owners, and the monitors of the whole node.
+  let sharedChannels: PubSubRegistry
+  let servers: OwnedServers
+  /// The server of the user's namespace; nil unless the user is an owner.
+  var owned: OwnedServer?
   let pipeline: RESPPipeline
   var writer = RESPWriter()
   var session = RESPSession() {
@@ -56,8 +60,9 @@ final class RESPRequestDispatcher {
   /// Whether the current request has got an error.
   private var hasFailed = false
 
-  init(id: UInt64, server: ServerCommands, channels: PubSubRegistry) {
-    (self.id, self.server, statistics, self.channels) = (id, server, server.statistics, channels)
+  init(id: UInt64, server: ServerCommands, channels: PubSubRegistry, servers: OwnedServers) {
+    (self.id, self.server, statistics) = (id, server, server.statistics)
+    (sharedChannels, self.servers) = (channels, servers)
     (pipeline, transaction) = (RESPPipeline(server.options), MultiTransaction(server.options))
     subscriptions = ClientSubscriptions(of: id, in: channels)
     gate = ConnectionAuthorizer(statistics: server.statistics)
@@ -148,7 +153,7 @@ final class RESPRequestDispatcher {
   /// Adds a valid command on data to the pipeline.
   func accept(_ request: consuming Words, _ info: CommandInfo) {
     if lastCommand !== info { lastCommand = info }
-    if channels.monitors.isWatching { channels.monitors.note(request, info, in: session.namespace) }
+    if isMonitored { showMonitors(request, info) }
     let work = RESPPipeline.CallProperties(
       callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking ? info.mayWait(request) : false,
       mayShare: info.mayShareGroup,
@@ -194,25 +199,25 @@ final class RESPRequestDispatcher {
       noteReplica(request)
       if needsConfirmation(request, info) { return (.access(.confirm), .access(request)) }
       noteDenial(of: request, info, facts)
-      statistics.byCommand.reject(part)
+      counts.reject(part)
       role == .exec ? cancelTransaction(with: .discarded(because: fault)) : refuse(fault)
       return nil
     }
     // After the login, HELLO comes here again without its password.
     let comesAgain = role == .hello && gate.credentials(inHello: request) != nil
-    if channels.monitors.isWatching, !comesAgain {
-      channels.monitors.note(request, info, in: session.namespace)
-    }
+    if isMonitored, !comesAgain { showMonitors(request, info) }
     if transaction.isOpen, !role.isImmediate {
       enqueue(request, info, part)
       return nil
     }
     hasFailed = false
-    let errorCount = statistics.byCommand.errorCount
+    // RESET may leave the server.
+    let counts = counts
+    let errorCount = counts.errorCount
     let begun = run(request, info, role, facts)
     if session.tracking.isMarked, info.name != "client" { useCachingMark() }
     if !comesAgain {
-      statistics.byCommand.note(part, hasFailed: hasFailed || statistics.byCommand.errorCount > errorCount)
+      counts.note(part, hasFailed: hasFailed || counts.errorCount > errorCount)
     }
     // Messages go straight to the socket, and must not land between two pieces of an answer.
     writer.chunkBytes = subscriptions.isListening ? .max : chunkBytes
@@ -333,8 +338,10 @@ final class RESPRequestDispatcher {
   /// Handles the result of an operation with users, and returns the request if it needs another look.
   func take(_ answer: UserTableResult, to request: Words) -> Words? {
     var changed = session
-    defer { session = changed }
-    return gate.take(answer, to: request, &changed, &writer)
+    let rest = gate.take(answer, to: request, &changed, &writer)
+    session = changed
+    if case .loggedIn(.success) = answer { enterServer() }
+    return rest
   }
 
   /// Handles the result of a CONFIG SET that went to the log.
@@ -357,6 +364,8 @@ final class RESPRequestDispatcher {
     subscriptions.removeAll()
     awaitOtherNodes()
     session = RESPSession(library: session.library, libraryVersion: session.libraryVersion)
+    if let owned { session.namespace = owned.namespace }
+    enterServer()
     writer.set(.on)
     cancelTransaction(with: .status("RESET"))
   }
@@ -403,8 +412,7 @@ final class RESPRequestDispatcher {
   }
 
   private func select(_ word: Bytes) -> Reply {
-    let count = server.settings.cluster()[.databases]
-    return session.select(word, among: count)
+    session.select(word, among: server.settings.cluster()[.databases], ownedNamespace: owned?.namespace)
   }
 
   private func ping(_ request: Words) -> Reply {
@@ -415,35 +423,5 @@ final class RESPRequestDispatcher {
     case 2: .bulk(request[1])
     default: .error("ERR wrong number of arguments for 'ping' command")
     }
-  }
-
-  // MARK: - Description
-
-  /// Returns the description of this client for other clients.
-  func description(_ facts: NodeInfoFields, waitingIn waiting: CommandInfo? = nil, pipelineBytes: Int? = nil)
-    -> ClientDescription
-  {
-    ClientDescription(
-      id: id, address: facts.clientAddress, localAddress: facts.address, user: session.login.user,
-      type: subscriptions.count > 0 ? "pubsub" : "normal", seconds: facts.clientSeconds,
-      line: line(facts, waitingIn: waiting, bytes: heldBytes + (pipelineBytes ?? self.pipelineBytes)))
-  }
-
-  private func line(_ facts: NodeInfoFields, waitingIn waiting: CommandInfo?, bytes: Int) -> String {
-    let role = subscriptions.isMonitor ? "O" : subscriptions.count > 0 ? "P" : transaction.isOpen ? "x" : ""
-    let tracking = session.tracking.mode == .broadcast ? "tB" : session.tracking.isOn ? "t" : ""
-    let flags = (waiting != nil ? "b" : role) + tracking
-    let library = [session.library, session.libraryVersion].map {
-      String(decoding: $0.prefix(1_024), as: UTF8.self)
-    }
-    return "id=\(id) addr=\(facts.clientAddress) laddr=\(facts.address) fd=0 "
-      + "name=\(String(decoding: session.shortName, as: UTF8.self)) age=\(facts.clientSeconds) "
-      + "idle=\(facts.idleSeconds) flags=\(flags.isEmpty ? "N" : flags) "
-      + "db=\(session.database) sub=\(subscriptions.count(of: .channel)) psub=\(subscriptions.count(of: .pattern)) "
-      + "ssub=\(subscriptions.count(of: .shardChannel)) "
-      + "multi=\(transaction.count ?? -1) watch=\(pipeline.watched.count) qbuf=0 qbuf-free=0 "
-      + "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\(bytes) events=r cmd=\((waiting ?? lastCommand)?.name ?? "NULL") "
-      + "user=\(String(decoding: session.login.user, as: UTF8.self)) redir=\(session.tracking.redirectNumber) "
-      + "resp=\(session.version) lib-name=\(library[0]) lib-ver=\(library[1])"
   }
 }

@@ -45,18 +45,14 @@ extension RESPSession {
     "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
     + "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
 
-  mutating func select(_ word: Bytes, among count: Int) -> Reply {
+  mutating func select(_ word: Bytes, among count: Int, ownedNamespace: Bytes?) -> Reply {
     guard word.count <= 1_024, !word.isEmpty else { return .error("ERR invalid DB index") }
-    if let number = NumberText.integer(word) {
-      guard let named = NumberedDatabases.namespace(of: Int(number), among: count) else {
-        return .error("ERR DB index is out of range")
-      }
-      namespace = named
-      database = Int(number)
-    } else {
-      namespace = word
-      database = 0
+    do throws(CommandError) {
+      namespace = try DatabaseMap(count: count, ownedNamespace: ownedNamespace).namespace(named: word)
+    } catch {
+      return .error(error.text)
     }
+    database = Int(NumberText.integer(word) ?? 0)
     return .ok
   }
 

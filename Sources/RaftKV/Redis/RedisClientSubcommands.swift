@@ -47,6 +47,17 @@ struct RedisClientSubcommands {
     guard user == own.user else { throw CommandError("NOPERM REDIRECT needs a client of the same user") }
   }
 
+  /// An owner must not learn the names of other users.
+  private func isKnown(user name: Bytes) -> Bool {
+    guard let user = facts.users()[name]?.user else { return false }
+    return facts.owned == nil || user.ownedNamespace == facts.owned?.namespace
+  }
+
+  private func namespace(named word: Bytes) -> Bytes? {
+    try? DatabaseMap(count: NumberedDatabases.countMax, ownedNamespace: facts.owned?.namespace).namespace(
+      named: word)
+  }
+
   private static let types = ["normal", "master", "replica", "slave", "pubsub"]
 
   private static func unknownType(_ word: Bytes) -> Reply {
@@ -65,6 +76,8 @@ struct RedisClientSubcommands {
       let type = request[3].lowered
       guard Self.types.contains(type) else { return Self.unknownType(request[3]) }
       return listed(all.filter { $0.type == type }.map(\.line))
+    case "namespace" where request.count == 4:
+      return listed(all.filter { $0.namespace == namespace(named: request[3]) }.map(\.line))
     case "id" where request.count > 3:
       let ids = Set<Int64?>(request[3...].map { NumberText.integer($0) })
       guard ids.allSatisfy({ $0 ?? 0 > 0 }) else { return .error("ERR Invalid client ID") }
@@ -103,9 +116,10 @@ struct RedisClientSubcommands {
         guard Self.types.contains(value.lowered) else { return Self.unknownType(value) }
         meant.removeAll { $0.type != value.lowered }
       case "addr": meant.removeAll { Bytes($0.address.utf8) != value }
+      case "namespace": meant.removeAll { $0.namespace != namespace(named: value) }
       case "laddr": meant.removeAll { Bytes($0.localAddress.utf8) != value }
       case "user":
-        guard value == session.login.user || facts.users()[value] != nil else {
+        guard value == session.login.user || isKnown(user: value) else {
           return .error("ERR No such user '\(String(decoding: value, as: UTF8.self))'")
         }
         meant.removeAll { $0.user != value }
@@ -139,16 +153,4 @@ struct RedisClientSubcommands {
     }
     return .integer(number > 0 && facts.end(UInt64(number), true, reason == "error") ? 1 : 0)
   }
-}
-
-/// The description of a client for CLIENT LIST and CLIENT KILL.
-struct ClientDescription: Sendable {
-  var id: UInt64
-  var address: String
-  var localAddress: String
-  var user: Bytes
-  var type: String
-  /// The time since it connected.
-  var seconds: UInt64
-  var line: String
 }

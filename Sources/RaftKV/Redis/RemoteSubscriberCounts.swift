@@ -9,16 +9,35 @@ final class RemoteSubscriberCounts {
   /// The patterns of the other nodes, by their keys.
   private var patterns = DeterministicDictionary<GlobPattern>()
 
-  init(of replica: KeyValueReplica, settings: RedisSettings) {
+  /// The start of the keys between nodes. For the channels of owners, it is a byte 3 and their namespace with its length.
+  private let prefix: Bytes
+
+  init(of replica: KeyValueReplica, settings: RedisSettings, namespace: Bytes?) {
     (own, counts, self.settings) = (replica.ownCounts, replica.peerCounts, settings)
+    var writer = ByteWriter()
+    if let namespace {
+      writer.write(3 as UInt8)
+      writer.write(namespace)
+    }
+    prefix = writer.bytes
+  }
+
+  private func key(of name: Bytes, _ kind: ClientSubscriptions.Kind) -> Bytes { prefix + [kind.tag] + name }
+
+  /// Returns the name in a key; nil if it is of another kind, or belongs to other channels.
+  private func name(in key: Bytes, _ kind: ClientSubscriptions.Kind) -> Bytes? {
+    guard key.count > prefix.count, key[prefix.count] == kind.tag, key.starts(with: prefix) else {
+      return nil
+    }
+    return Bytes(key.dropFirst(prefix.count + 1))
   }
 
   /// Starts to follow the other nodes, and calls the handler after each change.
   func follow(_ handler: @escaping () -> Void) {
     counts.observe { [weak self] key in
       guard let self else { return }
-      if key.first == ClientSubscriptions.Kind.pattern.tag {
-        patterns[key] = counts.contains(key) ? patterns[key] ?? GlobPattern(Bytes(key.dropFirst())) : nil
+      if let name = name(in: key, .pattern) {
+        patterns[key] = counts.contains(key) ? patterns[key] ?? GlobPattern(name) : nil
       }
       handler()
     }
@@ -31,19 +50,19 @@ final class RemoteSubscriberCounts {
 
   /// Tells the other nodes how many clients of this node subscribe to a name.
   func tell(_ count: Int, of name: Bytes, _ kind: ClientSubscriptions.Kind) {
-    own.set(count, for: [kind.tag] + name, weight: kind.weight)
+    own.set(count, for: key(of: name, kind), weight: kind.weight)
   }
 
-  func count(of channel: PubSubChannelName) -> Int { counts.total(of: Self.key(of: channel)) }
+  func count(of channel: PubSubChannelName) -> Int { counts.total(of: key(of: channel)) }
 
   /// Returns the names with subscribers, with repetitions.
   func names(_ kind: ClientSubscriptions.Kind) -> [Bytes] {
-    counts.keys.filter { $0.first == kind.tag }.map { Bytes($0.dropFirst()) }
+    counts.keys.compactMap { name(in: $0, kind) }
   }
 
   /// Returns the number of subscriptions to a channel, by name or pattern, at all other nodes except some.
   func receiverCount(of channel: PubSubChannelName, except peers: [NodeID], _ meter: inout WorkMeter) -> Int {
-    var total = counts.total(of: Self.key(of: channel), except: peers)
+    var total = counts.total(of: key(of: channel), except: peers)
     guard meter.refusal == nil, channel.kind == .plain else { return total }
     for (key, pattern) in patterns.entries where channel.matches(pattern, &meter) {
       total += counts.total(of: key, except: peers)
@@ -55,7 +74,7 @@ final class RemoteSubscriberCounts {
   func audience(of channels: [PubSubChannelName], _ meter: inout WorkMeter) -> PubSubDeliveringNodes {
     counts.audience { has in
       channels.contains { channel in
-        if meter.refusal != nil || has(Self.key(of: channel)) { return true }
+        if meter.refusal != nil || has(key(of: channel)) { return true }
         return channel.kind == .plain
           && patterns.entries.contains {
             channel.matches($0.value, &meter) ? has($0.key) : meter.refusal != nil
@@ -64,13 +83,13 @@ final class RemoteSubscriberCounts {
     }
   }
 
-  private static func key(of channel: PubSubChannelName) -> Bytes {
-    [channel.kind.subscription.tag] + channel.name
+  private func key(of channel: PubSubChannelName) -> Bytes {
+    key(of: channel.name, channel.kind.subscription)
   }
 }
 
 extension ClientSubscriptions.Kind {
-  /// The first byte of a key between nodes.
+  /// The byte before the name in a key between nodes.
   fileprivate var tag: UInt8 {
     switch self {
     case .channel: 0

@@ -11,7 +11,9 @@ struct ServerCommands: Sendable {
     switch name {
     case "command": return CommandIntrospection.reply(to: request)
     case "config": return config(request, facts)
-    case "slowlog": return slowLog(request)
+    case "slowlog":
+      guard let owned = facts().owned else { return Self.reply(to: request, &settings.slow) }
+      return Self.reply(to: request, &owned.slow)
     case "latency": return Self.latency(request)
     case "info":
       let text = facts().information(request.dropFirst().map(\.lowered), statistics)
@@ -70,7 +72,8 @@ struct ServerCommands: Sendable {
     let mode = cluster.redisMode
     let kind = mode == .mixed ? [] : [("cluster-enabled", mode == .cluster ? "yes" : "no")]
     return [
-      ("appendonly", facts.isDurable ? "yes" : "no"), ("databases", "\(cluster[.databases])"),
+      ("appendonly", facts.isDurable ? "yes" : "no"),
+      ("databases", "\(facts.owned == nil ? cluster[.databases] : 1)"),
       ("maxclients", "\(facts.clientsMax)"),
       ("maxmemory", "\(facts.own.bytesMax ?? facts.dataBytesMax ?? 0)"),
       ("maxmemory-policy", (facts.own.policy ?? cluster.policy).name),
@@ -85,7 +88,13 @@ struct ServerCommands: Sendable {
       let found = Self.choose(Array(request.dropFirst(2)), of: allSettings(facts()))
       return .map(found.map { .init(.bulk($0.0), .bulk($0.1)) })
     case ("resetstat", 2):
-      statistics.reset(expired: facts().usage().figures?.expired ?? 0)
+      let facts = facts()
+      let figures = facts.usage().figures
+      if let owned = facts.owned {
+        owned.resetStatistics(figures)
+      } else {
+        statistics.reset(expired: figures?.expired ?? 0)
+      }
       return .ok
     case ("set", 131...): return .error("ERR CONFIG SET takes at most 64 settings")
     case ("set", 4...) where request.count % 2 == 0:
@@ -124,17 +133,17 @@ struct ServerCommands: Sendable {
   // MARK: - SLOWLOG and LATENCY
 
   /// Answers SLOWLOG. The duration of a command is its own running time, without waits.
-  private func slowLog(_ request: Words) -> Reply {
+  private static func reply(to request: Words, _ log: inout SlowLog) -> Reply {
     switch (request[1].lowered, request.count) {
-    case ("get", 2): return settings.slow.reply(10)
+    case ("get", 2): return log.reply(10)
     case ("get", 3):
       guard let count = NumberText.integer(request[2]), count >= -1 else {
         return .error("ERR count should be greater than or equal to -1")
       }
-      return settings.slow.reply(count < 0 ? .max : Int(count))
-    case ("len", 2): return .integer(Int64(settings.slow.entries.count))
+      return log.reply(count < 0 ? .max : Int(count))
+    case ("len", 2): return .integer(Int64(log.entries.count))
     case ("reset", 2):
-      settings.slow.removeAll()
+      log.removeAll()
       return .ok
     default: return .otherSubcommand(request)
     }

@@ -11,6 +11,7 @@ import RaftTransport
 final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   let waiting = BlockedClients()
   let channels = PubSubRegistry()
+  let servers = OwnedServers()
   let confirmations = PendingSubscribeReplies()
   let lifetimes = AverageTTLEstimator()
   let tracking: TrackingClients
@@ -29,6 +30,8 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   private var leaders = LastKnownLeader()
   private var isWatchingLeader = false
   private var deliveries: PubSubDeliveryHistory?
+  /// The edition of the users that ``servers`` and the connections were last compared with.
+  private var usersEdition = 0
   private var lastID: UInt64 = 0
   private var handlers: [UInt64: RESPHandler] = [:]
 
@@ -67,13 +70,33 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
       SystemClock.nanoseconds(CLOCK_MONOTONIC)
     }
     channels.attach(to: replica, settings: settings)
+    servers.didAdd = { [weak replica, settings] server in
+      if let replica { server.channels.attach(to: replica, settings: settings, namespace: server.namespace) }
+    }
+    if let summary = replica.shortcuts as? KeyValueFastPaths {
+      replica.alsoWhenApplied { [weak self] in self?.followUsers(in: summary) }
+    }
     deliveries = replica.ownDeliveries
     deliveries?.deliveredThrough = { [weak feed, weak replica] in
       replica.flatMap { feed?.passedRevision(of: $0) } ?? .max
     }
   }
 
-  var isFollowing: Bool { !channels.isEmpty }
+  /// Closes the connections whose users have got or lost a server of their own.
+  private func followUsers(in summary: KeyValueFastPaths) {
+    guard usersEdition != summary.usersEdition, let users = summary.users else { return }
+    usersEdition = summary.usersEdition
+    guard !servers.all.isEmpty || !users.ownedNamespaces.isEmpty else { return }
+    servers.retire(by: users)
+    for handler in all where handler.client.state.hasLostServer(by: users) {
+      handler.end(telling: [], .permissions)
+    }
+  }
+
+  /// The shared channels, and those of each namespace with owners.
+  private var registries: [PubSubRegistry] { [channels] + servers.all.map(\.channels) }
+
+  var isFollowing: Bool { !channels.isEmpty || servers.all.contains { !$0.channels.isEmpty } }
   var wantsMessages: Bool { true }
 
   func dismissClients(because reason: String) {
@@ -84,7 +107,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   /// Closes the connections of the subscribers that may have missed something, because nothing else tells them.
   func didMissChanges(isWhole: Bool) {
     guard isWhole || !settings.notices.isEmpty else { return }
-    for client in channels.clients(ofChannelsFrom: isWhole ? [] : Bytes("__key".utf8)) {
+    for client in registries.flatMap({ $0.clients(ofChannelsFrom: isWhole ? [] : Bytes("__key".utf8)) }) {
       handlers[client]?.end(telling: [], .missedMessages)
     }
   }
@@ -96,13 +119,18 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
     var sequencer = KeyspaceNotice.Sequencer()
     for event in events ?? [] {
       if case .published(let message) = event.content {
-        guard let channel = PubSubChannelName(event.key, publishedBy: event.command) else { continue }
-        let count = deliver(message, on: channel, about: nil, &round)
+        // Only the message of an owner has a namespace.
+        guard let channel = PubSubChannelName(event.key, publishedBy: event.command),
+          let registry = event.namespace == nil ? channels : ownChannels(of: event)
+        else { continue }
+        let count = deliver(message, on: channel, in: registry, about: nil, &round)
         if count > 0 { deliveries?.note(count, on: channel.digest, at: event.index) }
       } else if !notices.isEmpty {
         for notice in sequencer.notices(after: event) {
-          for (channel, message) in notices.messages(of: notice) {
-            deliver(message, on: PubSubChannelName(channel), about: notice.event, &round)
+          for case let registry? in [channels, ownChannels(of: notice.event)] where !registry.isEmpty {
+            for (channel, message) in notices.messages(of: notice, forOwners: registry !== channels) {
+              deliver(message, on: PubSubChannelName(channel), in: registry, about: notice.event, &round)
+            }
           }
         }
       }
@@ -110,21 +138,27 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
     finish(round)
   }
 
+  private func ownChannels(of event: KeyEvent) -> PubSubRegistry? {
+    servers.all.isEmpty ? nil : event.namespace.flatMap { servers[$0]?.channels }
+  }
+
   /// The messages that are sent together.
   private struct MessageBatch {
-    var meter = WorkMeter()
+    /// Each registry has its own budget for patterns. Otherwise, one team's slow patterns would disconnect those of all others.
+    var budgets: [(registry: PubSubRegistry, meter: WorkMeter)] = []
     var receivers: [RESPHandler] = []
   }
 
   /// Queues a message for its subscribers, and returns their number.
   @discardableResult
   private func deliver(
-    _ text: Bytes, on channel: PubSubChannelName, about event: KeyEvent?, _ round: inout MessageBatch
-  )
-    -> Int
-  {
+    _ text: Bytes, on channel: PubSubChannelName, in registry: PubSubRegistry, about event: KeyEvent?,
+    _ round: inout MessageBatch
+  ) -> Int {
     var message = ChannelMessage(text, on: channel)
-    let receivers = channels.receivers(of: channel, &round.meter)
+    let position = round.budgets.firstIndex { $0.registry === registry } ?? round.budgets.count
+    if position == round.budgets.count { round.budgets.append((registry, WorkMeter())) }
+    let receivers = registry.receivers(of: channel, &round.budgets[position].meter)
     for (client, pattern) in receivers {
       guard let handler = handlers[client] else { continue }
       let hadMessages = handler.hasMessages
@@ -137,16 +171,19 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   private func finish(_ round: MessageBatch) {
     for handler in round.receivers { handler.sendMessages() }
     // These clients may have missed messages. Only a lost connection tells them that.
-    guard round.meter.refusal != nil else { return }
-    for client in channels.patternClients {
-      handlers[client]?.end(telling: [], .missedMessages)
+    for (registry, meter) in round.budgets where meter.refusal != nil {
+      for client in registry.patternClients { handlers[client]?.end(telling: [], .missedMessages) }
     }
   }
 
-  /// Shows the monitors the latest commands, which came from one client. The time is in microseconds since 1970.
-  func tellMonitors(of address: String, at time: UInt64) {
-    let lines = channels.monitors.takeEntries().flatMap { $0.line(at: time, from: address) }
-    for client in channels.monitors.clients { handlers[client]?.show(commands: lines) }
+  /// Shows the monitors the latest commands, which came from one client.
+  func tellMonitors(of sender: RESPHandler) {
+    let (address, time) = (sender.connection.remoteAddress, sender.context.wallMicroseconds())
+    for case let registry? in [channels, sender.client.state.owned?.channels]
+    where registry.monitors.hasEntries {
+      let lines = registry.monitors.takeEntries().flatMap { $0.line(at: time, from: address) }
+      for client in registry.monitors.clients { handlers[client]?.show(commands: lines) }
+    }
   }
 
   func noteBackups(of replica: KeyValueReplica) { backups = replica.latestBackups ?? backups }
@@ -171,7 +208,10 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
       settings.cluster().redisMode.hasSentinels
     else { return }
     var round = MessageBatch()
-    deliver(Bytes(message.utf8), on: PubSubChannelName(LastKnownLeader.channel), about: nil, &round)
+    for registry in registries {
+      deliver(
+        Bytes(message.utf8), on: PubSubChannelName(LastKnownLeader.channel), in: registry, about: nil, &round)
+    }
     finish(round)
   }
 

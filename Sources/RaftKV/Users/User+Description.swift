@@ -42,13 +42,14 @@ extension User {
     if channels != Self.untouchedDefault.channels { words.append(Bytes("resetchannels".utf8)) }
     words += channelWords
     if let databaseWord { words.append(databaseWord) }
+    if flags.contains(.owner) { words.append(Bytes("owner".utf8)) }
     return Self.joined(words + commands.map { Bytes($0.utf8) })
   }
 
   /// The reply to `ACL GETUSER`.
   var description: Reply {
     var pairs: [Reply.Pair] = [
-      .init(.bulk("flags"), .set(flagWords.map { .bulk($0) })),
+      .init(.bulk("flags"), .set((flagWords + (flags.contains(.owner) ? ["owner"] : [])).map { .bulk($0) })),
       .init(.bulk("passwords"), .array(passwordWords.map { .bulk($0) })),
       .init(.bulk("commands"), .bulk(commands.joined(separator: " "))),
       .init(.bulk("keys"), .bulk(Self.joined(keyWords))),

@@ -1,3 +1,5 @@
+import RaftCore
+
 /// A command's inputs besides the data: the permissions of its user, and the caches of this node.
 final class CommandContext: Sendable {
   /// The cache of compiled scripts.
@@ -19,6 +21,15 @@ final class CommandContext: Sendable {
     (self.scripts, self.userPermissions, self.walk, self.bookmarks, self.use) = (
       scripts, userPermissions, walk, bookmarks, use
     )
+  }
+
+  /// The namespace that the user owns; nil for other users.
+  var ownedNamespace: Bytes? { userPermissions?.ownedNamespace }
+  var storedScripts: StoredScripts { StoredScripts(CodeScope(namespace: ownedNamespace)) }
+
+  /// Returns the databases that the user can name.
+  func databases(in store: borrowing Keyspace) -> DatabaseMap {
+    DatabaseMap(count: store.databaseCount, ownedNamespace: ownedNamespace)
   }
 
   /// The context outside of a machine, such as for reading the arguments of a command.

@@ -47,6 +47,8 @@ public final class CommandInfo: Sendable {
   let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)
   /// The further things in a request that a user needs the permissions for.
   let reach: UserPermissions.ImplicitAccess
+  /// The state that it touches; nil if that isn't declared.
+  package let touchedState: TouchedState?
   /// Whether the connection layer runs the command.
   public let isConnection: Bool
   /// The subcommands, selected by the first argument. The last one is HELP.
@@ -104,6 +106,7 @@ public final class CommandInfo: Sendable {
     access = (effects.first.access, effects.others.access)
     formerAccess = User.KeyAccess.formerlyNeeded(by: name, isWrite: isWrite)
     reach = UserPermissions.ImplicitAccess(of: name)
+    touchedState = TouchedState(of: name, hasKeys: keys != .none)
     self.keys = keys
     self.isConnection = isConnection
     self.subcommands =

@@ -47,7 +47,7 @@ package enum CommandInterpreter {
     guard !keyspace.meter.hasRefused else { return }
     keyspace.enter(call.namespace)
     if !keyspace.isInTransaction {
-      try call.info.checkRoom(for: call.arguments, in: call.namespace, of: &keyspace)
+      try call.info.checkRoom(for: call.arguments, in: call.namespace, call.context, &keyspace)
     }
   }
 

@@ -21,6 +21,15 @@ extension Keyspace {
   /// The earliest expiry of any key, even if it has already passed.
   package var nextExpiry: UInt64? { expiries.earliest(in: backend) }
 
+  /// Counts a key that has expired, for `INFO`.
+  mutating func countExpiry(of stored: BorrowedBytes) {
+    counts.expired &+= 1
+    guard namespaces.hasOwners, let name = KeyLayout.splitNamespace(stored.array)?.namespace,
+      namespaces[name]?.isOwned == true
+    else { return }
+    activity.note(expiryIn: name)
+  }
+
   /// Lists a stored key in the ``ExpiryIndex``. The caller counts the record.
   @inline(__always)
   mutating func index(_ stored: BorrowedBytes, at expiry: UInt64) {
@@ -217,9 +226,13 @@ extension Keyspace {
       databases.append(
         .init(number: number, keys: count(namespace: record.name), expiring: record.usage.expiring))
     }
+    var ownedKeys: [Bytes: Int] = [:]
+    for record in namespaces.records where record.isOwned {
+      ownedKeys[record.name] = count(namespace: record.name)
+    }
     return KeyspaceFigures(
       databases: databases.sorted { $0.number < $1.number }, expired: counts.expired, changes: counts.changes,
       keys: counts.keys, evicted: counts.evicted, settings: StoredSettings.read(from: backend),
-      namespaces: namespaces.records, activity: activity)
+      namespaces: namespaces.records, activity: activity, ownedKeys: ownedKeys)
   }
 }

@@ -114,7 +114,7 @@ package struct Keyspace: Sendable {
     record: some ByteString = BorrowedBytes.empty,
     isNew: Bool = false
   ) {
-    if kind == .expired { counts.expired &+= 1 } else { counts.changes &+= 1 }
+    if kind == .expired { countExpiry(of: stored) } else { counts.changes &+= 1 }
     let change = ChangeHistory.Change(
       kind: kind, index: revision, command: command, nameBytes: nameBytes, isNew: isNew)
     history.record(change, key: stored, content: record)

@@ -274,6 +274,8 @@ public struct KeyspaceFigures: Hashable, Sendable {
   /// The namespaces with settings, and some others whose size is known.
   package var namespaces: [NamespaceRecord] = []
   package var activity = NamespaceEventCounters()
+  /// The number of keys in each namespace that has an owner.
+  package var ownedKeys: [Bytes: Int] = [:]
 
   /// The figures of a node that has no data yet.
   package static var unknown: Self { Self() }

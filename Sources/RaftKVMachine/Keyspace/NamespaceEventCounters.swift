@@ -1,11 +1,13 @@
 import RaftCore
 
-/// The evictions and rejections in each namespace since this replica started. No result depends on them.
+/// The evictions, expiries and rejections in each namespace since this replica started. No result depends on them.
 package struct NamespaceEventCounters: Hashable, Sendable {
   package struct Counts: Hashable, Sendable {
     package internal(set) var evicted: UInt64 = 0
     /// The number of writes that the namespace's own limit has rejected.
     package internal(set) var rejected: UInt64 = 0
+    /// The number of keys that have expired while the namespace had an owner.
+    package internal(set) var expired: UInt64 = 0
   }
 
   private var byName: [Bytes: Counts] = [:]
@@ -17,6 +19,11 @@ package struct NamespaceEventCounters: Hashable, Sendable {
     guard count > 0, byName.count < (hasRecord ? 4 : 1) * NamespaceTable.countMax || byName[namespace] != nil
     else { return }
     byName[namespace, default: Counts()].evicted &+= count
+  }
+
+  mutating func note(expiryIn namespace: Bytes) {
+    guard byName.count < 4 * NamespaceTable.countMax || byName[namespace] != nil else { return }
+    byName[namespace, default: Counts()].expired &+= 1
   }
 
   mutating func note(rejectionIn namespace: Bytes) {

@@ -12,9 +12,11 @@ package struct NamespaceUsage: Hashable, Sendable {
   package internal(set) var memberBytes = 0
   /// The number of keys with an expiry.
   package internal(set) var expiring = 0
+  /// The bytes of its own functions. Their ``CodeScope`` stores this number, so the record doesn't.
+  package internal(set) var functionBytes = 0
 
   /// The size that the namespace's `maxmemory` limits.
-  package var bytes: Int { valueBytes &+ indexBytes &+ memberBytes }
+  package var bytes: Int { valueBytes &+ indexBytes &+ memberBytes &+ functionBytes }
 
   /// Returns the share of one key, given the size of its record and a summary of that; nothing if there is no record.
   static func of(_ stored: some ByteString, _ summary: KeyRecordMetadata?, recordBytes: Int) -> Self {
@@ -35,13 +37,15 @@ package struct NamespaceUsage: Hashable, Sendable {
   static func + (one: Self, other: Self) -> Self {
     Self(
       valueBytes: one.valueBytes &+ other.valueBytes, indexBytes: one.indexBytes &+ other.indexBytes,
-      memberBytes: one.memberBytes &+ other.memberBytes, expiring: one.expiring &+ other.expiring)
+      memberBytes: one.memberBytes &+ other.memberBytes, expiring: one.expiring &+ other.expiring,
+      functionBytes: one.functionBytes &+ other.functionBytes)
   }
 
   static func - (one: Self, other: Self) -> Self {
     Self(
       valueBytes: one.valueBytes &- other.valueBytes, indexBytes: one.indexBytes &- other.indexBytes,
-      memberBytes: one.memberBytes &- other.memberBytes, expiring: one.expiring &- other.expiring)
+      memberBytes: one.memberBytes &- other.memberBytes, expiring: one.expiring &- other.expiring,
+      functionBytes: one.functionBytes &- other.functionBytes)
   }
 }
 
@@ -61,6 +65,8 @@ package struct NamespaceRecord: Hashable, Sendable {
 
   /// The number of the collection that was evicted last, while it may have members left; otherwise 0.
   var lastVictim: UInt64 = 0
+  /// Whether the namespace has an owner. That follows from the users, and isn't stored here.
+  var isOwned = false
 
   private static var fixedBytes: Int { 72 }
 
@@ -108,6 +114,8 @@ package struct NamespaceRecord: Hashable, Sendable {
   /// Returns whether evictions can make room, given the policy of the cluster.
   package func mayEvict(inheriting policy: EvictionPolicy) -> Bool {
     let policy = settings.policy ?? policy
+    // Functions are never evicted. Writes would otherwise wait in vain if those alone exceed the limit.
+    guard usage.functionBytes <= settings.bytesMax ?? .max else { return false }
     return policy != .noEviction && (!policy.isVolatile || usage.expiring > 0 || !isMeasured)
   }
 

@@ -4,15 +4,19 @@ import RaftStore
 /// The ``NamespaceRecord``s, in memory. A command changes them here, and ``store(in:)`` writes them when it ends.
 ///
 /// A record costs each write a little, so only these namespaces get one: those with settings, and those whose size
-/// ``KeyspaceStatistics`` doesn't know although a flush or `INFO` needs it at once. The latter are the large named namespaces, and
-/// the databases beyond the first sixteen.
+/// ``KeyspaceStatistics`` doesn't know although a flush or `INFO` needs it at once. The latter are the large named namespaces, those
+/// with owners, and the databases beyond the first sixteen.
 struct NamespaceTable: Sendable {
   /// The number of records from which a large namespace gets none. A new value for a constant needs a new feature level.
   private static var largeCountMax: Int { 1_024 }
   /// The number of keys beyond which a namespace is large. It gets its record before a flush stops counting key by key.
   private static var largeKeys: Int { Keyspace.removedSingly - 64 }
+  /// The most namespaces with owners.
+  static var ownedCountMax: Int { 1_024 }
   /// The most records that commands can create.
-  static var countMax: Int { largeCountMax + NamespaceSettings.countMax + NumberedDatabases.countMax }
+  static var countMax: Int {
+    largeCountMax + NamespaceSettings.countMax + NumberedDatabases.countMax + ownedCountMax
+  }
   /// The records of data that one command or tick measures.
   private static var measuringBudget: Int { 2_000 }
 
@@ -25,6 +29,7 @@ struct NamespaceTable: Sendable {
   private(set) var isEmpty = true
   private(set) var hasSettings = false
   private(set) var hasChanges = false
+  private(set) var hasOwners = false
   /// Whether ticks have records to measure.
   private(set) var isMeasuring = false
   /// The former usage of the slots that the command has changed, and its length at the latest mark.
@@ -42,6 +47,9 @@ struct NamespaceTable: Sendable {
     backend.scan(from: StoredTable.namespaces.prefix, to: StoredTable.namespaces.end) { key, value in
       if let record = NamespaceRecord(key: key, value: value) { records.append(record) }
       return true
+    }
+    for slot in records.indices {
+      records[slot].usage.functionBytes = CodeScope.functionBytes(of: records[slot].name, in: backend)
     }
     reindex()
   }
@@ -111,13 +119,23 @@ struct NamespaceTable: Sendable {
   /// Notes that all values of a namespace are gone. Its members count until they are reclaimed.
   mutating func clearValues(of namespace: Bytes) {
     guard let slot = slot(of: namespace) else { return }
-    set(NamespaceUsage(memberBytes: records[slot].usage.memberBytes), at: slot)
+    let usage = records[slot].usage
+    set(NamespaceUsage(memberBytes: usage.memberBytes, functionBytes: usage.functionBytes), at: slot)
+  }
+
+  /// Notes the new size of a namespace's functions.
+  mutating func set(functionBytes: Int, of namespace: Bytes) {
+    guard let slot = slot(of: namespace) else { return }
+    var usage = records[slot].usage
+    usage.functionBytes = functionBytes
+    set(usage, at: slot)
   }
 
   /// Notes that all values and members are gone.
   mutating func clearAll() {
-    for slot in records.indices where records[slot].usage != NamespaceUsage() {
-      set(NamespaceUsage(), at: slot)
+    for slot in records.indices {
+      let rest = NamespaceUsage(functionBytes: records[slot].usage.functionBytes)
+      if records[slot].usage != rest { set(rest, at: slot) }
     }
   }
 
@@ -181,7 +199,7 @@ struct NamespaceTable: Sendable {
     if needsSummary { summarize(summary.directory) }
     guard isAnyIdle || !wanted.isEmpty else { return }
     for name in exchange(&wanted, with: []) {
-      let slot = add(name)
+      let slot = add(name, in: backend)
       backend.put(records[slot].value, for: records[slot].key)
     }
     measure(in: &backend)
@@ -192,25 +210,49 @@ struct NamespaceTable: Sendable {
   {
     var changed = self
     for change in changes where change.number != nil || changed.slot(of: change.namespace) != nil {
-      let slot = changed.add(change.namespace)
+      let slot = changed.add(change.namespace, in: backend)
       changed.records[slot].settings[change.setting] = change.number
     }
     guard changed.records.count(where: { !$0.settings.isEmpty }) <= NamespaceSettings.countMax else {
       throw Self.tooMany
     }
-    // Without this, setting and resetting ever new names would fill the table.
-    let reset = records.filter { !$0.settings.isEmpty && changed[$0.name]?.settings.isEmpty == true }
-    for record in reset where !Self.isDatabase(record.name) {
-      let isLarge = NamespaceKeyCounts.count(of: record.name, in: backend) > Self.largeKeys
-      guard !isLarge || changed.records.count > Self.largeCountMax else { continue }
-      changed.records.remove(at: changed.position(of: record.name))
-      backend.delete(record.key)
-    }
+    for record in records where !record.settings.isEmpty { changed.release(record.name, in: &backend) }
     for record in changed.records where record != self[record.name] {
       backend.put(record.value, for: record.key)
     }
     records = changed.records
     measure(in: &backend)
+  }
+
+  /// Notes which namespaces have owners, when the records have been read.
+  mutating func mark(owned names: [Bytes]) {
+    guard hasOwners || !names.isEmpty else { return }
+    let owned = Set(names)
+    for slot in records.indices { records[slot].isOwned = owned.contains(records[slot].name) }
+    hasOwners = !names.isEmpty
+  }
+
+  /// Does the same after a change of users, and adds or drops records accordingly.
+  mutating func keepRecords(ofOwned names: [Bytes], in backend: inout NodeBackend) {
+    let former = records.filter(\.isOwned).map(\.name)
+    guard former != names else { return }
+    for name in names where slot(of: name) == nil {
+      let slot = add(name, in: backend)
+      backend.put(records[slot].value, for: records[slot].key)
+    }
+    mark(owned: names)
+    for name in former { release(name, in: &backend) }
+    measure(in: &backend)
+  }
+
+  /// Drops the record of a small namespace that has lost its settings or its owners, unless it still has either. Without this, ever
+  /// new names would fill the table.
+  private mutating func release(_ name: Bytes, in backend: inout NodeBackend) {
+    guard let slot = slot(of: name), records[slot].settings.isEmpty, !records[slot].isOwned,
+      !Self.isDatabase(name)
+    else { return }
+    let isLarge = NamespaceKeyCounts.count(of: name, in: backend) > Self.largeKeys
+    if !isLarge || records.count > Self.largeCountMax { backend.delete(records.remove(at: slot).key) }
   }
 
   private static var tooMany: CommandError {
@@ -236,16 +278,17 @@ struct NamespaceTable: Sendable {
   }
 
   private static func isNeeded(_ record: NamespaceRecord) -> Bool {
-    guard record.settings.isEmpty, !isDatabase(record.name) else { return true }
+    guard record.settings.isEmpty, !record.isOwned, !isDatabase(record.name) else { return true }
     return NumberedDatabases.number(of: record.name) == nil
       && (!record.isMeasured || record.usage.valueBytes > 0)
   }
 
   /// Returns the slot of a namespace, which gets a record if it has none.
-  private mutating func add(_ name: Bytes) -> Int {
+  private mutating func add(_ name: Bytes, in backend: NodeBackend) -> Int {
     if let slot = slot(of: name) { return slot }
     let slot = position(of: name)
     records.insert(NamespaceRecord(name), at: slot)
+    records[slot].usage.functionBytes = CodeScope.functionBytes(of: name, in: backend)
     return slot
   }
 

@@ -40,6 +40,8 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case removals = 14
   /// The settings and the size of some namespaces. See ``NamespaceRecord``.
   case namespaces = 15
+  /// The scripts, libraries and functions that belong to a namespace. See ``CodeScope``.
+  case namespaceCode = 16
 
   /// The length of the group and the table number in bytes.
   static var prefixBytes: Int { 5 }

@@ -13,11 +13,11 @@ extension KeyValueCall {
   }
 
   /// Throws if the call, which may be a bundle, adds data to a namespace that rejects that.
-  func checkRoom(in keyspace: inout Keyspace) throws(CommandError) {
-    if let info { return try info.checkRoom(for: arguments, in: namespace, of: &keyspace) }
+  func checkRoom(_ context: CommandContext, in keyspace: inout Keyspace) throws(CommandError) {
+    if let info { return try info.checkRoom(for: arguments, in: namespace, context, &keyspace) }
     guard let bundle = PackedCallBatch(self) else { return }
     for member in bundle.calls {
-      try member.info?.checkRoom(for: member.arguments, in: member.namespace, of: &keyspace)
+      try member.info?.checkRoom(for: member.arguments, in: member.namespace, context, &keyspace)
     }
   }
 }

@@ -36,6 +36,8 @@ extension KeyValueMachine {
     case .reserved(.storeProvision(let record))
     where keyspace.rules.recordsProvisioning && userPermissions == nil:
       return store(record)
+    case .reserved(.namespace(let operation)) where keyspace.rules.scopesNamespaces:
+      return .replies([perform(operation, with: userPermissions)])
     case .reserved: return perform(calls, from: 0, watched: watched, [], with: userPermissions)
     case .commands(let first, let marks):
       if marks.contains([.trial, .resumable]), keyspace.rules.hasBackpressure {
@@ -164,7 +166,7 @@ extension KeyValueMachine {
   {
     guard keyspace.namespaces.hasSettings, !keyspace.meter.hasRefused else { return nil }
     do throws(CommandError) {
-      for call in calls() { try call.checkRoom(in: &keyspace) }
+      for call in calls() { try call.checkRoom(logContext, in: &keyspace) }
       return nil
     } catch {
       return error

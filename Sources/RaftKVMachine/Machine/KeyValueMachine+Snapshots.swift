@@ -32,6 +32,7 @@ extension KeyValueMachine {
     (memory, renewable) = (
       ReplicatedCommandMemoryBudget(in: keyspace.backend), OutageProtectedRenewableKeys()
     )
+    keyspace.namespaces.mark(owned: users.ownedNamespaces)
     keepCounts()
   }
 }
@@ -74,7 +75,7 @@ private struct SnapshotPairLoader {
       isKnown = userBytes <= UserTable.bytesMax && UserTable.isReadable(key, value)
     case .backups: isKnown = BackupState.isReadable(key, value)
     case .settings: isKnown = StoredSettings.isReadable(key, value)
-    case .scripts: isKnown = StoredScripts.isReadable(key, value)
+    case .scripts: isKnown = StoredScripts(.shared).isReadable(key, value)
     // No content makes a command trap. Whether the records fit together isn't checked.
     case .members: isKnown = StoredCollection.isReadable(member: key)
     case .garbage: isKnown = CollectionGarbageCollector.split(key) != nil
@@ -88,12 +89,23 @@ private struct SnapshotPairLoader {
     case .namespaces:
       recordCount += 1
       isKnown = recordCount <= NamespaceTable.countMax && NamespaceRecord(key: key, value: value) != nil
+    case .namespaceCode: isKnown = Self.isCode(key, value)
     case nil: isKnown = false
     }
     guard isKnown else {
       throw MalformedBytes("the state has a record that this version does not know", offset: 0)
     }
     backend.put(value, for: key)
+  }
+
+  /// Whether a pair is a record of a namespace's ``CodeScope``.
+  private static func isCode(_ key: Bytes, _ value: Bytes) -> Bool {
+    guard let (namespace, shared) = CodeScope.split(key) else { return false }
+    return switch StoredTable(of: shared) {
+    case .scripts: StoredScripts(.shared).isReadable(shared, value)
+    case .libraries, .functions: shared.count > StoredTable.prefixBytes
+    default: key == CodeScope.sizeKey(of: namespace) && value.count == 8
+    }
   }
 
   private static func isNumber(_ value: Bytes, upTo limit: UInt64) -> Bool {

@@ -54,10 +54,18 @@ extension KeyValueMachine {
         let verb = change.user == nil ? "removed" : isNew ? "added" : "changed"
         keyspace.notableActions.add(.users, "\(verb) user \(change.name.quotedName)")
       }
+      recordOwnedNamespaces()
       return isMade ? .made(version: keyspace.revision, []) : .changed
     } catch {
       return .replies([.error(error.text)])
     }
+  }
+
+  /// Gives the namespaces of owners a ``NamespaceRecord``, so that `INFO` knows their sizes at once.
+  mutating func recordOwnedNamespaces() {
+    // Adding records moves the slots that the changes so far refer to.
+    if keyspace.namespaces.hasChanges { keyspace.namespaces.store(in: &keyspace.backend) }
+    keyspace.namespaces.keepRecords(ofOwned: users.ownedNamespaces, in: &keyspace.backend)
   }
 
   /// Answers the parts of a query that its user has the permission to ask.
@@ -122,7 +130,7 @@ extension PermissionDenial {
     switch self {
     case .loginRequired: .loginRequired
     case .tooMuchWork: .tooMuchWork
-    case .command, .key, .channel, .database: .forbidden
+    case .command, .key, .channel, .database, .sharedFunctions, .functionsBeforeLevel: .forbidden
     }
   }
 }

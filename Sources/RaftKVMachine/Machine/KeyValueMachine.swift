@@ -68,6 +68,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace.history = history
     keyspace.loadTime()
     keyspace.loadNamespaces()
+    keyspace.namespaces.mark(owned: users.ownedNamespaces)
   }
 
   /// Applies a command to the store.

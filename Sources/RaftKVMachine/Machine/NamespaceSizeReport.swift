@@ -37,8 +37,12 @@ package struct NamespaceSizeReport: Hashable, Sendable {
     names += numbered.filter {
       !first.contains($0) && store.namespaces[$0] == nil && store.count(namespace: $0) > 0
     }
-    names += store.namespaces.records.filter { !$0.settings.isEmpty || $0.usage.valueBytes > 0 }.map(\.name)
-      .filter { !first.contains($0) }
+    names += store.namespaces.records.filter { !$0.settings.isEmpty || $0.isOwned || $0.usage.valueBytes > 0 }
+      .map(\.name).filter { !first.contains($0) }
+    let listed = Set(names)
+    names += CodeScope.namespacesWithFunctions(limit: countMax, in: store.backend).filter {
+      !listed.contains($0)
+    }
     let keys = names.map { store.count(namespace: $0) }
     var (values, members, indexes, budget) = (
       [TableSizeEstimate](), [TableSizeEstimate](), [TableSizeEstimate](), 128 << 20
@@ -55,8 +59,9 @@ package struct NamespaceSizeReport: Hashable, Sendable {
     }
     return .array(
       names.indices.map { place in
-        let bytes = min(max(values[place].bytes + members[place].bytes + indexes[place].bytes, 0), 1e18)
-          .rounded()
+        let bytes =
+          min(max(values[place].bytes + members[place].bytes + indexes[place].bytes, 0), 1e18)
+          .rounded() + Double(CodeScope.functionBytes(of: names[place], in: store.backend))
         return .array([
           .bulk(names[place]), .integer(Int64(keys[place])), .integer(Int64(bytes)),
           .boolean(values[place].isExact && members[place].isExact && indexes[place].isExact),

@@ -79,6 +79,9 @@ extension KeyValueMachine {
       owner.end = StoredCollection.prefix(of: id, in: namespace).afterAllWithPrefix ?? owner.end
     case .keyCounts, .namespaces: owner.namespace = rest
     case .users, .scripts, .libraries, .functions: owner.name = rest
+    case .namespaceCode:
+      guard let (namespace, shared) = CodeScope.split(record) else { break }
+      (owner.namespace, owner.name) = (namespace, Bytes(shared.dropFirst(StoredTable.prefixBytes)))
     default: break
     }
     return owner

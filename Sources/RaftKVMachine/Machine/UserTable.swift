@@ -35,6 +35,8 @@ public struct UserTable: Sendable {
   private var defaultEntry = untouchedDefault
   /// Whether every connection has all permissions without a login.
   package private(set) var isOpen = true
+  /// The namespaces that have an owner, in the order of their bytes.
+  package private(set) var ownedNamespaces: [Bytes] = []
 
   /// Creates the initial table, in which no user has been changed.
   package init() {}
@@ -119,6 +121,8 @@ public struct UserTable: Sendable {
     defaultEntry = isStored ? entries[position] : Self.untouchedDefault
     isOpen =
       defaultEntry.user.isOn && defaultEntry.user.hasNoPassword && defaultEntry.userPermissions.isUnrestricted
+    ownedNamespaces = Set(entries.compactMap(\.userPermissions.ownedNamespace)).sorted(
+      by: LexicographicMemberOrder.precedes)
   }
 
   // MARK: - Changing
@@ -141,6 +145,9 @@ public struct UserTable: Sendable {
     }
     guard changed.bytes <= max(Self.bytesMax, bytes) else { throw .tooManyUsers }
     changed.noteDefault()
+    guard changed.ownedNamespaces.count <= NamespaceTable.ownedCountMax else {
+      throw CommandError("ERR at most \(NamespaceTable.ownedCountMax) namespaces can have owners")
+    }
     // In Redis, a connection can switch `default` off first and create an administrator afterwards. Here,
     // that would permanently lock everyone out.
     guard changed.canBeChanged || !canBeChanged else { throw .noAdministrator }

@@ -191,4 +191,7 @@ struct Rules: Hashable, Sendable {
   /// Whether random choices stay even after any removals, trimming a stream with `~` heeds the size of entries and any LIMIT,
   /// and SORT without sorting reads only the range that it returns.
   var scalesLikeRedis: Bool { level >= 11 }
+  /// Whether the functions that a user with a single namespace loads belong to that namespace, and a call can be a
+  /// ``NamespaceOperation``. Before, confined users changed the functions of all namespaces.
+  var scopesNamespaces: Bool { level >= 11 }
 }

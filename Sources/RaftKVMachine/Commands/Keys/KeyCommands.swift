@@ -95,7 +95,7 @@ enum KeyCommands {
         replaces = true
       } else if word == "DB", index + 1 < call.count {
         index += 1
-        namespace = try database(call, at: index, among: store.databaseCount)
+        namespace = try database(call, at: index, store)
       } else {
         throw .syntax
       }
@@ -110,7 +110,7 @@ enum KeyCommands {
   }
 
   private static func move(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    let namespace = try database(call, at: 2, among: store.databaseCount)
+    let namespace = try database(call, at: 2, store)
     guard namespace != call.namespace else {
       throw CommandError("ERR source and destination objects are the same")
     }
@@ -121,17 +121,15 @@ enum KeyCommands {
     return .integer(1)
   }
 
-  private static func database(_ call: CommandCall, at index: Int, among count: Int) throws(CommandError)
+  private static func database(_ call: CommandCall, at index: Int, _ store: borrowing Keyspace)
+    throws(CommandError)
     -> Bytes
   {
     let number = try call.integer(index)
     guard Int32(exactly: number) != nil else {
       throw CommandError("ERR value is out of range, value must between -2147483648 and 2147483647")
     }
-    guard let namespace = NumberedDatabases.namespace(of: Int(number), among: count) else {
-      throw CommandError("ERR DB index is out of range")
-    }
-    return namespace
+    return try call.context.databases(in: store).namespace(of: Int(number))
   }
 
   // MARK: - All keys
@@ -215,7 +213,7 @@ enum KeyCommands {
     guard call.count < 2 || (call.count == 2 && ["ASYNC", "SYNC"].contains(call.option(1))) else {
       throw .syntax
     }
-    try store.clear(namespace: call.info.name == "flushall" ? nil : call.namespace)
+    try store.clear(namespace: call.info.name == "flushall" ? call.context.ownedNamespace : call.namespace)
     return .ok
   }
 }

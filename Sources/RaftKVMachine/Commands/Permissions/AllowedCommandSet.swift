@@ -23,6 +23,14 @@ package struct AllowedCommandSet: Hashable, Sendable {
     }
   }
 
+  /// Removes the commands that could reach beyond an owner's namespace.
+  mutating func confineToOwner() {
+    for info in CommandTable.parts where info.touchedState ?? .cluster == .cluster {
+      words[info.number / 64] &= ~(1 << UInt64(info.number % 64))
+      firstArguments[info.name] = nil
+    }
+  }
+
   private mutating func apply(_ rule: String) {
     switch ACLRuleCommands(rule: rule) {
     case .commands(let commands):

@@ -12,6 +12,10 @@ package enum PermissionDenial: Error, Hashable, Sendable {
   case channel(Bytes)
   /// The rules exclude the database, or a command that needs all of them.
   case database
+  /// A user who is confined to namespaces would change the functions that all of them share.
+  case sharedFunctions
+  /// The same, because the feature level is too low for its namespace to have its own.
+  case functionsBeforeLevel
   /// Comparing the keys with the user's patterns takes too much work.
   case tooMuchWork
 
@@ -23,6 +27,12 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .key: "NOPERM this user has no permissions to access one of the keys used as arguments"
     case .channel: "NOPERM this user has no permissions to access one of the channels used as arguments"
     case .database: "NOPERM No permissions to access database"
+    case .sharedFunctions:
+      "NOPERM a user who is confined with db= can't change the functions that all namespaces share; an admin can, and a "
+        + "user with a single namespace can load its own"
+    case .functionsBeforeLevel:
+      "NOPERM a user who is confined with db= can't change the functions that all namespaces share; from feature level 11, "
+        + "a user with a single namespace loads its own, so finish the upgrade, or load them as an admin"
     case .tooMuchWork: CommandError.tooMuchWork.text
     }
   }
@@ -33,7 +43,7 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .command: "NOPERM " + dryRunText(for: user)
     case .key: "NOPERM No permissions to access a key"
     case .channel: "NOPERM No permissions to access a channel"
-    case .loginRequired, .database, .tooMuchWork: text
+    case .loginRequired, .database, .sharedFunctions, .functionsBeforeLevel, .tooMuchWork: text
     }
   }
 
@@ -45,7 +55,7 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .key(let name), .channel(let name):
       "\(start) access the '\(String(decoding: name, as: UTF8.self))' \(reason)"
     case .database: "\(start) access the database"
-    case .loginRequired, .tooMuchWork: text
+    case .loginRequired, .sharedFunctions, .functionsBeforeLevel, .tooMuchWork: text
     }
   }
 
@@ -56,7 +66,7 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .command: "command"
     case .key, .tooMuchWork: "key"
     case .channel: "channel"
-    case .database: "database"
+    case .database, .sharedFunctions, .functionsBeforeLevel: "database"
     }
   }
 

@@ -4,7 +4,7 @@ import RaftStateMachine
 /// A user's stored passwords and rules.
 ///
 /// Layout, integers little-endian: version (1 byte, 1), flags (1: 1 on, 2 no password, 4 and 8 Redis's
-/// `sanitize-payload` and its opposite, 16 all databases), generation (8), lowest valid generation of a login
+/// `sanitize-payload` and its opposite, 16 all databases, 32 owner), generation (8), lowest valid generation of a login
 /// (8), and name. Lists of passwords, command rules, key patterns, channel patterns, and databases follow,
 /// each with a 4-byte length. Each key pattern has its access (1 byte) before it.
 public struct User: ByteCodable, Hashable {
@@ -19,6 +19,8 @@ public struct User: ByteCodable, Hashable {
     package static let sanitized = Flags(rawValue: 4)
     package static let unsanitized = Flags(rawValue: 8)
     package static let allDatabases = Flags(rawValue: 16)
+    /// The user sees its only database as a server of its own. It needs feature level 11.
+    package static let owner = Flags(rawValue: 32)
   }
 
   /// The access to keys that a pattern grants.
@@ -73,6 +75,12 @@ public struct User: ByteCodable, Hashable {
 
   package var isOn: Bool { flags.contains(.on) }
   package var hasNoPassword: Bool { flags.contains(.noPassword) }
+  /// The only namespace that the user may use; nil if it may use several, or none.
+  package var soleNamespace: Bytes? {
+    flags.contains(.allDatabases) || databases.count != 1 ? nil : databases[0]
+  }
+  /// The same for an owner; nil for other users.
+  package var ownedNamespace: Bytes? { flags.contains(.owner) ? soleNamespace : nil }
 
   public func encode(into writer: inout ByteWriter) {
     writer.write(Self.version)
@@ -164,6 +172,7 @@ public struct UserChange: ByteCodable, Hashable {
 extension User {
   /// The feature level that the log needs for this user. Version 0.3 can't read a rule with a later command.
   var level: UInt8 {
-    commands.map(ACLRuleCommands.level).filter { $0 > 5 }.max() ?? 2
+    guard !flags.contains(.owner) else { return FeatureLevel.ofOwners }
+    return commands.map(ACLRuleCommands.level).filter { $0 > 5 }.max() ?? 2
   }
 }

@@ -55,6 +55,9 @@ package final class UserPermissions: Sendable {
   private let allowsAllChannels: Bool
   /// The allowed databases by name; nil for all.
   private let databases: [Bytes]?
+  /// The same as ``User/soleNamespace`` and ``User/ownedNamespace``.
+  package let soleNamespace: Bytes?
+  package let ownedNamespace: Bytes?
   /// Whether these permissions give the verdicts of version 0.5.
   private let isFormer: Bool
   /// The same rules with the verdicts of version 0.5, for a log below level 8; nil if these are such permissions.
@@ -64,7 +67,9 @@ package final class UserPermissions: Sendable {
 
   private init(_ user: User, former: UserPermissions?, needsLogin: Bool = false) {
     (self.needsLogin, self.former, isFormer) = (needsLogin, former, former == nil)
-    commands = former?.commands ?? AllowedCommandSet(rules: user.commands)
+    var allowed = former?.commands ?? AllowedCommandSet(rules: user.commands)
+    if former == nil, user.flags.contains(.owner) { allowed.confineToOwner() }
+    (commands, soleNamespace, ownedNamespace) = (allowed, user.soleNamespace, user.ownedNamespace)
     keys = former?.keys ?? user.keys.map { ($0.access, $0.pattern, GlobPattern($0.pattern)) }
     allowsAllKeys = user.keys == User.untouchedDefault.keys
     channels = former?.channels ?? user.channels.map { ($0, GlobPattern($0)) }
@@ -77,6 +82,19 @@ package final class UserPermissions: Sendable {
 
   /// Whether the user may change users, which opens the way to every other right.
   package var isAdministrator: Bool { allows("acl|setuser") }
+
+  /// Whether the user may use only some namespaces.
+  package var isConfined: Bool { databases != nil }
+
+  /// Returns the reason why a node must not propose a command that the rules allow; nil if it may. Below feature level 11, the
+  /// log would let a confined user replace the code that other users run.
+  package func denial(ofFunctions part: CommandInfo, at level: UInt8) -> PermissionDenial? {
+    guard isConfined, ["function|load", "function|delete", "function|flush"].contains(part.name) else {
+      return nil
+    }
+    guard soleNamespace != nil else { return .sharedFunctions }
+    return level < FeatureLevel.ofOwners ? .functionsBeforeLevel : nil
+  }
 
   /// Whether the user may run a command, or one subcommand.
   func allows(_ info: CommandInfo) -> Bool { commands.contains(info) }
@@ -189,7 +207,10 @@ package final class UserPermissions: Sendable {
   private func checkWideRequest(
     _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
   ) throws(PermissionDenial) {
-    if databases != nil {
+    if ownedNamespace != nil {
+      // ``DatabaseMap`` gives an owner no other database to name.
+      if !info.isConnection || info.name == "watch" { try checkDatabase(namespace) }
+    } else if databases != nil {
       // Outside the log, the command itself rejects a number that the cluster lacks.
       let count =
         meter.settings?[.databases] ?? (isFormer ? NumberedDatabases.count : NumberedDatabases.countMax)

@@ -1,79 +1,11 @@
 import RaftCore
 import RaftScript
-import RaftStore
-
-import struct RaftSystem.ByteArrayBuilder
-
-/// A function registered by a library.
-struct RegisteredLuaFunction {
-  let name: Bytes
-  let body: LuaValue
-  let flags: [Bytes]
-  var description: Bytes?
-
-  var isReadOnly: Bool { flags.contains(ScriptHeader.readOnlyFlag) }
-  /// Whether it may add data on a full node.
-  var mayExceedLimit: Bool { flags.contains(ScriptHeader.exceedingFlag) }
-}
-
-/// The name and source text of a library.
-struct FunctionLibrary {
-  let name: Bytes
-  /// The text with an empty first line in place of `#!lua name=…`, so that line numbers stay correct.
-  let body: Bytes
-
-  private static let usualStart = Bytes("lua name=".utf8)
-
-  static func isName(_ text: Bytes) -> Bool {
-    !text.isEmpty && text.count <= 256
-      && text.allSatisfy {
-        (0x30...0x39).contains($0) || (0x41...0x5A).contains($0) || (0x61...0x7A).contains($0) || $0 == 0x5F
-      }
-  }
-
-  init(_ text: Bytes, by rules: Rules) throws(CommandError) {
-    guard ScriptHeader.isPresent(in: text) else { throw CommandError("ERR Missing library metadata") }
-    let end = text.prefix(1_025).firstIndex(of: 0x0A) ?? text.count
-    // Every call reads this line, and only the body is charged.
-    guard end <= 1_024 else { throw CommandError("ERR Library metadata is longer than 1024 bytes") }
-    name = try Self.name(in: text[2..<end], isLenient: rules.readsQuotedMetadata)
-    body = text[end...].array
-  }
-
-  /// Returns the name in the first line of a library, after its `#!`.
-  private static func name(in line: ArraySlice<UInt8>, isLenient: Bool) throws(CommandError) -> Bytes {
-    // Splitting the line into words takes longer than running a short function.
-    let rest = line.dropFirst(usualStart.count).array
-    if line.starts(with: usualStart), isName(rest) { return rest }
-    guard
-      let words = isLenient
-        ? InlineCommandParser.split(line)
-        : line.split(whereSeparator: { $0 == 0x20 || $0 == 0x0D }).map(\.array)
-    else { throw CommandError("ERR Invalid library metadata") }
-    func folded(_ word: Bytes) -> Bytes { isLenient ? word.inLowercase : word }
-    guard let engine = words.first, folded(engine).elementsEqual("lua".utf8) else {
-      throw CommandError(
-        "ERR Engine '\(String(decoding: words.first ?? [], as: UTF8.self).prefix(64))' not found")
-    }
-    var name: Bytes?
-    for word in words.dropFirst() {
-      guard folded(word).starts(with: "name=".utf8), name == nil else {
-        throw CommandError(
-          "ERR Invalid metadata value given: \(String(decoding: word.prefix(64), as: UTF8.self))")
-      }
-      name = Bytes(word.dropFirst(5))
-    }
-    guard let name else { throw CommandError("ERR Library name was not given") }
-    guard Self.isName(name) else {
-      throw CommandError(
-        "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
-      )
-    }
-    return name
-  }
-}
+import RaftText
 
 /// The commands for functions, which are stored with the data.
+///
+/// A user with a single namespace loads into that namespace, and only such users call those functions. Counter-example to going
+/// by the selected namespace: an admin selects it and calls a function, which runs a team's code with the admin's permissions.
 enum FunctionCommands {
   static let all: [CommandInfo] = [
     CommandInfo(
@@ -93,23 +25,47 @@ enum FunctionCommands {
     return ["delete", "flush"].contains(subcommand) ? "noscript @write @scripting" : "noscript @scripting"
   }
 
-  /// The maximum size of all libraries in bytes.
-  private static let libraryBytesMax = 4 << 20
-  /// The maximum number of functions in all libraries. A short loop can register thousands.
-  private static let functionsMax = 10_000
+  // MARK: - Scopes
+
+  /// Returns the functions of the caller's only namespace; nil if it may use several.
+  @inline(__always)
+  private static func own(of call: CommandCall) -> StoredFunctions? {
+    guard let namespace = call.context.userPermissions?.soleNamespace, call.rules.scopesNamespaces else {
+      return nil
+    }
+    return StoredFunctions(CodeScope(namespace: namespace))
+  }
+
+  /// Returns the functions that the caller may change.
+  private static func changeable(by call: CommandCall) throws(CommandError) -> StoredFunctions {
+    if let own = own(of: call) { return own }
+    guard call.context.userPermissions?.isConfined != true || !call.rules.scopesNamespaces else {
+      throw CommandError(PermissionDenial.sharedFunctions.text)
+    }
+    return StoredFunctions(.shared)
+  }
+
+  /// Returns the functions that the caller sees in lists, those that take precedence first. An owner sees only its own.
+  private static func listed(for call: CommandCall) -> [StoredFunctions] {
+    guard let own = own(of: call) else { return [StoredFunctions(.shared)] }
+    return call.context.ownedNamespace == nil ? [own, StoredFunctions(.shared)] : [own]
+  }
 
   // MARK: - Calling
 
   private static func callFunction(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     try store.meter.charge(2 * WorkMeter.lookupUnits)
-    var name = call[1]
-    var record = store.backend.copy(of: key(name, in: .functions))
-    // The exact name comes first, because the names in one library, or in old ones, may differ only in case.
-    if record == nil, call.rules.followsRedis74, let stored = try storedSpelling(of: name, &store) {
-      (name, record) = (stored, store.backend.copy(of: key(stored, in: .functions)))
+    var (stored, found) = (StoredFunctions(.shared), (name: Bytes, record: Bytes)?.none)
+    if let own = own(of: call) {
+      try store.meter.charge(WorkMeter.lookupUnits)
+      found = try own.function(named: call[1], &store)
+      if found != nil { stored = own }
     }
-    guard let record, let flag = record.first else { throw CommandError("ERR Function not found") }
+    if found == nil { found = try stored.function(named: call[1], &store) }
+    guard let (name, record) = found, let flag = record.first else {
+      throw CommandError("ERR Function not found")
+    }
     let isReadOnly = flag == 1
     guard isReadOnly || call.info.isWrite else {
       throw CommandError("ERR Can not execute a script with write flag using *_ro command.")
@@ -118,7 +74,7 @@ enum FunctionCommands {
       throw CommandError("ERR Bad number of keys provided")
     }
     let keyCount = try ScriptCommands.checked(keyCount: count, of: call)
-    let text = store.backend.get(key(record[1...], in: .libraries).array) ?? []
+    let text = stored.text(of: record[1...], store) ?? []
     let library = try ScriptCommands.compile(
       try FunctionLibrary(text, by: call.rules).body, isKnown: true, call, &store)
     store.beginUndo()
@@ -126,20 +82,6 @@ enum FunctionCommands {
       &store, for: call, isReadOnly: isReadOnly || !call.info.isWrite
     ) { host throws(CommandError) in
       try host.run(name, of: library, with: call.arguments, keyCount: keyCount)
-    }
-  }
-
-  /// Returns the first name of a function that equals `name` except for case.
-  private static func storedSpelling(of name: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
-    guard FunctionLibrary.isName(name) else { return nil }
-    let wanted = name.inLowercase
-    return try names(in: .functions, &store).first { $0.count == wanted.count && $0.inLowercase == wanted }
-  }
-
-  private static func key(_ name: some ByteString, in table: StoredTable) -> InlineBytes {
-    InlineBytes(upTo: StoredTable.prefixBytes + name.count) { key in
-      table.writePrefix(to: &key)
-      key.append(string: name)
     }
   }
 
@@ -154,25 +96,21 @@ enum FunctionCommands {
     switch call.option(1) {
     case "LOAD": return try load(call, &store)
     case "LIST": return try list(call, &store)
-    case "DELETE":
-      store.beginUndo()
-      guard try remove(library: call[2], &store) else { throw CommandError("ERR Library not found") }
-      return .ok
+    case "DELETE": return try delete(call, &store)
     case "FLUSH":
       guard call.count == 2 || call.count == 3 && ["SYNC", "ASYNC"].contains(call.option(2)) else {
         throw CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
       }
-      let count = try countFunctions(&store)
-      try store.meter.charge(2 * WorkMeter.clearUnits + count * WorkMeter.visitUnits)
-      store.beginUndo()
-      for table in [StoredTable.libraries, StoredTable.functions] {
-        store.backend.delete(from: table.prefix, to: table.end)
-      }
+      let stored = try changeable(by: call)
+      let count = try stored.removeAll(&store)
+      try stored.conclude(count > 0 ? "flushed" : nil, &store)
       return .ok
     case "STATS":
       var counts: [Int64] = []
       for table in [StoredTable.libraries, StoredTable.functions] {
-        counts.append(Int64(try names(in: table, &store).count))
+        var names: Set<Bytes> = []
+        for stored in listed(for: call) { names.formUnion(try stored.names(in: table, &store)) }
+        counts.append(Int64(names.count))
       }
       let engine = Reply.map([
         .init(.bulk("libraries_count"), .integer(counts[0])),
@@ -186,55 +124,15 @@ enum FunctionCommands {
     }
   }
 
-  /// Counts the functions, but only up to the limit, so that any number of them can be flushed.
-  private static func countFunctions(_ store: inout Keyspace) throws(CommandError) -> Int {
-    var count = 0
-    store.backend.scan(from: StoredTable.functions.prefix, to: StoredTable.functions.end, upTo: 0) { _, _ in
-      count += 1
-      return count < functionsMax
+  private static func delete(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let stored = try changeable(by: call)
+    store.beginUndo()
+    guard try stored.remove(library: call[2], &store) != nil else {
+      let isShared = listed(for: call).dropFirst().first?.contains(library: call[2], store) == true
+      throw CommandError(isShared ? PermissionDenial.sharedFunctions.text : "ERR Library not found")
     }
-    try store.meter.charge(count * WorkMeter.visitUnits)
-    return count
-  }
-
-  private static func names(
-    in table: StoredTable, _ store: inout Keyspace
-  ) throws(CommandError) -> [Bytes] {
-    let limit = store.meter.unitsLeft / WorkMeter.visitUnits
-    var names: [Bytes] = []
-    store.backend.scan(from: table.prefix, to: table.end, upTo: 0) { key, _ in
-      names.append(Bytes(key.dropFirst(StoredTable.prefixBytes)))
-      return names.count <= limit
-    }
-    try store.meter.charge(names.count * WorkMeter.visitUnits)
-    return names
-  }
-
-  /// Returns the functions of a library, with their keys and stored values.
-  private static func functions(of library: Bytes, _ store: inout Keyspace) throws(CommandError) -> [(
-    name: Bytes, flag: UInt8
-  )] {
-    var (found, visited) = ([(name: Bytes, flag: UInt8)](), 0)
-    store.backend.scan(from: StoredTable.functions.prefix, to: StoredTable.functions.end) { key, value in
-      visited += 1
-      if value.dropFirst() == library[...] {
-        found.append((Bytes(key.dropFirst(StoredTable.prefixBytes)), value.first ?? 0))
-      }
-      return true
-    }
-    try store.meter.charge(visited * WorkMeter.visitUnits)
-    return found
-  }
-
-  private static func remove(library: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    guard let text = store.backend.replace(nil, for: StoredTable.libraries.prefix + library) else {
-      return false
-    }
-    try store.meter.charge(text.count)
-    for function in try functions(of: library, &store) {
-      store.backend.delete(StoredTable.functions.prefix + function.name)
-    }
-    return true
+    try stored.conclude("deleted library \(call[2].quotedName) from", &store)
+    return .ok
   }
 
   private static func load(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
@@ -242,16 +140,15 @@ enum FunctionCommands {
     guard call.count == 3 || replaces else {
       throw CommandError("ERR Unknown option given: \(String(decoding: call[2].prefix(64), as: UTF8.self))")
     }
-    let text = call[call.count - 1]
+    let (stored, text) = (try changeable(by: call), call[call.count - 1])
     let library = try FunctionLibrary(text, by: call.rules)
     let compiled = try ScriptCommands.compile(library.body, call, &store)
     store.beginUndo()
-    let isThere = store.backend.part(0..<0, of: StoredTable.libraries.prefix + library.name) != nil
-    guard !isThere || replaces else {
+    guard !stored.contains(library: library.name, store) || replaces else {
       throw CommandError("ERR Library '\(String(decoding: library.name, as: UTF8.self))' already exists")
     }
-    let former = call.rules.followsRedis74 ? try functions(of: library.name, &store).map(\.name) : []
-    _ = try remove(library: library.name, &store)
+    let former = call.rules.followsRedis74 ? try stored.functions(of: library.name, &store).map(\.name) : []
+    let formerText = try stored.remove(library: library.name, &store)
     let (reply, registered) = try ScriptHost.lend(&store, for: call, isReadOnly: true) {
       host throws(CommandError) in
       (try host.load(compiled), host.registered)
@@ -260,30 +157,12 @@ enum FunctionCommands {
       throw CommandError("ERR Error registering functions: \(CommandError(text).message)")
     }
     guard !registered.isEmpty else { throw CommandError("ERR No functions registered") }
-    guard try countFunctions(&store) + registered.count <= functionsMax else {
-      throw CommandError("ERR all libraries together may have \(functionsMax) functions")
-    }
-    var bytes = text.count
-    store.backend.scan(from: StoredTable.libraries.prefix, to: StoredTable.libraries.end, upTo: 0) {
-      _, value in
-      bytes += value.total
-      return true
-    }
-    guard bytes <= libraryBytesMax else {
-      throw CommandError("ERR all libraries together may have \(libraryBytesMax) bytes")
-    }
-    try store.meter.charge(text.count + (registered.count + 1) * WorkMeter.changeUnits)
-    // A library from before this rule can still be replaced, although another one has its names in another case.
-    let others = call.rules.followsRedis74 ? try names(in: .functions, &store) : []
-    let taken = Set(others.map(\.inLowercase)).subtracting(former.map(\.inLowercase))
-    for function in registered {
-      let key = StoredTable.functions.prefix + function.name
-      guard store.backend.part(0..<0, of: key) == nil, !taken.contains(function.name.inLowercase) else {
-        throw CommandError("ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists")
-      }
-      store.backend.put([function.isReadOnly ? 1 : 0] + library.name, for: key)
-    }
-    store.backend.put(text, for: StoredTable.libraries.prefix + library.name)
+    try stored.add(library: library.name, text: text, with: registered, replacing: former, &store)
+    // Some applications load their library again with every connection.
+    let action =
+      formerText == nil
+      ? "added library \(library.name.quotedName) to" : "replaced library \(library.name.quotedName) in"
+    try stored.conclude(formerText == text ? nil : action, &store)
     return .bulk(library.name)
   }
 
@@ -302,29 +181,32 @@ enum FunctionCommands {
       index += 1
     }
     try store.meter.charge(GlobPattern.work(toRead: call.arguments))
-    var libraries: [Reply] = []
-    for name in try names(in: StoredTable.libraries, &store)
-    where try pattern?.matches(folded(name), charging: &store.meter) ?? true {
-      let functions = try describeFunctions(of: name, call, &store)
-      var facts: [Reply.Pair] = [
-        .init(.bulk("library_name"), .bulk(name)), .init(.bulk("engine"), .bulk("LUA")),
-        .init(.bulk("functions"), .array(functions)),
-      ]
-      if hasCode, let text = store.backend.get(StoredTable.libraries.prefix + name) {
-        try store.meter.charge(text.count)
-        facts.append(.init(.bulk("library_code"), .bulk(text)))
+    var (libraries, seen) = ([Reply](), Set<Bytes>())
+    for stored in listed(for: call) {
+      for name in try stored.names(in: .libraries, &store) where seen.insert(name).inserted {
+        guard try pattern?.matches(folded(name), charging: &store.meter) ?? true else { continue }
+        let functions = try describeFunctions(of: name, in: stored, call, &store)
+        var facts: [Reply.Pair] = [
+          .init(.bulk("library_name"), .bulk(name)), .init(.bulk("engine"), .bulk("LUA")),
+          .init(.bulk("functions"), .array(functions)),
+        ]
+        if hasCode, let text = stored.text(of: name, store) {
+          try store.meter.charge(text.count)
+          facts.append(.init(.bulk("library_code"), .bulk(text)))
+        }
+        libraries.append(.map(facts))
       }
-      libraries.append(.map(facts))
     }
     return .array(libraries)
   }
 
-  private static func describeFunctions(of library: Bytes, _ call: CommandCall, _ store: inout Keyspace)
-    throws(CommandError) -> [Reply]
-  {
-    let registered = call.rules.completesReplies ? try registrations(of: library, call, &store) : []
+  private static func describeFunctions(
+    of library: Bytes, in stored: StoredFunctions, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> [Reply] {
+    let registered =
+      call.rules.completesReplies ? try registrations(of: library, in: stored, call, &store) : []
     let byName = Dictionary(registered.map { ($0.name, $0) }) { first, _ in first }
-    return try functions(of: library, &store).map { name, flag in
+    return try stored.functions(of: library, &store).map { name, flag in
       let flags = byName[name]?.flags ?? (flag == 1 ? [ScriptHeader.readOnlyFlag] : [])
       let texts = ScriptHeader.flags.filter { flags.contains($0) }.map { String(decoding: $0, as: UTF8.self) }
       let description = byName[name]?.description.map { Reply.bulk($0) }
@@ -336,11 +218,13 @@ enum FunctionCommands {
   }
 
   /// Runs a stored library as FCALL does, because only its text has the descriptions and all flags.
-  private static func registrations(of library: Bytes, _ call: CommandCall, _ store: inout Keyspace)
+  private static func registrations(
+    of library: Bytes, in stored: StoredFunctions, _ call: CommandCall, _ store: inout Keyspace
+  )
     throws(CommandError) -> [RegisteredLuaFunction]
   {
     try store.meter.charge(WorkMeter.lookupUnits)
-    let text = store.backend.get(StoredTable.libraries.prefix + library) ?? []
+    let text = stored.text(of: library, store) ?? []
     do throws(CommandError) {
       let body = try FunctionLibrary(text, by: call.rules).body
       let compiled = try ScriptCommands.compile(body, isKnown: true, call, &store)
@@ -357,8 +241,4 @@ enum FunctionCommands {
       return []
     }
   }
-}
-
-extension [UInt8] {
-  fileprivate var inLowercase: Bytes { map { $0 &- 0x41 < 26 ? $0 + 0x20 : $0 } }
 }

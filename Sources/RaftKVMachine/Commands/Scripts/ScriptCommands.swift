@@ -32,11 +32,11 @@ enum ScriptCommands {
     // Counter-example to reading the whole text each time: BullMQ calls a script of 23 KB for each job of a transaction.
     if store.meter.knownScripts.count > 0, call.arguments.length(of: 1) == 40,
       let script = store.meter.knownScripts[call[1]],
-      let head = StoredScripts.head(named: script.digest, store)
+      let head = call.context.storedScripts.head(named: script.digest, store)
     {
       return try evaluate(head, isStored: true, compiled: script, call, &store)
     }
-    guard let (text, isResting) = StoredScripts.find(call.arguments.slice(1), store) else {
+    guard let (text, isResting) = call.context.storedScripts.find(call.arguments.slice(1), store) else {
       if call.rules.followsRedis74, call.arguments.length(of: 1) == 40 {
         _ = try checked(keyCount: try call.integer(2), of: call)
       }
@@ -58,7 +58,9 @@ enum ScriptCommands {
     }
     let compiled = if let compiled { compiled } else { try compile(text, isKnown: isStored, call, &store) }
     store.beginUndo()
-    if call.info.isWrite { try StoredScripts.keep(text, named: compiled.digest, isStored: isStored, &store) }
+    if call.info.isWrite {
+      try call.context.storedScripts.keep(text, named: compiled.digest, isStored: isStored, &store)
+    }
     let isReadOnly = header.isReadOnly || !call.info.isWrite
     return try ScriptHost.lend(&store, for: call, isReadOnly: isReadOnly) {
       host throws(CommandError) in
@@ -115,7 +117,7 @@ enum ScriptCommands {
     guard store.meter.knownScripts[script.digest] == nil else { return script }
     guard store.meter.knownScripts.count < CompiledScriptCache.countMax / 2,
       store.meter.knownScriptBytes + text.count <= CompiledScriptCache.bytesMax / 2,
-      isKnown || StoredScripts.contains(script.digest, store)
+      isKnown || call.context.storedScripts.contains(script.digest, store)
     else { return nil }
     store.meter.knownScripts.insert(script, for: script.digest)
     store.meter.knownScriptBytes += text.count
@@ -133,13 +135,13 @@ enum ScriptCommands {
       if call.rules.followsRedis74 { _ = try ScriptHeader(call[2]) }
       let compiled = try compile(call[2], call, &store)
       store.beginUndo()
-      try StoredScripts.load(call[2], named: compiled.digest, &store)
+      try call.context.storedScripts.load(call[2], named: compiled.digest, &store)
       return .bulk(compiled.digest)
     case "EXISTS":
       var found: [Reply] = []
       for place in 2..<call.count {
         try store.meter.charge(WorkMeter.lookupUnits)
-        let text = StoredScripts.find(call.arguments.slice(place), store)?.text
+        let text = call.context.storedScripts.find(call.arguments.slice(place), store)?.text
         try store.meter.charge(text?.count ?? 0)
         found.append(.integer(text == nil ? 0 : 1))
       }
@@ -150,7 +152,7 @@ enum ScriptCommands {
       }
       try store.meter.charge(WorkMeter.clearUnits)
       store.beginUndo()
-      StoredScripts.removeAll(&store)
+      call.context.storedScripts.removeAll(&store)
       return .ok
     // No script can be running here, because each one finishes before the next command starts.
     default: throw CommandError("NOTBUSY No scripts in execution right now.")

@@ -257,7 +257,7 @@ final class ScriptHost: LuaMemoryHost {
     if keyspace.isFull, info.mayGrowData(with: words) { return .error(CommandError.dataFull.text) }
     guard info.isWrite else { return nil }
     do throws(CommandError) {
-      if !keyspace.hadRoomForTransaction { try info.checkRoom(for: words, in: namespace, of: &keyspace) }
+      if !keyspace.hadRoomForTransaction { try info.checkRoom(for: words, in: namespace, context, &keyspace) }
     } catch {
       return .error(error.text)
     }
@@ -317,10 +317,11 @@ final class ScriptHost: LuaMemoryHost {
     case "time":
       return .array([.bulk("\(keyspace.date / 1_000)"), .bulk("\(keyspace.date % 1_000 * 1_000)")])
     case "select":
-      guard let chosen = NumberedDatabases.namespace(named: words[1], among: keyspace.databaseCount) else {
-        return .error("ERR DB index is out of range")
+      do throws(CommandError) {
+        namespace = try context.databases(in: keyspace).namespace(named: words[1])
+      } catch {
+        return .error(error.text)
       }
-      namespace = chosen
       return .ok
     case "wait" where rules.followsRedis74, "waitaof" where rules.followsRedis74:
       guard (1..<words.count).allSatisfy({ words.integer($0) != nil }) else {

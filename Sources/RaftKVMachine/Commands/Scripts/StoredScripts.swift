@@ -3,37 +3,40 @@ import RaftStore
 
 import struct RaftSystem.ByteArrayBuilder
 
-/// The scripts that clients can call by digest.
+/// The scripts that clients can call by digest, in one ``CodeScope``. The owners of a namespace have their own, with the same limits.
 ///
 /// A script that only EVAL has brought has a ticket, and is evicted when it's the least recently used one.
 /// Counter-example to keeping all: an application inserts values into its scripts, so that each call is a new script.
 ///
 /// When EVAL brings a new script, the others with tickets go to rest: each text moves into its ticket, after the
 /// number of that turn. The next use moves it back. A script in steady use therefore costs one lookup and no write.
-enum StoredScripts {
-  private static var table: StoredTable { .scripts }
+struct StoredScripts {
+  private let scope: CodeScope
+
+  init(_ scope: CodeScope) { self.scope = scope }
 
   /// The limits for the scripts with tickets. Without ``Rules/followsRedis74``, they hold for all scripts together.
-  private static var scriptsMax: Int { 500 }
-  private static var scriptBytesMax: Int { 4 << 20 }
+  private var scriptsMax: Int { 500 }
+  private var scriptBytesMax: Int { 4 << 20 }
   /// The limits for SCRIPT LOAD. Beyond them, all scripts are removed, and clients resend the ones that they need.
-  private static var loadedMax: UInt64 { 10_000 }
-  private static var loadedBytesMax: UInt64 { 16 << 20 }
+  private var loadedMax: UInt64 { 10_000 }
+  private var loadedBytesMax: UInt64 { 16 << 20 }
 
   /// The key of the number and the size of the loaded scripts, and the prefix of tickets. No digest starts like them.
-  private static let totalsKey = table.prefix + [UInt8(ascii: "s")]
-  private static let tickets = table.prefix + [UInt8(ascii: "t")]
-  private static var turnBytes: Int { 8 }
+  private var totalsKey: Bytes { scope.prefix(of: .scripts) + [UInt8(ascii: "s")] }
+  private var tickets: Bytes { scope.prefix(of: .scripts) + [UInt8(ascii: "t")] }
+  private var turnBytes: Int { 8 }
 
   // MARK: - Finding
 
   /// Returns the text of a script, or nil if it's unknown. The digest's letters may have either case.
-  static func find(_ digest: ArraySlice<UInt8>, _ store: borrowing Keyspace) -> (
+  func find(_ digest: ArraySlice<UInt8>, _ store: borrowing Keyspace) -> (
     text: Bytes, isResting: Bool
   )? {
     guard digest.count == 40 else { return nil }
-    let key = Bytes(upTo: StoredTable.prefixBytes + digest.count) { key in
-      table.writePrefix(to: &key)
+    let prefix = scope.prefix(of: .scripts)
+    let key = Bytes(upTo: prefix.count + digest.count) { key in
+      key.append(prefix)
       for digit in digest { key.append(digit &- 0x41 < 6 ? digit + 0x20 : digit) }
     }
     if let text = store.backend.get(key) { return (text, false) }
@@ -43,7 +46,7 @@ enum StoredScripts {
   }
 
   /// Returns enough of a script for its ``ScriptHeader``, or nil if it's unknown or at rest.
-  static func head(named digest: Bytes, _ store: borrowing Keyspace) -> Bytes? {
+  func head(named digest: Bytes, _ store: borrowing Keyspace) -> Bytes? {
     var head: Bytes?
     store.backend.lend(scriptKey(digest), upTo: ScriptHeader.bytesMax) { text, _ in
       head = ScriptHeader.isPresent(in: text) ? text.array : []
@@ -51,22 +54,22 @@ enum StoredScripts {
     return head
   }
 
-  static func contains(_ digest: Bytes, _ store: borrowing Keyspace) -> Bool {
+  func contains(_ digest: Bytes, _ store: borrowing Keyspace) -> Bool {
     isReady(digest, store) ? true : hasTicket(digest, store)
   }
 
-  private static func isReady(_ digest: Bytes, _ store: borrowing Keyspace) -> Bool {
+  private func isReady(_ digest: Bytes, _ store: borrowing Keyspace) -> Bool {
     store.backend.size(of: scriptKey(digest)) != nil
   }
 
-  private static func hasTicket(_ digest: Bytes, _ store: borrowing Keyspace) -> Bool {
+  private func hasTicket(_ digest: Bytes, _ store: borrowing Keyspace) -> Bool {
     store.backend.size(of: tickets + digest) != nil
   }
 
   // MARK: - Storing
 
   /// Stores a script that is about to run, so that any node can run it by its digest.
-  static func keep(
+  func keep(
     _ text: Bytes, named digest: Bytes, isStored: Bool = false, _ store: inout Keyspace
   ) throws(CommandError) {
     try store.meter.charge(WorkMeter.lookupUnits)
@@ -76,22 +79,22 @@ enum StoredScripts {
       if !hasTicket(digest, store) { try beginTurn(adding: text.count, &store) }
       store.backend.put([], for: tickets + digest)
     } else {
-      try store.meter.charge(WorkMeter.changeUnits + Self.scriptsMax * WorkMeter.visitUnits + text.count)
+      try store.meter.charge(WorkMeter.changeUnits + scriptsMax * WorkMeter.visitUnits + text.count)
       var (count, bytes) = (0, text.count)
-      store.backend.scan(from: table.prefix, to: table.end, upTo: 0) { _, value in
+      store.backend.scan(from: scope.prefix(of: .scripts), to: scope.end(of: .scripts), upTo: 0) { _, value in
         (count, bytes) = (count + 1, bytes + value.total)
         return true
       }
-      if count >= Self.scriptsMax || bytes > Self.scriptBytesMax { removeAll(&store) }
+      if count >= scriptsMax || bytes > scriptBytesMax { removeAll(&store) }
     }
     store.backend.put(text, for: scriptKey(digest).array)
   }
 
   /// Puts all scripts with tickets to rest, and evicts the oldest until a new one fits.
-  private static func beginTurn(adding newBytes: Int, _ store: inout Keyspace) throws(CommandError) {
+  private func beginTurn(adding newBytes: Int, _ store: inout Keyspace) throws(CommandError) {
     try store.meter.charge(scriptsMax * WorkMeter.visitUnits)
     var (resting, used) = ([(key: Bytes, turn: UInt64, bytes: Int)](), [Bytes]())
-    store.backend.scan(from: tickets, to: table.end, upTo: turnBytes) { key, value in
+    store.backend.scan(from: tickets, to: scope.end(of: .scripts), upTo: turnBytes) { key, value in
       if value.total < turnBytes {
         used.append(key)
       } else {
@@ -101,7 +104,8 @@ enum StoredScripts {
     }
     let turn = (resting.map(\.turn).max() ?? 0) &+ 1
     for key in used {
-      let text = store.backend.replace(nil, for: table.prefix + key.dropFirst(tickets.count)) ?? []
+      let text =
+        store.backend.replace(nil, for: scope.prefix(of: .scripts) + key.dropFirst(tickets.count)) ?? []
       try store.meter.charge(2 * WorkMeter.changeUnits + text.count)
       store.backend.put(InlineBytes(littleEndian: turn).array + text, for: key)
       resting.append((key, turn, text.count))
@@ -118,7 +122,7 @@ enum StoredScripts {
   }
 
   /// Stores a script that no EVAL evicts.
-  static func load(_ text: Bytes, named digest: Bytes, _ store: inout Keyspace) throws(CommandError) {
+  func load(_ text: Bytes, named digest: Bytes, _ store: inout Keyspace) throws(CommandError) {
     guard store.rules.followsRedis74 else { return try keep(text, named: digest, &store) }
     try store.meter.charge(2 * WorkMeter.lookupUnits)
     if hasTicket(digest, store) {
@@ -138,10 +142,12 @@ enum StoredScripts {
     store.backend.put(text, for: scriptKey(digest).array)
   }
 
-  static func removeAll(_ store: inout Keyspace) { store.backend.delete(from: table.prefix, to: table.end) }
+  func removeAll(_ store: inout Keyspace) {
+    store.backend.delete(from: scope.prefix(of: .scripts), to: scope.end(of: .scripts))
+  }
 
   /// Whether a pair of a snapshot is well-formed, and any script in it is stored under its own digest.
-  static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
+  func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
     if key == totalsKey { return value.count == 16 }
     guard key.starts(with: tickets) else {
       return key == scriptKey(CompiledScriptCache.digest(of: value)).array
@@ -152,10 +158,5 @@ enum StoredScripts {
   }
 
   /// Returns the stored key for a digest in lowercase.
-  private static func scriptKey(_ digest: Bytes) -> InlineBytes {
-    InlineBytes(upTo: StoredTable.prefixBytes + digest.count) { key in
-      table.writePrefix(to: &key)
-      key.append(digest)
-    }
-  }
+  private func scriptKey(_ digest: Bytes) -> InlineBytes { scope.key(digest, in: .scripts) }
 }

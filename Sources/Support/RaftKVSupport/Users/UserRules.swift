@@ -52,6 +52,11 @@ extension User {
         throw CommandError("ERR Error in ACL SETUSER modifier '\(shown)': \(error.text)")
       }
     }
+    guard !flags.contains(.owner) || ownedNamespace != nil else {
+      throw CommandError(
+        "ERR an owner must have exactly one namespace: give 'resetdbs db=NAME', or 'noowner' for a user with several"
+      )
+    }
   }
 
   private mutating func apply(_ rule: Bytes) throws(ACLRuleError) {
@@ -86,6 +91,8 @@ extension User {
     case "nocommands": commands = ["-@all"]
     case "alldbs": (databases, flags) = ([], flags.union(.allDatabases))
     case "resetdbs": (databases, flags) = ([], flags.subtracting(.allDatabases))
+    case "owner": flags.insert(.owner)
+    case "noowner": flags.remove(.owner)
     case "clearselectors": break
     case "reset":
       let former = self

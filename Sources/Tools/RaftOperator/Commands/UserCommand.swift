@@ -20,6 +20,7 @@ struct UserCommand: ParsableCommand {
   enum RolePreset: String, ExpressibleByArgument, CaseIterable {
     case read
     case write
+    case owner
     case admin
     case monitor
 
@@ -34,24 +35,25 @@ struct UserCommand: ParsableCommand {
       return switch self {
       case .read: ["~*", "+@read"] + scripts + common
       case .write: ["~*", "+@read", "+@write", "+script|load"] + scripts + common
+      case .owner: ["~*", "&*", "+@all", "owner"]
       case .admin: ["~*", "&*", "+@all"]
       case .monitor: ["+dbsize"] + common
       }
     }
 
-    /// The rules for channels. All namespaces share them, so a user of a single namespace gets none.
+    /// The rules for channels. Only owners have their own, so other users of a single namespace get none.
     var channelRules: [String] {
       switch self {
       case .read: ["&*", "+@pubsub", "-publish"]
       case .write: ["&*", "+@pubsub"]
-      case .admin, .monitor: []
+      case .owner, .admin, .monitor: []
       }
     }
   }
 
   /// A user with a role.
   struct UserRoleArguments: ParsableArguments {
-    @Option(help: "The role of the user: read, write, admin or monitor.") var role: RolePreset
+    @Option(help: "The role of the user: read, write, owner, admin or monitor.") var role: RolePreset
     @Option(name: .shortAndLong, help: "The only namespace that the user may use. (default: all)")
     var namespace: String?
     @Argument(help: "The name.") var name: String
@@ -59,6 +61,9 @@ struct UserCommand: ParsableCommand {
     func validate() throws {
       guard namespace == nil || role != .admin else {
         throw ValidationError("--role admin is for all namespaces; remove --namespace")
+      }
+      guard namespace != nil || role != .owner else {
+        throw ValidationError("--role owner needs the namespace that the user owns; add --namespace NAME")
       }
       guard namespace.map({ !$0.isEmpty && !$0.contains { " ,\t\n".contains($0) } }) ?? true else {
         throw ValidationError(
@@ -88,7 +93,8 @@ struct UserCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Add a user, or change the role and password of one.",
       discussion: """
-        Asks for the password, or reads it from standard input. read: read keys. write: read and change keys. monitor: see how \
+        Asks for the password, or reads it from standard input. read: read keys. write: read and change keys. owner: use the \
+        namespace of --namespace as a Redis server of its own, with private channels, functions and scripts. monitor: see how \
         the cluster is doing. admin: do everything, and manage members, users and copies of the data.
         """)
 

@@ -1,0 +1,78 @@
+import RaftCore
+import RaftServer
+
+/// Translates between the JSON requests of an owner and the cluster. As for its Redis clients, its namespace is database 0.
+struct JSONOwnerView {
+  let namespace: Bytes
+
+  private func place(_ name: Bytes) -> Bytes { name == JSONRequest.defaultNamespace ? namespace : name }
+
+  /// Returns an operation with the owner's namespace in place of the default one.
+  func placing(_ operation: ClientOperation) -> ClientOperation {
+    switch operation {
+    case .write(let command): return .write(placing(command))
+    case .writeOnce(let command, let stamp): return .writeOnce(placing(command), stamp)
+    case .read(let query): return .read(placing(query))
+    case .readStale(let query): return .readStale(placing(query))
+    case .watch(var request):
+      request.filter.namespace = place(request.filter.namespace)
+      return .watch(request)
+    default: return operation
+    }
+  }
+
+  private func placing(_ command: KeyValueCommand) -> KeyValueCommand {
+    switch command {
+    case .put(let name, let key, let value): return .put(namespace: place(name), key: key, value: value)
+    case .delete(let name, let key): return .delete(namespace: place(name), key: key)
+    case .change(var changes):
+      for index in changes.indices { changes[index].namespace = place(changes[index].namespace) }
+      return .change(changes)
+    default: return command
+    }
+  }
+
+  private func placing(_ query: KeyValueQuery) -> KeyValueQuery {
+    switch query {
+    case .get(let name, let key): return .get(namespace: place(name), key: key)
+    case .lookup(let name, let key): return .lookup(namespace: place(name), key: key)
+    case .page(var page):
+      page.namespace = place(page.namespace)
+      return .page(page)
+    default: return query
+    }
+  }
+
+  /// Returns an answer without what it tells of other namespaces.
+  func limiting(_ answer: ClientAnswer) -> ClientAnswer {
+    switch answer {
+    case .status(let status): return .status(Self.membership(in: status))
+    case .read(.success(.figures(let all))):
+      var figures = KeyspaceFigures.unknown
+      figures.namespaces = all.namespaces.filter { $0.name == namespace }
+      figures.settings = all.settings.overridden(
+        by: all.record(of: namespace)?.settings ?? NamespaceSettings())
+      return .read(.success(.figures(figures)))
+    default: return answer
+    }
+  }
+
+  /// Returns the part of a status with which clients find a node. Sizes, traffic and problems are those of all namespaces.
+  private static func membership(in status: NodeStatus) -> NodeStatus {
+    var limited = NodeStatus()
+    (limited.id, limited.address, limited.role, limited.term) = (
+      status.id, status.address, status.role, status.term
+    )
+    (limited.leaderAddress, limited.clusterID) = (status.leaderAddress, status.clusterID)
+    (limited.commitIndex, limited.appliedIndex) = (status.commitIndex, status.appliedIndex)
+    (limited.lastIndex, limited.store, limited.version) = (status.lastIndex, status.store, status.version)
+    (limited.level, limited.silenceMilliseconds) = (status.level, status.silenceMilliseconds)
+    limited.members = status.members.map { member in
+      var member = member
+      (member.traffic, member.space, member.problems, member.lastWords) = (nil, nil, nil, nil)
+      return member
+    }
+    limited.notes = ["An owner sees only the members. For sizes, traffic and problems, use the role monitor."]
+    return limited
+  }
+}
