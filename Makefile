@@ -160,9 +160,9 @@ apps: release ## Run Redis libraries and whole programs (needs micromamba) again
 	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq php=php-cli php-predis php-redis
 	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
 
-life: release ## Check that a node's writes, files and memory follow its clients' work, with 1 GiB (needs root); ARGUMENTS: --short, --only SCENE
+life: bundle ## Check that a node's writes, files and memory follow its clients' work, with 1 GiB (needs root); ARGUMENTS: --short, --only SCENE
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2
-	@Scripts/python.sh Tests/Scenarios/life.py .build/release/raftnode $(ARGUMENTS)
+	@Scripts/python.sh Tests/Scenarios/life.py .build/bundle/bin/raftnode $(ARGUMENTS)
 
 ##@ Search for bugs
 

@@ -28,7 +28,7 @@ link() {
   clang -c -fPIC Packaging/jemalloc.c -o "$work/options.o"
   swiftc -static-stdlib -emit-executable -o "$1" "@$objects" "$work"/*.o \
     -Xlinker --defsym=main=raftnode_main -Xlinker --gc-sections -Xlinker -s -Xlinker -z -Xlinker now \
-    -l_FoundationCollections -l_FoundationCShims \
+    -Xlinker --wrap=je_extent_dalloc_mmap -l_FoundationCollections -l_FoundationCShims \
     -L "$work" -Xlinker --start-group "$work"/*.a -Xlinker --end-group -lz -lstdc++
 }
 

@@ -9,6 +9,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
 RELEASE = ".build/release/raftnode"
+# The executable that we ship has another allocator than a plain build, so the soaks and the tests of memory run on it.
+SHIPPED = ".build/bundle/bin/raftnode"
 SQLITE = "Examples/ReplicatedSQLite"
 NIO = "Examples/NIOTransport"
 
@@ -185,7 +187,7 @@ def sanitizers(_: list[Test]) -> list[Check]:
 
 
 def upgrades(_: list[Test]) -> list[Check]:
-    """The comparison runs alone. Otherwise, its fifteen nodes would starve those of the trials into elections."""
+    """The comparison runs alone. Otherwise, its many nodes would starve those of the trials into elections."""
     comparison = scenario("releases", f"compare-releases.py {RELEASE}")
     comparison.after = "upgrades"
     return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000), comparison]
@@ -210,7 +212,7 @@ def processes_more(tests: list[Test]) -> list[Check]:
     own = [test for test in tests if test.has_processes and test.is_long and test.phase.startswith("processes")]
     slow = {"heavy", "long"}
     return [
-        scenario("life", f"life.py {RELEASE} --short", 2_400),
+        scenario("life", f"life.py {SHIPPED} --short", 2_400),
         scenario("imports with few rights", f"test-importing.py {RELEASE} few_rights"),
         pytest("test_moving", "heavy"),
         pytest("test_moving", executable=".build/debug/raftnode"),
@@ -230,8 +232,9 @@ def soaks(tests: list[Test]) -> list[Check]:
     own = [test for test in tests if test.phase == "soaks"]
     first = suites(own, "database")
     second = suites(own, "memory", after=first[0].name)
-    # A release has another allocator than a plain build, and its promises must hold with that one.
-    last = pytest(MEMORY_LIMIT, executable=".build/bundle/bin/raftnode")
+    for check in (*first, *second):
+        check.environment["RAFTNODE"] = SHIPPED
+    last = pytest(MEMORY_LIMIT, executable=SHIPPED)
     last.after = second[0].name
     return [*first, *second, last]
 

@@ -4,7 +4,7 @@
 # With LIMITS=tight, work and replies have the limits for untrusted clients. The leader must stay, and an honest client must be
 # served in time. With LIMITS=default, that client may have to wait. In both cases, no node may die or exceed MEMORY_MIB.
 # With LIMITS=memory, hungry.py runs instead, with the words in ARGUMENTS.
-# PROGRAMS names a folder with raftnode and raftfuzz, which are then not built.
+# PROGRAMS names a folder with raftnode and raftfuzz, which are then not built. RAFTNODE names another executable for the nodes.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 seconds=$1 seed=$2
@@ -23,9 +23,10 @@ if [ -z "$folder" ]; then
   for product in raftnode raftfuzz; do Scripts/build.sh --configuration "$configuration" --product "$product"; done
   folder=$(swift build --configuration "$configuration" --show-bin-path)
 fi
+raftnode=${RAFTNODE:-$folder/raftnode}
 if [ "$limits" = memory ]; then
   read -ra arguments <<<"${ARGUMENTS:-}"
-  exec Scripts/python.sh Scripts/fuzz/hungry.py "$folder/raftnode" --seconds "$seconds" --seed "$seed" ${arguments[@]+"${arguments[@]}"}
+  exec Scripts/python.sh Scripts/fuzz/hungry.py "$raftnode" --seconds "$seconds" --seed "$seed" ${arguments[@]+"${arguments[@]}"}
 fi
 logs=$(mktemp -d)
 pids=()
@@ -53,19 +54,19 @@ addresses="127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
 options=(--data-bytes-max $((data << 20)) --log-bytes-max $((log << 20)))
 if [ "$limits" = tight ]; then options+=(--value-bytes-max 1048576); fi
 for port in "${ports[@]}"; do
-  "$folder/raftnode" --ip "127.0.0.1:$port" --peers "$addresses" "${options[@]}" >"$logs/$port.log" 2>&1 &
+  "$raftnode" --ip "127.0.0.1:$port" --peers "$addresses" "${options[@]}" >"$logs/$port.log" 2>&1 &
   pids+=($!)
 done
 
 for ((try = 0; try < 100; try++)); do
-  if "$folder/raftnode" config get --ip "127.0.0.1:${ports[0]}" >/dev/null 2>&1; then break; fi
+  if "$raftnode" config get --ip "127.0.0.1:${ports[0]}" >/dev/null 2>&1; then break; fi
   sleep 0.2
 done
 patience=(--patient)
 if [ "$limits" = tight ]; then
   patience=()
-  "$folder/raftnode" config set reply-limit 8mb --ip "127.0.0.1:${ports[0]}"
-  "$folder/raftnode" config set work-limit "${WORK_LIMIT:-50ms}" --ip "127.0.0.1:${ports[0]}"
+  "$raftnode" config set reply-limit 8mb --ip "127.0.0.1:${ports[0]}"
+  "$raftnode" config set work-limit "${WORK_LIMIT:-50ms}" --ip "127.0.0.1:${ports[0]}"
 fi
 status=0
 "$folder/raftfuzz" commands --nodes "$addresses" --seconds "$seconds" --seed "$seed" ${patience[@]+"${patience[@]}"} || status=1

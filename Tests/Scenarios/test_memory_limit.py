@@ -440,3 +440,33 @@ def test_smallest_member_limits_commands(raftnode, tmp_path):
         tiny.start(Path(raftnode).resolve())
         eventually("the limit rises", lambda: not 0 < limit() < 512 * MIB)
         assert len(transaction().items) == 4
+
+
+@pytest.mark.parametrize("mebibytes", [None, 1_024], ids=["without a limit", "under ulimit -d"])
+def test_scattered_deletions_return_memory_and_split_no_mappings(raftnode, tmp_path, mebibytes):
+    def resident():
+        return 1_024 * int(re.findall(r"RssAnon:\s*(\d+)", (process / "status").read_text())[0])
+
+    def mappings():
+        return len((process / "maps").read_text().splitlines())
+
+    executable = with_memory(raftnode, mebibytes, tmp_path) if mebibytes else raftnode
+    # The log shares the values, so it must be short for a deletion to free them.
+    arguments = [*PATIENT, "--log-bytes-max", "8MB"]
+    with Cluster(executable, 1, store="memory", arguments=arguments) as cluster, cluster.nodes[0].redis(600) as client:
+        process = Path(f"/proc/{cluster.nodes[0].process.pid}")
+        empty, first_mappings = resident(), mappings()
+        batches = [range(start, start + 500) for start in range(0, 20_000, 500)]
+        for batch in batches:
+            assert {reply.raw for reply in client.pipeline(["SET", n, bytes(4_000)] for n in batch)} == {b"+OK\r\n"}
+        full = resident()
+        for batch in batches:
+            assert client.insist("DEL", *batch[::2]).text == b"250"
+        # glibc returns only the pages that lie wholly within a free block, and these values leave it none.
+        if b"<jemalloc>" in raftnode.read_bytes():
+            eventually("the deleted values' pages are returned", lambda: resident() < full - 20 * MIB)
+        # A mapping for each remaining value would reach `vm.max_map_count` with less than 1 GiB of data.
+        assert mappings() < first_mappings + 1_000
+        client.insist("FLUSHALL")
+        eventually("the other pages are returned", lambda: resident() < empty + 32 * MIB)
+        client.insist("SET", "long", bytes(60 * MIB))

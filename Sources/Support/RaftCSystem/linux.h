@@ -16,16 +16,19 @@ static inline void csystem_name_thread(const char *name) { prctl(PR_SET_NAME, na
 // The controls of jemalloc, which a release's executable contains. Elsewhere, it's null unless jemalloc is preloaded.
 extern int mallctl(const char *name, void *value, size_t *size, void *new_value, size_t new_size) __attribute__((weak));
 
+static inline int csystem_has_jemalloc(void) { return mallctl != NULL; }
+
 // Reports the bytes in the allocator's used and free blocks. Returns 0 if the C library can't count beyond 2 GiB.
 static inline int csystem_measure_heap(size_t *used, size_t *unused) {
   if (mallctl) {
     // Its statistics change only with their epoch.
     unsigned long long epoch = 1;
-    size_t active = 0, size = sizeof active;
+    size_t active = 0, retained = 0, size = sizeof active;
     if (mallctl("epoch", NULL, NULL, &epoch, sizeof epoch) || mallctl("stats.allocated", used, &size, NULL, 0) ||
-        mallctl("stats.active", &active, &size, NULL, 0))
+        mallctl("stats.active", &active, &size, NULL, 0) || mallctl("stats.retained", &retained, &size, NULL, 0))
       return 0;
-    *unused = active > *used ? active - *used : 0;
+    // Like glibc's free blocks after a trim, retained ranges have no pages, but `ulimit -d` counts them.
+    *unused = (active > *used ? active - *used : 0) + retained;
     return 1;
   }
 #if defined(__GLIBC__) && (__GLIBC__ > 2 || __GLIBC_MINOR__ >= 33)

@@ -44,8 +44,14 @@ package enum SystemAllocator {
     releasing.asyncAfter(deadline: .now() + 1) { withExtendedLifetime(value) {} }
   }
 
-  /// The size of the largest heap that a serving thread may walk. A larger one could take until an election.
-  package static var walkedBytesMax: Int { 2 << 30 }
+  /// The size of the largest heap that a serving thread may measure or trim. glibc walks its heap for that, and a larger one
+  /// could take until an election. jemalloc keeps counters and a list of its free pages, so it needs no limit.
+  package static var walkedBytesMax: Int {
+    #if os(Linux)
+    if csystem_has_jemalloc() != 0 { return .max }
+    #endif
+    return 2 << 30
+  }
 
   /// The bytes in the allocator's used and free blocks; nil if it doesn't tell. It blocks every allocation while it counts.
   package static var heap: (usedBytes: Int, freeBytes: Int)? {

@@ -202,8 +202,12 @@ enum BuiltProduct {
   private static let optimized =
     ProcessInfo.processInfo.environment["RAFTNODE_TEST_RELEASE"]?.components(separatedBy: " ") ?? []
 
-  /// The path of a program that was built together with these tests, or of its release build.
+  /// The path of a program that was built together with these tests, or of its release build. As for the scenarios,
+  /// `RAFTNODE` can name another `raftnode`, such as the one that we ship.
   static func path(_ name: String) throws -> String {
+    if name == "raftnode", let path = ProcessInfo.processInfo.environment["RAFTNODE"], !path.isEmpty {
+      return path.hasPrefix("/") ? path : packageDirectory.appending(path: path).path
+    }
     if optimized.contains(name) { return packageDirectory.appending(path: ".build/release/\(name)").path }
     // The tests are either a separate program or a bundle in the build directory.
     #if canImport(Darwin)
