@@ -29,8 +29,12 @@ struct CollectionMemberBatch {
   var count: Int { rows.count }
   /// The length of all keys and values.
   var size: Int { bytes.count }
-  /// The charge for sorting the members.
-  var sortingUnits: Int { 4 * (count * WorkMeter.wordUnits + size) }
+
+  /// Returns the charge for sorting the members. A hash or a score nearly always decides, and the charge for reading a long
+  /// member covers comparing the rest.
+  func sortingUnits(by rules: Rules) -> Int {
+    4 * (count * WorkMeter.wordUnits + (rules.boundsPageCosts ? min(size, 64 * count) : size))
+  }
 
   func place(at row: Int) -> UInt64 { rows[row].place }
 

@@ -73,6 +73,8 @@ extension Keyspace {
     guard collection.count > 0 || collection.kind == .stream else {
       return try removeRecord(namespace: collection.namespace, key: collection.key)
     }
+    // The record is replaced in place, and its fixed charge covers the copy of these fields for undoing.
+    if collection.hasBuckets, rules.boundsPageCosts { meter.release(BucketTable.fieldBytes) }
     if collection.hasTree { return try set(withTree: collection) }
     if collection.isPacked {
       try set(
@@ -242,13 +244,16 @@ extension Keyspace {
   }
 
   /// Does the same without copies.
+  ///
+  /// - Parameter keepsBuckets: Whether the items of buckets count toward the memory of the command.
   mutating func lendItems(
     _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: Bytes = [],
-    to upper: Bytes? = nil, valueBytes: Int = .max, _ visit: TreeReader.Visitor
+    to upper: Bytes? = nil, valueBytes: Int = .max, keepsBuckets: Bool = true, _ visit: TreeReader.Visitor
   ) throws(CommandError) {
     if section == .members, collection.buckets.count > 0 {
       assert(upper == nil, "no command reads a range of hashes")
-      return try UnorderedMemberStorage.visit(collection, from: lower, valueBytes: valueBytes, &self, visit)
+      return try UnorderedMemberStorage.visit(
+        collection, from: lower, valueBytes: valueBytes, keepsBuckets: keepsBuckets, &self, visit)
     }
     let isBounded = upper != nil
     let hasRecords = try lower.borrow(with: upper ?? []) { start, end throws(CommandError) in

@@ -13,13 +13,16 @@ extension Keyspace {
   }
 
   /// Returns the bytes in `range` of a paged value, as far as it reaches.
+  ///
+  /// - Parameter isKept: Whether they count toward the memory of the command. If not, they only draw from the node's budget.
   @inline(never)
-  mutating func read(_ range: Range<Int>, of paged: PagedValueHead, in namespace: Bytes) throws(CommandError)
+  mutating func read(_ range: Range<Int>, of paged: PagedValueHead, in namespace: Bytes, isKept: Bool = true)
+    throws(CommandError)
     -> Bytes
   {
     let range = range.clamped(to: 0..<paged.count)
     guard !range.isEmpty else { return [] }
-    try charge(reading: range, of: paged, in: namespace)
+    try charge(reading: range, of: paged, in: namespace, isKept: isKept)
     return paged.bytes(range, in: namespace, backend)
   }
 
@@ -52,13 +55,16 @@ extension Keyspace {
     return page
   }
 
-  private mutating func charge(reading range: Range<Int>, of paged: PagedValueHead, in namespace: Bytes)
+  private mutating func charge(
+    reading range: Range<Int>, of paged: PagedValueHead, in namespace: Bytes, isKept: Bool = true
+  )
     throws(CommandError)
   {
     if paged.hasSinglePage { try meter.note(loaded: paged.count, at: paged.singlePageKey(in: namespace)) }
     let scanUnits = WorkMeter.lookupUnits + PagedValueHead.pages(of: range).count * WorkMeter.visitUnits
     try meter.charge((paged.hasSinglePage ? WorkMeter.pageUnits : scanUnits) + range.count)
-    try meter.gather(range.count)
+    if isKept { return try meter.gather(range.count) }
+    if range.count >= WorkMeter.drawBytes { try meter.makeRoom(for: range.count) }
   }
 
   /// Stores the record of a long string as a single page, and returns the head for its key; nil for any other record.

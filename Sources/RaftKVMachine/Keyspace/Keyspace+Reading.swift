@@ -64,7 +64,11 @@ extension Keyspace {
   mutating func payload(
     _ range: Range<Int>, behind header: StoredValue.Header, namespace: Bytes, key: some ByteString
   ) throws(CommandError) -> Bytes {
-    if header.isPaged { return try read(range, of: try paged(key, in: namespace), in: namespace) }
+    if header.isPaged {
+      let paged = try paged(key, in: namespace)
+      // A single page is read like the record that it would have been.
+      return try read(range, of: paged, in: namespace, isKept: !paged.hasSinglePage || !rules.boundsPageCosts)
+    }
     try meter.charge(copying: WorkMeter.lookupUnits + key.count + range.count)
     let place = range.lowerBound + header.length..<range.upperBound + header.length
     return backend.part(place, of: KeyLayout.storedKey(namespace: namespace, key: key.array))?.bytes ?? []

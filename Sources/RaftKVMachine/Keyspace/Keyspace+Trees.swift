@@ -57,6 +57,15 @@ extension Keyspace {
     _ = changedPages.insert(number, of: collection.id, at: revision, changes: tally.members)
   }
 
+  /// Removes a bucket. If it is counted, its bytes only move to the undo log.
+  mutating func removeBucket(_ page: LoadedTreePage, of collection: StoredCollection) throws(CommandError) {
+    if rules.boundsPageCosts, changedPages.contains(page.number, of: collection.id, at: revision) {
+      meter.release(page.bytes.count)
+      tally.undoBytes &-= page.bytes.count
+    }
+    try removeMember(collection.stored(page: page.number))
+  }
+
   /// Hands records that a tree no longer uses to the garbage collection, with all that are below them.
   mutating func detach(_ pages: [PageReference], from collection: StoredCollection) throws(CommandError) {
     let mark = DetachedPages(owner: collection.id, pages: pages).encoded
@@ -80,7 +89,9 @@ extension Keyspace {
       return collection.tree.splice(range, size: size, fill)
     }
     let isFirst = changedPages.insert(page.number, of: collection.id, at: revision, changes: tally.members)
-    let held = max(size, isFirst ? page.bytes.count : range.count)
+    // A page that is counted loses the bytes that undoing keeps.
+    let isCounted = tally.members > ChangedPageCounter.freeChanges && rules.boundsPageCosts
+    let held = max(size, isFirst ? page.bytes.count : isCounted ? 0 : range.count)
     try meter.hold(48 + collection.namespace.count + held)
     tally.undoBytes &+= held &- size
     beginUndo()

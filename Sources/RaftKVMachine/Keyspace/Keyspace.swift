@@ -81,6 +81,10 @@ package struct Keyspace: Sendable {
     /// The memory that it holds only to undo changes, and the size of the members that it has removed.
     var undoBytes = 0
     var removedBytes = 0
+    /// The most members that its latest command or transaction adds, or 0 if that is unknown, and how many of them the
+    /// ``LooseMemberPolicy`` has placed.
+    var expectedAdditions = 0
+    var placedAdditions = 0
     fileprivate var draws: UInt64 = 0
   }
 

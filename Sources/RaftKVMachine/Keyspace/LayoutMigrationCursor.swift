@@ -34,4 +34,14 @@ enum LayoutMigrationCursor {
     store.beginUndo()
     move(to: stored, in: &store)
   }
+
+  /// Makes the sweep look at all loose members of a collection, even if it has ended. The caller then saves the collection.
+  @inline(never)
+  static func revisit(_ collection: inout StoredCollection, _ store: inout Keyspace) {
+    guard exchange(&collection.buckets.unconvertedPlace, with: 1) != 1 else { return }
+    let stored = KeyLayout.storedKey(namespace: collection.namespace, key: collection.key.array)
+    if let position = position(in: store), !LexicographicMemberOrder.precedes(stored, position) { return }
+    store.beginUndo()
+    move(to: stored, in: &store)
+  }
 }

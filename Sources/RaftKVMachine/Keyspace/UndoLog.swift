@@ -81,6 +81,9 @@ struct UndoLog: Sendable {
   /// A number that changes with each mark and each undo. Within a round, only the oldest value of a key matters.
   private var round = 1
 
+  /// The approximate memory of the packed actions, in bytes.
+  var packedBytes: Int { places.count * MemoryLayout<ActionLocation>.stride + packed.count }
+
   /// Starts to record changes. The log must be closed.
   mutating func open(in inMemoryState: InMemoryState) {
     start = mark(in: inMemoryState)

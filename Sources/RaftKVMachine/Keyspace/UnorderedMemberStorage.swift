@@ -2,14 +2,19 @@ import RaftCore
 
 /// The members of a hash or a set without a tree, and the scores of a sorted set with several leaves. They are in a
 /// ``BucketTable``, or each has a record if the collection is from before feature level 10. The caller counts them.
+///
+/// From feature level 11, the work for a member is charged no higher than that for its record would be. Otherwise, a command
+/// that fitted into the limit before there were buckets could exceed it.
 enum UnorderedMemberStorage {
   /// Lends the value of a member to `read`, unless it's absent.
   static func lend(
     _ member: some ByteString, in collection: StoredCollection, _ store: inout Keyspace,
     to read: (BorrowedBytes) -> Void
   ) throws(CommandError) {
+    let start = store.meter.units
     if try lendFromBucket(member, in: collection, &store, to: read) { return }
     guard collection.mayHaveLooseMembers else { return try store.meter.charge(member.count) }
+    refund(since: start, &store)
     try collection.withStored(member: member) { key throws(CommandError) in
       try store.lendMember(key, to: read)
     }
@@ -18,8 +23,10 @@ enum UnorderedMemberStorage {
   static func contains(_ member: some ByteString, in collection: StoredCollection, _ store: inout Keyspace)
     throws(CommandError) -> Bool
   {
+    let start = store.meter.units
     if try lendFromBucket(member, in: collection, &store, to: { _ in }) { return true }
     guard collection.mayHaveLooseMembers else { return false }
+    refund(since: start, &store)
     return try store.hasMember(collection.stored(member: member))
   }
 
@@ -31,6 +38,12 @@ enum UnorderedMemberStorage {
     return try StoredCollection.withKey(ofMember: member) { key throws(CommandError) in
       try BucketReader.lend(key, in: collection, &store, to: read)
     }
+  }
+
+  /// Lowers the charge for work in the buckets to a cap. The default suits a caller that goes on to the member's record.
+  @inline(__always)
+  private static func refund(since start: Int, above cap: Int = 0, _ store: inout Keyspace) {
+    if store.rules.boundsPageCosts { store.meter.refund(since: start, above: cap) }
   }
 
   // MARK: - Changing
@@ -45,6 +58,7 @@ enum UnorderedMemberStorage {
     _ store: inout Keyspace
   ) throws(CommandError) -> Bool {
     var (isStored, wasStored) = (false, false)
+    let start = store.meter.units
     if collection.hasBuckets, member.count <= BucketTable.entryBytesMax {
       (isStored, wasStored) = try StoredCollection.withKey(ofMember: member) { key throws(CommandError) in
         try value.borrow { value throws(CommandError) in
@@ -52,10 +66,20 @@ enum UnorderedMemberStorage {
         }
       }
     }
-    if isStored, wasStored || isAbsent { return !wasStored }
-    if isStored { return try removeLoose(member, from: &collection, &store) == nil }
-    let former = try collection.withStored(member: member) { key throws(CommandError) in
-      try store.setMember(key, to: value, isAbsent: isAbsent)
+    if isStored {
+      if !wasStored, !isAbsent { wasStored = try removeLoose(member, from: &collection, &store) != nil }
+      // The caller has paid for finding out that the member is absent.
+      let units = isAbsent ? WorkMeter.updateUnits : WorkMeter.memberUnits
+      refund(since: start, above: units + member.count + value.count, &store)
+      return !wasStored
+    }
+    // A member that is known to be absent needs no second lookup, so its record costs that much less.
+    let skipsLookup = isAbsent && store.meter.units > start && store.rules.boundsPageCosts
+    refund(since: start, &store)
+    let former = try collection.withStored(member: member) { key throws(CommandError) -> Int? in
+      guard skipsLookup else { return try store.setMember(key, to: value, isAbsent: isAbsent) }
+      try store.addMember(key, value)
+      return nil
     }
     if former == nil, collection.hasBuckets { collection.buckets.looseCount += 1 }
     return former == nil && !wasStored
@@ -69,9 +93,12 @@ enum UnorderedMemberStorage {
     throws(CommandError) -> Int?
   {
     if collection.buckets.mayHold(memberBytes: member.count) {
+      let start = store.meter.units
       let size = try StoredCollection.withKey(ofMember: member) { key throws(CommandError) in
         try BucketEditor.remove(key, from: &collection, &store)
       }
+      let isCharged = size != nil || !collection.mayHaveLooseMembers
+      refund(since: start, above: isCharged ? WorkMeter.memberUnits + member.count : 0, &store)
       if let size { return size }
     }
     return try removeLoose(member, from: &collection, &store)
@@ -114,7 +141,7 @@ enum UnorderedMemberStorage {
     throws(CommandError)
   {
     var sorted = consume batch
-    try store.meter.charge(sorted.sortingUnits)
+    try store.meter.charge(sorted.sortingUnits(by: store.rules))
     sorted.sortByHash()
     for row in try BucketEditor.remove(sorted, from: &collection, &store) {
       try sorted.visit(row..<row + 1) { _, key, _ throws(CommandError) in
@@ -125,7 +152,8 @@ enum UnorderedMemberStorage {
 
   /// Visits the keys and values in a ``BucketTable`` in order, from a key on, until `body` returns false.
   static func visit(
-    _ collection: StoredCollection, from lower: Bytes, valueBytes: Int, _ store: inout Keyspace,
+    _ collection: StoredCollection, from lower: Bytes, valueBytes: Int, keepsBuckets: Bool,
+    _ store: inout Keyspace,
     _ body: TreeReader.Visitor
   ) throws(CommandError) {
     var (lower, portion) = (lower, 2)
@@ -136,7 +164,8 @@ enum UnorderedMemberStorage {
         collection, from: lower, before: end, count: portion, valueBytes, &store)
       var isWanted = true
       try lower.borrow { start throws(CommandError) in
-        _ = try BucketReader.visit(from: start, in: collection, &store) { key, value throws(CommandError) in
+        _ = try BucketReader.visit(from: start, in: collection, isKept: keepsBuckets, &store) {
+          key, value throws(CommandError) in
           if upper?.lend({ key.order(against: $0) >= 0 }) == true { return false }
           while isWanted, let first = loose.first, first.key.lend({ $0.order(against: key) < 0 }) {
             isWanted = try first.key.borrow(with: loose.removeFirst().value, body)

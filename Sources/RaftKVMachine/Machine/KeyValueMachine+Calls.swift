@@ -185,6 +185,7 @@ extension KeyValueMachine {
     let hasRoom =
       !keyspace.namespaces.hasSettings
       || !cursor.calls[cursor.position..<end].contains { keyspace.isFull($0.namespace) }
+    keyspace.expect(additions: cursor.calls.additionsMax(in: cursor.position..<end))
     keyspace.beginTransaction(hasRoom: hasRoom)
     while cursor.position < end, !keyspace.meter.hasRefused, denial == nil {
       if let found = executeNext(of: &cursor, isInTransaction: true), keyspace.rules.sharesGroups {

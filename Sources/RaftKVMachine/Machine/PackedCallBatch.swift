@@ -49,6 +49,16 @@ package struct PackedCallBatch: Sendable {
     unpacked { CommandTable.find(packed[($0.lowerBound + 2)...].prefix(Int(packed[$0.lowerBound + 1]))) }
   }
 
+  /// The most members that the calls can add.
+  fileprivate var additionsMax: Int {
+    var (start, count) = (packed.startIndex, 0)
+    while start < packed.endIndex, let end = end(ofCallAt: start) {
+      if packed[start] > 2 { count += memberCountMax(words: Int(packed[start]), initial: packed[start + 2]) }
+      start = end
+    }
+    return count
+  }
+
   private func unpacked<Item>(_ read: @escaping (Range<Int>) -> Item) -> UnfoldSequence<Item, Int> {
     sequence(state: packed.startIndex) { start in
       guard start < packed.endIndex, let end = end(ofCallAt: start) else { return nil }
@@ -125,4 +135,27 @@ package struct PackedCallBatch: Sendable {
       count += 1
     }
   }
+}
+
+extension [KeyValueCall] {
+  /// Returns the most members that some of the calls can add, unless they run scripts.
+  func additionsMax(in range: Range<Int>) -> Int {
+    var count = 0
+    for index in range {
+      let words = self[index].arguments.count
+      if words > 2 {
+        count += memberCountMax(words: words, initial: self[index].arguments.withWord(0) { $0.first ?? 0 })
+      } else if words == 1, let bundle = PackedCallBatch(self[index]) {
+        count += bundle.additionsMax
+      }
+    }
+    return count
+  }
+}
+
+/// Returns the most members that a call can add. Each takes two words, except in a set, whose commands begin with an S. Looking
+/// the command up would slow down every long transaction.
+@inline(__always)
+private func memberCountMax(words: Int, initial: UInt8) -> Int {
+  initial | 0x20 == UInt8(ascii: "s") ? words - 2 : (words - 1) / 2
 }

@@ -180,6 +180,9 @@ package struct WorkMeter: Hashable, Sendable {
   /// The memory that the running command may still take on the smallest member.
   var totalBytesLeft: Int { totalBytesMax &- heldBytes &- answeredBytes &- scriptBytes }
 
+  /// The memory that the settings and the smallest member allow a command, however much of it is taken.
+  var commandBytesMax: Int { min(limits.settings?[.workMemoryLimit] ?? .max, totalBytesMax) }
+
   /// Whether the members have less memory than the settings allow a command.
   var hasTotal: Bool { totalBytesMax < .max }
 
@@ -192,6 +195,15 @@ package struct WorkMeter: Hashable, Sendable {
     guard limits.countsWork else { return }
     guard !hasRefused, count <= budget - units else { throw refuseWork() }
     units += max(count, 0)
+  }
+
+  /// Gives back the units that were charged since the count was `start`, as far as they exceed a cap.
+  ///
+  /// It gives back no more than two changes cost. Otherwise, members that were chosen to collide could split and merge forty
+  /// buckets at the price of one.
+  @inline(__always)
+  mutating func refund(since start: Int, above cap: Int) {
+    units &-= min(max(units &- start &- cap, 0), 2 * Self.memberUnits)
   }
 
   /// Accounts for reading a stored value, of which the command may use only a part.

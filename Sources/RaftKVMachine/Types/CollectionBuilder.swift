@@ -14,16 +14,20 @@ enum CollectionBuilder {
   }
 
   /// Returns a collection that takes the place of an empty one. Of a member that the batch repeats, the last value counts.
-  static func build(_ empty: StoredCollection, from batch: CollectionMemberBatch, _ store: inout Keyspace)
+  static func build(
+    _ empty: StoredCollection, from batch: consuming CollectionMemberBatch, _ store: inout Keyspace
+  )
     throws(CommandError) -> StoredCollection
   {
-    var (record, distinct) = (empty.emptied(id: 0), batch)
+    var record = empty.emptied(id: 0)
+    var distinct = consume batch
     record.isLarge = true
-    try store.meter.charge(batch.sortingUnits)
+    try store.meter.charge(distinct.sortingUnits(by: store.rules))
+    // The members of a sorted set are often in order already. Keeping that order copies the rows.
+    let given = record.kind == .sortedSet ? distinct : nil
     distinct.sortByHash()
-    if record.kind == .sortedSet {
-      // The batch is often in order already.
-      try buildOrder(of: distinct.count < batch.count ? distinct : batch, in: &record, &store)
+    if let given {
+      try buildOrder(of: distinct.count < given.count ? distinct : given, in: &record, &store)
       if !record.lacksScoreRecords { try UnorderedMemberStorage.fill(&record, with: distinct, &store) }
     } else if distinct.fitsTree, distinct.size <= treeBytesMax {
       var appender = TreeAppender()
@@ -45,7 +49,7 @@ enum CollectionBuilder {
     throws(CommandError)
   {
     var (ordered, appender, isSimple) = (batch, TreeAppender(), true)
-    try store.meter.charge(batch.sortingUnits)
+    try store.meter.charge(batch.sortingUnits(by: store.rules))
     ordered.sortByScore()
     set.beginTree()
     try ordered.visitScores { member, score throws(CommandError) in

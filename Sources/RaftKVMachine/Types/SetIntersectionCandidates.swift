@@ -52,7 +52,8 @@ struct SetIntersectionCandidates {
     throws(CommandError) -> [Range<Int>]
   {
     var (kept, next) = ([Range<Int>](), 0)
-    try store.lendItems(.members, of: set.record) { [candidates] key, _ in
+    let isCharged = !store.rules.boundsPageCosts
+    try store.lendItems(.members, of: set.record, keepsBuckets: isCharged) { [candidates] key, _ in
       while next < candidates.count {
         let order = keys.part(candidates[next]).order(against: key)
         if order > 0 { return true }

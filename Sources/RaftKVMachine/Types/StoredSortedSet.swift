@@ -157,7 +157,7 @@ struct StoredSortedSet: PackableCollectionType {
     let range = isHighest ? record.count - count..<record.count : 0..<count
     let found = try members(ranked: range, &store)
     if removesByPages(count, by: store.rules) {
-      try remove(ranked: range, mayCopyLong: false, &store)
+      try remove(ranked: range, mayCopyLong: false, readCount: count, &store)
     } else if !found.isEmpty {
       var rest = self
       try rest.remove(found, &store)
@@ -286,7 +286,9 @@ struct StoredSortedSet: PackableCollectionType {
       let units = store.rules.unitsOnlyReject ? WorkMeter.unitsMax : store.meter.unitsLeft
       let fits = ranks.count < units / (3 * WorkMeter.memberUnits)
       if removesByPages(ranks.count, by: store.rules) {
-        try remove(ranked: ranks, mayCopyLong: !fits, &store)
+        let readCount = found.count
+        found = []
+        try remove(ranked: ranks, mayCopyLong: !fits, readCount: readCount, &store)
         return ranks.count
       }
       if ranks.count == record.count || !fits && ranks.count > record.count / 2 {
@@ -311,8 +313,12 @@ struct StoredSortedSet: PackableCollectionType {
 
   /// Removes many members of a tree, and saves the set. If those are most of it, it builds a new set from the others.
   ///
-  /// - Parameter mayCopyLong: Whether it may do so although some may be long, and take more memory than all that are removed.
-  private func remove(ranked ranks: Range<Int>, mayCopyLong: Bool, _ store: inout Keyspace)
+  /// - Parameters:
+  ///   - mayCopyLong: Whether it may do so although some may be long, and take more memory than all that are removed.
+  ///   - readCount: How many of the first members the command has read, so that they count toward its memory already.
+  private func remove(
+    ranked ranks: Range<Int>, mayCopyLong: Bool, readCount: Int, _ store: inout Keyspace
+  )
     throws(CommandError)
   {
     let keptCount = count - ranks.count
@@ -321,8 +327,12 @@ struct StoredSortedSet: PackableCollectionType {
       keptCount < ranks.count && ranks.count > TreeRangeRemover.keptCountMax
       && (mayCopyLong || !record.mayHaveLooseMembers)
     var (batch, rest) = (CollectionMemberBatch(), record)
-    for part in isCopied ? [0..<ranks.lowerBound, ranks.upperBound..<count] : [ranks] {
-      try TreeReader.visit(part, in: record, units: WorkMeter.wordUnits, &store) { place, mark in
+    let read: Range<Int> = ranks.prefix(store.rules.boundsPageCosts ? readCount : 0)
+    let unread = read.upperBound..<ranks.upperBound
+    for part in isCopied ? [0..<ranks.lowerBound, ranks.upperBound..<count] : [read, unread] {
+      try TreeReader.visit(
+        part, in: record, units: WorkMeter.wordUnits, isKept: part != read, &store
+      ) { place, mark in
         batch.add(place.part(from: 8), score: ScoredMember.score(at: place, mark))
         return true
       }

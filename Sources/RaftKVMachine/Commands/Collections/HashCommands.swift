@@ -82,6 +82,7 @@ enum HashCommands {
 
   private static func setFields(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Int64 {
     guard call.count % 2 == 0 else { throw call.wrongArity }
+    store.expect(additions: call.count / 2 - 1)
     var hash = try StoredHash.findOrCreate(call.key, in: call.namespace, &store)
     var added: Int64 = 0
     try call.visitPairs(from: 2) { field, value throws(CommandError) in

@@ -67,6 +67,7 @@ enum HashFieldGetSetExCommands {
 
   private static func set(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let request = try Request(call, hasValues: true, now: store.time, store.timeOffset)
+    store.expect(additions: request.fields.count)
     var hash = try StoredHash.findOrCreate(call.key, in: call.namespace, &store)
     if let mustExist = request.mustExist {
       for index in request.fields where try hash.contains(call.arguments.slice(index), &store) != mustExist {

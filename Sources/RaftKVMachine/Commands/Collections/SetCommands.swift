@@ -75,6 +75,7 @@ enum SetCommands {
   // MARK: - Single members
 
   private static func addMembers(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    store.expect(additions: call.count - 2)
     var set = try StoredSet.findOrCreate(call.key, in: call.namespace, &store)
     var added: Int64 = 0
     for index in 2..<call.count where try set.add(call.arguments.slice(index), &store) { added += 1 }

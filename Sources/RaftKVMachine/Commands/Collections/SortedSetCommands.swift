@@ -100,6 +100,7 @@ enum SortedSetCommands {
       guard let score = call.score(index) else { throw .notFloat }
       laterScores.append(score)
     }
+    store.expect(additions: laterScores.count + 1)
     guard
       var set = try StoredSortedSet.find(call.key, in: call.namespace, creates: !options.onlyPresent, &store)
     else {

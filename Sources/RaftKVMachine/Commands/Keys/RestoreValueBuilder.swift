@@ -10,6 +10,8 @@ struct RestoreValueBuilder {
   private var batch: CollectionMemberBatch?
   /// The memory that is held for them.
   private var batchBytes = 0
+  /// The memory of a member in the batch, beyond its bytes. Only a sorted set needs a second copy of the rows.
+  private let rowBytes: Int
   private var appender = TreeAppender()
   private var group = StreamConsumerGroup([], [])
   private var pending: StreamPendingEntryList?
@@ -19,6 +21,7 @@ struct RestoreValueBuilder {
 
   init(_ record: StoredCollection?, by rules: Rules) {
     self.record = record
+    rowBytes = record?.kind != .sortedSet && rules.boundsPageCosts ? 56 : WorkMeter.recordBytes
     if rules.worksByPages, let kind = record?.kind, kind != .list, kind != .stream {
       batch = CollectionMemberBatch()
     }
@@ -66,8 +69,8 @@ struct RestoreValueBuilder {
   private mutating func holdInBatch(_ bytes: Int, _ store: inout Keyspace) throws(CommandError) -> Bool {
     guard case .some = batch, bytes < LeafEntry.keyBytesMax else { return false }
     try store.meter.charge(WorkMeter.wordUnits + bytes)
-    try store.meter.hold(WorkMeter.recordBytes + bytes)
-    batchBytes += WorkMeter.recordBytes + bytes
+    try store.meter.hold(rowBytes + bytes)
+    batchBytes += rowBytes + bytes
     return true
   }
 
@@ -76,12 +79,14 @@ struct RestoreValueBuilder {
     guard store.rules.worksByPages, var record else { return }
     try appender.finish(&record, &store)
     self.record = record
-    guard let batch = batch.take() else { return }
-    if CollectionBuilder.takes(batch.count, of: record.kind, by: store.rules) {
-      store.meter.release(batchBytes - batch.count * WorkMeter.recordBytes)
-      (self.record, members) = (try CollectionBuilder.build(record, from: batch, &store), nil)
+    let count = batch?.count ?? 0
+    if CollectionBuilder.takes(count, of: record.kind, by: store.rules) {
+      store.meter.release(batchBytes - count * rowBytes)
+      self.record = try CollectionBuilder.build(record, from: batch.take() ?? CollectionMemberBatch(), &store)
+      members = nil
       return
     }
+    guard let batch = batch.take() else { return }
     store.meter.release(batchBytes)
     try batch.visit(0..<batch.count) { [kind = record.kind] _, key, value throws(CommandError) in
       let member = key.part(from: StoredCollection.hashBytes).array

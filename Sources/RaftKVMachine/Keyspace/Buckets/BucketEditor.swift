@@ -19,6 +19,12 @@ enum BucketEditor {
     if range.isEmpty, bucket.isOverfull, bucket.span.depth == BucketHashRange.depthMax {
       return (false, false)
     }
+    if range.isEmpty,
+      LooseMemberPolicy.keepsLoose(entryBytes: entry.size, beside: bucket, of: collection.id, &store)
+    {
+      LayoutMigrationCursor.revisit(&collection, &store)
+      return (false, false)
+    }
     try store.meter.charge(WorkMeter.newMemberUnits)
     try store.splice(&bucket.page, of: &collection, range, size: entry.size) { entry.write(to: &$0) }
     store.tally.members += 1
@@ -154,13 +160,13 @@ enum BucketEditor {
       var lower = isUpper ? other.page : bucket.page
       let upper = isUpper ? bucket.page : other.page
       let bytes: Bytes = [UInt8(sibling.depth - 1)] + lower.bytes.dropFirst() + upper.bytes.dropFirst()
-      try store.removeMember(collection.stored(page: upper.number))
+      try store.removeBucket(upper, of: collection)
       try store.rewrite(&lower, of: &collection, as: bytes)
       collection.buckets.count -= 1
       bucket = CollectionMemberBucket(span: sibling.parent, page: lower)
     }
     guard bucket.span.depth == 0, bucket.page.bytes.count == 1 else { return }
-    try store.removeMember(collection.stored(page: bucket.page.number))
+    try store.removeBucket(bucket.page, of: collection)
     collection.buckets.count = 0
   }
 }

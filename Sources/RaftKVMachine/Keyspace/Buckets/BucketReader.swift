@@ -66,7 +66,8 @@ enum BucketReader {
   /// Visits the entries of all buckets in order, from a key on. Returns false if `body` has.
   @discardableResult
   static func visit(
-    from lower: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource,
+    from lower: BorrowedBytes, in collection: StoredCollection, isKept: Bool = true,
+    _ source: inout some PageSource,
     _ body: TreeReader.Visitor
   ) throws(CommandError) -> Bool {
     guard collection.buckets.count > 0 else { return true }
@@ -85,7 +86,7 @@ enum BucketReader {
         }
         return reader.offset - start
       }
-      try source.noteVisits(units: count * WorkMeter.visitUnits + bytes, keptBytes: bytes)
+      try source.noteVisits(units: count * WorkMeter.visitUnits + bytes, keptBytes: isKept ? bytes : 0)
       guard isWanted, bucket.span.end < StoredCollection.placesEnd else { return isWanted }
       (search, isFirst) = (BucketDepthSearch(startingAt: bucket.span.end), false)
     }

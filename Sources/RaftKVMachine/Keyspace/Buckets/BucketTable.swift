@@ -21,7 +21,8 @@ struct BucketTable: Hashable, Sendable {
   /// The number of buckets. There are none without a short member.
   var count = 0
   var looseCount = 0
-  /// The place from which short members may still be loose, because they are from before feature level 10; 0 for none.
+  /// The place from which short members may still be loose; 0 for none. They are from before feature level 10, or the
+  /// ``LooseMemberPolicy`` has left them.
   var unconvertedPlace: UInt64 = 0
 
   /// Whether a bucket may have a member of some length.

@@ -14,6 +14,11 @@ struct ChangedPageCounter: Sendable {
   private var pages: Set<PageID>?
   private var revision: UInt64 = 0
 
+  /// Whether all bytes of a page are counted already.
+  func contains(_ number: UInt64, of collection: UInt64, at revision: UInt64) -> Bool {
+    revision == self.revision && pages?.contains(PageID(collection: collection, number: number)) == true
+  }
+
   /// Notes a change of a page, and returns whether it's the first one that counts.
   mutating func insert(_ number: UInt64, of collection: UInt64, at revision: UInt64, changes: Int) -> Bool {
     if revision != self.revision { (pages, self.revision) = (nil, revision) }
