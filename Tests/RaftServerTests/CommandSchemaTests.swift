@@ -135,11 +135,96 @@ struct CommandSchemaTests {
         _ = try decoder.singleValueContainer().decode(String.self)
         Issue.record("the type has got a value")
       }
+      func encode(to encoder: any Encoder) throws { try "strict".encode(to: encoder) }
     }
     indirect enum Endless<Value: Codable>: Codable { case more(Endless<[Value]>) }
     #expect(lost(Box(content: Strict()), by: Box<Strict>.self) == nil)
     #expect(lost(noted, by: Strict.self) == nil)
     #expect(CommandSchema(of: Endless<Int>.self).bytes.count < 2_000)
+  }
+
+  @Test("a type that forces its decoding starts, and its fields and cases are found")
+  func forcedDecoding() async throws {
+    struct Forced: Codable {
+      enum Keys: CodingKey { case size, note }
+      var size = New.Size.small
+      var note: String?
+
+      init(size: New.Size = .small, note: String? = nil) { (self.size, self.note) = (size, note) }
+
+      init(from decoder: any Decoder) {
+        guard let fields = try? decoder.container(keyedBy: Keys.self) else { fatalError("no fields") }
+        // swift-format-ignore: NeverUseForceTry
+        size = try! fields.decode(New.Size.self, forKey: .size)
+        // swift-format-ignore: NeverUseForceTry
+        note = try! fields.decodeIfPresent(String.self, forKey: .note)
+      }
+
+      func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: Keys.self)
+        try fields.encode(size, forKey: .size)
+        try fields.encodeIfPresent(note, forKey: .note)
+      }
+    }
+    struct Earlier: Codable { var size: Old.Size }
+    let replica = try await Replica.start(Machine<Forced>(), at: "127.0.0.1:0")
+    try await replica.ready()
+    try await replica.propose(Forced(note: "gift"))
+    await replica.stop()
+    #expect(lost(Forced(), by: Earlier.self) == nil)
+    #expect(lost(Forced(note: "gift"), by: Earlier.self) == "note")
+    #expect(lost(Forced(size: .extraLarge), by: Earlier.self) == "size.XL")
+  }
+
+  @Test("a new case is never taken out of a command to see whether the rest decodes")
+  func forcedCase() {
+    struct Forced: Codable {
+      enum CodingKeys: CodingKey { case step }
+      var step: New.Step
+
+      init(_ step: New.Step) { self.step = step }
+
+      init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        // swift-format-ignore: NeverUseForceTry
+        step = try! fields.decode(New.Step.self, forKey: .step)
+      }
+    }
+    struct Earlier: Codable { var step: Old.Step }
+    #expect(lost(Forced(.turn), by: Earlier.self) == "step.turn")
+  }
+
+  @Test("keys are found in classes, in types with many generic parameters, and in optimized libraries")
+  func kindsOfTypes() {
+    final class Boxed: Codable, Sendable {
+      let note: String?
+      init(note: String?) { self.note = note }
+    }
+    struct Wide<First: Codable & Sendable, Second: Codable & Sendable>: Codable {
+      var first: First
+      var second: Second
+    }
+    #expect(lost(Boxed(note: "gift"), by: Old.Item.self) == "note")
+    #expect(lost(Wide(first: 1, second: noted), by: Wide<Int, Old.Item>.self) == "second.note")
+    #expect(String(decoding: CommandSchema(of: URL.self).bytes, as: UTF8.self).contains("relative"))
+  }
+
+  @Test("a schema has the bytes that version 0.8 announces and stores")
+  func releasedBytes() {
+    struct Everything: Codable {
+      var step: New.Step
+      var sizes: [New.Size: Set<New.Rank>]
+      var box: Box<[Data]>
+      var empty: Old.Empty
+      var flag: Bool?
+    }
+    let released = """
+      CRcKBQcEc3RlcAUBBwVzaXplcwULBwNib3gFDwcFZW1wdHkFFQcEZmxhZwUWCgUHBHR1cm4FAgcEc3RvcAUDBwRtb3ZlBQUHBGp1\
+      bXAFCQcFY2hhaW4FCgoACgEHBnJlYXNvbgUEAQoBBwJfMAUGCgMHAmlkBQcHBG5vdGUFBAcFY291bnQFCAEBCgIHBmhlaWdodAUI\
+      BwV0d2lzdAUICgIHAl8wBQEHBHRoZW4FAQkCBQwFDQoCBwVzbWFsbAEHAlhMAQkBBQ4KAgcCMTABBwIyMAEKAgcEZGF0ZQUQBwdj\
+      b250ZW50BRIBAQkBBRMJAQUUAQoAAQ==
+      """
+    #expect(Data(CommandSchema(of: Everything.self).bytes).base64EncodedString() == released)
   }
 
   @Test("a damaged schema never traps")

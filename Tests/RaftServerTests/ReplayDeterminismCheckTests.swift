@@ -1,3 +1,4 @@
+import Foundation
 import RaftCore
 import Testing
 
@@ -32,7 +33,7 @@ struct ReplayDeterminismCheckTests {
   ) -> Bool {
     let revision = entry.index.rawValue
     guard check.needsOutcome(in: entry, revision: revision, at: time, isKeyed: isKeyed) else { return false }
-    check.note(outcome.encoded(), as: UInt64.self, of: "add", in: entry, revision: revision, isKeyed: isKeyed)
+    check.note(outcome, keyedAs: isKeyed ? outcome.encoded() : nil, of: "add", in: entry, revision: revision)
     if check.difference == nil { check.write() }
     return true
   }
@@ -128,7 +129,7 @@ struct ReplayDeterminismCheckTests {
   private func differs<Old: Codable & Sendable, New: Codable & Sendable>(_ old: Old, _ new: New) -> Bool {
     typealias Outcome = CodableMachine<Replying<New>>.Outcome
     let recorded = CodableMachine<Replying<Old>>.Outcome(old).encoded()
-    return ReplayOutcomeComparison.differs(Outcome(new).encoded(), from: recorded, as: Outcome.self)
+    return ReplayOutcomeComparison.differs(Outcome(new), as: Outcome(new).encoded(), from: recorded)
   }
 
   private enum Reply: Codable {
@@ -163,6 +164,57 @@ struct ReplayDeterminismCheckTests {
     #expect(!differs(Reply.refused, RenamedReply.denied) && !differs(Order(number: 1), RenamedOrder(id: 1)))
   }
 
+  @Test("any two errors are equal, at any depth, and differ from what is no error")
+  func errors() {
+    struct Fault: Error, Codable { var line: Int }
+    enum Reason: String, Error, Codable { case soldOut, closed }
+    enum Answer: Codable {
+      case done(Int)
+      case failed(Fault, attempts: Int)
+    }
+    let (old, new) = (Fault(line: 185), Fault(line: 201))
+    #expect(
+      !differs(old, new) && !differs(Reason.soldOut, Reason.closed) && !differs([old, old], [new, new]))
+    #expect(!differs(Answer.failed(old, attempts: 1), Answer.failed(new, attempts: 1)))
+    #expect(differs(Answer.failed(old, attempts: 1), Answer.failed(new, attempts: 2)))
+    #expect(differs(Answer.failed(old, attempts: 1), Answer.done(1)))
+    #expect(differs(Answer.done(1), Answer.failed(new, attempts: 1)))
+    #expect(differs(Fault?.none, Fault?.some(new)) && differs(Fault?.some(old), Fault?.none))
+  }
+
+  @Test("large numbers and dates may differ only by rounding")
+  func rounding() {
+    let date = Date(timeIntervalSince1970: 1_800_000_000)
+    for seconds in [0.01, 1, 64, 600] {
+      #expect(differs(date, date + seconds) && differs(1.8e9, 1.8e9 + seconds))
+    }
+    #expect(differs(10_000_000.0, 10_000_001.0) && differs(Float(1), Float(1.001)))
+    #expect(differs(Double.infinity, 1.0) && differs(Double.infinity, -Double.infinity))
+    var random = RandomSource(seed: 1)
+    for scale in [1e-9, 1, 1e6, 1e15] {
+      let terms = (0..<200).map { _ in Double.random(in: -0.5...1, using: &random) * scale }
+      #expect(!differs(terms.reduce(0, +), terms.reversed().reduce(0, +)))
+      #expect(!differs([Float(scale), 7], [7, Float(scale).nextUp]))
+    }
+  }
+
+  @Test("an outcome that fits has its usual bytes, and the encoding of a long one is given up")
+  func boundedEncoding() {
+    func check<Value: Codable & Sendable>(_ make: (Int) -> Value) {
+      for count in [0, 1, 30] {
+        let outcome = CodableMachine<Replying<Value>>.Outcome(make(count))
+        #expect(outcome.encoded(upTo: outcome.encoded().count) == outcome.encoded())
+      }
+      #expect(CodableMachine<Replying<Value>>.Outcome(make(500)).encoded(upTo: 400) == nil)
+    }
+    check { String(repeating: "a", count: $0) }
+    check { Bytes(repeating: 1, count: $0) }
+    check { [Data(repeating: 1, count: $0)] }
+    check { Set(0..<$0) }
+    check { Dictionary(uniqueKeysWithValues: (0..<$0).map { ("\($0)", Order(number: $0)) }) }
+    check { [[Int?]?](repeating: [nil], count: $0) }
+  }
+
   @Test("a field that has become nil is a difference, unlike one that was removed")
   func nilField() {
     #expect(differs(RenamedOrder(id: 1), RenamedOrder(id: nil)))
@@ -183,15 +235,16 @@ struct ReplayDeterminismCheckTests {
   }
 
   @Test("so do outcomes with their own encoding")
-  func plain() {
+  func plain() throws {
     func differs<New: ByteCodable>(_ old: some ByteCodable, _ new: New) -> Bool {
-      ReplayOutcomeComparison.differs(new.encoded(), from: old.encoded(), as: New.self)
+      ReplayOutcomeComparison.differs(new, as: new.encoded(), from: old.encoded())
     }
     #expect(differs(1 as UInt64, 2 as UInt64) && differs(UInt64?.none, UInt64?.some(1)))
     #expect(differs("out of stock", "order 1") && differs("order 1", "order 2"))
     #expect(!differs("a,b,c", "c,a,b") && !differs(true, 7 as UInt64))
     #expect(!differs(#"{"number":1}"#, #"{"left":9,"number":1}"#))
-    #expect(!ReplayOutcomeComparison.differs([2, 7, 9], from: [1, 7], as: Versioned.self))
-    #expect(ReplayOutcomeComparison.differs([2, 7, 9], from: [2, 8, 9], as: Versioned.self))
+    let versioned = try Versioned(decoding: [2, 7, 9])
+    #expect(!ReplayOutcomeComparison.differs(versioned, as: [2, 7, 9], from: [1, 7]))
+    #expect(ReplayOutcomeComparison.differs(versioned, as: [2, 7, 9], from: [2, 8, 9]))
   }
 }

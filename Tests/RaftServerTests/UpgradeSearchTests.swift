@@ -187,6 +187,49 @@ struct UpgradeSearchTests {
   @Test("a correct upgrade passes 200 seeds", .long)
   func correct() async throws { try await Self.search(NoFlaw.self, seeds: 1...200) }
 
+  /// Each replica sends the new fields at the moment at which it reports the new version.
+  private static func useFieldsAtOnce(seeds: ClosedRange<UInt64>) async throws {
+    typealias Shop = Second<NoFlaw>
+    @Sendable func send(_ command: some TypedCommand<Shop>, key: String?, to replica: CodableReplica<Shop>)
+      async throws
+    {
+      while !Task.isCancelled {
+        await awaitStatus(of: replica) { $0.machineVersion == 2 }
+        guard await replica.status().machineVersion == 2 else { return }
+        do {
+          try await replica.propose(command, idempotencyKey: key)
+          return
+        } catch let error as ReplicaError where error.reason != .notSupportedYet {
+          if error.reason == .stopping { return }
+          try await replica.ready()
+        } catch {
+          // Only a new leader that has dropped the entry of the version is an excuse.
+          if await replica.status().machineVersion == 2 { throw error }
+        }
+      }
+    }
+    try await TestCluster.search(Shop(), upgradingFrom: First(), seeds: seeds) { cluster in
+      cluster.onEachNode { node, index in
+        guard let replica = node.new else { return }
+        async let plain: Void = send(Shop.Wrap(color: "red"), key: nil, to: replica)
+        async let keyed: Void = send(Shop.Wrap(color: "blue"), key: "wrap \(index)", to: replica)
+        try await send(Shop.Place(customer: index, note: "gift"), key: "\(index)", to: replica)
+        _ = try await (plain, keyed)
+      }
+      // The faults go on during the whole upgrade.
+      while try await cluster.withRetries({ try await $0.read { $0.orders.compactMap(\.note).count } }) < 3 {
+        try await cluster.advance(by: .milliseconds(200))
+      }
+      try await cluster.settle()
+    }
+  }
+
+  @Test("a replica accepts new fields as soon as it reports the new version")
+  func fieldsAtOnce() async throws { try await Self.useFieldsAtOnce(seeds: 1...2) }
+
+  @Test("it does so in 100 upgrades in a row", .long)
+  func fieldsAtOnceOften() async throws { try await Self.useFieldsAtOnce(seeds: 1...100) }
+
   @Test("every node gets the new code, with a crash and a downgrade on the way", arguments: [1, 3])
   func course(nodes: Int) async throws {
     struct Done: Error {}

@@ -1,5 +1,6 @@
 """A developer fixes `apply`, and deploys the new build. The orders of customers must not change silently."""
 
+import os
 import queue
 import re
 import subprocess
@@ -26,10 +27,13 @@ class Replica:
         self.replies: queue.Queue[str] = queue.Queue()
         self.reader = threading.Thread()
 
-    def start(self, build: str, accepted: str = "-") -> None:
+    def start(self, build: str, accepted: str = "-", **variables: str) -> None:
         command = [str(PROGRAMS / build), self.kind, self.store, accepted, self.address, *self.peers]
         pipe = subprocess.PIPE
-        self.process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True)
+        environment = {**os.environ, "SWIFT_BACKTRACE": "enable=no", **variables}
+        self.process = subprocess.Popen(
+            command, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True, env=environment
+        )
         self.lines, self.replies = [], queue.Queue()
         self.reader = threading.Thread(target=self.read, args=[self.process.stdout], daemon=True)
         self.reader.start()
@@ -150,6 +154,40 @@ def test_a_stopped_replica_takes_the_state_of_a_peer(shop: Shop, tmp_path: Path)
     last.start(NEW)
     eventually("it is admitted", lambda: [peer.ask(replace) for peer in replicas[:2]] and "ready\n" in last.lines)
     assert last.ask("orders") == "bob"
+
+
+def test_the_fix_of_a_trap_serves_although_its_errors_have_moved(shop: Shop) -> None:
+    replicas = shop("typed", 3)
+    assert [replicas[0].ask(order) for order in ("ada 11", "bob 1")] == ["0", "1"]
+    assert [replica.ask("orders") for replica in replicas] == ["bob"] * 3
+    assert replicas[0].process
+    print("eve 0", file=replicas[0].process.stdin, flush=True)
+    eventually("a replica traps", lambda: any("an order has an item" in replica.log for replica in replicas))
+    for replica in replicas:
+        replica.kill()
+    for replica in replicas:
+        replica.start(NEW)
+    assert [replica.ask("orders") for replica in replicas] == ["bob"] * 3
+    assert replicas[0].ask("eve 0") == "0"
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_variable_in_the_error_keeps_the_cluster_and_its_entries(shop: Shop, kind: str) -> None:
+    replicas = shop(kind, 3)
+    hit_the_bug(replicas)
+    for replica in replicas:
+        replica.kill()
+    for replica in replicas:
+        replica.start(NEW)
+        assert not replica.serves()
+    [(name, code)] = {found for replica in replicas for found in re.findall(r"variable (\w+)=(\w+)", replica.log)}
+    for replica in replicas:
+        replica.start(NEW, **{name: code})
+    assert [replica.ask("orders") for replica in replicas] == ["ada"] * 3
+    assert all("restarted as a member of cluster" in replica.log for replica in replicas)
+    replicas[0].kill()
+    replicas[0].start(NEW)
+    assert replicas[0].ask("orders") == "ada"
 
 
 @pytest.mark.parametrize("kind", ["typed", "file"])

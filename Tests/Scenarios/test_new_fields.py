@@ -1,9 +1,11 @@
 """Upgrades a cluster of Examples/RollingUpgrade from its first version to its second, which adds a field to a command.
 
-SHOP_VERSION_1 and SHOP_VERSION_2 may name other executables than those of the debug build.
+SHOP_VERSION_1 and SHOP_VERSION_2 may name other executables than those of the debug build. SHOP_UPGRADES is the number
+of upgrades in a row.
 """
 
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -113,6 +115,30 @@ def test_a_new_field_waits_for_every_member(servers: list[Server]) -> None:
     first.start(2)
     first.await_ready()
     assert first.write("place rice gift") == "order 7"
+
+
+@pytest.mark.parametrize("number", range(int(os.environ.get("SHOP_UPGRADES", "3"))))
+def test_a_new_field_runs_as_soon_as_the_version_has_risen(servers: list[Server], number: int) -> None:
+    first, second, last = servers
+    assert first.write("place tea") == "order 1"
+    first.restart(2)
+    if number % 2 == 0:
+        second.restart(2)
+        last.restart(2)
+    else:
+        # The last server goes down before it has met the new code of the second, which hangs when it returns.
+        last.stop()
+        second.stop()
+        second.start(2)
+        second.await_ready()
+        second.process.send_signal(signal.SIGSTOP)
+        last.start(2)
+    for count, server in enumerate(reversed(servers), start=2):
+        server.await_order("restock")
+        assert server.write("place jam gift") == f"order {count}"
+        second.process.send_signal(signal.SIGCONT)
+    for server in servers:
+        assert server.ask("orders") == "tea" + ", jam (gift)" * 3
 
 
 def test_a_member_that_is_down_or_downgraded_counts(servers: list[Server]) -> None:

@@ -4,7 +4,7 @@ import RaftTransport
 protocol AnyCodableMachine {
   /// The names by which it recognizes its directory and its peers; nil if it has no fields.
   var outline: MachineSchema? { get }
-  var commandSchema: CommandSchema { get }
+  static var commandSchema: CommandSchema { get }
   var emptiedFields: DefaultedMissingFields { get }
   /// The reason why no replica can run it; nil if there is none.
   var fault: String? { get }
@@ -17,7 +17,7 @@ extension CodableMachine: AnyCodableMachine {
       "\(State.self) is a class, so commands would change it while other threads read it; make it a struct"
   }
 
-  var commandSchema: CommandSchema { CommandSchema(of: State.Command.self) }
+  static var commandSchema: CommandSchema { CommandSchema(of: State.Command.self) }
 
   var outline: MachineSchema? {
     guard case .open(let draft)? = try? CodableTreeEncoder.part(state, at: .root, isDeferring: true),

@@ -69,6 +69,7 @@ final class CodableTreeEncoder: Encoder {
 
   let place: LinkedCodingPath
   let isDeferring: Bool
+  let budget: EncodingBudget?
   /// Whether this is a whole value, which a nested container of the same name replaces instead of extending it.
   private(set) var isFinished = false
   private var single: CodableValueTree?
@@ -79,8 +80,8 @@ final class CodableTreeEncoder: Encoder {
   var elements: [ChildValue]?
   var bytes: Bytes = []
 
-  init(at place: LinkedCodingPath, isDeferring: Bool = false) {
-    (self.place, self.isDeferring) = (place, isDeferring)
+  init(at place: LinkedCodingPath, isDeferring: Bool = false, within budget: EncodingBudget? = nil) {
+    (self.place, self.isDeferring, self.budget) = (place, isDeferring, budget)
   }
 
   var codingPath: [any CodingKey] { place.path }
@@ -122,10 +123,11 @@ final class CodableTreeEncoder: Encoder {
 
   /// Encodes a value. With `isDeferring`, the arrays, dictionaries and sets in it are left for a ``CodableSnapshotEncoder``.
   static func part<Value: Encodable>(
-    _ value: Value, at place: @autoclosure () -> LinkedCodingPath, isDeferring: Bool
+    _ value: Value, at place: @autoclosure () -> LinkedCodingPath, isDeferring: Bool,
+    within budget: EncodingBudget? = nil
   ) throws -> ChildValue {
     guard isDeferring, Value.self != String.self, Value.self != Int.self, Value.self != Bytes.self else {
-      return .done(try encode(value, at: place()))
+      return .done(try encode(value, at: place(), within: budget))
     }
     // The cast of the value alone would also unwrap an optional.
     if Value.self is any StreamedCollection.Type, let collection = value as? any StreamedCollection {
@@ -137,13 +139,15 @@ final class CodableTreeEncoder: Encoder {
     return draft.whole ?? .open(draft)
   }
 
-  static func encode<Value: Encodable>(_ value: Value, at place: @autoclosure () -> LinkedCodingPath) throws
+  static func encode<Value: Encodable>(
+    _ value: Value, at place: @autoclosure () -> LinkedCodingPath, within budget: EncodingBudget? = nil
+  ) throws
     -> CodableValueTree
   {
     if Value.self == String.self, let text = value as? String { return .string(text) }
     if Value.self == Int.self, let number = value as? Int { return integer(number) }
     if Value.self == Bytes.self, let bytes = value as? Bytes { return .bytes(bytes) }
-    let draft = CodableTreeEncoder(at: place())
+    let draft = CodableTreeEncoder(at: place(), within: budget)
     try value.encode(to: draft)
     if let other = CodingTypeSubstitution.current.get()?.encode?(Value.self, { draft.value }) { return other }
     guard draft.elements != nil, let hashed = Value.self as? any UnorderedCollection.Type,
@@ -192,7 +196,7 @@ extension CodableTreeEncoder: SingleValueEncodingContainer {
   func encode(_ value: Int128) { single = .string("\(value)") }
   func encode(_ value: UInt128) { single = .string("\(value)") }
   func encode<Value: Encodable>(_ value: Value) throws {
-    (wrapped, single) = (try Self.part(value, at: place, isDeferring: isDeferring), nil)
+    (wrapped, single) = (try Self.part(value, at: place, isDeferring: isDeferring, within: budget), nil)
   }
 }
 
@@ -201,39 +205,47 @@ private struct KeyedTreeEncodingContainer<Key: CodingKey>: KeyedEncodingContaine
 
   var codingPath: [any CodingKey] { draft.codingPath }
 
-  private func add(_ value: CodableValueTree, _ key: Key) { draft.add(.done(value), named: key.stringValue) }
+  private func add(_ value: CodableValueTree, _ key: Key) throws { try add(part: .done(value), key) }
 
-  func encodeNil(forKey key: Key) { add(.null, key) }
-  func encode(_ value: Bool, forKey key: Key) { add(.bool(value), key) }
-  func encode(_ value: String, forKey key: Key) { add(.string(value), key) }
-  func encode(_ value: Double, forKey key: Key) { add(.double(value), key) }
-  func encode(_ value: Int, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int8, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int16, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int32, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int64, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt8, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt16, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt32, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt64, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  @inline(__always)
+  private func add(part: CodableTreeEncoder.ChildValue, _ key: Key) throws {
+    let name = key.stringValue
+    try draft.budget?.charge(for: part, nameBytes: name.utf8.count)
+    draft.add(part, named: name)
+  }
+
+  func encodeNil(forKey key: Key) throws { try add(.null, key) }
+  func encode(_ value: Bool, forKey key: Key) throws { try add(.bool(value), key) }
+  func encode(_ value: String, forKey key: Key) throws { try add(.string(value), key) }
+  func encode(_ value: Double, forKey key: Key) throws { try add(.double(value), key) }
+  func encode(_ value: Int, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int8, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int16, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int32, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int64, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt8, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt16, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt32, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt64, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
 
   func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
     let encoded = try CodableTreeEncoder.part(
-      value, at: .below(draft.place, key), isDeferring: draft.isDeferring)
-    draft.add(encoded, named: key.stringValue)
+      value, at: .below(draft.place, key), isDeferring: draft.isDeferring, within: draft.budget)
+    try add(part: encoded, key)
   }
 
   // The protocol's defaults for these two throw, and don't call the generic method.
-  func encode(_ value: Int128, forKey key: Key) { encode("\(value)", forKey: key) }
-  func encode(_ value: UInt128, forKey key: Key) { encode("\(value)", forKey: key) }
+  func encode(_ value: Int128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
+  func encode(_ value: UInt128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
 
   private func open(_ key: any CodingKey) -> CodableTreeEncoder {
     let name = key.stringValue
     if case .open(let opened)? = draft.fields.last(where: { $0.name == name })?.part, !opened.isFinished {
       return opened
     }
-    let nested = CodableTreeEncoder(at: .below(draft.place, key), isDeferring: draft.isDeferring)
+    let nested = CodableTreeEncoder(
+      at: .below(draft.place, key), isDeferring: draft.isDeferring, within: draft.budget)
     draft.add(.open(nested), named: name)
     return nested
   }
@@ -268,7 +280,8 @@ private struct UnkeyedTreeEncoder: UnkeyedEncodingContainer {
 
   func encodeNil() { append(.done(.null)) }
 
-  func encode(_ value: UInt8) {
+  func encode(_ value: UInt8) throws {
+    try draft.budget?.require(draft.bytes.count)
     if draft.elements?.isEmpty == true {
       draft.bytes.append(value)
     } else {
@@ -277,21 +290,24 @@ private struct UnkeyedTreeEncoder: UnkeyedEncodingContainer {
   }
 
   // `Data` calls this one.
-  func encode<Run: Sequence>(contentsOf run: Run) where Run.Element == UInt8 {
+  func encode<Run: Sequence>(contentsOf run: Run) throws where Run.Element == UInt8 {
+    try draft.budget?.require(run.underestimatedCount)
     if draft.elements?.isEmpty == true { return draft.bytes.append(contentsOf: run) }
-    for byte in run { encode(byte) }
+    for byte in run { try encode(byte) }
   }
 
   // Nothing is deferred here, because a draft for each element of a long list would take more memory than a tree.
   func encode<Value: Encodable>(_ value: Value) throws {
-    append(.done(try CodableTreeEncoder.encode(value, at: nextPlace)))
+    let element = try CodableTreeEncoder.encode(value, at: nextPlace, within: draft.budget)
+    try draft.budget?.charge(for: .done(element))
+    append(.done(element))
   }
 
   func encode(_ value: Int128) throws { try encode("\(value)") }
   func encode(_ value: UInt128) throws { try encode("\(value)") }
 
   private func open() -> CodableTreeEncoder {
-    let nested = CodableTreeEncoder(at: nextPlace, isDeferring: draft.isDeferring)
+    let nested = CodableTreeEncoder(at: nextPlace, isDeferring: draft.isDeferring, within: draft.budget)
     append(.open(nested))
     return nested
   }

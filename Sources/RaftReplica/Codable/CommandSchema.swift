@@ -8,11 +8,14 @@ import RaftCore
 /// - Anything else, for a type that reveals nothing. An index may be null for the same reason.
 package struct CommandSchema: Equatable, Sendable {
   private let nodes: [CodableValueTree]
+  /// The nodes that belong to the cases of enums. The ``bytes`` don't have them.
+  private var caseIndices: [Int] = []
 
   package init(of type: any Decodable.Type) {
     var builder = SchemaBuilder()
     builder.add(type)
     nodes = builder.nodes
+    caseIndices = builder.caseIndices
   }
 
   /// Reads the ``bytes`` of a schema. Returns nil if they are malformed.
@@ -24,6 +27,8 @@ package struct CommandSchema: Equatable, Sendable {
 
   package var bytes: Bytes { CodableValueTree.list(nodes).bytes }
 
+  package static func == (one: Self, other: Self) -> Bool { one.nodes == other.nodes }
+
   /// Returns the path of a field or case that a command of this build sets, and that another build would lose; nil if
   /// there is none.
   ///
@@ -33,15 +38,20 @@ package struct CommandSchema: Equatable, Sendable {
     let bytes = command.encoded()
     var reader = ByteReader(bytes)
     guard let value = try? CodableValueTree(from: &reader, depth: 100) else { return nil }
-    func copy(dropping isDropped: (String) -> Bool) -> CodableValueTree {
-      self.copy(value, at: [], (.natural(0), .natural(0)), of: other) { isDropped($0.joined(separator: ".")) }
+    func copy(dropping isDropped: (String, _ isCase: Bool) -> Bool) -> CodableValueTree {
+      self.copy(value, at: [], (.natural(0), .natural(0)), of: other) {
+        isDropped($0.joined(separator: "."), $1)
+      }
     }
-    var unknown: [String] = []
-    _ = copy { path in
-      if !unknown.contains(path) { unknown.append(path) }
+    var unknown: [(path: String, isCase: Bool)] = []
+    _ = copy { path, isCase in
+      if !unknown.contains(where: { $0.path == path }) { unknown.append((path, isCase)) }
       return false
     }
-    return unknown.first { path in (try? Command(decoding: copy { $0 == path }.bytes))?.encoded() != bytes }
+    // Without a field, the command is like old data. Without a case, it is malformed, and a type's `try!` would trap.
+    return unknown.first { part in
+      part.isCase || (try? Command(decoding: copy { path, _ in path == part.path }.bytes))?.encoded() != bytes
+    }?.path
   }
 
   private subscript(reference: CodableValueTree) -> CodableValueTree {
@@ -49,25 +59,27 @@ package struct CommandSchema: Equatable, Sendable {
     return nodes[Int(index)]
   }
 
-  /// Copies a value. It asks `isDropped` about each part whose name only this schema has.
+  /// Copies a value. It passes each part whose name only this schema has to `isDropped`, which may drop a field.
   ///
   /// A path has no keys of dictionaries, because those are the users' data.
   private func copy(
     _ value: CodableValueTree, at path: [String],
     _ references: (own: CodableValueTree, other: CodableValueTree),
-    of other: CommandSchema, _ isDropped: ([String]) -> Bool
+    of other: CommandSchema, _ isDropped: ([String], _ isCase: Bool) -> Bool
   ) -> CodableValueTree {
     switch (self[references.own], other[references.other], value) {
     case (.fields(let own), .fields(let theirs), _):
-      func part(_ part: CodableValueTree, named name: String) -> CodableValueTree? {
+      func part(_ part: CodableValueTree, named name: String, isRawValue: Bool = false) -> CodableValueTree? {
         guard let known = own.first(where: { $0.name == name }) else { return part }
         guard let shared = theirs.first(where: { $0.name == name }) else {
-          return isDropped(path + [name]) ? nil : part
+          let isCase = isRawValue || caseIndices.contains { known.value == .natural(UInt64($0)) }
+          return isDropped(path + [name], isCase) ? nil : part
         }
         return copy(part, at: path + [name], (known.value, shared.value), of: other, isDropped)
       }
       guard case .fields(let fields) = value else {
-        return value.rawName.map { part(.null, named: $0) == nil ? .null : value } ?? value
+        if let name = value.rawName { _ = part(.null, named: name, isRawValue: true) }
+        return value
       }
       return .fields(
         fields.compactMap { field in part(field.value, named: field.name).map { .init(field.name, $0) } })
@@ -79,10 +91,8 @@ package struct CommandSchema: Equatable, Sendable {
         })
     case (.list(let own), .list(let theirs), .fields(let entries)) where own.count == 2 && theirs.count == 2:
       return .fields(
-        entries.compactMap { entry in
-          guard copy(.string(entry.name), at: path, (own[0], theirs[0]), of: other, isDropped) != .null else {
-            return nil
-          }
+        entries.map { entry in
+          _ = copy(.string(entry.name), at: path, (own[0], theirs[0]), of: other, isDropped)
           return .init(entry.name, copy(entry.value, at: path, (own[1], theirs[1]), of: other, isDropped))
         })
     default: return value

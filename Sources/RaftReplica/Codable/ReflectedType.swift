@@ -72,6 +72,22 @@ struct ReflectedType {
     }
   }
 
+  /// Returns the descriptor of a struct, an enum or a class; nil for any other type.
+  static func descriptor(of type: Any.Type) -> UnsafeRawPointer? {
+    if let (metadata, kind) = metadata(of: type) {
+      return kind == .tuple ? nil : metadata.word(1, as: UnsafeRawPointer.self)
+    }
+    guard let metadata = UnsafeRawPointer(bitPattern: UInt(bitPattern: ObjectIdentifier(type))) else {
+      return nil
+    }
+    // With Objective-C, a class begins with a pointer in place of its kind, and has three more words.
+    #if canImport(Darwin)
+    return metadata.word(0, as: UInt.self) > 0x7FF ? metadata.word(8, as: UnsafeRawPointer?.self) : nil
+    #else
+    return metadata.word(0, as: UInt.self) == 0 ? metadata.word(5, as: UnsafeRawPointer?.self) : nil
+    #endif
+  }
+
   private static func metadata(of type: Any.Type) -> (UnsafeRawPointer, Kind)? {
     guard let metadata = UnsafeRawPointer(bitPattern: UInt(bitPattern: ObjectIdentifier(type))) else {
       return nil
@@ -81,15 +97,15 @@ struct ReflectedType {
 }
 
 extension UnsafeRawPointer {
-  fileprivate func word<Value>(_ position: Int, as type: Value.Type) -> Value {
+  func word<Value>(_ position: Int, as type: Value.Type) -> Value {
     load(fromByteOffset: position * MemoryLayout<Int>.size, as: type)
   }
 
   /// The target of the 32-bit offset at this address; nil if the offset is 0.
-  fileprivate var relativeTarget: UnsafeRawPointer? {
+  var relativeTarget: UnsafeRawPointer? {
     let offset = Int(load(as: Int32.self))
     return offset == 0 ? nil : self + offset
   }
 
-  fileprivate var text: String { String(cString: assumingMemoryBound(to: CChar.self)) }
+  var text: String { String(cString: assumingMemoryBound(to: CChar.self)) }
 }

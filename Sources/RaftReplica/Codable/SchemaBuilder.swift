@@ -1,12 +1,14 @@
 /// Finds the nodes of a ``CommandSchema`` in a type, without a value of it.
 ///
-/// A type's `init(from:)` only gets as far as asking for a container, which reveals its `CodingKeys`. Counter-example to
-/// feeding it made-up data to see further: it unwraps `UUID(uuidString:)`, and the program traps at its start.
+/// It reads the compiler's metadata, and never calls a type's `init(from:)`. Counter-example to a decoder that throws: the type
+/// uses `try!`, and the program traps at its start. With made-up data, it unwraps `UUID(uuidString:)`, and traps as well.
 struct SchemaBuilder {
   /// A generic type can expand without end.
   private static let limits = (nodes: 4_096, depth: 64)
 
   private(set) var nodes: [CodableValueTree] = []
+  /// The indices of the nodes that have the associated values of a case.
+  private(set) var caseIndices: [Int] = []
   /// Only accessed by key, never iterated.
   private var indices: [ObjectIdentifier: Int] = [:]
   private var depth = 0
@@ -40,33 +42,28 @@ struct SchemaBuilder {
     if let dictionary = type as? any SchemaDictionary.Type {
       return .list(dictionary.keyAndValueTypes.map { add($0) })
     }
-    let request: RequestedDecodingContainer
-    do {
-      _ = try Value(from: SchemaProbingDecoder())
-      // A struct without fields asks for nothing.
-      return ReflectedType(type)?.names.isEmpty == true ? .fields([]) : .null
-    } catch let error as RequestedDecodingContainer {
-      request = error
-    } catch {
-      return .null
+    let (reflected, keyTypes) = (ReflectedType(type), NestedCodingKeys.of(type))
+    // Of several enums, any could have the outermost keys.
+    if let keys = keyTypes.first { return keyTypes.count == 1 ? fields(for: keys, of: reflected) : .null }
+    if let sequence = type as? any Sequence.Type, type != String.self {
+      return .list([add(Self.elementType(of: sequence))])
     }
-    switch request {
-    case .keyed(let keys): return keys.map { fields(for: $0, of: ReflectedType(type)) } ?? .null
-    case .unkeyed: return (type as? any Sequence.Type).map { .list([add(Self.elementType(of: $0))]) } ?? .null
-    case .singleValue: return rawValues(of: type) ?? wrappedNode(of: ReflectedType(type))
-    }
+    guard let reflected else { return .null }
+    return reflected.isEnum ? rawValues(of: type) : wrappedNode(of: reflected)
   }
 
   private static func elementType<Run: Sequence>(of type: Run.Type) -> Any.Type { Run.Element.self }
 
-  private mutating func fields(for keys: [RequestedDecodingContainer.Key], of owner: ReflectedType?)
+  private mutating func fields<Key: CodingKey>(for keys: Key.Type, of owner: ReflectedType?)
     -> CodableValueTree
   {
-    .fields(
+    guard let keys = ReflectedType.cases(of: keys) else { return .null }
+    return .fields(
       keys.map { key in
-        let type = owner?.type(of: key.property)
-        guard let type, owner?.isEnum == true else { return .init(key.stored, add(type)) }
-        return .init(key.stored, addNode { $0.associatedValues(type) })
+        let type = owner?.type(of: key.name)
+        guard let type, owner?.isEnum == true else { return .init(key.value.stringValue, add(type)) }
+        caseIndices.append(nodes.count)
+        return .init(key.value.stringValue, addNode { $0.associatedValues(type) })
       })
   }
 
@@ -75,22 +72,25 @@ struct SchemaBuilder {
     return .fields(values.enumerated().map { .init($1.label.isEmpty ? "_\($0)" : $1.label, add($1.type)) })
   }
 
-  /// Returns the node of an enum that is stored as a string or a number; nil for any other type.
-  private func rawValues<Value>(of type: Value.Type) -> CodableValueTree? {
-    ReflectedType.cases(of: type).map { cases in
-      let values = cases.compactMap {
-        ($0.value as? any Encodable).flatMap { try? CodableValueTree(encoding: $0) }
-      }
-      return .fields(values.compactMap(\.rawName).map { .init($0, .null) })
+  /// Returns the node of an enum that is stored as a string or a number; null for any other.
+  private func rawValues<Value>(of type: Value.Type) -> CodableValueTree {
+    guard let cases = ReflectedType.cases(of: type) else { return .null }
+    let names = cases.compactMap {
+      ($0.value as? any Encodable).flatMap { try? CodableValueTree(encoding: $0) }?.rawName
     }
+    return names.isEmpty ? .null : .fields(names.map { .init($0, .null) })
   }
 
-  /// Returns the node of the only property of a struct that is stored as that property.
-  private mutating func wrappedNode(of wrapper: ReflectedType?) -> CodableValueTree {
-    guard let wrapper, !wrapper.isEnum, wrapper.names.count == 1,
-      case .natural(let index) = add(wrapper.type(of: wrapper.names[0]))
-    else { return .null }
-    return nodes[Int(index)]
+  /// Returns the node of a struct that has no keys of its own and one property, and so is stored as that property.
+  ///
+  /// It also has the name of the property, because the struct may use keys that are declared elsewhere. Otherwise, a peer that
+  /// knows those would take the property for a new field.
+  private mutating func wrappedNode(of wrapper: ReflectedType) -> CodableValueTree {
+    guard wrapper.names.count == 1, case .natural(let index) = add(wrapper.type(of: wrapper.names[0])) else {
+      return .null
+    }
+    guard case .fields(let fields) = nodes[Int(index)] else { return nodes[Int(index)] }
+    return .fields(fields + [.init(wrapper.names[0], .natural(index))])
   }
 }
 
@@ -113,28 +113,4 @@ private protocol SchemaDictionary {
 
 extension Dictionary: SchemaDictionary {
   fileprivate static var keyAndValueTypes: [Any.Type] { [Key.self, Value.self] }
-}
-
-/// The first container for which a type has asked.
-private enum RequestedDecodingContainer: Error {
-  typealias Key = (property: String, stored: String)
-
-  /// The keys are nil if their type is no enum.
-  case keyed([Key]?)
-  case unkeyed, singleValue
-}
-
-private struct SchemaProbingDecoder: Decoder {
-  var codingPath: [any CodingKey] { [] }
-  var userInfo: [CodingUserInfoKey: Any] { .init() }
-
-  func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
-    throw RequestedDecodingContainer.keyed(
-      ReflectedType.cases(of: type)?.map { ($0.name, $0.value.stringValue) })
-  }
-
-  func unkeyedContainer() throws -> any UnkeyedDecodingContainer { throw RequestedDecodingContainer.unkeyed }
-  func singleValueContainer() throws -> any SingleValueDecodingContainer {
-    throw RequestedDecodingContainer.singleValue
-  }
 }

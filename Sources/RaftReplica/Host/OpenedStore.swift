@@ -68,13 +68,13 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   mutating func checkReplay(
     in files: @autoclosure () -> (any ReplayCheckFile, any ReplayCheckFile)?,
     of program: @autoclosure () -> String,
-    options: ReplicaOptions, tell: @escaping (String) -> Void
+    options: ReplicaOptions, accepting accepted: String? = nil, tell: @escaping (String) -> Void
   ) {
     guard options.isCustomMachine, options.checksReplay, let files = files() else { return }
     let check = ReplayDeterminismCheck(
       in: files, of: identity.node, continuing: recovered,
       build: MachineBuildFingerprint.of(Machine.self, in: program()),
-      fileBytesMax: max(options.snapshotBytes, 1 << 20), tell: tell)
+      fileBytesMax: max(options.snapshotBytes, 1 << 20), accepting: accepted, tell: tell)
     replayCheck = check
     // The stored commit index lags by a write. Otherwise, the replica would be ready before it has compared its last outcomes.
     if let stored = recovered?.commitIndex { recovered?.commitIndex = max(stored, check.lastRecordedIndex) }

@@ -22,6 +22,8 @@ final class PeerCommandSchemas: Sendable {
     /// The peers, with the latest change last. One that isn't a member may be about to join.
     var peers: [Peer] = []
     var members: [NodeID] = []
+    /// The version of the cluster's state machine.
+    var version: UInt32 = 1
     /// The members whose schema isn't this node's.
     var differing: [Peer] = []
     var save: (@Sendable (String) -> Void)?
@@ -30,16 +32,20 @@ final class PeerCommandSchemas: Sendable {
   private static let peersMax = 2 * Configuration.memberLimit
 
   private let own: CommandSchema
+  private let ownVersion: UInt32
   private let state = Mutex(AllPeerSchemas())
   /// It spares each command the lock, except during an upgrade.
   private let isMixed = Atomic(false)
 
   /// Returns nil unless the state machine is `Codable`.
   init?(
-    _ options: ReplicaOptions, directory: String?, disk: DiskQueue, notices: ObserverBroadcaster<CheckNotice>
+    for machine: Any.Type, _ options: ReplicaOptions, directory: String?, disk: DiskQueue,
+    notices: ObserverBroadcaster<CheckNotice>
   ) {
-    guard let bytes = options.commandSchema, let own = CommandSchema(bytes) else { return nil }
-    self.own = own
+    guard let bytes = options.commandSchema, let machine = machine as? any AnyCodableMachine.Type else {
+      return nil
+    }
+    (own, ownVersion) = (machine.commandSchema, options.machineVersion)
     let warn: @Sendable (String) -> Void = {
       notices.send(
         CheckNotice(kind: .warning, description: "\($0), so an upgrade may lose a new field of a command"))
@@ -100,13 +106,20 @@ final class PeerCommandSchemas: Sendable {
 
   func note(_ configuration: Configuration?) {
     let members = configuration?.members.map(\.id) ?? []
-    if state.withLock({ $0.members != members }) { update { $0.members = members } }
+    let version = configuration?.machineVersion ?? 1
+    guard state.withLock({ $0.members != members || $0.version != version }) else { return }
+    update { ($0.members, $0.version) = (members, version) }
   }
 
   private func update(_ change: (inout AllPeerSchemas) -> Void) {
     state.withLock { state in
       change(&state)
-      state.differing = state.peers.filter { state.members.contains($0.id) && $0.schema != own }
+      // Once the cluster has reached this node's version, all members have been upgraded. Counter-example to awaiting their
+      // handshakes: this node was down while a peer was upgraded, and rejects a new field until it has met that peer again.
+      let lowest = state.version >= ownVersion ? ownVersion : 0
+      state.differing = state.peers.filter {
+        state.members.contains($0.id) && $0.version >= lowest && $0.schema != own
+      }
       isMixed.store(!state.differing.isEmpty, ordering: .relaxed)
     }
   }

@@ -97,6 +97,12 @@ extension ReplicaHost: TransportDelegate {
     report(.violation(from: address, reason: reason))
   }
 
+  /// Call this before a program can learn that the cluster's version has risen, because it may use a new field at once.
+  @inline(__always)
+  func noticeVersion() {
+    if let schemas, schemas.hasDifferences { schemas.note(running?.driver.configuration) }
+  }
+
   func isMember(_ node: NodeID) -> Bool {
     running?.driver.configuration.member(node) != nil
   }

@@ -106,7 +106,10 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let timeouts: TimeoutTuner
   let health: MemberHealthExchange
 
-  var status: NodeStatus { reporter.status(in: cluster, dataPolicy: dataPolicy) }
+  var status: NodeStatus {
+    noticeVersion()
+    return reporter.status(in: cluster, dataPolicy: dataPolicy)
+  }
   var isStopped: Bool { shutdown.isStopped }
   var dataSize: ReplicaDataUsage { space.dataSize }
 
@@ -159,10 +162,10 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
       context, activity: activity, measurements: measurements, space: space, memory: memory,
       notable: observers.notable)
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
-    schemas = PeerCommandSchemas(options, directory: opened.folder, disk: disk, notices: observers.checks)
-    snapshots = SnapshotExporter(
-      context, shutdown: shutdown, held: ExportedSnapshotRegistry(disk, loop: loop, notices: observers.checks)
-    )
+    schemas = PeerCommandSchemas(
+      for: Machine.self, options, directory: opened.folder, disk: disk, notices: observers.checks)
+    let held = ExportedSnapshotRegistry(disk, loop: loop, notices: observers.checks)
+    snapshots = SnapshotExporter(context, shutdown: shutdown, held: held)
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
     health = MemberHealthExchange(context, measurements: measurements, space: space, readiness: readiness)
     reporter = StatusReporter(
@@ -344,6 +347,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   func flushAtKnownTime(mayUseMachine: Bool) {
     let usesMachine = mayUseMachine && !isMachineBusy
     guard let running else { return }
+    noticeVersion()
     if heartbeats.isDueSoon(at: latestTime / 1_000_000) { beat() }
     // All at once, because each call goes through every pending request.
     if !cancelled.isEmpty {

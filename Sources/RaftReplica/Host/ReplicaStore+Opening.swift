@@ -103,7 +103,8 @@ extension ReplicaStore {
       opened.checkReplay(
         in: directoryPath.flatMap { try? DiskReplayCheckFile.pair(in: $0) },
         of: MachineBuildFingerprint.ofProcess,
-        options: replica
+        options: replica,
+        accepting: getenv(ReplayDeterminismCheck.acceptingVariable).map { String(cString: $0) }
       ) { StandardError.write("raftnode: \($0)") }
       return opened
     }

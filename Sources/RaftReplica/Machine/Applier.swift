@@ -238,9 +238,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     }
     let effect = try run(command, of: operation, as: next, at: index, isKeyed: true)
     if case .outcome(let outcome) = effect {
-      let encoded = outcome.value(as: Machine.Outcome.self).encoded()
+      let value = outcome.value(as: Machine.Outcome.self)
+      let encoded = value.encoded()
       idempotency.remember(encoded, for: stamp, at: time, in: state)
-      checkReplay(of: command, outcome: encoded, in: underway, isKeyed: true)
+      checkReplay(of: command, outcome: value, keyedAs: encoded, in: underway)
     }
     return effect
   }
@@ -296,7 +297,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       }
     if case .some = record { note(command, outcome, context) }
     if case .some = replayCheck, !isKeyed {
-      checkReplay(of: command, outcome: outcome.encoded(), in: underway, isKeyed: false)
+      checkReplay(of: command, outcome: outcome, keyedAs: nil, in: underway)
     }
     if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
     if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }

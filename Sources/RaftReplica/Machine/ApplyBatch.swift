@@ -81,14 +81,13 @@ extension Applier {
   /// Passes the outcome of the command that has just run to the ``replayCheck``, if that needs it.
   @inline(never)
   mutating func checkReplay(
-    of command: Machine.Command, outcome: @autoclosure () -> Bytes, in entry: EntryID, isKeyed: Bool
+    of command: Machine.Command, outcome: Machine.Outcome, keyedAs keyed: Bytes?, in entry: EntryID
   ) {
     guard let replayCheck,
-      replayCheck.needsOutcome(in: entry, revision: revision.number, at: time, isKeyed: isKeyed)
+      replayCheck.needsOutcome(in: entry, revision: revision.number, at: time, isKeyed: keyed != nil)
     else { return }
     replayCheck.note(
-      outcome(), as: Machine.Outcome.self, of: nameOfCommand(command), in: entry, revision: revision.number,
-      isKeyed: isKeyed)
+      outcome, keyedAs: keyed, of: nameOfCommand(command), in: entry, revision: revision.number)
   }
 
   /// The size of the machine's data.

@@ -143,8 +143,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var checksCodableMachine = true
   /// The same for a ``DurableStateMachine``. Turn it off if equal data can have different chunks. Default true.
   public var checksDurableMachine = true
-  /// Whether replicas of a ``CodableStateMachine`` reject a command that sets a field which some member lacks. To find the fields,
-  /// a replica calls `init(from:)` of each type with a decoder that throws. Turn it off if one would then trap. Default true.
+  /// Whether replicas of a ``CodableStateMachine`` reject a command that sets a field which some member lacks. Default true.
   public var checksCommandFields = true
   /// Whether a replica with a directory records the outcomes of commands, and stops if another build of the program replays them
   /// differently after a crash. Default true. See <doc:RunningForMonths#When-a-replay-differs>.

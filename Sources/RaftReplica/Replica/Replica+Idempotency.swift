@@ -22,7 +22,15 @@ extension Replica {
     guard rejection(of: command) == nil else { throw ReplicaError.notExecuted(.notSupportedYet) }
     let operation = try stamp(command.encoded(), with: idempotencyKey)
     let level = max(Machine.level(of: command), FeatureLevel.ofIdempotencyKeys)
-    let version = Machine.version(of: command)
+    return try await write(
+      keyed: operation, level: level, version: Machine.version(of: command), within: milliseconds)
+  }
+
+  private func write(
+    keyed operation: Bytes, level: UInt8, version: Int, within milliseconds: UInt64?, isRetry: Bool = false
+  )
+    async throws -> Machine.Outcome
+  {
     let result: WriteResult<AnyOutcome>
     do throws(WriteFailure) {
       result = try await LoopCall.run(
@@ -31,6 +39,10 @@ extension Replica {
         host.write(keyed: operation, level: level, version: version, within: milliseconds, then: done)
       }
     } catch {
+      var rest = milliseconds
+      if !isRetry, try await awaitRise(to: version, after: error, within: &rest) {
+        return try await write(keyed: operation, level: level, version: version, within: rest, isRetry: true)
+      }
       switch error {
       case .replica(let error): throw error
       case .idempotencyKey(let rejection): throw rejection

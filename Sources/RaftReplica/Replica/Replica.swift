@@ -303,7 +303,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   private func write(
     _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes,
-    level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?
+    level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?, isRetry: Bool = false
   ) async throws(ReplicaError) -> WriteResult<AnyOutcome> {
     do throws(WriteFailure) {
       return try await LoopCall.run(
@@ -315,7 +315,12 @@ public final class Replica<Machine: StateMachine>: Sendable {
         return { host.cancel(ticket) }
       }
     } catch {
-      throw error.withoutKey
+      var rest = milliseconds
+      guard !isRetry, try await awaitRise(to: version, after: error, within: &rest) else {
+        throw error.withoutKey
+      }
+      return try await write(
+        kind, stamp, operation, level: level, version: version, within: rest, isRetry: true)
     }
   }
 

@@ -8,7 +8,7 @@ extension ReplicaOptions {
     var options = self
     options.machineOutline = described?.outline
     options.isCustomMachine = Machine.knownBackups == nil
-    options.commandSchema = checksCommandFields ? described?.commandSchema.bytes : nil
+    options.commandSchema = checksCommandFields ? described.map { type(of: $0).commandSchema.bytes } : nil
     let isChecked = described != nil ? checksCodableMachine : Machine.hasOwnFiles && checksDurableMachine
     guard checks == nil, isChecked else { return options }
     options.checks = StateCheckOptions()

@@ -44,6 +44,11 @@ struct OutcomeJournal {
       }
       if bytes < contents.count { file.truncate(to: bytes) }
     }
+
+    mutating func removeAll() {
+      file.truncate(to: 0)
+      (bytes, lastIndex) = (0, .zero)
+    }
   }
 
   private var current: Segment
@@ -93,14 +98,18 @@ struct OutcomeJournal {
     lastIndex = entry.index
   }
 
+  mutating func removeAll() {
+    current.removeAll()
+    former.removeAll()
+  }
+
   /// Writes the added outcomes, unless the file is full.
   ///
   /// - Parameter storedIndex: The last entry that no restart replays.
   mutating func write(keepingAfter storedIndex: LogIndex) {
     guard block.count > 0 else { return }
     if current.bytes > 0, former.lastIndex <= storedIndex {
-      former.file.truncate(to: 0)
-      (former.bytes, former.lastIndex) = (0, .zero)
+      former.removeAll()
       swap(&current, &former)
     }
     block.overwrite(UInt32(clamping: block.count - 4), at: 0)

@@ -2,10 +2,11 @@ import RaftCore
 
 /// An outcome whose encoding names its fields, which allows a closer comparison than that of its bytes.
 protocol FieldComparableOutcome {
-  /// Returns whether two encodings may differ only in the order of their elements, and in added or removed fields.
-  static func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool
-  /// Returns whether a replayed outcome lacks a recorded field that this build still has, so that its value has become nil.
-  static func dropsField(_ replayed: Bytes, of recorded: Bytes) -> Bool
+  /// Returns the encoding; nil if it gives up, which it does soon after `bytesMax` bytes.
+  func encoded(upTo bytesMax: Int) -> Bytes?
+  /// Returns whether this replayed outcome differs by more than the order of its elements, added or removed fields, rounding,
+  /// and the contents of errors.
+  func differs(from recorded: Bytes) -> Bool
 }
 
 /// The rules by which a replayed outcome counts as different from the recorded one.
@@ -13,14 +14,12 @@ protocol FieldComparableOutcome {
 /// Outcomes have never had to encode equally in each process, or to keep their type. So any difference that the order of a `Set`
 /// or a changed type could explain counts as none. Otherwise, a correct program would stop after a crash.
 enum ReplayOutcomeComparison {
-  static func differs<Outcome: ByteCodable>(_ replayed: Bytes, from recorded: Bytes, as type: Outcome.Type)
+  /// Compares an outcome, whose encoding is `replayed`, with the recorded one.
+  static func differs<Outcome: ByteCodable>(_ outcome: Outcome, as replayed: Bytes, from recorded: Bytes)
     -> Bool
   {
     guard replayed != recorded else { return false }
-    if (type as? any FieldComparableOutcome.Type)?.dropsField(replayed, of: recorded) == true { return true }
-    func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool {
-      (type as? any FieldComparableOutcome.Type)?.mayBeEqual(one, other) ?? mayBeEqualBytes(one, other)
-    }
+    if let outcome = outcome as? any FieldComparableOutcome { return outcome.differs(from: recorded) }
     // If this build can't read the old outcome, or writes it in another way, the encoding has changed.
     guard !mayBeEqual(recorded, replayed), let rewritten = try? Outcome(decoding: recorded).encoded() else {
       return false
@@ -31,7 +30,7 @@ enum ReplayOutcomeComparison {
   /// The length from which an encoding may have a length or count that a field in its middle changes.
   private static var nestedBytesMin: Int { 12 }
 
-  private static func mayBeEqualBytes(_ one: Bytes, _ other: Bytes) -> Bool {
+  private static func mayBeEqual(_ one: Bytes, _ other: Bytes) -> Bool {
     let (shorter, longer) = one.count <= other.count ? (one, other) : (other, one)
     if missingCount(of: shorter, in: longer.prefix(shorter.count)) == 0 { return true }
     return (nestedBytesMin..<max(longer.count, nestedBytesMin)).contains(shorter.count)

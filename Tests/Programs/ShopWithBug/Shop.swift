@@ -97,7 +97,11 @@ struct Order: TypedCommand, ByteCodable {
     // The replica's own address.
     receipt.gifts.append(ProcessInfo.processInfo.arguments[4])
     if customer == "process" { receipt.gifts.append(Self.process) }
-    guard isFixed ? count <= stock.left : count < stock.left else { return receipt }
+    precondition(isFixed || count > 0, "an order has an item")
+    guard count > 0, isFixed ? count <= stock.left : count < stock.left else {
+      receipt.refusal = Refusal(line: isFixed ? 201 : 185)
+      return receipt
+    }
     stock.left -= count
     stock.customers.append(customer)
     (receipt.number, receipt.left) = (UInt64(stock.customers.count), isFixed ? stock.left : nil)
@@ -116,6 +120,10 @@ extension Order {
   }
 }
 
+struct Refusal: Error, Codable {
+  let line: Int
+}
+
 struct Receipt: Codable, ByteCodable {
   typealias CodingKeys = ReceiptFields
 
@@ -124,6 +132,7 @@ struct Receipt: Codable, ByteCodable {
   /// They are in another order in each process.
   var gifts: [String]
   var left: UInt64?
+  var refusal: Refusal?
 
   func encode(into writer: inout ByteWriter) {
     writer.write(number)

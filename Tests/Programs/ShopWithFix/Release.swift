@@ -1,6 +1,6 @@
-/// Whether the last item in stock can be ordered, and replies say how many are left.
+/// Whether the last item in stock can be ordered, an empty order is refused, and replies say how many are left.
 let isFixed = true
 
 enum ReceiptFields: String, CodingKey {
-  case number, gifts, left
+  case number, gifts, refusal, left
 }
