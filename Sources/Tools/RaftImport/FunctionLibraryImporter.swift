@@ -1,10 +1,10 @@
 import RaftCore
 import RaftOperator
 
-/// Writes the source's libraries of functions to the cluster. All namespaces share the libraries, so the cluster's own
-/// ones stay, unless the source has one of the same name.
+/// Writes the source's libraries of functions to the cluster. Other applications may share the libraries, so the
+/// cluster's own ones stay, unless the source has one of the same name.
 final class FunctionLibraryImporter {
-  private let target: ImportTarget
+  private let target: TargetLibraries
   private let line: ProgressLine
   /// The names of the source's libraries in the cluster.
   private var names = Set<Bytes>()
@@ -14,7 +14,7 @@ final class FunctionLibraryImporter {
   /// The code of those that were named as not imported.
   private var failed = Set<Bytes>()
 
-  init(_ target: ImportTarget, _ line: ProgressLine) { (self.target, self.line) = (target, line) }
+  init(_ target: TargetLibraries, _ line: ProgressLine) { (self.target, self.line) = (target, line) }
 
   var count: Int { names.count }
   var failureCount: Int { failed.count }
@@ -22,20 +22,19 @@ final class FunctionLibraryImporter {
   func load(_ code: Bytes) throws {
     let name = RedisFunctionLibrary(code: code).name
     let former = confirmed.updateValue([], forKey: name)
-    let answer = try target.run([(0, [Bytes](command: "FUNCTION LOAD REPLACE") + [code])])[0]
-    confirmed[name] = answer.failure == nil ? code : former
-    if let failure = answer.failure { report(code, failure) } else { names.insert(answer.content ?? []) }
+    let failure = try target.load(code)
+    confirmed[name] = failure == nil ? code : former
+    if let failure { report(code, failure) } else { names.insert(name) }
   }
 
   private func remove(_ library: RedisFunctionLibrary) throws {
     confirmed[library.name] = []
-    let failure = try target.run([(0, [Bytes](command: "FUNCTION DELETE") + [library.name])])[0].failure
-    confirmed[library.name] = failure?.hasSuffix("not found") == false ? library.code : nil
+    confirmed[library.name] = try target.delete(library.name) == nil ? nil : library.code
   }
 
   private func present() throws -> Set<RedisFunctionLibrary> {
     guard !names.isEmpty else { return [] }
-    let all = try target.libraries() ?? confirmed.map { RedisFunctionLibrary(name: $0, code: $1) }
+    let all = try target.all() ?? confirmed.map { RedisFunctionLibrary(name: $0, code: $1) }
     return Set(all.filter { names.contains($0.name) })
   }
 

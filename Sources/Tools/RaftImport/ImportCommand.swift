@@ -38,6 +38,12 @@ package struct ImportCommand: OperatorCommand {
       valueName: "namespace"))
   var into: String?
 
+  @Flag(
+    help:
+      "With --into, as an admin: give the source's libraries to that namespace, instead of sharing them with all."
+  )
+  var privateFunctions = false
+
   @Flag(help: "Make a single copy of only the given shard of a Redis Cluster.")
   var oneShard = false
 
@@ -67,6 +73,7 @@ package struct ImportCommand: OperatorCommand {
       throw UsageError("--one-shard makes a single copy; --follow and --compare must reach all shards")
     }
     guard into?.isEmpty != true else { throw UsageError("--into needs the name of a namespace, or a number") }
+    guard into != nil || !privateFunctions else { throw UsageError("--private-functions needs --into") }
     guard into == nil || !BackupImport.takes(source) else {
       throw UsageError(
         "--into needs a file or a server of Redis; the keys of a backup return to their own namespaces")

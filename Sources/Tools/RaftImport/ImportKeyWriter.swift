@@ -26,7 +26,7 @@ final class ImportKeyWriter {
   private var now = Timestamp.now.sinceEpoch
 
   init(_ target: ImportTarget, _ line: ProgressLine) {
-    (self.target, self.line, libraries) = (target, line, FunctionLibraryImporter(target, line))
+    (self.target, self.line, libraries) = (target, line, FunctionLibraryImporter(target.functions, line))
     target.refused = { [weak self] in self?.report($0, $1) }
   }
 

@@ -16,6 +16,9 @@ struct ImportRun {
   init(_ command: ImportCommand, _ line: ProgressLine) throws {
     (self.command, self.line, target) = (command, line, try ImportTarget(command.node, into: command.into))
     target.announce = { line.warn("waiting: \($0)") }
+    target.hasPrivateFunctions = command.privateFunctions
+    // A missing permission or feature level must show before --flush removes anything.
+    if command.privateFunctions { _ = try target.repeating { [target] in try target.functions.all() } }
     loader = ImportKeyWriter(target, line)
   }
 

@@ -59,6 +59,8 @@ final class ImportTarget: ImportSourceOrTarget {
 
   /// The namespace that gets database 0, and is then the only one that is touched; nil if the databases keep their numbers.
   let into: String?
+  /// Whether the source's libraries become that namespace's own, whoever runs the import.
+  var hasPrivateFunctions = false
 
   private var finder: ImportNodeConnector
   /// The failure that ends the use of the present connections.
@@ -139,6 +141,8 @@ final class ImportTarget: ImportSourceOrTarget {
 
   // MARK: - Asking
 
+  var address: String { lanes[0].link.address }
+
   /// Whether the connections have failed, and aren't replaced yet.
   var isInterrupted: Bool { interruption != nil }
 
@@ -202,6 +206,11 @@ final class ImportTarget: ImportSourceOrTarget {
     }
     databases[database] = (answers[0].failure, answers[1] == .integer(0))
     return try state(of: database)
+  }
+
+  /// The libraries that mirror those of the source.
+  var functions: TargetLibraries {
+    TargetLibraries(self, privateTo: hasPrivateFunctions ? into == "0" ? "default" : into : nil)
   }
 
   static var onlyFirst: String { "--into takes only database 0 of the source" }

@@ -54,6 +54,11 @@ extension Reply {
   }
 }
 
+extension NodeReply {
+  /// The text of an error, without control characters.
+  var refusal: String? { self["error"]?["message"]?.string?.escapingControls { _ in "?" } }
+}
+
 extension [Bytes] {
   /// Creates a command from words that are separated by spaces.
   init(command text: String) { self = text.utf8.split(separator: 0x20).map { Bytes($0) } }

@@ -7,7 +7,7 @@ import RaftStore
 /// Turns a snapshot into a file that Redis loads.
 package struct RDBExport {
   package private(set) var keys = 0
-  package private(set) var libraries = 0
+  package let functions: ExportedLibraries
   /// The namespaces that have no number, and so no place in the file, with their numbers of keys.
   package private(set) var otherNamespaces: [(name: Bytes, keys: Int)] = []
   /// The first stream that only earlier or only later servers can read.
@@ -17,8 +17,10 @@ package struct RDBExport {
   /// The number of hashes that are in the file without the expiry times of their fields.
   private var expiringHashes = 0
 
-  /// The number of keys that the file lacks, whole or in part.
-  package var omissions: Int { otherNamespaces.reduce(filters + expiringHashes) { $0 + $1.keys } }
+  package var libraries: Int { functions.texts.count }
+  /// The number of keys and libraries that the file lacks, whole or in part.
+  package var omissions: Int { omittedKeys + functions.omissions }
+  private var omittedKeys: Int { otherNamespaces.reduce(filters + expiringHashes) { $0 + $1.keys } }
 
   /// Writes the file.
   ///
@@ -32,6 +34,7 @@ package struct RDBExport {
     omit: (RDBKey, String) -> Void = { _, _ in },
     output: @escaping (Bytes) throws -> Void
   ) throws {
+    functions = try ExportedLibraries(in: records, only: only)
     var failure: (any Error)?
     let writer = RDBWriter { piece in
       do { if failure == nil { try output(piece) } } catch { failure = error }
@@ -47,10 +50,7 @@ package struct RDBExport {
       }
     }
     let databaseCount = try Self.databaseCount(in: records)
-    try records.scan(StoredTable.libraries.prefix) { _, text in
-      writer.write(library: text)
-      libraries += 1
-    }
+    for text in functions.texts { writer.write(library: text) }
     try records.scan(StoredTable.values.prefix) { rest, record in
       if let failure { throw failure }
       guard let (namespace, key) = KeyLayout.split(StoredTable.values.prefix + rest),
@@ -80,11 +80,14 @@ package struct RDBExport {
       }
     }
     // Redis logs a note whose name starts with a percent sign.
-    if omissions > 0 {
-      writer.write(note: "%left-out", "\(omissions) keys, whole or in part; raftnode export names them")
-    }
+    if omissions > 0 { writer.write(note: "%left-out", "\(omissionText); raftnode export names them") }
     writer.finishFile()
     if let failure { throw failure }
+  }
+
+  private var omissionText: String {
+    let keys = "\(omittedKeys) keys, whole or in part"
+    return functions.omissions == 0 ? keys : "\(keys), and \(functions.omissions) libraries"
   }
 
   private static func databaseCount(in records: IndexedSnapshotFile) throws -> Int {

@@ -20,6 +20,11 @@ struct BackupImport: ParsableArguments {
     false
   @OptionGroup var authors: ChangeAuthorFilter
   @OptionGroup var keys: KeyFilterOptions
+  @Option(
+    help: ArgumentHelp(
+      "Besides the keys of a backup, restore what belongs to their namespaces: users, settings, functions, or all. "
+        + "This needs an admin.", valueName: "kind,..."), transform: BackupImport.kinds)
+  var include: Set<NamespaceItem.Kind>?
   @Flag(help: "Only say how many keys of a snapshot or backup would change, and show some.") var dryRun =
     false
   @OptionGroup var confirmation: ConfirmationPrompt
@@ -34,6 +39,16 @@ struct BackupImport: ParsableArguments {
     }
     guard first <= last else { throw ValidationError("the first revision is later than the last") }
     return first...last
+  }
+
+  private static func kinds(_ text: String) throws -> Set<NamespaceItem.Kind> {
+    let words = ArgumentParsing.list(text.lowercased())
+    if words == ["all"] { return Set(NamespaceItem.Kind.allCases) }
+    let kinds = words.compactMap(NamespaceItem.Kind.init)
+    guard !kinds.isEmpty, kinds.count == words.count else {
+      throw ValidationError("write all, or any of users, settings and functions, separated by commas")
+    }
+    return Set(kinds)
   }
 
   /// Returns whether a source is raftnode's own. A pipe stays unread.
@@ -51,6 +66,9 @@ struct BackupImport: ParsableArguments {
     guard undo == nil || !moment.isGiven else {
       throw UsageError("give only one of --undo, --at and --before")
     }
+    guard undo == nil || include == nil || keys.pattern == nil else {
+      throw UsageError("--undo with --match undoes only changes of keys; leave out --match or --include")
+    }
     if Self.takes(source) {
       guard hasRedisOptions else { return true }
       throw UsageError("--follow, --compare, --flush and the options for certificates need a Redis source")
@@ -58,9 +76,9 @@ struct BackupImport: ParsableArguments {
     guard undo == nil else {
       throw UsageError("--undo needs a backup destination: s3://BUCKET/PREFIX or file:///DIRECTORY")
     }
-    guard moment.isGiven || keys.isGiven || dryRun else { return false }
+    guard moment.isGiven || keys.isGiven || include != nil || dryRun else { return false }
     throw UsageError(
-      "--at, --before, --namespace, --match and --dry-run need a file of "
+      "--at, --before, --namespace, --match, --include and --dry-run need a file of "
         + "raftnode snapshot save, or a backup destination"
     )
   }
@@ -73,7 +91,7 @@ struct BackupImport: ParsableArguments {
       let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
       let intent =
         "This undoes \(TextFormatting.count(plan.count, "change")), the first of \(Self.age(plan.time, by: clock))."
-      return try write(into: target, clock, json: node.json, intent) {
+      return try write(into: target, clock, json: node.json, intent, items: included(plan.namespaceItems)) {
         try plan.visitKeys($0.add, settle: $0.settleAll)
       }
     }
@@ -85,12 +103,27 @@ struct BackupImport: ParsableArguments {
       let intent =
         "This returns \(keys.isGiven ? "the chosen" : "ALL") keys to \(Self.age(past.time, by: clock)). Later writes to them are lost; "
         + "--undo would revert only an accident."
-      try write(into: target, clock, json: node.json, intent) { restorer in
+      let items = NamespaceItem.Kind.allCases.flatMap { NamespaceItem.all($0, of: keys.only, in: machine) }
+        .map { NamespaceItemToRestore($0.key, value: $0.value) }
+      try write(into: target, clock, json: node.json, intent, items: included(items)) { restorer in
         try machine.visitKeys(in: keys.only, matching: keys.pattern) {
           try restorer.add(KeyStateToRestore($0))
         }
       }
     }
+  }
+
+  /// Returns the items that `--include` chooses, and tells of the others.
+  private func included(_ items: [NamespaceItemToRestore]) -> [NamespaceItemToRestore] {
+    let others = items.map(\.item).filter { include?.contains($0.kind) != true }
+    // A pattern asks for single keys, not for a namespace.
+    if !others.isEmpty, keys.pattern == nil {
+      let owner = keys.only.map { "the namespace \($0.legibleWord)" } ?? "namespaces"
+      StandardError.write(
+        "raftnode: left out: \(NamespaceItem.count(others)) of \(owner); to restore those too, use --include all"
+      )
+    }
+    return items.filter { include?.contains($0.item.kind) == true }
   }
 
   private static func age(_ time: UInt64, by clock: ClusterTimeOffset) -> String {
@@ -100,30 +133,46 @@ struct BackupImport: ParsableArguments {
   /// Writes the keys, after a dry run for the question if one is needed, and prints the result.
   private func write(
     into target: ImportTarget, _ clock: ClusterTimeOffset, json: Bool, _ intent: String,
-    keys: (BackupKeyRestorer) throws -> Void
+    items: [NamespaceItemToRestore], keys: (BackupKeyRestorer) throws -> Void
   ) throws {
     func run(isDry: Bool) throws -> RestoreTally {
       let restorer = BackupKeyRestorer(
         target, RestoreTally(isDryRun: isDry, isUndo: undo != nil), clock: clock)
+      func restore(_ kind: NamespaceItem.Kind) throws -> [RestoreTally.ItemOutcome] {
+        try NamespaceItemRestorer(target: target, isDryRun: isDry, isUndo: undo != nil).restore(
+          kind, of: items)
+      }
       do {
+        // The keys may need the former limits, and no application should log in before its data is back.
+        var outcomes = try restore(.settings) + restore(.functions)
         try keys(restorer)
-        return try restorer.finish()
+        var tally = try restorer.finish()
+        outcomes += try restore(.users)
+        if include != nil { tally.items = outcomes }
+        return tally
       } catch {
         if !isDry { StandardError.write("raftnode: the import is incomplete; run it again") }
         throw error
       }
     }
-    if !dryRun, confirmation.isNeeded, case let plan = try run(isDry: true), plan.changed > 0 {
+    if !dryRun, confirmation.isNeeded, case let plan = try run(isDry: true),
+      plan.changed + plan.changedItems.count > 0
+    {
       try confirmation.ask("\(intent)\nIt \(plan.forecast).")
     }
     let tally = try run(isDry: dryRun)
+    for case (let item, .refused(let reason)) in tally.items ?? [] {
+      StandardError.write("raftnode: not imported: \(item.title): \(reason)")
+    }
     print(json ? tally.json : tally.text)
-    if tally.conflictCount > 0, !dryRun {
+    var conflicts = tally.conflictCount > 0 ? [TextFormatting.count(tally.conflictCount, "key")] : []
+    if !tally.itemsLeftAlone.isEmpty { conflicts.append(NamespaceItem.count(tally.itemsLeftAlone)) }
+    if !conflicts.isEmpty, !dryRun {
       fflush(nil)
       StandardError.write(
-        "raftnode: warning: the undo is incomplete for \(TextFormatting.count(tally.conflictCount, "key"))")
+        "raftnode: warning: the undo is incomplete for \(conflicts.joined(separator: ", "))")
     }
-    guard tally.failed == 0, !strict || tally.conflictCount == 0 else {
+    guard tally.refusedCount == 0, !strict || conflicts.isEmpty else {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
   }

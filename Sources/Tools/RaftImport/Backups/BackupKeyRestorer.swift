@@ -34,6 +34,8 @@ final class BackupKeyRestorer {
   private var tally: RestoreTally
   private var batch: [Item] = []
   private var batchBytes = 0
+  /// Whether the user is the owner of a namespace other than `default`; nil until that matters.
+  private var ownsAnotherNamespace: Bool?
 
   init(_ target: ImportTarget, _ tally: RestoreTally, clock: ClusterTimeOffset) {
     self.clock = clock
@@ -83,7 +85,7 @@ final class BackupKeyRestorer {
         guard NumberedDatabases.namespace(named: namespace, among: target.databaseCount) == namespace else {
           return try items.forEach(put)
         }
-        if let reason = try target.ask([[Bytes("SELECT".utf8), namespace]])[0].failure {
+        if let reason = try select(namespace) {
           for item in items { settle(item, as: .refused(reason)) }
           return
         }
@@ -95,6 +97,27 @@ final class BackupKeyRestorer {
     }
     batchBytes = 0
     line.tell("\(tally.changed) of \(tally.changed + tally.unchanged) keys differ so far")
+  }
+
+  /// Selects a namespace, and returns the reason if that fails.
+  private func select(_ namespace: Bytes) throws -> String? {
+    // Counter-example to trusting SELECT: for an owner, `default` names its own namespace, which would get another one's keys.
+    if namespace == NumberedDatabases.first {
+      if ownsAnotherNamespace == nil { ownsAnotherNamespace = try askWhetherOwnerOfAnother() }
+      if ownsAnotherNamespace == true {
+        return "the user owns another namespace; choose that with --namespace"
+      }
+    }
+    return try target.ask([[Bytes("SELECT".utf8), namespace]])[0].failure
+  }
+
+  private func askWhetherOwnerOfAnother() throws -> Bool {
+    // Only an owner has no database 1, and the list of namespaces then has just its own.
+    guard try target.ask([[Bytes](command: "SELECT 1")])[0].failure?.hasPrefix("ERR DB index") == true else {
+      return false
+    }
+    let rows = try target.ask(json: [.usage])[0]["data"]?["namespaces"]?.elements ?? []
+    return !rows.contains { $0["name"]?.bytes == NumberedDatabases.first }
   }
 
   // MARK: - Comparing
@@ -250,8 +273,4 @@ final class BackupKeyRestorer {
     guard reply["error"]?["code"]?.string != "condition_failed" else { return settle(item, as: .leftAlone) }
     settle(item, as: reply.refusal.map { .refused($0) } ?? .changed(item.action))
   }
-}
-
-extension NodeReply {
-  fileprivate var refusal: String? { self["error"]?["message"]?.string }
 }

@@ -16,6 +16,8 @@ struct RestoreTally {
     case refused(String)
   }
 
+  typealias ItemOutcome = (item: NamespaceItem, outcome: Outcome)
+
   private typealias Listed = (
     namespace: Bytes, key: Bytes, change: UndoExemptWrite?, origin: KeyStateToRestore.NamespaceAndKey?,
     dependency: KeyStateToRestore.NamespaceAndKey?
@@ -33,11 +35,22 @@ struct RestoreTally {
   private var partly: [Listed] = []
   /// The keys that an undo hasn't given their former values.
   private(set) var unrestored: [KeyStateToRestore.NamespaceAndKey] = []
+  /// The outcomes for the settings, libraries and users of namespaces; nil unless the import includes any kind of them.
+  var items: [ItemOutcome]?
 
   init(isDryRun: Bool, isUndo: Bool) { (self.isDryRun, self.isUndo) = (isDryRun, isUndo) }
 
   /// The number of keys that an undo has left alone, or has undone only partly.
   var conflictCount: Int { leftAlone.count + partly.count }
+
+  var changedItems: [NamespaceItem] { chosenItems { if case .changed = $0 { true } else { false } } }
+  var itemsLeftAlone: [NamespaceItem] { chosenItems { if case .leftAlone = $0 { true } else { false } } }
+  /// The number of keys and items that the cluster has refused.
+  var refusedCount: Int { failed + chosenItems { if case .refused = $0 { true } else { false } }.count }
+
+  private func chosenItems(where isWanted: (Outcome) -> Bool) -> [NamespaceItem] {
+    (items ?? []).filter { isWanted($0.outcome) }.map(\.item)
+  }
 
   subscript(action: Action) -> Int { actions[action] ?? 0 }
 
@@ -68,8 +81,9 @@ struct RestoreTally {
   var forecast: String {
     let counts = [Action.replace, .create, .remove].filter { self[$0] > 0 }
       .map { "\($0.rawValue)s \(TextFormatting.count(self[$0], "key"))" }
+    let restored = changedItems.isEmpty ? [] : ["restores \(NamespaceItem.count(changedItems))"]
     return TextFormatting.list(
-      counts + (leftAlone.isEmpty ? [] : ["leaves \(leftAlone.count) alone"]))
+      counts + (leftAlone.isEmpty ? [] : ["leaves \(leftAlone.count) alone"]) + restored)
   }
 
   var json: String {
@@ -89,7 +103,7 @@ struct RestoreTally {
       ])
     }
     var fields: [String: any JSONConvertible] = [
-      "keys": changed, "unchanged": unchanged, "expired": self[.expired], "not_imported": failed,
+      "keys": changed, "unchanged": unchanged, "expired": self[.expired], "not_imported": refusedCount,
       "dry_run": isDryRun, "examples": examples,
     ]
     if isUndo {
@@ -97,7 +111,34 @@ struct RestoreTally {
       fields["left_alone"] = list(leftAlone)
       fields["partly_undone"] = list(partly)
     }
+    if let items { fields["included"] = items.map { Self.json($0.item, $0.outcome) } }
     return JSONLine.text(fields)
+  }
+
+  private static func json(_ item: NamespaceItem, _ outcome: Outcome) -> JSONValue {
+    let result =
+      switch outcome {
+      case .changed(let action): action.rawValue
+      case .equal: "equal"
+      case .leftAlone: "left_alone"
+      case .refused: "not_imported"
+      }
+    return JSONValue(inOrder: [
+      "kind": item.kind.noun, "namespace": JSONValue(name: item.namespace),
+      "name": JSONValue(name: item.name),
+      "action": result,
+    ])
+  }
+
+  private var itemLines: [String] {
+    (items ?? []).compactMap { item, outcome in
+      switch outcome {
+      case .changed(.remove): "\(isDryRun ? "would remove" : "removed"): \(item.title)"
+      case .changed: "\(isDryRun ? "would restore" : "restored"): \(item.title)"
+      case .leftAlone: "left alone: \(item.title)"
+      case .equal, .refused: nil
+      }
+    }
   }
 
   var text: String {
@@ -128,6 +169,7 @@ struct RestoreTally {
         "The keys that are left alone may still be missing or damaged. To get one back, restore it with --before and "
           + "--match, and then repeat the later writes that raftnode history --all-writes lists.")
     }
+    lines += itemLines
     let verb = isDryRun ? "would change" : isUndo ? "undone" : "imported"
     let details =
       isUndo
@@ -135,7 +177,7 @@ struct RestoreTally {
       : ""
     lines.append(
       "\(verb): \(TextFormatting.count(changed, "key"))\(details); already equal: \(unchanged); "
-        + "expired since then: \(self[.expired]); not imported: \(failed)")
+        + "expired since then: \(self[.expired]); not imported: \(refusedCount)")
     return lines.joined(separator: "\n")
   }
 }

@@ -78,7 +78,7 @@ final class OneTimeImportVerifier {
   }
 
   private func compare(libraries: [Bytes]) throws {
-    guard let present = try target.repeating({ try target.libraries() })?.map(\.code) else {
+    guard let present = try target.repeating({ try target.functions.all() })?.map(\.code) else {
       let refusal = ValueDigest.Difference.unreadable("the user of the cluster needs +function|list")
       for code in libraries { report(RedisFunctionLibrary.title(of: code), refusal) }
       return

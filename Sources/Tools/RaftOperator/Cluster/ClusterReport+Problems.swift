@@ -428,7 +428,7 @@ extension ClusterReport {
       notes.append("A membership change is in progress, in entry \(change).")
     }
     notes += notesOfPeers + notesOfPriorities + notesOfReach
-    notes += notesOfOptions + views.flatMap(\.notes)
+    notes += notesOfOptions + notesOfUsers + views.flatMap(\.notes)
     return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel
   }
 }

@@ -100,6 +100,8 @@ extension NodeKeyDiff.Difference {
       case (.null, _): "\(quoted(key)) among the \(table)"
       case (_, .null) where table == "keyCounts": "the number of keys in namespace \(quoted(namespace))"
       case (_, .null): "the remains of a deleted key in namespace \(quoted(namespace))"
+      case _ where table == "namespaceCode":
+        "\(quoted(key)) among the functions and scripts of namespace \(quoted(namespace))"
       default: "key \(quoted(key)) in namespace \(quoted(namespace))"
       }
     return subject + (onlyAt.map { ": only at \($0)" } ?? "")

@@ -13,7 +13,7 @@ struct ExportCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "export", abstract: "Save the data to a file that Redis 7 and Valkey load.",
     discussion: """
-      The file has the numbered databases and the functions, as they were at one moment after the command started. \
+      The file has the numbered databases and the shared functions, as they were at one moment after the command started. \
       The command names what Redis can't store, and then exits with status 1.
       """)
 
@@ -22,7 +22,9 @@ struct ExportCommand: OperatorCommand {
     transform: ArgumentParsing.path)
   var file: String
 
-  @Option(help: ArgumentHelp("Export only this namespace, as database 0.", valueName: "name"))
+  @Option(
+    help: ArgumentHelp(
+      "Export only this namespace, as database 0, with its own functions.", valueName: "name"))
   var namespace: String?
 
   @Flag(
@@ -62,8 +64,26 @@ struct ExportCommand: OperatorCommand {
         "\(TextFormatting.count(keys, "key")) of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace"
       )
     }
+    tell(export.functions, on: line)
     line.end()
     try conclude(export, bytes: bytes)
+  }
+
+  /// Names the libraries that the file lacks.
+  private func tell(_ libraries: ExportedLibraries, on line: ProgressLine) {
+    for (namespace, name) in libraries.ofNamespaces {
+      line.warn(
+        "not exported: the library \(name.quotedName) of the namespace \(namespace.quotedName), "
+          + "because all clients of Redis would share it; see --namespace")
+    }
+    for name in libraries.shadowed {
+      line.warn(
+        "not exported: the shared library \(name.quotedName), because the namespace has a library or function of the same name"
+      )
+    }
+    guard libraries.hiddenCount > 0 else { return }
+    let count = TextFormatting.count(libraries.hiddenCount, "shared library", "shared libraries")
+    line.warn("left out: \(count), because the namespace has an owner, who sees only its own")
   }
 
   private func conclude(_ export: RDBExport, bytes: Int) throws {

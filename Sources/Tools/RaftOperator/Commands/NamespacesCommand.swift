@@ -6,60 +6,71 @@ import RaftProcess
 import RaftServer
 import RaftText
 
-/// Shows who uses what.
-struct NamespacesCommand: OperatorCommand {
+struct NamespacesCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "namespaces", abstract: "Show the size, limit and traffic of each namespace.",
-    discussion:
-      "Requests and hits are the sums of all members that answer. All counts begin when a node starts. A size with ~ is an estimate."
-  )
+    commandName: "namespaces", abstract: "Show and remove namespaces, and manage their functions.",
+    subcommands: [
+      List.self, Show.self, Remove.self, PrintLibrary.self, LoadLibrary.self, DeleteLibrary.self,
+    ],
+    defaultSubcommand: List.self)
 
-  @OptionGroup var node: NodeConnectionOptions
+  /// Shows who uses what.
+  struct List: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Show the size, limit and traffic of each namespace.",
+      discussion:
+        "Requests and hits are the sums of all members that answer. All counts begin when a node starts. A size with ~ is an estimate."
+    )
 
-  func perform() throws {
-    let address = NodeRequestClient.chooseNode(of: node.addresses, seconds: node.patience)
-    let reply = try NodeRequestClient.ask(.usage, anyOf: [address], seconds: node.patience)
-    guard var uses = NamespaceUsageRow.list(in: reply) else {
-      throw NodeError.senseless("\(address) is older than version 0.8, and can't report its namespaces")
-    }
-    let silent = addOtherMembers(of: address, to: &uses)
-    let isIncomplete = reply["data"]?["more"]?.bool == true
-    guard !node.json else {
-      return print(
-        JSONLine.text(["namespaces": uses.map(\.json), "more": isIncomplete, "unreachable": silent]))
-    }
-    let head = ["NAMESPACE", "KEYS", "SIZE", "LIMIT", "POLICY", "REQUESTS", "HITS", "EVICTED", "REJECTED"]
-    print(TextTable(head, uses.sorted { $0.bytes > $1.bytes }.map(\.cells)).text)
-    if isIncomplete {
-      print("Of the small namespaces without settings, only the first 256 by name are listed.")
-    }
-    if !silent.isEmpty {
-      print("The requests at \(TextFormatting.list(silent)) are missing, because there was no answer.")
-    }
-  }
+    @OptionGroup var node: NodeConnectionOptions
 
-  /// Adds the counts of the other members, and returns the addresses of those that don't answer.
-  private func addOtherMembers(of address: String, to uses: inout [NamespaceUsageRow]) -> [String] {
-    guard let status = try? NodeRequestClient.ask(.status, anyOf: [address], seconds: node.patience) else {
-      return []
+    func perform() throws {
+      let address = NodeRequestClient.chooseNode(of: node.addresses, seconds: node.patience)
+      let reply = try NodeRequestClient.ask(.usage, anyOf: [address], seconds: node.patience)
+      guard var uses = NamespaceUsageRow.list(in: reply) else {
+        throw NodeError.senseless("\(address) is older than version 0.8, and can't report its namespaces")
+      }
+      let silent = addOtherMembers(of: address, to: &uses)
+      let isIncomplete = reply["data"]?["more"]?.bool == true
+      guard !node.json else {
+        return print(
+          JSONLine.text(["namespaces": uses.map(\.json), "more": isIncomplete, "unreachable": silent]))
+      }
+      let head = ["NAMESPACE", "KEYS", "SIZE", "LIMIT", "POLICY", "REQUESTS", "HITS", "EVICTED", "REJECTED"]
+      print(TextTable(head, uses.sorted { $0.bytes > $1.bytes }.map(\.cells)).text)
+      if isIncomplete {
+        print("Of the small namespaces without settings, only the first 256 by name are listed.")
+      }
+      if !silent.isEmpty {
+        print("The requests at \(TextFormatting.list(silent)) are missing, because there was no answer.")
+      }
     }
-    let others = (status["members"]?.elements ?? []).filter { $0["id"]?.string != status["id"]?.string }
-    return others.prefix(ClusterProbe.membersMax).compactMap { member -> String? in
-      guard let other = member["addr"]?.string else { return nil }
-      guard member["reachable"]?.bool != false,
-        let reply = try? NodeRequestClient.askOnce(
-          .usage, at: other, seconds: min(node.patience, ClusterProbe.secondsMax)),
-        let list = NamespaceUsageRow.list(in: reply)
-      else { return other }
-      let byName = Dictionary(list.map { ($0.name, $0) }) { first, _ in first }
-      for position in uses.indices { if let more = byName[uses[position].name] { uses[position].add(more) } }
-      return nil
+
+    /// Adds the counts of the other members, and returns the addresses of those that don't answer.
+    private func addOtherMembers(of address: String, to uses: inout [NamespaceUsageRow]) -> [String] {
+      guard let status = try? NodeRequestClient.ask(.status, anyOf: [address], seconds: node.patience) else {
+        return []
+      }
+      let others = (status["members"]?.elements ?? []).filter { $0["id"]?.string != status["id"]?.string }
+      return others.prefix(ClusterProbe.membersMax).compactMap { member -> String? in
+        guard let other = member["addr"]?.string else { return nil }
+        guard member["reachable"]?.bool != false,
+          let reply = try? NodeRequestClient.askOnce(
+            .usage, at: other, seconds: min(node.patience, ClusterProbe.secondsMax)),
+          let list = NamespaceUsageRow.list(in: reply)
+        else { return other }
+        let byName = Dictionary(list.map { ($0.name, $0) }) { first, _ in first }
+        for position in uses.indices {
+          if let more = byName[uses[position].name] { uses[position].add(more) }
+        }
+        return nil
+      }
     }
   }
 }
 
 extension NodeRequest {
-  static var usage: NodeRequest {
+  package static var usage: NodeRequest {
     var request = NodeRequest("namespaces")
     request.add("usage", true)
     return request

@@ -11,29 +11,38 @@ struct CommandKeyDependencies {
   /// Whether it also depends on keys that it doesn't name, as after KEYS or with the patterns of SORT.
   private(set) var readsUnnamedKeys = false
 
-  private init() {}
+  /// Creates the dependencies of a write that names no key.
+  init() {}
 
-  /// - Parameter calls: A client's call, followed by those of its script.
-  init(of calls: ArraySlice<ExecutedCallsForUndo.Call>) {
-    for call in calls { add(call) }
+  /// - Parameters:
+  ///   - calls: A client's call, followed by those of its script.
+  ///   - owned: The namespace that the client owns, if it does.
+  init(of calls: ArraySlice<ExecutedCallsForUndo.Call>, byOwnerOf owned: Bytes?) {
+    for call in calls { add(call, byOwnerOf: owned) }
     guard calls.first?.info?.isScript == true else { return }
     // A script may write only because of what it reads: it releases a lock if it finds its token there.
     outputs += inputs
     inputs = outputs
   }
 
-  private mutating func add(_ call: ExecutedCallsForUndo.Call) {
+  private mutating func add(_ call: ExecutedCallsForUndo.Call, byOwnerOf owned: Bytes?) {
     guard let info = call.info?.part(for: call.arguments) else { return }
     let words = call.arguments
     let keys = info.keyIndices(of: words).map { Key(namespace: call.namespace, name: words[$0]) }
+    func key(_ key: Key, inDatabase number: Bytes) -> Key? {
+      // An owner's namespace is its database 0, and its request for any other one can't have concerned that.
+      (owned ?? NumberedDatabases.namespace(named: number, among: NumberedDatabases.countMax)).map {
+        Key(namespace: $0, name: key.name)
+      }
+    }
     switch info.name {
     case "keys", "scan", "dbsize", "randomkey": readsUnnamedKeys = true
     case "sort", "sort_ro": addSort(call, of: keys)
-    case "move": addBoth(keys + keys.compactMap { Self.key($0, inDatabase: words[2]) })
+    case "move": addBoth(keys + keys.compactMap { key($0, inDatabase: words[2]) })
     case "copy":
       let database = call.options(from: 3).dropLast().lastIndex(of: "DB").map { words[$0 + 4] }
       inputs += keys.prefix(1)
-      addBoth([database.flatMap { Self.key(keys[1], inDatabase: $0) } ?? keys[1]])
+      addBoth([database.flatMap { key(keys[1], inDatabase: $0) } ?? keys[1]])
     case "rename" where call.reply != nil:
       inputs += keys.prefix(1)
       outputs += keys
@@ -57,12 +66,6 @@ struct CommandKeyDependencies {
       let next = call.arguments[place + 3]
       if option == "STORE" { addBoth([Key(namespace: call.namespace, name: next)]) }
       if option == "BY" || option == "GET", next.contains(UInt8(ascii: "*")) { readsUnnamedKeys = true }
-    }
-  }
-
-  private static func key(_ key: Key, inDatabase number: Bytes) -> Key? {
-    NumberedDatabases.namespace(named: number, among: NumberedDatabases.countMax).map {
-      Key(namespace: $0, name: key.name)
     }
   }
 

@@ -12,6 +12,10 @@ struct LoggedChange {
     case keys(namespace: Bytes?)
     /// A user or a setting.
     case other(Bytes)
+    /// A library of functions, or all of them. Shared ones have no namespace.
+    case library(Bytes?, namespace: Bytes?)
+    /// All that a namespace has besides its keys.
+    case belongings(namespace: Bytes)
   }
 
   enum Cause {
@@ -53,6 +57,25 @@ struct LoggedChange {
     return KeyStateToRestore.NamespaceAndKey(namespace: namespace, name: name)
   }
 
+  /// The kinds of a namespace's items that it may have changed.
+  var itemKinds: [NamespaceItem.Kind] {
+    switch subject {
+    case .key, .keys: []
+    case .other: command == "config" ? [.settings] : [.users]
+    case .library: [.functions]
+    case .belongings: NamespaceItem.Kind.allCases
+    }
+  }
+
+  /// Whether its subject is known to belong to a single namespace.
+  var isOfOneNamespace: Bool {
+    switch subject {
+    case .key, .belongings: true
+    case .keys(let namespace), .library(_, let namespace): namespace != nil
+    case .other: false
+    }
+  }
+
   private var time: String { CalendarTime.text(milliseconds: context.timeOfDay) }
 
   static let heading = row(["TIME", "REVISION", "USER", "COMMAND", "NAMESPACE", "KEY"])
@@ -68,6 +91,9 @@ struct LoggedChange {
       case .key(let key, let namespace): [namespace.legibleWord, key.legibleWord]
       case .keys(let namespace): [namespace.map(\.legibleWord) ?? "(all)", "(all keys)"]
       case .other(let name): ["-", name.legibleWord]
+      case .library(let name, let namespace):
+        [namespace.map(\.legibleWord) ?? "-", name.map(\.legibleWord) ?? "(all libraries)"]
+      case .belongings(let namespace): [namespace.legibleWord, "(users, settings and functions)"]
       }
     let name = script.map { "\($0):\(command)" } ?? command
     return Self.row([time, "\(context.revision)", author.map(\.legibleWord) ?? "-", name] + place)
@@ -85,6 +111,10 @@ struct LoggedChange {
     case .keys(let namespace):
       (fields["namespace"], fields["key"]) = (JSONValue(name: namespace), JSONValue.null)
     case .other(let name): fields["name"] = JSONValue(name: name)
+    case .library(let name, let namespace):
+      (fields["namespace"], fields["name"]) = (JSONValue(name: namespace), JSONValue(name: name))
+    case .belongings(let namespace):
+      (fields["namespace"], fields["name"]) = (JSONValue(name: namespace), JSONValue.null)
     }
     if isNoOp { fields["no_op"] = true }
     return JSONLine.text(fields)

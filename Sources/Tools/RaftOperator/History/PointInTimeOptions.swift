@@ -107,6 +107,10 @@ package struct KeyFilterOptions: ParsableArguments {
           && includes(KeyStateToRestore.NamespaceAndKey(namespace: namespace, name: name))
       case .keys(let namespace): return only == nil || namespace == nil || only == namespace
       case .other: return only == nil && key == nil && pattern == nil
+      case .library(_, let namespace):
+        return (only == nil || only == namespace) && key == nil && pattern == nil
+      case .belongings(let namespace):
+        return (only == nil || only == namespace) && key == nil && pattern == nil
       }
     }
   }

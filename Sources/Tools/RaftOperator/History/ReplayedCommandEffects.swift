@@ -19,15 +19,26 @@ struct ReplayedCommandEffects {
   private(set) var changes: [LoggedChange] = []
   private let command: KeyValueCommand
   private let outcome: KeyValueOutcome
+  /// The namespace that the user owns, and the one whose functions the command changes instead of the shared ones.
+  private let ownedNamespace: Bytes?
+  private let functionNamespace: Bytes?
   /// Each call of the client, followed by those of its script, with the positions of their changes.
   private var runs: [(calls: ArraySlice<ExecutedCallsForUndo.Call>, changes: Range<Int>)] = []
 
   init(_ applied: AppliedCommand<KeyValueCommand, KeyValueOutcome>, in machine: KeyValueMachine) {
     (context, outcome) = (applied.context, applied.outcome)
+    var author = Login.anonymous
     if case .by(let login, let inner) = applied.command {
-      (command, user) = (inner, login.user)
+      (command, user, author) = (inner, login.user, login)
     } else {
       (command, user) = (applied.command, nil)
+    }
+    ownedNamespace = machine.savedUsers.userPermissions(of: author).ownedNamespace
+    functionNamespace = command.namespaceOperation?.namespace ?? machine.functionScope(of: author).namespace
+    if let namespace = removedNamespace {
+      let subjects: [LoggedChange.Subject] = [.keys(namespace: namespace), .belongings(namespace: namespace)]
+      changes = subjects.map { change(Self.removal, of: $0) }
+      return
     }
     addKeylessChanges()
     guard case .changed(let events?, _) = machine.read(.changed(from: applied.revision)) else { return }
@@ -36,13 +47,29 @@ struct ReplayedCommandEffects {
     linkMoves(hasSetMoves: calls.contains { $0.innerCount > 0 || $0.info?.name == "smove" })
   }
 
+  private static let removal = "delnamespace"
+
+  /// The namespace that the command has removed.
+  private var removedNamespace: Bytes? {
+    guard let operation = command.namespaceOperation, operation.action == .remove,
+      case .replies(let replies) = outcome, case .array? = replies.first
+    else { return nil }
+    return operation.namespace
+  }
+
   /// The writes, in order.
   var writes: [Write] {
+    if removedNamespace != nil {
+      return [
+        Write(name: Self.removal, isScript: false, keys: CommandKeyDependencies(), changes: changes.indices)
+      ]
+    }
     guard let (name, keys) = CommandKeyDependencies.ofJSON(command, outcome) else {
       return runs.compactMap { calls, changes in
         guard let info = calls.first?.info, info.isWrite else { return nil }
         return Write(
-          name: info.name, isScript: info.isScript, keys: CommandKeyDependencies(of: calls), changes: changes)
+          name: info.name, isScript: info.isScript,
+          keys: CommandKeyDependencies(of: calls, byOwnerOf: ownedNamespace), changes: changes)
       }
     }
     return [Write(name: name, isScript: false, keys: keys, changes: changes.indices)]
@@ -118,11 +145,27 @@ struct ReplayedCommandEffects {
           script: isExpiry ? nil : script, caller: isExpiry ? nil : caller, subject: subject, cause: cause))
     }
     guard let call, let caller else { return }
+    if caller == "function" { addFunctionChange(by: call) }
     for key in Self.streams(whoseGroupsAreChangedBy: call, named: caller) {
       var own = change(caller, of: .key(key, namespace: call.namespace))
       own.script = script
       changes.append(own)
     }
+  }
+
+  /// Changes of functions have no events.
+  private mutating func addFunctionChange(by call: ExecutedCallsForUndo.Call) {
+    guard let reply = call.reply, let action = call.options(from: 1).first?.lowercased() else { return }
+    let name: Bytes?
+    switch (action, reply) {
+    case ("load", .bulk(let library)): name = library
+    case ("delete", _): name = call.arguments[2]
+    case ("flush", _): name = nil
+    default: return
+    }
+    var own = change("function-\(action)", of: .library(name, namespace: functionNamespace))
+    own.caller = "function"
+    changes.append(own)
   }
 
   /// Deliveries, claims and acknowledgements have no events. A worker's poll that gets nothing isn't a change.

@@ -41,8 +41,6 @@ struct UndoKeyChangeTracker {
   /// The number of chosen changes, and the time of the first.
   private(set) var count = 0
   private(set) var time: UInt64?
-  /// The number of chosen changes of users and settings, which stay.
-  private(set) var keylessCount = 0
   /// The first script of another client that has searched for keys since, or has used a key of the accident, whose value may
   /// have named others. Nothing tells what it would have done to those that it didn't find.
   private(set) var searchingScript: UndoExemptWrite?
@@ -96,7 +94,7 @@ struct UndoKeyChangeTracker {
       }
       if namespace == nil { flushed = flushed.compactMapValues(after) }
       flushed[namespace] = after(flushed[namespace] ?? flushed[nil])
-    case .other: if role == .accident { keylessCount += 1 }
+    case .other, .library, .belongings: break
     }
   }
 

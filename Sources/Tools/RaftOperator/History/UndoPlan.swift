@@ -24,6 +24,7 @@ package final class UndoPlan {
   private let choice: KeyFilterOptions
   private let values: ScratchFile
   private var accident: UndoKeyChangeTracker
+  private var belongings: UndoNamespaceItemTracker
   private var traces: [UndoKeyChangeTracker.Key: KeyStateToRestore.StateBeforeUndo] = [:]
   /// The keys that were absent before the accident.
   private var created: [UndoKeyChangeTracker.Key] = []
@@ -33,8 +34,12 @@ package final class UndoPlan {
   private var uncertain = Set<UndoKeyChangeTracker.Key>()
 
   /// The number of changes to undo, and the time of the first.
-  package var count: Int { accident.count }
-  package var time: UInt64 { accident.time ?? 0 }
+  package var count: Int { accident.count > 0 ? accident.count : namespaceItems.count }
+  package var time: UInt64 { accident.time ?? belongings.time ?? 0 }
+  /// The settings, libraries and users of namespaces that the accident has changed.
+  package var namespaceItems: [NamespaceItemToRestore] {
+    choice.match == nil ? Array(belongings.changed.values) : []
+  }
 
   /// - Parameter node: The cluster that should first store its latest changes. A write that has found nothing to change
   ///   leaves no mark on its key, so only the log tells of it.
@@ -45,6 +50,7 @@ package final class UndoPlan {
     (choice, values, accident) = (
       keys, try ScratchFile(), UndoKeyChangeTracker(revisions, keys: keys, authors: authors)
     )
+    belongings = UndoNamespaceItemTracker(revisions, keys: keys, authors: authors)
     var scheduled = node.flatMap { ClusterBackupDestination(place, of: $0) }
     let lacksChanges = scheduled?.awaitChanges(through: .max)
     if lacksChanges == true {
@@ -138,12 +144,15 @@ package final class UndoPlan {
     replay.progress = { line.tell("searching: \(CalendarTime.text(milliseconds: $0))") }
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { [self] machine, applied in
       if applied.revision >= revisions.lowerBound {
-        accident.take(ReplayedCommandEffects(applied, in: machine))
+        let command = ReplayedCommandEffects(applied, in: machine)
+        accident.take(command)
+        belongings.take(command, in: machine)
       }
       return true
     }
+    let preview: SavedSnapshot.Preview<KeyValueMachine> = { [self] in belongings.preview($0, before: $1) }
     do {
-      try past.examine(observe: observe) { _ in }
+      try past.examine(observe: observe, preview: preview) { _ in }
     } catch {
       guard let gap = replay.failure, gap.code == LogArchive.gapCode else { throw error }
       let text = "the log archive is unreadable after \(replay.reachedText): \(gap)"
@@ -163,8 +172,9 @@ package final class UndoPlan {
         "no change up to \(replay.reachedText) matches the options; see raftnode history")
     }
     line.warn("changes to undo: \(count); searched to \(replay.reachedText)")
-    if accident.keylessCount > 0 {
-      line.warn("not undone: \(TextFormatting.count(accident.keylessCount, "change")) of users or settings")
+    if belongings.sharedCount > 0, !choice.isGiven {
+      let changes = TextFormatting.count(belongings.sharedCount, "change")
+      line.warn("not undone: \(changes) of the cluster's users, settings or shared functions")
     }
     if let script = accident.searchingScript {
       line.warn(
