@@ -168,6 +168,8 @@ struct ImportRun {
   }
 
   private func adviseOnMode() throws {
+    // The questions run in database 0. For a user who is confined to another one, they would fail a complete import.
+    guard try target.repeating({ try target.state(of: 0) }).refusal == nil else { return }
     // Only in the mode `mixed` do both commands succeed.
     let questions: [DatabaseCommand] = ["CLUSTER MYID", "SENTINEL MYID"].map { (0, [Bytes](command: $0)) }
     guard try target.repeating({ try target.run(questions) }).allSatisfy({ $0.failure == nil }) else {
