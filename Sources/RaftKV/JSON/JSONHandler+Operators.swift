@@ -35,6 +35,18 @@ extension JSONHandler {
     }
   }
 
+  /// The node's status. For a client that may list the users, it has the note about their channels.
+  var statusWithNotes: NodeStatus {
+    var status = replica.currentStatus
+    guard let users = access.source?.users(), users.isTouched, users.userPermissions(of: login).allows("acl|list")
+    else { return status }
+    if clients.channelNote?.edition != access.edition {
+      clients.channelNote = (access.edition, SharedChannelFinder(users).note)
+    }
+    if let note = clients.channelNote?.text { status.notes.append(note) }
+    return status
+  }
+
   /// Reports the namespaces that the user may know of.
   func reportUsage(_ number: UInt64) {
     let report = context.namespaces

@@ -39,7 +39,7 @@ extension JSONHandler {
   /// Goes on with an operation that was postponed.
   func resume(_ operation: ClientOperation, _ number: UInt64) {
     switch operation {
-    case .status: answer(number, .status(replica.currentStatus))
+    case .status: answer(number, .status(statusWithNotes))
     case _ where !client.pipeline.mayRetry(number):
       answer(number, .read(.failure(.notExecuted(loggedFailure))))
     case .read(let query): read(outsideLog: query, isStale: false, number)

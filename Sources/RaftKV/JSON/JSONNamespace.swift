@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 
 // An administrator's request about all that one namespace owns.
 
@@ -12,7 +13,7 @@ extension JSONRequestFieldReader {
     case "show": return NamespaceOperation(.show, of: namespace)
     case "remove": return NamespaceOperation(.remove, of: namespace)
     case "load":
-      guard let code = document["code"]?.bytes else {
+      guard let code = document["code"].flatMap(Self.bytes(of:)) else {
         throw refusal(.badNamespace, "'code' must be a string with the text of a library")
       }
       return NamespaceOperation(.load, of: namespace, argument: code)
@@ -23,6 +24,11 @@ extension JSONRequestFieldReader {
       return NamespaceOperation(.unload, of: namespace, argument: library)
     default: throw refusal(.badNamespace, "the 'action' must be show, remove, load or unload")
     }
+  }
+
+  /// Reads a string, or the object in which replies have a text that isn't UTF-8.
+  private static func bytes(of field: JSONSlice) -> Bytes? {
+    field.bytes ?? field["base64"]?.bytes.flatMap { Bytes(base64: $0) }
   }
 }
 

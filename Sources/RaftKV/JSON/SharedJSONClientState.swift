@@ -24,6 +24,8 @@ final class SharedJSONClientState: ChangeFeedSubscriber, @unchecked Sendable {
   private var isRefreshing = false
   /// The thread that reads the fields of large requests; nil until the first one.
   var reading: EventLoop?
+  /// The result of ``SharedChannelFinder`` for an edition of the users.
+  var channelNote: (edition: Int, text: String?)?
 
   init(options: JSONProtocolOptions, feed: ChangeFeed) {
     (self.options, self.feed) = (options, feed)

@@ -126,15 +126,6 @@ struct NamespaceItemRestorer {
 extension User {
   /// The rules of `ACL SETUSER` that turn any user into this one, who has a single namespace. The passwords keep their salts.
   fileprivate var restoringRules: [Bytes] {
-    func marked(_ mark: String, _ rest: Bytes) -> Bytes { Bytes(mark.utf8) + rest }
-    var words = ["reset", isOn ? "on" : "off"] + commands
-    if hasNoPassword { words.append("nopass") }
-    if flags.contains(.unsanitized) { words.append("skip-sanitize-payload") }
-    var rules = words.map { Bytes($0.utf8) }
-    rules += passwords.map { marked("#", $0.bytes.hexadecimal) }
-    rules += keys.map { marked($0.access == .all ? "~" : $0.access == .read ? "%R~" : "%W~", $0.pattern) }
-    rules += channels.map { marked("&", $0) }
-    rules += databases.map { marked("db=", $0) }
-    return rules + (ownedNamespace == nil ? [] : [Bytes("owner".utf8)])
+    [Bytes("reset".utf8)] + line.split(separator: 0x20).dropFirst(2).map { Bytes($0) }
   }
 }

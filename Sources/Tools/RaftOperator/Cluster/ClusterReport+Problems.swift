@@ -428,7 +428,9 @@ extension ClusterReport {
       notes.append("A membership change is in progress, in entry \(change).")
     }
     notes += notesOfPeers + notesOfPriorities + notesOfReach
-    notes += notesOfOptions + notesOfUsers + views.flatMap(\.notes)
+    notes += notesOfOptions
+    // All nodes have the same notes about users.
+    for note in views.flatMap(\.notes) where !notes.contains(note) { notes.append(note) }
     return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel
   }
 }

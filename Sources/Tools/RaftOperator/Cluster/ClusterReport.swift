@@ -34,8 +34,6 @@ package struct ClusterReport {
   let later: [NodeStatus]
   /// The schedule of backups and its results; nil if no node reports them.
   var backup: BackupStatus?
-  /// The notes that follow from the list of users, which only an admin gets.
-  var notesOfUsers: [String] = []
 
   /// The silence after which the report considers a member lost to the leader.
   static let silenceMillisecondsMax: UInt64 = 2_000

@@ -40,24 +40,13 @@ struct StatusCommand: OperatorCommand {
 
   func perform() throws {
     guard let watch else {
-      var report = try ClusterProbe.report(askingAnyOf: node.addresses, seconds: node.patience)
+      let report = try ClusterProbe.report(askingAnyOf: node.addresses, seconds: node.patience)
       if let canStop { return try answer(canStop, by: report) }
-      report.notesOfUsers = notesOfUsers(for: report)
       print(node.json ? report.json() : report.text)
       if !report.foundProblems.isEmpty { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
       return
     }
     try LiveStatusDisplay(node: node, seconds: watch).run()
-  }
-
-  private func notesOfUsers(for report: ClusterReport) -> [String] {
-    // Without a majority, the request would only delay the report.
-    guard report.leader != nil, report.aliveVoters.count >= report.quorum,
-      let reply = try? NodeRequestClient.askOnce(
-        NodeRequest("user", [("action", "list")]), at: report.askedAt,
-        seconds: min(node.patience, ClusterProbe.secondsMax))
-    else { return [] }
-    return SharedChannelFinder(reply).note.map { [$0] } ?? []
   }
 
   private func answer(_ name: String, by report: ClusterReport) throws {

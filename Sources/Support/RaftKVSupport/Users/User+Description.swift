@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKVMachine
 import RaftText
 
 extension User {
@@ -31,13 +32,13 @@ extension User {
   private static func joined(_ words: [Bytes]) -> Bytes { Bytes(words.joined(separator: [0x20])) }
 
   /// The line in `ACL LIST`. Its words are rules that recreate the user.
-  var line: Bytes {
+  package var line: Bytes {
     let flags = [Bytes("user".utf8), name] + flagWords.map { Bytes($0.utf8) }
     return Self.joined(flags + passwordWords.map { [UInt8(ascii: "#")] + $0 } + [ruleText])
   }
 
   /// The rules for keys, channels, databases, and commands.
-  var ruleText: Bytes {
+  package var ruleText: Bytes {
     var words = keyWords
     if channels != Self.untouchedDefault.channels { words.append(Bytes("resetchannels".utf8)) }
     words += channelWords
@@ -47,7 +48,7 @@ extension User {
   }
 
   /// The reply to `ACL GETUSER`.
-  var description: Reply {
+  package var description: Reply {
     var pairs: [Reply.Pair] = [
       .init(.bulk("flags"), .set((flagWords + (flags.contains(.owner) ? ["owner"] : [])).map { .bulk($0) })),
       .init(.bulk("passwords"), .array(passwordWords.map { .bulk($0) })),
