@@ -27,7 +27,10 @@ private struct Row: Codable {
 
   func encode(to encoder: any Encoder) throws {
     Self.encodings.add(1, ordering: .relaxed)
-    try 0.encode(to: encoder)
+    var value = encoder.unkeyedContainer()
+    // The limit on recorded outcomes must not arrive here as an error.
+    // swift-format-ignore: NeverUseForceTry
+    try! value.encode("a text of some length")
   }
 }
 
@@ -144,7 +147,9 @@ struct ReplayGuardTests {
     let replica = try await start(Old.self, in: folder, at: try reservedAddresses(1))[0]
     try await replica.ready()
     #expect(try await replica.propose(Library<Old>.List(count: 100_000)).count == 100_000)
-    #expect((1...4_097).contains(Row.encodings.load(ordering: .relaxed)))
+    #expect(Row.encodings.load(ordering: .relaxed) == 0)
+    #expect(try await replica.propose(Library<Old>.List(count: 4_000)).count == 4_000)
+    #expect((1...200).contains(Row.encodings.load(ordering: .relaxed)))
     await replica.stop()
   }
 }

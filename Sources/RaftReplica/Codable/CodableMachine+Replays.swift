@@ -4,9 +4,10 @@ extension CodableMachine.Outcome: FieldComparableOutcome {
   func encoded(upTo bytesMax: Int) -> Bytes? {
     guard State.Outcome.self != Void.self else { return [] }
     let budget = EncodingBudget(bytes: bytesMax)
-    guard let tree = try? CodableTreeEncoder.encode(CodableOutcomeWrapper(value), at: .root, within: budget),
-      (try? budget.charge(for: .done(tree))) != nil
+    guard let tree = try? CodableTreeEncoder.encode(CodableOutcomeWrapper(value), at: .root, within: budget)
     else { return nil }
+    budget.charge(for: .done(tree))
+    guard !budget.isExceeded else { return nil }
     var writer = ByteWriter(capacity: 64)
     tree.write(into: &writer)
     return writer.bytes

@@ -147,6 +147,11 @@ final class CodableTreeEncoder: Encoder {
     if Value.self == String.self, let text = value as? String { return .string(text) }
     if Value.self == Int.self, let number = value as? Int { return integer(number) }
     if Value.self == Bytes.self, let bytes = value as? Bytes { return .bytes(bytes) }
+    if let budget {
+      // Each element takes at least a byte.
+      let count = Value.self is any StreamedCollection.Type ? (value as? any Collection)?.count : nil
+      guard budget.admits(count ?? 0) else { return .null }
+    }
     let draft = CodableTreeEncoder(at: place(), within: budget)
     try value.encode(to: draft)
     if let other = CodingTypeSubstitution.current.get()?.encode?(Value.self, { draft.value }) { return other }
@@ -205,34 +210,34 @@ private struct KeyedTreeEncodingContainer<Key: CodingKey>: KeyedEncodingContaine
 
   var codingPath: [any CodingKey] { draft.codingPath }
 
-  private func add(_ value: CodableValueTree, _ key: Key) throws { try add(part: .done(value), key) }
+  private func add(_ value: CodableValueTree, _ key: Key) { add(part: .done(value), key) }
 
   @inline(__always)
-  private func add(part: CodableTreeEncoder.ChildValue, _ key: Key) throws {
+  private func add(part: CodableTreeEncoder.ChildValue, _ key: Key) {
     let name = key.stringValue
-    try draft.budget?.charge(for: part, nameBytes: name.utf8.count)
+    draft.budget?.charge(for: part, nameBytes: name.utf8.count)
     draft.add(part, named: name)
   }
 
-  func encodeNil(forKey key: Key) throws { try add(.null, key) }
-  func encode(_ value: Bool, forKey key: Key) throws { try add(.bool(value), key) }
-  func encode(_ value: String, forKey key: Key) throws { try add(.string(value), key) }
-  func encode(_ value: Double, forKey key: Key) throws { try add(.double(value), key) }
-  func encode(_ value: Int, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int8, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int16, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int32, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: Int64, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt8, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt16, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt32, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
-  func encode(_ value: UInt64, forKey key: Key) throws { try add(CodableTreeEncoder.integer(value), key) }
+  func encodeNil(forKey key: Key) { add(.null, key) }
+  func encode(_ value: Bool, forKey key: Key) { add(.bool(value), key) }
+  func encode(_ value: String, forKey key: Key) { add(.string(value), key) }
+  func encode(_ value: Double, forKey key: Key) { add(.double(value), key) }
+  func encode(_ value: Int, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int8, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int16, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int32, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: Int64, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt8, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt16, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt32, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
+  func encode(_ value: UInt64, forKey key: Key) { add(CodableTreeEncoder.integer(value), key) }
 
   func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
     let encoded = try CodableTreeEncoder.part(
       value, at: .below(draft.place, key), isDeferring: draft.isDeferring, within: draft.budget)
-    try add(part: encoded, key)
+    add(part: encoded, key)
   }
 
   // The protocol's defaults for these two throw, and don't call the generic method.
@@ -280,8 +285,7 @@ private struct UnkeyedTreeEncoder: UnkeyedEncodingContainer {
 
   func encodeNil() { append(.done(.null)) }
 
-  func encode(_ value: UInt8) throws {
-    try draft.budget?.require(draft.bytes.count)
+  func encode(_ value: UInt8) {
     if draft.elements?.isEmpty == true {
       draft.bytes.append(value)
     } else {
@@ -290,16 +294,16 @@ private struct UnkeyedTreeEncoder: UnkeyedEncodingContainer {
   }
 
   // `Data` calls this one.
-  func encode<Run: Sequence>(contentsOf run: Run) throws where Run.Element == UInt8 {
-    try draft.budget?.require(run.underestimatedCount)
+  func encode<Run: Sequence>(contentsOf run: Run) where Run.Element == UInt8 {
+    guard draft.budget?.admits(run.underestimatedCount) ?? true else { return }
     if draft.elements?.isEmpty == true { return draft.bytes.append(contentsOf: run) }
-    for byte in run { try encode(byte) }
+    for byte in run { encode(byte) }
   }
 
   // Nothing is deferred here, because a draft for each element of a long list would take more memory than a tree.
   func encode<Value: Encodable>(_ value: Value) throws {
     let element = try CodableTreeEncoder.encode(value, at: nextPlace, within: draft.budget)
-    try draft.budget?.charge(for: .done(element))
+    draft.budget?.charge(for: .done(element))
     append(.done(element))
   }
 
