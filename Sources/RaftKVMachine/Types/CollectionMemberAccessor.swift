@@ -177,6 +177,8 @@ struct CollectionMemberAccessor {
       return try chosenByPlace(count, mayRepeat: mayRepeat, &random, &store)
     }
     try Self.admit(draws: count, &store.meter)
+    // The process must know what the draws really hold, although the limit counts less.
+    if count > 8_192 { try store.meter.makeRoom(for: count * 128, valueBytes: 0) }
     let found =
       try record.recordCount == 0
       ? chosenByRank(count, mayRepeat: mayRepeat, &random, &store)

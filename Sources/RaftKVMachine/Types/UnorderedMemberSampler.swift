@@ -16,6 +16,10 @@ struct UnorderedMemberSampler {
   /// The least number of loose members that a cell has on average.
   private static var cellCountMin: Int { 6 }
 
+  /// The price of a draw apart from its member's bytes, and the work that it covers. Crowded ranges can take more, which is charged.
+  private static var drawUnits: Int { WorkMeter.lookupUnits }
+  private static var coveredUnits: Int { 36 << 10 }
+
   private let collection: StoredCollection
   private let looseCount: Int
   private let bucketedCount: Int
@@ -37,8 +41,23 @@ struct UnorderedMemberSampler {
     _ store: inout Keyspace
   ) throws(CommandError) -> [Member] {
     var sampler = UnorderedMemberSampler(collection, random)
-    if let found = try sampler.probed(count, mayRepeat: mayRepeat, &store) { return found }
-    return try sampler.ranked(count, mayRepeat: mayRepeat, &store)
+    // The price of a draw covers its usual probes. Otherwise, level 11 would refuse draws that earlier levels ran.
+    try store.meter.charge(count * drawUnits)
+    let unitsLeft = store.meter.unitsLeft
+    store.meter.leave(unitsLeft + count * coveredUnits)
+    var found: [Member] = []
+    defer {
+      store.meter.leave(
+        min(
+          store.meter.unitsLeft,
+          unitsLeft - min(found.reduce(0) { $0 + $1.field.count + $1.value.count }, unitsLeft)))
+    }
+    if let probed = try sampler.probed(count, mayRepeat: mayRepeat, &store) {
+      found = probed
+    } else {
+      found = try sampler.ranked(count, mayRepeat: mayRepeat, &store)
+    }
+    return found
   }
 
   // MARK: - Probing

@@ -133,6 +133,16 @@ struct LevelLimitTests {
     #expect(Set(try SweepCase.all().map(\.dataSet)) == Set(checked))
   }
 
+  @Test("for many random members", .long, arguments: [0, 200])
+  func draws(padding: Int) {
+    let data = SweepData(size: 6_000, padding: padding)
+    let logs = Self.replicas(with: "hashes", data)
+    for count in [200, -200, 600, -3_000] {
+      let calls = [Self.call(data.words("HRANDFIELD hash \(count) WITHVALUES"))]
+      Self.compare(logs.map { .init(log: $0, calls: calls) }, "HRANDFIELD \(count) of \(data)")
+    }
+  }
+
   @Test("for new members that are scattered over many buckets", .long)
   func scattered() {
     let data = SweepData(size: 12_000, padding: 100)

@@ -35,7 +35,7 @@ struct LooseMemberTests {
 
   @Test(
     "keep all members readable, and end with all of them in buckets", .long,
-    arguments: ["command", "transaction", "script"])
+    arguments: ["command", "transaction", "script", "script in a transaction"])
   func conversion(form: String) throws {
     var (log, model) = (Self.replica(memoryBytes: 4 << 20), MachineLog(level: 9))
     // Each member comes twice, so the second score meets a loose member or one in a bucket.
@@ -46,9 +46,9 @@ struct LooseMemberTests {
       switch form {
       case "command": ["ZADD k " + pairs.joined(separator: " ")]
       case "transaction": pairs.map { "ZADD k \($0)" }
-      default: ["EVAL \(script) 0"]
+      default: ["EVAL \(script) 1 k"]
       }
-    let marks: CallListFlags = form == "transaction" ? .transaction : []
+    let marks: CallListFlags = form.hasSuffix("transaction") ? .transaction : []
     let reads = ["ZRANGE k 0 -1 WITHSCORES", "ZSCAN k 0 COUNT 5000", "ZCARD k", "ZADD k CH " + pairs[1_999]]
     let before = log.machine.keyspace.counts.bytes
     #expect(

@@ -130,6 +130,10 @@ final class ScriptHost: LuaMemoryHost {
     grant = (run.bytesLeft, false)
     if keyspace.meter.hasTotal { shareMemory(with: run) }
     defer { keyspace.meter.scriptBytes = 0 }
+    // The words of a script's call, or of its transaction, don't tell how many members it adds.
+    let additions = (keyspace.tally.expectedAdditions, keyspace.tally.placedAdditions)
+    (keyspace.tally.expectedAdditions, keyspace.tally.placedAdditions) = (0, 0)
+    defer { (keyspace.tally.expectedAdditions, keyspace.tally.placedAdditions) = additions }
     run.limitsLists = keyspace.rules.countsPassingMemory
     let reply: Reply
     do throws(LuaError) {
