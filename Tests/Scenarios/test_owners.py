@@ -1,6 +1,7 @@
 """The server that the owners of a namespace see. `test_isolation.py` searches for what leaks between two."""
 
 import base64
+import json
 import re
 import urllib.error
 import urllib.request
@@ -137,8 +138,14 @@ def test_json_and_http_show_an_owner_only_its_namespace(cluster):
         assert admin.insist({"type": "get", "key": "k", "namespace": "typed"})["data"]["value"] == 1
         assert client.insist({"type": "config", "namespace": "foreign"})["own"] == []
         assert client.insist({"type": "status"})["data_bytes"] == 0
+        assert client.insist({"type": "get", "key": "k", "namespace": "0"})["data"]["value"] == 1
         for request in ({"type": "get", "key": "k"}, {"type": "namespace", "action": "remove"}):
             assert client.ask({**request, "namespace": "foreign"})["error"]["code"] == "forbidden"
+        # The status waits for the write, and by then the connection belongs to the admin.
+        requests = [{"type": "put", "key": "k", "value": 2}, {"type": "status"}]
+        requests += [{"type": "ping", "auth": ["root", "secret"]}]
+        client.socket.sendall("".join(json.dumps({**each, "keep": True}) + "\n" for each in requests).encode())
+        assert [json.loads(client.read_line()) for _ in requests][1]["data_bytes"] == 0
     login = {"Authorization": "Basic " + base64.b64encode(b"typed:secret").decode()}
     with pytest.raises(urllib.error.HTTPError, match="403"):
         urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{node.port}/activity", headers=login))

@@ -38,7 +38,8 @@ extension JSONHandler {
   /// The node's status. For a client that may list the users, it has the note about their channels.
   var statusWithNotes: NodeStatus {
     var status = replica.currentStatus
-    guard let users = access.source?.users(), users.isTouched, users.userPermissions(of: login).allows("acl|list")
+    guard let users = access.source?.users(), users.isTouched,
+      users.userPermissions(of: login).allows("acl|list")
     else { return status }
     if clients.channelNote?.edition != access.edition {
       clients.channelNote = (access.edition, SharedChannelFinder(users).note)
@@ -49,18 +50,22 @@ extension JSONHandler {
 
   /// Reports the namespaces that the user may know of.
   func reportUsage(_ number: UInt64) {
-    let report = context.namespaces
+    let (report, login) = (context.namespaces, login)
     report.refresh(on: replica, age: 0, timeout: 5_000) { [weak self] in
       guard let self else { return }
       guard report.hasMeasured, let figures = replica.knownFigures, let users = access.source?.users() else {
         return refuse(
           number, RequestRefusal(.notReady, "this node has not measured its data yet; try again later"))
       }
-      let rows = report.rows(for: users.userPermissions(of: login), figures: figures)
+      let permissions = users.userPermissions(of: login)
+      let rows = report.rows(for: permissions, figures: figures)
       let list = rows.map { $0.json(named: JSONValue(name: $0.name)) }
       answer(
         number,
-        .usage(JSONValue(inOrder: ["namespaces": list, "more": report.isIncomplete && ownerView == nil])))
+        .usage(
+          JSONValue(inOrder: [
+            "namespaces": list, "more": report.isIncomplete && permissions.ownedNamespace == nil,
+          ])))
     }
   }
 

@@ -27,12 +27,10 @@ extension JSONHandler {
       }
     }
     guard let users, users.isTouched || !login.isAnonymous else {
-      ownerView = nil
       return carryOut(operation, number, as: .anonymous)
     }
     let owned = users.ownedNamespaces.isEmpty ? nil : users.userPermissions(of: login).ownedNamespace
-    ownerView = owned.map(JSONOwnerView.init)
-    let operation = ownerView?.placing(operation) ?? operation
+    let operation = owned.map { place(operation, number, in: JSONOwnerView(namespace: $0)) } ?? operation
     let denial = users.denial(of: operation, by: login)
     // Administrative requests are checked against the latest users, even if this node would allow them.
     guard denial != nil || isAdministrative else {
@@ -70,6 +68,21 @@ extension JSONHandler {
       mayRun ? admit(operation, number) : client.refuse(number, .notProvisioned)
       pump()
     }
+  }
+
+  /// Returns the operation that an owner's request stands for, and remembers to limit its answer.
+  private func place(_ operation: ClientOperation, _ number: UInt64, in view: JSONOwnerView)
+    -> ClientOperation
+  {
+    let first = client.pipeline.endNumber - UInt64(client.pipeline.count)
+    ownerViews.removeAll { $0.number < first }
+    if JSONOwnerView.limitsAnswer(to: operation) { ownerViews.append((number, view)) }
+    return view.placing(operation)
+  }
+
+  @inline(never)
+  func limited(_ answer: ClientAnswer, to number: UInt64) -> ClientAnswer {
+    ownerViews.first { $0.number == number }?.view.limiting(answer) ?? answer
   }
 
   private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: PermissionDenial?) {

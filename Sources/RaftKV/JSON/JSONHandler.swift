@@ -14,8 +14,8 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   var client: JSONConnection
   /// The user who is logged in on the connection.
   var login = Login.anonymous
-  /// The view of the user who sent the latest request, if that is an owner.
-  var ownerView: JSONOwnerView?
+  /// The running requests of an owner whose answers it must see in its own view. A later request may log another user in.
+  var ownerViews: [(number: UInt64, view: JSONOwnerView)] = []
   /// The number of the first request that arrived after the node last made sure that it knows the users.
   var confirmedEnd: UInt64 = 0
   /// The reason why the latest read in the log has failed.
@@ -306,7 +306,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   func answer(_ number: UInt64, _ answer: ClientAnswer) {
     guard !isOver else { return }
     let (kind, outcome) = answer.counted
-    let arrivedAt = client.answer(number, with: ownerView?.limiting(answer) ?? answer)
+    let arrivedAt = client.answer(number, with: ownerViews.isEmpty ? answer : limited(answer, to: number))
     statistics.requests.note(
       .json, kind, outcome, nanoseconds: connection.loop.nanoseconds &- arrivedAt)
     pumpSoon()

@@ -5,7 +5,9 @@ import RaftServer
 struct JSONOwnerView {
   let namespace: Bytes
 
-  private func place(_ name: Bytes) -> Bytes { name == JSONRequest.defaultNamespace ? namespace : name }
+  private func place(_ name: Bytes) -> Bytes {
+    name == JSONRequest.defaultNamespace || name == [UInt8(ascii: "0")] ? namespace : name
+  }
 
   /// Returns an operation with the owner's namespace in place of the default one.
   func placing(_ operation: ClientOperation) -> ClientOperation {
@@ -43,6 +45,14 @@ struct JSONOwnerView {
     }
   }
 
+  /// Whether ``limiting(_:)`` changes the answer to an operation.
+  static func limitsAnswer(to operation: ClientOperation) -> Bool {
+    switch operation {
+    case .status, .read(.figures): true
+    default: false
+    }
+  }
+
   /// Returns an answer without what it tells of other namespaces.
   func limiting(_ answer: ClientAnswer) -> ClientAnswer {
     switch answer {
@@ -72,7 +82,9 @@ struct JSONOwnerView {
       (member.traffic, member.space, member.problems, member.lastWords) = (nil, nil, nil, nil)
       return member
     }
-    limited.notes = ["An owner sees only the members. For sizes, traffic and problems, use the role monitor."]
+    limited.notes = [
+      "An owner sees only the members. The cluster's size, traffic and problems need the role monitor."
+    ]
     return limited
   }
 }

@@ -60,10 +60,11 @@ package final class OwnedServers: @unchecked Sendable {
   subscript(namespace: Bytes) -> OwnedServer? { byNamespace[namespace] }
 
   /// Returns the server of a user, which is created if necessary; nil if the user isn't an owner.
-  func server(of user: User, within statistics: ClientStatistics) -> OwnedServer? {
+  func server(of user: User, among users: UserTable, within statistics: ClientStatistics) -> OwnedServer? {
     guard let namespace = user.ownedNamespace else { return nil }
     if let known = byNamespace[namespace] { return known }
-    let server = OwnedServer(namespace, generation: user.generation, within: statistics)
+    let generation = users.all.filter { $0.ownedNamespace == namespace }.map(\.generation).max() ?? 0
+    let server = OwnedServer(namespace, generation: generation, within: statistics)
     byNamespace[namespace] = server
     all.append(server)
     didAdd(server)

@@ -12,7 +12,10 @@ extension RESPRequestDispatcher {
   /// Enters the server of the user who has just logged in, or of `default` at the start.
   func enterServer() {
     let user = gate.users?.entry(for: session.login)?.user
-    let server = user.flatMap { servers.server(of: $0, within: statistics) }
+    var server: OwnedServer?
+    if let user, let users = gate.users {
+      server = servers.server(of: user, among: users, within: statistics)
+    }
     guard server !== owned else { return }
     // The client would take the silence of its channels for a lack of messages.
     if subscriptions.isListening { close(because: .permissions) }

@@ -22,10 +22,12 @@ struct SharedChannelFinder {
 
   init(_ users: UserTable) {
     for user in users.all where user.isOn && !user.databases.isEmpty && user.ownedNamespace == nil {
-      guard let permissions = users[user.name]?.userPermissions, Self.commands.contains(where: { permissions.allows($0) })
+      guard let permissions = users[user.name]?.userPermissions,
+        Self.commands.contains(where: { permissions.allows($0) })
       else { continue }
       // Sentinel's channels, such as `+switch-master`, are meant for all, and no client can publish on them.
-      for text in user.channels.prefix(Self.patternsMax - grants.count) where text.first != UInt8(ascii: "+") {
+      for text in user.channels.prefix(Self.patternsMax - grants.count) where text.first != UInt8(ascii: "+")
+      {
         let letters = text.filter { $0 != UInt8(ascii: "*") }
         grants.append(Grant(user: user, text: text, pattern: GlobPattern(text), letters: letters))
       }

@@ -123,6 +123,8 @@ public struct ChangeHistory: Sendable {
   private var resumedAfter: UInt64 = 0
   /// The revision of the first command since then; the highest number if there was none.
   private var firstIndex = UInt64.max
+  /// The namespaces that were removed since the oldest remembered change, with the revisions of that.
+  private var removals: [(namespace: Bytes, index: UInt64)] = []
 
   /// Creates an empty history.
   ///
@@ -169,6 +171,16 @@ public struct ChangeHistory: Sendable {
   func isComplete(from index: UInt64) -> Bool {
     index > forgottenThrough && !(index > resumedAfter + 1 && index < firstIndex)
   }
+
+  /// Hides the earlier changes of a namespace that is being removed. Otherwise, the next team with that name could watch from an
+  /// old revision, and read its predecessor's values.
+  mutating func forget(_ namespace: Bytes, before index: UInt64) {
+    removals.removeAll { [forgottenThrough] in $0.index <= forgottenThrough || $0.namespace == namespace }
+    removals.append((namespace, index))
+  }
+
+  /// Returns the revision before which the changes of a namespace are hidden; 0 if none are.
+  func removal(of namespace: Bytes) -> UInt64 { removals.first { $0.namespace == namespace }?.index ?? 0 }
 
   /// Records that a command ran, which may have changed something.
   mutating func begin(_ revision: UInt64) { firstIndex = min(firstIndex, revision) }

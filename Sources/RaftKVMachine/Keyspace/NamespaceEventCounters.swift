@@ -14,6 +14,8 @@ package struct NamespaceEventCounters: Hashable, Sendable {
 
   package subscript(namespace: Bytes) -> Counts { byName[namespace] ?? Counts() }
 
+  mutating func forget(_ namespace: Bytes) { byName[namespace] = nil }
+
   mutating func note(evictions count: UInt64, in namespace: Bytes, hasRecord: Bool) {
     // A cluster may have millions of small namespaces.
     guard count > 0, byName.count < (hasRecord ? 4 : 1) * NamespaceTable.countMax || byName[namespace] != nil

@@ -85,6 +85,8 @@ extension KeyValueMachine {
   }
 
   private func changes(for query: ChangeQuery) -> KeyValueAnswer {
+    let removal = keyspace.history.removal(of: query.filter.namespace)
+    guard query.position.index >= removal else { return .forgotten(before: removal) }
     guard var page = keyspace.history.page(query, applied: keyspace.revision) else {
       return .forgotten(before: keyspace.history.forgottenThrough + 1)
     }

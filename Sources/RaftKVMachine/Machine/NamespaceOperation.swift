@@ -97,6 +97,8 @@ extension KeyValueMachine {
     )
     keyspace.command = "flushdb"
     keyspace.flush(namespace)
+    keyspace.history.forget(namespace, before: keyspace.revision)
+    keyspace.activity.forget(namespace)
     let code = KeyLayout.range(of: namespace, in: .namespaceCode)
     keyspace.backend.delete(from: code.lower, to: code.upper)
     keyspace.namespaces.set(functionBytes: 0, of: namespace)

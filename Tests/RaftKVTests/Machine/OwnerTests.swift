@@ -201,6 +201,20 @@ struct OwnerTests {
     #expect(log.machine.notable.last?.text.hasPrefix("removed namespace \"shop\" with 2 users") == true)
   }
 
+  @Test("a removed namespace's changes can't be watched any more, unlike those of others")
+  func removedHistory() {
+    var log = MachineLog()
+    log.run(["@shop SET a secret", "@blog SET a public"])
+    log.apply(NamespaceOperation(.remove, of: Bytes("shop".utf8)).command)
+    func count(in namespace: String, from index: UInt64) -> Int? {
+      let filter = KeyFilter(namespace: Bytes(namespace.utf8), key: [], isPrefix: true)
+      let query = ChangeQuery(filter: filter, position: HistoryPosition(index: index), bytesMax: 1_000)
+      return if case .changes(let page) = log.machine.read(.changes(query)) { page.items.count } else { nil }
+    }
+    #expect(
+      [count(in: "shop", from: 1), count(in: "shop", from: 2), count(in: "blog", from: 1)] == [nil, 1, 1])
+  }
+
   @Test("removing the namespace of default switches that user off")
   func removalOfDefault() throws {
     var log = MachineLog()
@@ -226,13 +240,15 @@ struct OwnerTests {
         == expected.map { "\($0) the functions of namespace \"shop\": user \"shop\"" })
   }
 
-  @Test("a new team with an old name doesn't get its predecessor's server")
+  @Test("a server outlives one of its owners, but a new team with an old name doesn't get it")
   func successor() throws {
     var log = MachineLog()
     let (servers, statistics, name) = (OwnedServers(), ClientStatistics(), Bytes("shop".utf8))
     try log.addOwner(of: "shop")
-    let first = servers.server(of: try #require(log.machine.users[name]?.user), within: statistics)
-    try log.setUser("shop", "-keys")
+    try log.setUser("later", "~* +@all db=shop owner")
+    let user = try #require(log.machine.users[name]?.user)
+    let first = servers.server(of: user, among: log.machine.users, within: statistics)
+    log.apply(.users([UserChange(name: name, expected: user.generation, user: nil)]))
     servers.retire(by: log.machine.users)
     #expect(first != nil && servers[name] === first)
 

@@ -54,7 +54,9 @@ package struct NodeConnectionOptions: ParsableArguments {
     do {
       return try sender()
     } catch {
-      guard case .refused(var failure) = error, failure.code == "forbidden", let namespace = request.namespace
+      guard case .refused(var failure) = error, failure.code == "forbidden",
+        let namespace = request.namespace,
+        !failure.message.hasSuffix("--role admin")
       else { throw error }
       failure.message += ", in --namespace \(namespace.debugDescription)"
       throw NodeError.refused(failure)
