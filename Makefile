@@ -142,7 +142,7 @@ test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk
 	swift test --package-path Examples/ReplicatedSQLite --skip-build --disable-xctest
 	@Scripts/python.sh Tests/Scenarios/test-sqlite.py Examples/ReplicatedSQLite/.build/debug/ReplicatedSQLite $(ARGUMENTS)
 
-redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some
+redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store, also as an owner; UNITS="type/hash" and ROLE=owner select some
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
 	@python3 Scripts/redis-tests.py .build/release/raftnode $(UNITS)
 

@@ -313,7 +313,10 @@ let package = Package(
     tests(
       "EndToEndTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftSmokeTests",
-      exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"],
+      exclude: [
+        "Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-owner.txt",
+        "Redis/differences-redis-py.txt",
+      ],
       isLarge: true),
     tests("StyleTests", ""),
   ].filter(isWanted) + runner

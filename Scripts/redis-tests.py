@@ -2,10 +2,12 @@
 """Runs the tests of Redis 7.0 for its data types against three nodes, with each store: redis-tests.py RAFTNODE [UNIT…]
 
 The source of Redis comes from its website, or from the folder in REDIS_SOURCE. STORE selects one store.
-Tests/EndToEndTests/Redis/differences.txt lists the tests to skip, with reasons. Exits with status 1 if any other test
-fails.
+Each store runs twice: with full access, and as the owner of a named namespace. ROLE=admin or ROLE=owner selects one.
+Tests/EndToEndTests/Redis/differences.txt lists the tests to skip, with reasons, and differences-owner.txt those that
+only an owner skips. Exits with status 1 if any other test fails.
 """
 
+import itertools
 import os
 import pathlib
 import re
@@ -18,7 +20,10 @@ import tempfile
 import time
 import urllib.request
 
+from harness.clients import RedisClient
+
 ROOT = pathlib.Path(__file__).resolve().parents[1]
+CASES = ROOT / "Tests/EndToEndTests/Redis"
 VERSION = "7.0.15"
 UNITS = ["type/string", "type/incr", "expire", "keyspace", "scan", "type/hash", "type/set", "type/zset", "type/list",
          "type/stream", "type/stream-cgroups", "scripting", "multi", "pubsub", "bitops", "bitfield", "dump", "geo",
@@ -26,6 +31,7 @@ UNITS = ["type/string", "type/incr", "expire", "keyspace", "scan", "type/hash", 
 # Features of a single server: restarts, replicas, debugging, and values of several gigabytes.
 TAGS = ("-needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:reset -external:skip -cluster -large-memory "
         "-slow")
+LISTS = {"admin": ["differences.txt"], "owner": ["differences.txt", "differences-owner.txt"]}
 
 
 def source():
@@ -66,10 +72,30 @@ def start(raftnode, store, folder):
     sys.exit("the nodes do not answer")
 
 
+def make_owner(port):
+    """The tests can't log in, so the user `default` gets the rules of the role `owner`."""
+    with RedisClient(port) as client:
+        client.insist("ACL", "SETUSER", "root", "on", ">root", "~*", "&*", "+@all")
+        client.insist("AUTH", "root", "root")
+        client.insist("ACL", "SETUSER", "default", "reset", "on", "nopass", "~*", "&*", "+@all", "resetdbs", "db=shop",
+                      "owner")
+    with RedisClient(port) as client:
+        if client.insist("CONFIG", "GET", "databases").items[1].text != b"1":
+            sys.exit("the user default is no owner")
+
+
+def with_admin(folder, unit, place):
+    """Returns a unit that runs another after owner.tcl, as a path from the folder of the tests."""
+    wrapper = pathlib.Path(place) / "unit"
+    first = ROOT / "Tests/EndToEndTests/Programs/owner.tcl"
+    wrapper.with_suffix(".tcl").write_text(f"source {{{first}}}\nsource tests/{unit}.tcl\n")
+    return os.path.relpath(wrapper, (folder / "tests").resolve())
+
+
 def run(folder, unit, port, skipped):
     # A node reports the encodings of Redis 7.4, which `make redis-compare` checks.
     command = ["./runtest", "--host", "127.0.0.1", "--port", str(port), "--singledb", "--tags", TAGS, "--single",
-               f"unit/{unit}", "--skipfile", skipped, "--durable", "--ignore-encoding", "--timeout", "300"]
+               unit, "--skipfile", skipped, "--durable", "--ignore-encoding", "--timeout", "300"]
     found = subprocess.run(command, cwd=folder, capture_output=True, text=True, errors="replace", timeout=900)
     text = re.sub(r"\x1b\[[0-9;]*m", "", found.stdout)
     faults = re.findall(r"^\[(?:err|exception|TIMEOUT)\]: .*(?:\n(?!\[).*){0,3}", text, re.M)
@@ -85,18 +111,23 @@ def main(raftnode, units):
     for program in ("redis-server", "redis-cli", "redis-benchmark"):
         if not (folder / "src" / program).exists():
             (folder / "src" / program).symlink_to(shutil.which(program) or "/bin/false")
-    names = (ROOT / "Tests/EndToEndTests/Redis/differences.txt").read_text().splitlines()
     failures = 0
-    for store in os.environ.get("STORE", "memory database").split():
+    stores, roles = os.environ.get("STORE", "memory database").split(), os.environ.get("ROLE", "admin owner").split()
+    for store, role in itertools.product(stores, roles):
+        names = [name for file in LISTS[role] for name in (CASES / file).read_text().splitlines()]
         with tempfile.TemporaryDirectory() as place:
             skipped = pathlib.Path(place) / "skipped"
             skipped.write_text("".join(f"{name}\n" for name in names if name and not name.startswith("#")))
             nodes, port = start(raftnode, store, place)
             try:
+                if role == "owner":
+                    make_owner(port)
                 for unit in units:
-                    passed, faults = run(folder, unit, port, str(skipped))
+                    path = with_admin(folder, f"unit/{unit}", place) if role == "owner" else f"unit/{unit}"
+                    passed, faults = run(folder, path, port, str(skipped))
                     failures += len(faults)
-                    print(f"{'FAILED' if faults else 'ok    '} {store:8} {unit}: {passed} passed, {len(faults)} failed", flush=True)
+                    print(f"{'FAILED' if faults else 'ok    '} {store:8} {role} {unit}: {passed} passed, "
+                          f"{len(faults)} failed", flush=True)
                     for fault in faults:
                         print(f"    {fault[:600]}", flush=True)
             finally:
