@@ -241,8 +241,8 @@ private struct KeyedTreeEncodingContainer<Key: CodingKey>: KeyedEncodingContaine
   }
 
   // The protocol's defaults for these two throw, and don't call the generic method.
-  func encode(_ value: Int128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
-  func encode(_ value: UInt128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
+  func encode(_ value: Int128, forKey key: Key) { encode("\(value)", forKey: key) }
+  func encode(_ value: UInt128, forKey key: Key) { encode("\(value)", forKey: key) }
 
   private func open(_ key: any CodingKey) -> CodableTreeEncoder {
     let name = key.stringValue
