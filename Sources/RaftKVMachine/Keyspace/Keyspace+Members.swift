@@ -5,6 +5,12 @@ import RaftStore
 // is rejected in the end. The record of the key changes at the end of the command.
 
 extension Keyspace {
+  /// Notes the most members that a command or a transaction is about to add. Within a transaction or a script, it does nothing.
+  @inline(__always)
+  mutating func expect(additions: Int) {
+    if !backend.undoLog.isOpen { (tally.expectedAdditions, tally.placedAdditions) = (additions, 0) }
+  }
+
   /// Returns the collection of a key, or nil if the key is absent.
   ///
   /// - Throws: ``CommandError/wrongType`` if the key has a value of another kind.

@@ -48,11 +48,3 @@ enum LooseMemberPolicy {
     return count * savedBytes < pageBytes + splits * splitBytes
   }
 }
-
-extension Keyspace {
-  /// Notes the most members that a command or a transaction is about to add. Within a transaction or a script, it does nothing.
-  @inline(__always)
-  mutating func expect(additions: Int) {
-    if !backend.undoLog.isOpen { (tally.expectedAdditions, tally.placedAdditions) = (additions, 0) }
-  }
-}
