@@ -163,7 +163,9 @@ enum TreeEditor {
   private static func release(
     _ record: UInt64, among count: Int, in collection: StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) {
-    if count > 1, store.tally.removedBytes > WorkMeter.drawBytes, store.rules.worksByPages {
+    // Trimming with `~` removes entries that older levels kept, so holding them could exceed a limit that those met.
+    let holdsNone = collection.kind == .stream && store.rules.scalesLikeRedis
+    if count > 1, holdsNone || store.tally.removedBytes > WorkMeter.drawBytes, store.rules.worksByPages {
       try store.detach([PageReference(number: record, height: nil)], from: collection)
     } else {
       try store.removeMember(collection.stored(page: record))
