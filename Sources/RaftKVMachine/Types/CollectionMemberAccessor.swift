@@ -164,7 +164,7 @@ struct CollectionMemberAccessor {
       var all = try self.all(&store)
       guard !all.isEmpty else { return [] }
       guard !mayRepeat else {
-        try Self.admit(draws: count, &store.meter)
+        try Self.admit(draws: count, bytesEach: 64, &store.meter)
         return (0..<count).map { _ in all[random.below(all.count)] }
       }
       if record.isPacked, count >= all.count { return all }
@@ -176,8 +176,8 @@ struct CollectionMemberAccessor {
     guard store.rules.scalesLikeRedis else {
       return try chosenByPlace(count, mayRepeat: mayRepeat, &random, &store)
     }
-    try Self.admit(draws: count, &store.meter)
-    // The process must know what the draws really hold, although the limit counts less.
+    // The limit must count no more than the shortest record, as earlier levels do. The process must know what the draws really hold.
+    try Self.admit(draws: count, bytesEach: 16, &store.meter)
     if count > 8_192 { try store.meter.makeRoom(for: count * 128, valueBytes: 0) }
     let found =
       try record.recordCount == 0
@@ -187,9 +187,9 @@ struct CollectionMemberAccessor {
   }
 
   /// Checks the limits before the first draw, because a short request can ask for any number of members.
-  private static func admit(draws count: Int, _ meter: inout WorkMeter) throws(CommandError) {
+  private static func admit(draws count: Int, bytesEach: Int, _ meter: inout WorkMeter) throws(CommandError) {
     try meter.charge(min(count, 1 << 40) * 128)
-    try meter.memoryLimit.check(count * 64)
+    try meter.memoryLimit.check(count * bytesEach)
   }
 
   /// Returns the members at random places, as entries below feature level 11 do. That favors those behind a gap.
