@@ -6,26 +6,16 @@ import RaftCore
 /// oldest use instead, and that key is then as old as its last write.
 package struct KeyAccessTable: Sendable {
   private struct Slot {
-    private static var minuteBits: UInt64 { 20 }
-    private static var minuteMask: UInt64 { 1 << minuteBits - 1 }
-
     var use = KeyAccessCount(word: 0)
-    /// The revision of the last use, and below it the minute up to which the number of uses has decayed. It is 0 if this slot
-    /// and the rest of its bucket are free.
+    /// The revision of the last use; 0 if this slot and the rest of its bucket are free.
+    var revision: UInt64 = 0
+    /// The minute up to which the number of uses has decayed.
     ///
     /// Counter-example to decaying by the time since the last use: a key that is read every five seconds stays hot for good.
-    private(set) var stamp: UInt64 = 0
+    var minute: UInt64 = 0
 
-    init() {}
-
-    init(_ use: KeyAccessCount, revision: UInt64, minute: UInt64) {
-      (self.use, stamp) = (use, revision << Self.minuteBits | minute & Self.minuteMask)
-    }
-
-    var revision: UInt64 { stamp >> Self.minuteBits }
-
-    /// Returns the minutes that have begun since the last decay. After two years, they start again from 0.
-    func minutes(until minute: UInt64) -> UInt64 { (minute &- stamp) & Self.minuteMask }
+    /// Returns the minutes that have begun since the last decay.
+    func minutes(until current: UInt64) -> UInt64 { current - min(minute, current) }
 
     func count(at minute: UInt64) -> UInt64 { use.count(after: minutes(until: minute)) }
   }
@@ -37,7 +27,7 @@ package struct KeyAccessTable: Sendable {
   /// The minute of the latest revision.
   private var minute: UInt64 = 0
 
-  /// Creates an empty table. By default, it grows to 16 MiB.
+  /// Creates an empty table. By default, it grows to 24 MiB.
   init(slotsMax: Int = 1 << 20) { self.slotsMax = slotsMax }
 
   /// Returns the number that stands for a key.
@@ -64,20 +54,20 @@ package struct KeyAccessTable: Sendable {
     var oldest = bucket.lowerBound
     for place in bucket {
       let slot = slots[place]
-      if slot.use.digest == new.digest || slot.stamp == 0 {
+      if slot.use.digest == new.digest || slot.revision == 0 {
         let use = KeyAccessCount(digest, count: slot.count(at: minute) + count)
-        slots[place] = Slot(use, revision: max(revision, slot.revision), minute: minute)
+        slots[place] = Slot(use: use, revision: max(revision, slot.revision), minute: minute)
         return
       }
-      if slot.stamp < slots[oldest].stamp { oldest = place }
+      if slot.revision < slots[oldest].revision { oldest = place }
     }
     guard slots.count < slotsMax else {
-      slots[oldest] = Slot(new, revision: revision, minute: minute)
+      slots[oldest] = Slot(use: new, revision: revision, minute: minute)
       return
     }
     let former = slots
     slots = [Slot](repeating: Slot(), count: 2 * former.count)
-    for slot in former where slot.stamp > 0 {
+    for slot in former where slot.revision > 0 {
       note(slot.use.digest, at: slot.revision, adding: slot.count(at: minute))
     }
     note(digest, at: revision, adding: count)
@@ -86,7 +76,7 @@ package struct KeyAccessTable: Sendable {
   /// Returns the slot of a key, which is free if no use is known.
   private func slot(of digest: UInt64) -> Slot {
     let wanted = KeyAccessCount(digest, count: 0).digest
-    for place in bucket(of: digest) where slots[place].use.digest == wanted || slots[place].stamp == 0 {
+    for place in bucket(of: digest) where slots[place].use.digest == wanted || slots[place].revision == 0 {
       return slots[place]
     }
     return Slot()
@@ -113,7 +103,7 @@ package struct KeyAccessTable: Sendable {
     // Once no uses are left, the counter of an idle key falls below that of a new one.
     let (minutes, steps) = (slot.minutes(until: current), KeyAccessCount.steps(after: slot.use.count))
     let idleMinutes = seconds / 60 - (seconds - idleSeconds) / 60
-    return counter - min(slot.stamp == 0 ? .max : minutes - min(steps, minutes), idleMinutes, counter)
+    return counter - min(slot.revision == 0 ? .max : minutes - min(steps, minutes), idleMinutes, counter)
   }
 }
 

@@ -82,6 +82,15 @@ struct KeyUseTests {
     #expect(table.use(of: 1).count < table.use(of: 2).count)
   }
 
+  @Test("the table keeps revisions of any size, also while it grows", arguments: [1, 44, 46, 52] as [UInt64])
+  func largeRevisions(bits: UInt64) {
+    var table = KeyAccessTable()
+    let (first, digests) = (UInt64(1) << bits, UInt64(1)...100)
+    table.note(first, atSeconds: 1_800_000_000)
+    for digest in digests { table.note(digest, at: first + digest) }
+    #expect(digests.map(table.lastUse) == digests.map { first + $0 })
+  }
+
   @Test("a key is idle since its last read or write, if the policy follows that")
   func idleTime() {
     var log = MachineLog(policy: .allKeysLRU)
