@@ -27,8 +27,11 @@ def command_lines(description: dict[str, Any], parent: str = "") -> Iterator[str
     """The lines of a command and its subcommands, as ArgumentParser describes them."""
     name = f"{parent} {description['commandName']}".strip()
     yield f"{name}: command"
+    # A command also takes the arguments of its default subcommand, whose name may be left out.
+    subcommands = {each["commandName"]: each for each in description.get("subcommands", [])}
+    default = subcommands.get(description.get("defaultSubcommand"), {})
     position = 0
-    for argument in description.get("arguments", []):
+    for argument in description.get("arguments", []) + default.get("arguments", []):
         position += argument["kind"] == "positional"
         names = [("--" if each["kind"] == "long" else "-") + each["name"] for each in argument.get("names", [])]
         for spelling in names or [str(position)]:

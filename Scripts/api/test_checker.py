@@ -189,6 +189,14 @@ class ProgramTests(unittest.TestCase):
         current = self.lines(("option", "ip", True), ("flag", "json", True))
         self.assertEqual(changes.of_program(released, current), [])
 
+    def test_options_may_move_only_to_the_default_subcommand(self):
+        option = {"kind": "option", "isOptional": True, "names": [{"kind": "long", "name": "ip"}]}
+        released = set(program.command_lines({"commandName": "a", "arguments": [option]}))
+        moved = {"commandName": "a", "subcommands": [{"commandName": "list", "arguments": [option]}]}
+        self.assertEqual(changes.of_program(released, set(program.command_lines(moved))), ["gone: a: option --ip"])
+        current = set(program.command_lines(moved | {"defaultSubcommand": "list"}))
+        self.assertEqual(changes.of_program(released, current), [])
+
     def test_options_may_not_vanish_change_their_kind_or_become_required(self):
         released = self.lines(("option", "ip", True), ("flag", "json", True), ("flag", "yes", True))
         current = self.lines(("option", "ip", False), ("option", "json", True))

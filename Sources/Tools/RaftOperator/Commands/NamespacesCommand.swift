@@ -16,8 +16,9 @@ struct NamespacesCommand: ParsableCommand {
 
   /// Shows who uses what.
   struct List: OperatorCommand {
+    // ArgumentParser describes a default subcommand as such only if it has an explicit name, and `make api` reads that.
     static let configuration = CommandConfiguration(
-      abstract: "Show the size, limit and traffic of each namespace.",
+      commandName: "list", abstract: "Show the size, limit and traffic of each namespace.",
       discussion:
         "Requests and hits are the sums of all members that answer. All counts begin when a node starts. A size with ~ is an estimate."
     )
