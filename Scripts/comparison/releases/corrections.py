@@ -59,6 +59,7 @@ SAME_NUMBERS = rewritten(
 )
 
 CORRECTIONS = [
+    Correction((0, 8), "the list of requests has grown", "{", rewritten(b"config, (namespace, )?(clock, )?", b"")),
     Correction((0, 7), "TIME overtook earlier requests", "TIME", fault("the clock stands still in a pipeline")),
     Correction((0, 7), "an offset missed a write", "ROLE|CLUSTER", fault("the offset stands still in a pipeline")),
     Correction((0, 6), "a read returned an expired key", "", fault("an expired value is returned")),
@@ -67,7 +68,6 @@ CORRECTIONS = [
     Correction((0, 6), "read-only scripts drew the same numbers", "EVAL_RO", fault("random numbers repeat")),
     Correction((0, 5), "the scripts of a pipeline drew the same numbers", "EVAL ", fault("random numbers repeat")),
     Correction((0, 5), "scores had more digits than in Redis 7.4", "B?Z", SAME_NUMBERS),
-    Correction((0, 5), "the list of requests has grown", "{", rewritten(b"config, clock, ", b"config, ")),
     Correction(
         (0, 5),
         "an error had the words of Redis 7.0",
