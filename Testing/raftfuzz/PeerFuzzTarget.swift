@@ -52,7 +52,7 @@ struct PeerFuzzTarget: FuzzTarget {
     guard effects.count < stepsMax else { throw FuzzFailure(reason: "it has effects without end") }
     for case .frame(let frame) in effects {
       // Malformed frames are expected to fail here.
-      try? PeerFrameFuzzParser.read(frame)
+      try? PeerFrameFuzzParser.readWithPubSub(frame)
       if frame.header.kind == .message, let message = try? MessageCodec.decode(frame) {
         for case .payload(let payload) in message.entries.map(\.content) {
           var reader = ByteReader(payload)

@@ -83,7 +83,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
     if let summary = replica.shortcuts as? KeyValueFastPaths {
       replica.alsoWhenApplied { [weak self] in self?.followUsers(in: summary) }
     }
-    deliveries = replica.ownDeliveries
+    deliveries = replica.pubSub.ownDeliveries
     deliveries?.deliveredThrough = { [weak feed, weak replica] in
       replica.flatMap { feed?.passedRevision(of: $0) } ?? .max
     }

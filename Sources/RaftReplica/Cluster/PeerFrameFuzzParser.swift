@@ -23,10 +23,6 @@ package enum PeerFrameFuzzParser {
     case .check:
       var reader = frame.bodyReader()
       _ = try ConsistencyCheckMessage(from: &reader)
-    case .counts: try read(SubscriberCountUpdate.self, frame)
-    case .countReceipt: try read(SubscriberCountAck.self, frame)
-    case .deliveryQuery: try read(PubSubDeliveryQuery.self, frame)
-    case .deliveryReport: try read(PubSubDeliveryReport.self, frame)
     case .history: try read(LogHistoryHandshake.self, frame)
     case .repair: try read(RepairMessage.self, frame)
     default: break

@@ -18,12 +18,17 @@ extension ReplicaHost {
     cluster.around.rivals = running?.driver.rivals ?? []
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
     let value = input(&cluster)
-    counts.note(cluster.around, activeSite: standing?.configuration.activeSite ?? options.site)
+    frameHook?.note(distantPeers: distantPeers(activeSite: standing?.configuration.activeSite ?? options.site))
     context.clusterDidChange(identity: cluster.identity, linkedPeers: cluster.around.linked)
     for action in cluster.takeActions() where !isStopped { carryOut(action) }
     forks.note(committed: standing?.committed?.configuration)
     if let deadline = cluster.nextDeadline { clusterAlarm.fire(by: deadline, on: loop) }
     return value
+  }
+
+  private func distantPeers(activeSite: String) -> [NodeID] {
+    (cluster.around.linked + cluster.around.callers)
+      .filter { $0.identity.site != activeSite && $0.identity.site != options.site }.map(\.node)
   }
 
   /// Notifies the cluster of changes in the log.

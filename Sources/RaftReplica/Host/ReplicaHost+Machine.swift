@@ -106,7 +106,7 @@ extension ReplicaHost {
   /// Tells the handlers of changes. Call this after the responses to clients.
   func noticeApplied() {
     if progress.hasHandlers, let running { progress.notice(applied: running.driver.appliedIndex) }
-    if ownDeliveries.hasQueries { ownDeliveries.answerQueries() }
+    frameHook?.didApply()
   }
 
   /// Passes the commands of a job to the observers.

@@ -6,7 +6,7 @@ import RaftTransport
 extension ReplicaHost: TransportDelegate {
   func inboundUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
     guard trafficClass == .consensus else { return }
-    counts.drop(peer.node)
+    frameHook?.inboundDidChange(from: peer.node)
     duplicates.noteCall(from: peer)
     schemas?.note(peer.identity)
     measurements.clientAddresses.note(peer.identity, keeping: isMember)
@@ -31,14 +31,14 @@ extension ReplicaHost: TransportDelegate {
     forks.note(peer)
     forks.didDial(peer.address, isAnswered: peer.cluster != nil)
     compareEarlyHistories()
-    counts.connect(to: peer)
+    if context.identity.cluster != nil, peer.cluster == context.identity.cluster { frameHook?.linkUp(to: peer) }
   }
 
   func linkDown(address: String, node: NodeID?, class trafficClass: TrafficClass, reason: String) {
     // Only a member's last link counts. Otherwise, a copy of it that stops would make it unreachable for good.
     if let node, !transport.hasLink(to: node, class: trafficClass) {
       _ = withDriver { $0.linkDown(node, trafficClass) }
-      counts.ownCounts.scheduleFlush()
+      frameHook?.linkDown()
     } else if trafficClass == .bulk {
       _ = withDriver { $0.didLoseBulkLink() }
     }
@@ -47,7 +47,7 @@ extension ReplicaHost: TransportDelegate {
 
   func inboundDown(node: NodeID, class trafficClass: TrafficClass, reason: String) {
     if trafficClass == .consensus {
-      counts.drop(node)
+      frameHook?.inboundDidChange(from: node)
       withCluster { $0.hungUp(node) }
     }
     _ = withDriver { $0.inboundDown(node, trafficClass) }
@@ -65,13 +65,18 @@ extension ReplicaHost: TransportDelegate {
     case .problems: health.receiveProblems(frame, from: peer)
     case .processLoad, .author: recorder.receive(frame, from: peer)
     case .placement: timeouts.receive(frame, from: peer)
-    case .counts, .countReceipt, .deliveryQuery, .deliveryReport: counts.receive(frame, from: peer)
     case .workStep, .tenantFigures: tenants.receive(frame, from: peer)
     case .beat: heartbeats.receive(frame, from: peer)
     case .failover: forks.receive(frame, from: peer)
     case .stopPhase: safeStop.receive(frame, from: peer)
+    case let kind where kind.isForHook: passToHook(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }
+  }
+
+  @inline(never)
+  private func passToHook(_ frame: Frame, from peer: NodeID) {
+    do { try frameHook?.receive(frame, from: peer) } catch { context.report(error, from: peer) }
   }
 
   @inline(never)
@@ -149,7 +154,7 @@ extension ReplicaHost {
       displaceDisconnectedReads()
       releaseReplacedState()
     }
-    counts.beat { latestTime / 1_000_000 }
+    frameHook?.beat(at: latestTime / 1_000_000)
     guard let running else { return }
     appliedNote?.update(to: running.driver.lastApplied, at: latestTime / 1_000_000)
     schemas?.note(running.driver.configuration)

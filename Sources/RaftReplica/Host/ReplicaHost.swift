@@ -26,7 +26,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   var appliedNote: AppliedIndexRecorder?
   let measurements = ReplicaMetricsStorage()
   let activity = StatusPageHistory()
-  let ownDeliveries = PubSubDeliveryHistory()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
@@ -90,10 +89,10 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let archivableLog: ReplicaLogArchiveSource
   let certificates: CertificateMonitor
   let clock: ClusterClockCorrector
-  let counts: SubscriberCountExchange
   let driverFactory: DriverFactory
   let duplicates: DuplicateNodeDetector
   let forks: ForkParticipant
+  let frameHook: (any PeerFrameHook)?
   let longReads: BackgroundQueryRunner
   private let shedder: LowMemoryHandler
   let members: MemberAdministration
@@ -150,10 +149,10 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     archivableLog = ReplicaLogArchiveSource(context, disk: disk, machine: machine, shutdown: shutdown)
     certificates = CertificateMonitor(context)
     clock = ClusterClockCorrector(context, machine: machine)
-    counts = SubscriberCountExchange(context, ownDeliveries: ownDeliveries)
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
     duplicates = DuplicateNodeDetector(context)
     forks = ForkParticipant(context) { [notable = observers.notable] in notable.send($0) }
+    frameHook = (Machine.self as? any PeerFrameHookProvider.Type)?.makeFrameHook(PeerFrameLinks(context: context))
     longReads = BackgroundQueryRunner(loop: loop, budget: memory.budget)
     shedder = LowMemoryHandler(context, budget: memory.budget)
     members = MemberAdministration(context, measurements: measurements)
@@ -199,7 +198,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     loop.preconditionOnLoop()
     self.accept = accept
     if options.operatorService != nil, !machine.hasShortcuts { measurements.measureCalls() }
-    counts.start()
     transport.delegate = self
     transport.whileArriving = { [weak self] in
       if let self, cluster.isFellow($0.peer) { timeouts.note($0) }
@@ -484,7 +482,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     driversEnded += 1
     progress.didObserve(through: nil)
     if let ended { finishWrites(ended, begunAt: latestTime) }
-    counts.peerDeliveries.endAll()
+    frameHook?.driverDidEnd()
     while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
       fail(read: ticket, error)
     }

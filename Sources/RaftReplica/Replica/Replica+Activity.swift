@@ -1,9 +1,6 @@
 extension Replica {
   package var recentActivity: StatusPageHistory { host.activity }
-  package var ownCounts: SubscriberCountBroadcaster { host.counts.ownCounts }
-  package var peerCounts: PeerSubscriberCounts { host.counts.peerCounts }
-  package var ownDeliveries: PubSubDeliveryHistory { host.ownDeliveries }
-  package var peerDeliveries: PeerPubSubDeliveryWaiters { host.counts.peerDeliveries }
+  package var frameHook: (any PeerFrameHook)? { host.frameHook }
 
   /// The lines for a log that name flushes, and changes of settings, users and members.
   package var notableLines: AsyncStream<String> {

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import RaftReplica
+@testable import RaftKV
 
 @Suite("Reports of delivered messages")
 struct DeliveryTests {

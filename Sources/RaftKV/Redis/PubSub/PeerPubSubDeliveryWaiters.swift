@@ -1,34 +1,30 @@
 import RaftCore
 
 /// The nodes that may deliver the messages of a command.
-package struct PubSubDeliveringNodes {
+struct PubSubDeliveringNodes {
   /// The peers with a matching subscriber.
   var subscribed: [NodeID] = []
   /// The other peers whose subscriptions have changed recently. They may have had such a subscriber, or be about to.
   var changing: [NodeID] = []
   /// Whether the publisher must also wait for this node's deliveries, at the end of the turn.
-  package var includesOwn = false
+  var includesOwn = false
 
-  package init() {}
-
-  package var isEmpty: Bool { subscribed.isEmpty && changing.isEmpty && !includesOwn }
+  var isEmpty: Bool { subscribed.isEmpty && changing.isEmpty && !includesOwn }
 }
 
 /// The deliveries of one command's messages, as far as nodes have reported them.
-package struct PubSubDeliveryTally {
+struct PubSubDeliveryTally {
   /// The peers whose deliveries are included.
-  package fileprivate(set) var peers: [NodeID] = []
+  fileprivate(set) var peers: [NodeID] = []
   /// Whether this node's deliveries are included.
-  package private(set) var includesOwn = false
+  private(set) var includesOwn = false
   private var totals: [UInt64: Int] = [:]
 
-  package init() {}
-
   /// Returns the number of subscribers that got a message, given the digest of its channel.
-  package func count(on channel: UInt64) -> Int { totals[channel] ?? 0 }
+  func count(on channel: UInt64) -> Int { totals[channel] ?? 0 }
 
   /// Adds this node's deliveries, if it knows them.
-  package mutating func add(_ own: PubSubDeliveryHistory, at revision: UInt64) {
+  mutating func add(_ own: PubSubDeliveryHistory, at revision: UInt64) {
     guard own.deliveredThrough() >= revision, let known = own.deliveries(at: revision) else { return }
     includesOwn = true
     add(known)
@@ -47,7 +43,7 @@ package struct PubSubDeliveryTally {
 ///
 /// The copies in ``PeerSubscriberCounts`` aren't enough, because nodes apply a command at different times. A subscriber may leave in
 /// between, with or without the message.
-package final class PeerPubSubDeliveryWaiters {
+final class PeerPubSubDeliveryWaiters {
   /// The time after which the next beat ends a wait, in milliseconds.
   static let timeout: UInt64 = 300
   /// The time to wait for a peer without a known subscriber, in addition to twice the time that the command has taken.
@@ -81,7 +77,7 @@ package final class PeerPubSubDeliveryWaiters {
   private var isFlushScheduled = false
 
   /// Asks peers about a command. Returns whether the caller must wait; only then is the handler called, in a later turn.
-  package func ask(
+  func ask(
     _ audience: PubSubDeliveringNodes, about revision: UInt64, begunAt begin: UInt64, now: UInt64,
     then handler: @escaping (PubSubDeliveryTally) -> Void
   ) -> Bool {

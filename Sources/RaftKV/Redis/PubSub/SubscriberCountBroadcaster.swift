@@ -1,7 +1,7 @@
 import RaftCore
 
 /// Counts that this node tells its peers outside the log, such as the subscribers of each channel. Use it on the loop.
-package final class SubscriberCountBroadcaster {
+final class SubscriberCountBroadcaster {
   /// The time after which the next beat ends a wait for a peer, in milliseconds.
   static let patience: UInt64 = 300
 
@@ -22,7 +22,7 @@ package final class SubscriberCountBroadcaster {
   private(set) var isSettled = true
 
   /// Sets a count. Each byte of the key takes `weight` bytes at a peer.
-  package func set(_ count: Int, for key: Bytes, weight: Int = 1) {
+  func set(_ count: Int, for key: Bytes, weight: Int = 1) {
     guard table.set(UInt32(clamping: count), for: key, weight: weight), !senders.isEmpty else { return }
     edition += 1
     for sender in senders { sender.noteChange(of: key, in: table, edition: edition) }
@@ -30,14 +30,14 @@ package final class SubscriberCountBroadcaster {
   }
 
   /// The current edition, if a peer is about to get it.
-  package var pendingEdition: UInt64? { edition < firstAwaited ? nil : edition }
+  var pendingEdition: UInt64? { edition < firstAwaited ? nil : edition }
 
   private var firstAwaited: UInt64 {
     senders.compactMap { $0.isLate || unawaited.contains($0.peer) ? nil : $0.lackedEdition }.min() ?? .max
   }
 
   /// Calls the handler once each peer has an edition, or is late. The time is in milliseconds.
-  package func whenKnown(_ edition: UInt64, now: UInt64, then handler: @escaping () -> Void) {
+  func whenKnown(_ edition: UInt64, now: UInt64, then handler: @escaping () -> Void) {
     if edition < firstAwaited { handler() } else { waiters.append((edition, now, handler)) }
   }
 

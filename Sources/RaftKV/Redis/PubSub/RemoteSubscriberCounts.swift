@@ -13,7 +13,7 @@ final class RemoteSubscriberCounts {
   private let prefix: Bytes
 
   init(of replica: KeyValueReplica, settings: RedisSettings, namespace: Bytes?) {
-    (own, counts, self.settings) = (replica.ownCounts, replica.peerCounts, settings)
+    (own, counts, self.settings) = (replica.pubSub.ownCounts, replica.pubSub.peerCounts, settings)
     var writer = ByteWriter()
     if let namespace {
       writer.write(3 as UInt8)

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import RaftReplica
+@testable import RaftKV
 
 @Suite("Counts that nodes tell each other")
 struct SharedCountTests {

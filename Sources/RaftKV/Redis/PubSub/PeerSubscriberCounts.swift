@@ -1,7 +1,7 @@
 import RaftCore
 
 /// This node's copies of the ``SubscriberCountBroadcaster`` of its peers. Use it on the loop.
-package final class PeerSubscriberCounts {
+final class PeerSubscriberCounts {
   private final class PeerEntry {
     let peer: NodeID
     var table = SubscriberCountTable()
@@ -22,28 +22,28 @@ package final class PeerSubscriberCounts {
   private var observers: [(Bytes) -> Void] = []
 
   /// Whether no peer has a count, not even a silent one.
-  package var isEmpty: Bool { copies.allSatisfy { $0.table.counts.entries.isEmpty } }
+  var isEmpty: Bool { copies.allSatisfy { $0.table.counts.entries.isEmpty } }
 
   /// Returns whether any peer has a key, even a silent one.
-  package func contains(_ key: Bytes) -> Bool { copies.contains { $0.table.counts[key] != nil } }
+  func contains(_ key: Bytes) -> Bool { copies.contains { $0.table.counts[key] != nil } }
 
   /// The keys of the reachable peers, with repetitions.
-  package var keys: [Bytes] { copies.flatMap { $0.isReachable ? $0.table.counts.entries.map(\.key) : [] } }
+  var keys: [Bytes] { copies.flatMap { $0.isReachable ? $0.table.counts.entries.map(\.key) : [] } }
 
   /// Returns the sum of a key's counts at the reachable peers.
-  package func total(of key: Bytes, except others: [NodeID] = []) -> Int {
+  func total(of key: Bytes, except others: [NodeID] = []) -> Int {
     copies.reduce(0) {
       $1.isReachable && !others.contains($1.peer) ? $0 + Int($1.table.counts[key] ?? 0) : $0
     }
   }
 
   /// Whether the counts of any peer have changed recently.
-  package var hasRecentChanges: Bool { copies.contains { $0.recentBeats > 0 } }
+  var hasRecentChanges: Bool { copies.contains { $0.recentBeats > 0 } }
 
   /// Returns the reachable peers that have a wanted key, or whose counts have changed recently.
   ///
   /// - Parameter hasWantedKey: Is called for each peer, with a function that says whether that peer has a key.
-  package func audience(where hasWantedKey: ((Bytes) -> Bool) -> Bool) -> PubSubDeliveringNodes {
+  func audience(where hasWantedKey: ((Bytes) -> Bool) -> Bool) -> PubSubDeliveringNodes {
     var audience = PubSubDeliveringNodes()
     for copy in copies where copy.isReachable {
       if hasWantedKey({ copy.table.counts[$0] != nil }) {
@@ -56,7 +56,7 @@ package final class PeerSubscriberCounts {
   }
 
   /// Passes all keys to an observer, and from then on each key whose count has changed.
-  package func observe(_ observer: @escaping (Bytes) -> Void) {
+  func observe(_ observer: @escaping (Bytes) -> Void) {
     observers.append(observer)
     for copy in copies { for entry in copy.table.counts.entries { observer(entry.key) } }
   }

@@ -7,6 +7,7 @@ extension RESPHandler {
   @inline(never)
   func awaitsDeliveries(before result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
     guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
+    let pubSub = replica.pubSub
     var audience = PubSubDeliveringNodes()
     if client.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
       var published: [PubSubChannelName] = []
@@ -18,9 +19,9 @@ extension RESPHandler {
       client.channels.renewBudget()
     }
     // This node delivers at the end of the turn. Without a wait, a SUBSCRIBE later in the pipeline would get the message.
-    audience.includesOwn = client.hasUnacceptedRequests && replica.ownDeliveries.deliveredThrough() < revision
+    audience.includesOwn = client.hasUnacceptedRequests && pubSub.ownDeliveries.deliveredThrough() < revision
     guard !audience.isEmpty else { return false }
-    isAwaitingDeliveries = replica.peerDeliveries.ask(
+    isAwaitingDeliveries = pubSub.peerDeliveries.ask(
       audience, about: revision, begunAt: client.arrival, now: connection.loop.milliseconds
     ) { [self] in answer(result, at: revision, by: $0) }
     guard isAwaitingDeliveries else { return false }
@@ -42,7 +43,7 @@ extension RESPHandler {
     _ result: Result<KeyValueOutcome, ReplicaError>, at revision: UInt64, by peers: PubSubDeliveryTally
   ) {
     var tally = peers
-    tally.add(replica.ownDeliveries, at: revision)
+    tally.add(replica.pubSub.ownDeliveries, at: revision)
     client.channels.counting(by: tally, at: revision) { answered(result) }
     // A blocking command in the group must look again. Otherwise, it would miss an element that arrived during the wait.
     guard !isOver, client.isWaiting else { return }

@@ -24,7 +24,7 @@ final class PendingSubscribeReplies {
     heldBytes += bytes.count
     guard heldBytes <= Self.bytesMax else { return release(handler) }
     guard !isAwaited else { return }
-    handler.replica.ownCounts.whenKnown(edition, now: handler.connection.loop.milliseconds) {
+    handler.replica.pubSub.ownCounts.whenKnown(edition, now: handler.connection.loop.milliseconds) {
       [weak clients = handler.clients] in
       if let clients, let handler = clients[id] { clients.confirmations.release(handler, through: edition) }
     }

@@ -1,13 +1,11 @@
 import RaftCore
 
 /// A dictionary whose order depends only on its changes, and so is the same in every process.
-package struct DeterministicDictionary<Value> {
-  package private(set) var entries: [(key: Bytes, value: Value)] = []
+struct DeterministicDictionary<Value> {
+  private(set) var entries: [(key: Bytes, value: Value)] = []
   private var places: [Bytes: Int] = [:]
 
-  package init() {}
-
-  package subscript(key: Bytes) -> Value? {
+  subscript(key: Bytes) -> Value? {
     get { places[key].map { entries[$0].value } }
     set {
       guard let newValue else { return remove(key) }

@@ -2,7 +2,7 @@ import DequeModule
 import RaftCore
 
 /// This node's latest deliveries of published messages, about which the publisher's node may ask. Use it on the loop.
-package final class PubSubDeliveryHistory {
+final class PubSubDeliveryHistory {
   /// The number of deliveries to keep. It also bounds the size of a report.
   static let deliveriesMax = 8_192
   /// The memory for queries while this node lags, in bytes. The senders of dropped ones stop waiting by themselves.
@@ -10,7 +10,7 @@ package final class PubSubDeliveryHistory {
 
   var send: (PubSubDeliveryReport, NodeID) -> Void = { _, _ in }
   /// Returns the revision up to which this node has delivered all messages.
-  package var deliveredThrough: () -> UInt64 = { .max }
+  var deliveredThrough: () -> UInt64 = { .max }
 
   /// The deliveries in the order of their revisions.
   private var deliveries: Deque<PubSubDeliveryCount> = []
@@ -23,7 +23,7 @@ package final class PubSubDeliveryHistory {
   var hasQueries: Bool { !queries.isEmpty }
 
   /// Records that a message has reached some subscribers.
-  package func note(_ count: Int, on channel: UInt64, at revision: UInt64) {
+  func note(_ count: Int, on channel: UInt64, at revision: UInt64) {
     let delivery = PubSubDeliveryCount(revision: revision, channel: channel, count: UInt32(clamping: count))
     guard delivery != deliveries.last else { return }
     if deliveries.count == Self.deliveriesMax { forgottenThrough = deliveries.removeFirst().revision }
