@@ -1,15 +1,33 @@
 import RaftCore
 
-/// The links that peers have dialed to a ``StreamTransport``, each an ``InboundLink`` on a stream. Use it on the loop.
+/// The links that peers have dialed to a ``StreamTransport``, each an ``InboundLinkDriver`` on a stream. Use it on the loop.
 final class InboundPeerStreamLinks {
-  private final class AcceptedLink {
+  private final class AcceptedLink: InboundLinkCarrier {
     let stream: CustomNetworkConnection
-    var link: InboundLink
-    var timer: LoopTimer?
+    let link: InboundLinkDriver
+    weak var owner: InboundPeerStreamLinks?
 
-    init(_ stream: CustomNetworkConnection, _ link: InboundLink) {
-      self.stream = stream
-      self.link = link
+    init(_ stream: CustomNetworkConnection, _ link: InboundLinkDriver, owner: InboundPeerStreamLinks) {
+      (self.stream, self.link, self.owner) = (stream, link, owner)
+    }
+
+    var delegate: (any TransportDelegate)? { owner?.context.delegate }
+    var remoteAddress: String { "a connection without a handshake" }
+
+    func write(_ bytes: Bytes) { stream.write(bytes) }
+
+    func didEstablish(with peer: RemotePeer, class trafficClass: TrafficClass) {
+      guard let owner else { return }
+      // A peer that has restarted has lost its older connections, even if this end hasn't noticed yet.
+      for older in owner.links(from: peer.node, class: trafficClass) where older.link.peer?.boot != peer.boot {
+        owner.drop(older)
+      }
+      owner.heardFrom(peer.address)
+    }
+
+    func hangUp(isFlushing: Bool, reason: String) {
+      guard let owner else { return }
+      owner.end(self, flushingFor: owner.context.options.stopMillisecondsMax, reason: reason)
     }
   }
 
@@ -34,17 +52,12 @@ final class InboundPeerStreamLinks {
       guard let stranger else { return stream.close() }
       end(stranger, reason: "there are too many connections")
     }
-    let accepted = AcceptedLink(
-      stream,
-      InboundLink(
-        identity: identity, frameBytesMax: options.frameBytesMax,
-        deadline: context.loop.milliseconds + options.handshakeMillisecondsMax,
-        frameMillisecondsMax: options.frameMillisecondsMax))
+    let accepted = AcceptedLink(stream, InboundLinkDriver(as: identity, options, on: context.loop), owner: self)
     all.append(accepted)
     stream.handler = { [weak self] event in
       switch event {
-      case .opened: self?.perform(on: accepted) { $0.advance(to: $1, into: &$2) }
-      case .received(let bytes): self?.perform(on: accepted) { $0.received(bytes, at: $1, into: &$2) }
+      case .opened: accepted.link.advance(on: accepted)
+      case .received(let bytes): accepted.link.received(bytes, on: accepted)
       case .closed(let reason): self?.end(accepted, reason: reason)
       }
     }
@@ -54,7 +67,7 @@ final class InboundPeerStreamLinks {
   func dropAll() { for accepted in all { drop(accepted) } }
 
   private func drop(_ accepted: AcceptedLink, flushingFor milliseconds: UInt64 = 0) {
-    accepted.timer.take()?.cancel()
+    accepted.link.stop()
     accepted.stream.close(flushingFor: milliseconds)
     all.removeAll { $0 === accepted }
   }
@@ -69,41 +82,5 @@ final class InboundPeerStreamLinks {
 
   private func links(from node: NodeID, class trafficClass: TrafficClass) -> [AcceptedLink] {
     all.filter { $0.link.peer?.node == node && $0.link.trafficClass == trafficClass }
-  }
-
-  private func perform(
-    on accepted: AcceptedLink, _ input: (inout InboundLink, UInt64, inout [InboundLink.Effect]) -> Void
-  ) {
-    var effects: [InboundLink.Effect] = []
-    input(&accepted.link, context.loop.milliseconds, &effects)
-    accepted.timer?.cancel()
-    accepted.timer = accepted.link.nextDeadline.map { deadline in
-      context.loop.schedule(at: deadline) { [weak self] in
-        self?.perform(on: accepted) { $0.advance(to: $1, into: &$2) }
-      }
-    }
-    for effect in effects { perform(effect, on: accepted) }
-  }
-
-  private func perform(_ effect: InboundLink.Effect, on accepted: AcceptedLink) {
-    let delegate = context.delegate
-    var remote: String { accepted.link.peer?.address ?? "a connection without a handshake" }
-    switch effect {
-    case .send(let bytes): accepted.stream.write(bytes)
-    case .established(let peer, let trafficClass):
-      // A peer that has restarted has lost its older connections, even if this end hasn't noticed yet.
-      for older in links(from: peer.node, class: trafficClass) where older.link.peer?.boot != peer.boot {
-        drop(older)
-      }
-      heardFrom(peer.address)
-      delegate.inboundUp(peer, class: trafficClass)
-    case .frame(let frame): delegate.received(frame, from: frame.header.sender)
-    case .misdirected: delegate.violation(from: remote, reason: "a frame for another node was dropped")
-    case .refused(let address, let refusal): delegate.refusedInbound(address: address, refusal)
-    case .violation(let reason): delegate.violation(from: remote, reason: "\(reason); closed")
-    case .closeAfterFlush, .close:
-      end(
-        accepted, flushingFor: context.options.stopMillisecondsMax, reason: "the peer violated the protocol")
-    }
   }
 }

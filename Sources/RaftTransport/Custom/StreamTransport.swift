@@ -20,7 +20,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
   private var running: RunningState?
   private var identity: LocalIdentity?
   private var addresses: [String] = []
-  private var dialed: [OutboundLinkDriver] = []
+  private var dialed: [OutboundPeerStream] = []
 
   /// Creates a transport that neither listens nor dials yet.
   public init(_ network: some PeerNetwork) { self.network = network }
@@ -116,7 +116,7 @@ public final class StreamTransport: ReplicaTransport, @unchecked Sendable {
     guard let identity, let context = running?.context else { return }
     for address in addresses where !dialed.contains(where: { $0.address == address }) {
       dialed += TrafficClass.allCases.map {
-        OutboundLinkDriver(
+        OutboundPeerStream(
           to: address, hello: Hello(identity: identity, trafficClass: $0), over: network, context)
       }
     }

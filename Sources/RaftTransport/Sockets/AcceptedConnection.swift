@@ -4,7 +4,7 @@ import RaftCore
 /// connection.
 ///
 /// `@unchecked Sendable` because it is confined to its loop, like ``StreamConnection``.
-final class AcceptedConnection: StreamHandler, @unchecked Sendable {
+final class AcceptedConnection: InboundLinkCarrier, StreamHandler, @unchecked Sendable {
   /// The limit that a connection counts toward.
   enum Quota {
     case clients
@@ -21,11 +21,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   private(set) var isOperator = false
   private weak var owner: DispatchTransport?
   private let loop: EventLoop
-  private var link: InboundLink?
-  /// Whether there is a link. Comparing the link with nil would copy it.
-  private var isLinked = false
-  /// An empty list, kept for its memory.
-  private var spareEffects: [InboundLink.Effect] = []
+  private var link: InboundLinkDriver?
+  /// Limits the time in the reserve, or that of a TLS handshake.
   private var timer: LoopTimer?
   private var arrivals = FrameProgressReportTimer()
   private var idleClock = ConnectionIdleTimer()
@@ -98,17 +95,22 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
 
   /// Closes the connection without notifying the delegate.
   func drop() {
+    end()
+    connection.close()
+  }
+
+  private func end() {
     isOver = true
     timer?.cancel()
-    connection.close()
+    link?.stop()
   }
 
   // MARK: - StreamHandler
 
   func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
-    guard isLinked else { return classify(bytes) }
-    perform { link?.received(bytes, at: loop.milliseconds, into: &$0) }
+    guard let link else { return classify(bytes) }
+    link.received(bytes, on: self)
   }
 
   func inputEnded(on connection: StreamConnection) {
@@ -116,9 +118,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   }
 
   func closed(_ connection: StreamConnection, reason: String) {
-    timer?.cancel()
     let lost = peer
-    isOver = true
+    end()
     reportLost(lost, reason: reason)
   }
 
@@ -235,11 +236,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
         from: connection.remoteAddress, reason: "too many peer connections; connection closed")
       return drop()
     }
-    link = InboundLink(
-      identity: identity, frameBytesMax: owner.options.frameBytesMax,
-      deadline: loop.milliseconds + owner.options.handshakeMillisecondsMax,
-      frameMillisecondsMax: owner.options.frameMillisecondsMax, proof: proof)
-    isLinked = true
+    link = InboundLinkDriver(as: identity, proof: proof, owner.options, on: loop)
     received(bytes, on: connection)
   }
 
@@ -253,27 +250,19 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
 
   static let tlsLine = Bytes("raftnode: this port does not speak TLS; connect without it\n".utf8)
 
-  // MARK: - The link
+  // MARK: - InboundLinkCarrier
 
-  /// Performs the effects of an input, which returns the link's next deadline.
-  private func perform(_ input: (inout [InboundLink.Effect]) -> UInt64?) {
-    guard !isOver else { return }
-    var effects = exchange(&spareEffects, with: [])
-    let deadline = input(&effects)
-    for effect in effects where !isOver { perform(effect) }
-    effects.removeAll(keepingCapacity: effects.count <= 16)
-    spareEffects = effects
-    timer.take()?.cancel()
-    guard !isOver, let deadline else { return }
-    noteArrival()
-    timer = loop.schedule(at: deadline) { [weak self] in
-      guard let self else { return }
-      perform {
-        self.link?.advance(to: self.loop.milliseconds, into: &$0)
-        return self.link?.nextDeadline
-      }
-    }
+  var delegate: (any TransportDelegate)? { owner?.delegate }
+  var remoteAddress: String { connection.remoteAddress }
+
+  func write(_ bytes: Bytes) { connection.write(bytes) }
+
+  func didEstablish(with peer: RemotePeer, class trafficClass: TrafficClass) {
+    owner?.supersede(self, peer: peer, class: trafficClass)
+    owner?.heardFrom(peer.address)
   }
+
+  func note(_ frame: Frame) { loop.demand.note(frame) }
 
   /// Reports that bytes have arrived which complete no frame, or no record of TLS.
   func noteArrival() {
@@ -285,41 +274,12 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
         peer: peer.node, boot: peer.boot, trafficClass: trafficClass, milliseconds: milliseconds))
   }
 
-  private func perform(_ effect: InboundLink.Effect) {
-    let delegate = owner?.delegate
-    switch effect {
-    case .send(let bytes):
-      connection.write(bytes)
-    case .established(let peer, let trafficClass):
-      owner?.supersede(self, peer: peer, class: trafficClass)
-      owner?.heardFrom(peer.address)
-      delegate?.inboundUp(peer, class: trafficClass)
-    case .frame(let frame):
-      loop.demand.note(frame)
-      delegate?.received(frame, from: frame.header.sender)
-    case .misdirected(let target):
-      let meant = target.map { "node \($0)" } ?? "nobody"
-      delegate?.violation(from: remote, reason: "a frame for \(meant) was dropped")
-    case .refused(let address, let refusal):
-      delegate?.refusedInbound(address: address, refusal)
-    case .violation(let reason):
-      delegate?.violation(from: remote, reason: "\(reason); closed")
-    case .closeAfterFlush:
-      finish { $0.closeAfterFlush() }
-    case .close:
-      finish { $0.close() }
-    }
-  }
-
-  private var remote: String { link?.peer?.address ?? connection.remoteAddress }
-
   /// Closes the link from this side. If it was established, it is reported as lost.
-  private func finish(_ close: (StreamConnection) -> Void) {
+  func hangUp(isFlushing: Bool, reason: String) {
     let lost = peer
-    isOver = true
-    timer?.cancel()
-    close(connection)
-    reportLost(lost, reason: "the peer violated the protocol")
+    end()
+    if isFlushing { connection.closeAfterFlush() } else { connection.close() }
+    reportLost(lost, reason: reason)
   }
 
   private func reportLost(_ lost: RemotePeer?, reason: String) {

@@ -1,21 +1,17 @@
 import RaftCore
 import RaftSystem
 
-/// A link that this node dials, made of an ``OutboundLink``, its connection and its timer.
+/// A link that this node dials: an ``OutboundLinkDriver`` on a socket.
 ///
 /// `@unchecked Sendable` because it is confined to its loop, like ``StreamConnection``.
-final class OutboundPeer: StreamHandler, @unchecked Sendable {
-  let address: String
-  let trafficClass: TrafficClass
+final class OutboundPeer: OutboundLinkCarrier, StreamHandler, @unchecked Sendable {
+  private let driver: OutboundLinkDriver
   private let loop: EventLoop
   private let dialer: StreamDialer
   private let endpoint: Endpoint
   private weak var owner: DispatchTransport?
-  private var link: OutboundLink
   private var connection: StreamConnection?
-  private var timer: LoopTimer?
   private var attempt = 0
-  private var isStopped = false
   /// Whether the next attempt uses no encryption, because the last encrypted one failed.
   private var isPlainNext = false
   /// The number of bytes of frames queued on this link since the start.
@@ -32,28 +28,27 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
     seed: UInt64
   ) {
     self.endpoint = endpoint
-    self.address = address
     self.owner = owner
     self.dialer = dialer
     loop = owner.loop
-    trafficClass = hello.trafficClass
     queueBytesMax = owner.options.linkQueueBytesMax
     unacknowledgedMilliseconds =
       hello.trafficClass == .consensus
       ? owner.options.consensusUnacknowledgedMillisecondsMax : owner.options.unacknowledgedMillisecondsMax
-    link = OutboundLink(
-      hello: hello, timing: owner.options.linkTiming, seed: seed, now: owner.loop.milliseconds)
+    driver = OutboundLinkDriver(to: address, hello: hello, timing: owner.options.linkTiming, seed: seed, on: loop)
   }
 
+  var address: String { driver.address }
+  var trafficClass: TrafficClass { driver.trafficClass }
   /// The node at the other end, while the link is established.
-  private(set) var node: NodeID?
+  var node: NodeID? { driver.node }
 
   var pendingBytes: Int { connection?.pendingBytes ?? 0 }
 
-  func start() { perform { $0.advance(to: $1, into: &$2) } }
+  func start() { driver.start(on: self) }
 
   /// Records that the node at this address has dialed this one.
-  func heardFrom() { perform { link, now, _ in link.heardFrom(at: now) } }
+  func heardFrom() { driver.heardFrom() }
 
   func send(_ frames: Bytes) -> Bool {
     guard node != nil, let connection, connection.isOpen else { return false }
@@ -65,8 +60,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
 
   /// Ends the link without notifying the delegate. If `isFlushing` is true, the remaining data is sent first.
   func stop(isFlushing: Bool) {
-    isStopped = true
-    timer?.cancel()
+    driver.stop()
     let connection = connection
     detach()
     if isFlushing { connection?.closeAfterFlush() } else { connection?.close() }
@@ -77,42 +71,19 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
     connection = nil
   }
 
-  /// Passes an input to the link, performs the resulting effects, and sets the timer for its next deadline.
-  private func perform(_ input: (inout OutboundLink, UInt64, inout [OutboundLink.Effect]) -> Void) {
-    guard !isStopped else { return }
-    let previous = node
-    var effects: [OutboundLink.Effect] = []
-    input(&link, loop.milliseconds, &effects)
-    node = link.welcome?.identity.node
-    for effect in effects where !isStopped { perform(effect, previous: previous) }
-    timer?.cancel()
-    guard !isStopped, let deadline = link.nextDeadline else { return }
-    timer = loop.schedule(at: deadline) { [weak self] in self?.start() }
+  // MARK: - OutboundLinkCarrier
+
+  var delegate: (any TransportDelegate)? { owner?.delegate }
+
+  func write(_ bytes: Bytes) { connection?.write(bytes) }
+
+  func hangUp() {
+    let connection = connection
+    detach()
+    connection?.close()
   }
 
-  private func perform(_ effect: OutboundLink.Effect, previous: NodeID?) {
-    switch effect {
-    case .connect: dial()
-    case .send(let bytes): connection?.write(bytes)
-    case .established(let welcome):
-      let peer = RemotePeer(
-        address: address, identity: welcome.identity, version: welcome.chosenVersion,
-        features: welcome.chosenFeatures)
-      owner?.delegate?.linkUp(peer, class: trafficClass)
-    case .lost(let reason):
-      owner?.delegate?.linkDown(address: address, node: previous, class: trafficClass, reason: reason)
-    case .failed(let reason):
-      owner?.delegate?.unreachable(address: address, class: trafficClass, reason: reason)
-    case .refused(let refusal):
-      owner?.delegate?.refused(byAddress: address, refusal)
-    case .close:
-      let connection = connection
-      detach()
-      connection?.close()
-    }
-  }
-
-  private func dial() {
+  func dial() {
     attempt += 1
     let number = attempt
     dialer.dial(
@@ -126,7 +97,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
     switch result {
     case .success(let connection):
       // The resolver may answer after the link has stopped waiting for it.
-      guard !isStopped, number == attempt, self.connection == nil, link.isConnecting else {
+      guard number == attempt, self.connection == nil, driver.isConnecting else {
         return connection.close()
       }
       self.connection = connection
@@ -135,11 +106,11 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
       if !isPlainNext { owner?.encrypt(connection, to: endpoint) }
       isPlainNext = false
       connection.start()
-      perform { link, now, _ in link.dialed(at: now) }
+      driver.dialed()
     case .failure(let error):
-      guard number == attempt, link.isConnecting else { return }
+      guard number == attempt, driver.isConnecting else { return }
       // This runs in a later turn, because the link may be processing an effect.
-      loop.async { [weak self] in self?.perform { $0.closed("\(error)", at: $1, into: &$2) } }
+      loop.async { [weak self] in self?.driver.closed(reason: "\(error)") }
     }
   }
 
@@ -147,7 +118,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
 
   func connected(_ connection: StreamConnection) {
     connectedAt = loop.milliseconds
-    perform { $0.connected(at: $1, into: &$2) }
+    driver.connected()
   }
 
   func encryptionBegan(on connection: StreamConnection, failure: String?) {
@@ -160,7 +131,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
   }
 
   func received(_ bytes: Bytes, on connection: StreamConnection) {
-    perform { $0.received(bytes, at: $1, into: &$2) }
+    driver.received(bytes)
   }
 
   func closed(_ connection: StreamConnection, reason: String) {
@@ -170,6 +141,6 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
       patience = wasTooShort ? min(2 * patience, 8) : 1
     }
     detach()
-    perform { $0.closed(reason, at: $1, into: &$2) }
+    driver.closed(reason: reason)
   }
 }
