@@ -19,4 +19,9 @@ public struct RandomSource: RandomNumberGenerator, Hashable, Sendable {
     mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB
     return mixed ^ (mixed >> 31)
   }
+
+  /// Hashes a few bytes. The result must never change, because the IDs of clusters derive from it.
+  @inlinable package static func mix(_ bytes: some Sequence<UInt8>, into seed: UInt64) -> UInt64 {
+    bytes.reduce(seed) { mix($0 ^ UInt64($1)) }
+  }
 }

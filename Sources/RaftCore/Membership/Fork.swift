@@ -26,7 +26,7 @@ package struct Fork: Hashable, Sendable {
   /// All attempts of one site have the same child. They are thereby campaigns in one cluster, of which Raft lets only one commit.
   package var child: ClusterID {
     let seed = RandomSource.mix(parent.rawValue) &+ split
-    return ClusterID(max(site.utf8.reduce(seed) { RandomSource.mix($0 ^ UInt64($1)) }, 1))
+    return ClusterID(max(RandomSource.mix(site.utf8, into: seed), 1))
   }
 
   /// Returns whether the child's log is known to have an entry that the parent has committed.

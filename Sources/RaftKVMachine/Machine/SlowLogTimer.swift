@@ -58,9 +58,7 @@ package final class SlowLogTimer: Sendable {
 
   /// Identifies a call by its size and its first bytes. Keeping the call itself would keep its log entry in memory.
   private static func digest(of call: KeyValueCall) -> UInt64 {
-    call.arguments.bytes.prefix(256).reduce(UInt64(call.arguments.bytes.count)) {
-      RandomSource.mix($0 ^ UInt64($1))
-    }
+    RandomSource.mix(call.arguments.bytes.prefix(256), into: UInt64(call.arguments.bytes.count))
   }
 }
 

@@ -231,7 +231,7 @@ struct CollectionMemberAccessor {
       BucketDepthSearch(for: place, in: record.buckets), in: record, &store)
     let offsets = bucket.offsets
     guard !offsets.isEmpty else { return nil }
-    return bucket.withEntry(at: offsets[random.below(offsets.count)]) {
+    return bucket.page.withEntry(at: offsets[random.below(offsets.count)]) {
       ($0.key.part(from: StoredCollection.hashBytes).array, $0.value.array)
     }
   }

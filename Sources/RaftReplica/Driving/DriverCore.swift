@@ -147,7 +147,7 @@ struct DriverCore: Sendable {
 
   /// Returns the time that lies `milliseconds` ahead. If that is nil, uses the default request timeout.
   @inline(__always) func deadline(in milliseconds: UInt64?) -> Ticks {
-    let limit = min(milliseconds ?? options.requestMilliseconds, 1 << 40)
+    let limit = (milliseconds ?? options.requestMilliseconds).asTimeout
     return now.ticks + max(1, Int(limit) / options.tickMilliseconds)
   }
 

@@ -31,7 +31,7 @@ extension ReplicaHost {
   func stopGracefully(within milliseconds: UInt64? = nil, then done: @escaping @Sendable () -> Void) {
     loop.preconditionOnLoop()
     shutdown.whenClosed(done)
-    let patience = min(milliseconds ?? options.handoverMilliseconds, 1 << 40)
+    let patience = (milliseconds ?? options.handoverMilliseconds).asTimeout
     if milliseconds != nil {
       shutdown.keeperDeadline = min(shutdown.keeperDeadline, loop.milliseconds + patience)
     }
@@ -51,7 +51,7 @@ extension ReplicaHost {
     let handler = NoncopyableBox(done)
     stopGracefully(within: milliseconds) { handler.open()?() }
     if !awaitsMachine {
-      shutdown.watch(from: min(milliseconds, 1 << 40) + 1_000, on: loop) { [weak self] in
+      shutdown.watch(from: milliseconds.asTimeout + 1_000, on: loop) { [weak self] in
         if let self, isStopped, isMachineBusy || longReads.count > 0 { handler.open()?() }
       }
     }

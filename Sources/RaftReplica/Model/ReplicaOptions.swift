@@ -60,8 +60,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   package var chainBytesMax = Int.max
   /// The speed that the shares of tenants assume for the state machine. A simulation lowers it.
   package var workUnitsPerMillisecond = TenantCharge.unitsPerMillisecond
-  /// The default timeout of a request, so short that adding to it can't overflow.
-  var timeoutMilliseconds: Int { Int(min(requestMilliseconds, 1 << 40)) }
+  /// The default timeout of a request.
+  var timeoutMilliseconds: Int { Int(requestMilliseconds.asTimeout) }
   /// The time after its arrival at which a long read stops waiting for a view, or for memory.
   var longReadMilliseconds: Int { timeoutMilliseconds + 60_000 }
   /// Whether the sizes are final. An operator may have chosen one that equals its default.

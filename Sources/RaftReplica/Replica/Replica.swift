@@ -104,7 +104,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
     let fitted = BufferLimits.fit(&options, store)
     // With equal seeds, the replicas would all have the same election timeouts.
-    let seed = options.seed.map { endpoint.description.utf8.reduce($0) { RandomSource.mix($0 ^ UInt64($1)) } }
+    let seed = options.seed.map { RandomSource.mix(endpoint.description.utf8, into: $0) }
     let random = RandomSource(seed: seed ?? .random(in: 0 ... .max))
     let blank = Applier(machine, options: options)
     var memberFile: DisklessNodeMembershipFile?

@@ -151,20 +151,13 @@ enum SortedRangeCommands {
     for (index, each) in members.enumerated() {
       batch.add(each.member, score: index < unsigned && each.score == 0 ? 0 : each.score)
     }
-    return try replace(key, with: batch, call, &store)
+    return try build(key, from: batch, call, &store)
   }
 
-  /// Does the same with distinct members in any order.
-  static func replace(
-    _ key: some ByteString, with batch: CollectionMemberBatch, _ call: CommandCall, _ store: inout Keyspace
-  )
-    throws(CommandError) -> Reply
-  {
-    guard CollectionBuilder.takes(batch.count, of: .sortedSet, by: call.rules) else {
-      var sorted = batch
-      sorted.sortByScore()
-      return try insert(sorted.scoredMembers, into: key, isInBulk: true, call, &store)
-    }
+  /// Replaces the key at once, with distinct members in any order. ``CollectionBuilder`` must take that many.
+  static func build(
+    _ key: some ByteString, from batch: CollectionMemberBatch, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
     let empty = try store.newCollection(.sortedSet, key, in: call.namespace)
     let set = try CollectionBuilder.build(empty, from: batch, &store)
     try store.save(set)

@@ -190,8 +190,12 @@ enum SortedUnionCommands {
   private static func storeJoined(
     _ joining: SetOperation, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    let members = try joined(joining, try request(call, from: 2, joining, &store), call, &store)
-    return try SortedRangeCommands.replace(call.key, with: members, call, &store)
+    var result = try joined(joining, try request(call, from: 2, joining, &store), call, &store)
+    if CollectionBuilder.takes(result.count, of: .sortedSet, by: call.rules) {
+      return try SortedRangeCommands.build(call.key, from: result, call, &store)
+    }
+    result.sortByScore()
+    return try SortedRangeCommands.replace(call.key, with: result.scoredMembers, call, &store)
   }
 
   private static func countCommonScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)

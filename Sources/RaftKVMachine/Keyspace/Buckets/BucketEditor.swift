@@ -41,7 +41,7 @@ enum BucketEditor {
     var bucket = try BucketReader.bucket(for: key, in: collection, &store)
     let range = bucket.range(of: key)
     guard !range.isEmpty else { return nil }
-    let size = bucket.withEntry(at: range.lowerBound) { $0.value.count }
+    let size = bucket.page.withEntry(at: range.lowerBound) { $0.value.count }
     try store.meter.charge(WorkMeter.newMemberUnits)
     try store.splice(&bucket.page, of: &collection, range, size: 0) { _ in }
     store.tally.members += 1

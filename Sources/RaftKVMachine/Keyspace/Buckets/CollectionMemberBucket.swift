@@ -50,13 +50,6 @@ struct CollectionMemberBucket {
     }
   }
 
-  func withEntry<Result>(at offset: Int, _ body: (LeafEntry) -> Result) -> Result {
-    page.bytes.lend {
-      var reader = LeafReader(bytes: $0, offset: offset)
-      return body(reader.next())
-    }
-  }
-
   /// The number of entries.
   var count: Int {
     page.bytes.lend {

@@ -68,12 +68,7 @@ struct TreeCursor {
   }
 
   /// Lends the entry, without its overflow records.
-  func withEntry<Result>(_ body: (LeafEntry) -> Result) -> Result {
-    leaf.bytes.lend {
-      var reader = LeafReader(bytes: $0, offset: offset)
-      return body(reader.next())
-    }
-  }
+  func withEntry<Result>(_ body: (LeafEntry) -> Result) -> Result { leaf.withEntry(at: offset, body) }
 }
 
 /// Finds and reads the entries in the tree of a collection.

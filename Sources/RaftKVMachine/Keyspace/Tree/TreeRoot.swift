@@ -64,6 +64,14 @@ struct LoadedTreePage {
   /// The number of entries in and below it, which only its parent knows.
   var count: Int
   var bytes: Bytes
+
+  /// Lends an entry of a leaf or a bucket, without its overflow records.
+  func withEntry<Result>(at offset: Int, _ body: (LeafEntry) -> Result) -> Result {
+    bytes.lend {
+      var reader = LeafReader(bytes: $0, offset: offset)
+      return body(reader.next())
+    }
+  }
 }
 
 extension CommandError {
