@@ -63,7 +63,7 @@ func shortcuts(_ path: String) -> [SwiftSetting] {
   if name(path) == edited {
     return [.unsafeFlags(["-no-whole-module-optimization", "-incremental", "-enable-batch-mode"])]
   }
-  let tools = ["RaftOperator", "RaftImport", "RaftKVClient", "RaftProcess", "raftnode"]
+  let tools = ["RaftOperator", "RaftImport", "RaftKVClient", "RaftProcess", "RaftProvisioning", "raftnode"]
   return tools.contains(name(path)) ? [.unsafeFlags(["-Onone"])] : []
 }
 
@@ -186,7 +186,7 @@ let package = Package(
     ),
     program(
       "Sources/raftnode",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftDigest RaftJSON RaftSystem RaftProcess RaftOperator RaftImport ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftDigest RaftJSON RaftSystem RaftProcess RaftOperator RaftImport RaftProvisioning ArgumentParser Logging"
     ),
 
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
@@ -231,6 +231,10 @@ let package = Package(
     library(
       "Sources/Tools/RaftImport",
       "RaftCore RaftStore RaftTransport RaftServer RaftReplica RaftKVClient RaftKVMachine RaftKVSupport RaftJSON RaftText RaftSystem RaftBackup RaftRDB RaftCZlib RaftProcess RaftOperator ArgumentParser"
+    ),
+    library(
+      "Sources/Tools/RaftProvisioning",
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftDigest RaftText RaftSystem RaftBackup RaftProcess RaftOperator ArgumentParser Logging"
     ),
 
     library(
@@ -291,7 +295,7 @@ let package = Package(
       isLarge: true),
     tests(
       "RaftNodeTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftDigest RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport RaftNodeSimulation ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftDigest RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator RaftImport RaftProvisioning RaftNodeSimulation ArgumentParser Logging"
     ),
     tests("RaftTextTests", "RaftCore RaftJSON RaftText"),
     tests("RaftScriptTests", "RaftCore RaftScript"),

@@ -7,7 +7,7 @@ import RaftServer
 import Synchronization
 
 @testable import RaftOperator
-@testable import raftnode
+@testable import RaftProvisioning
 
 /// Reads a provision file. In its text, `@secret` stands for the path of a file with that content.
 func provisionFile(_ text: String) throws -> ProvisionFile {

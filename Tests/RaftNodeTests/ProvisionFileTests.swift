@@ -3,7 +3,7 @@ import RaftKVMachine
 import Testing
 
 @testable import RaftOperator
-@testable import raftnode
+@testable import RaftProvisioning
 
 @Suite("A provision file works as written, is refused, or warns")
 struct ProvisionFileTests {

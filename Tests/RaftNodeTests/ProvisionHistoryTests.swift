@@ -5,7 +5,7 @@ import RaftServer
 import Testing
 
 @testable import RaftOperator
-@testable import raftnode
+@testable import RaftProvisioning
 
 /// The declarations that the tests vary. Each has a value for every number.
 private enum Line: CaseIterable {

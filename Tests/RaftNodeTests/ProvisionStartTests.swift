@@ -6,7 +6,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftOperator
-@testable import raftnode
+@testable import RaftProvisioning
 
 @Suite("What a node does with its provision file before it is ready, and afterwards")
 struct ProvisionStartTests {

@@ -50,9 +50,9 @@ struct TypedInputTests {
     #expect(try node("--election-timeout", "300ms").settings.replica.electionMilliseconds == 300)
     #expect(try node("--remove-dead-after", "1h").settings.replica.removeAbsentMilliseconds == 3_600_000)
     for text in ["1.5h", "90min", "1h30m", "1 hour 30 minutes", "5400s", "90m"] {
-      #expect(BackupCommand.ScheduleArguments.seconds(text) == 5_400, "\(text)")
+      #expect(BackupScheduleArguments.seconds(text) == 5_400, "\(text)")
     }
-    #expect(BackupCommand.ScheduleArguments.seconds("90") == nil)
+    #expect(BackupScheduleArguments.seconds("90") == nil)
     let status: StatusCommand = try command("status", "--patience", "2m", "--watch", "500ms")
     #expect(status.node.patience == 120 && status.watch == 1)
     let bench: BenchCommand = try command(

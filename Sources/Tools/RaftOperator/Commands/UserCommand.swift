@@ -16,64 +16,6 @@ struct UserCommand: ParsableCommand {
       """,
     subcommands: [List.self, Add.self, Remove.self], defaultSubcommand: List.self)
 
-  /// A short name for a set of rules.
-  enum RolePreset: String, ExpressibleByArgument, CaseIterable {
-    case read
-    case write
-    case owner
-    case admin
-    case monitor
-
-    init?(argument: String) { self.init(rawValue: ArgumentParsing.word(argument)) }
-
-    /// The rules of the role. All roles allow INFO and commands of the category `connection`, which client
-    /// libraries send when they connect.
-    var rules: [String] {
-      let common = ["+@connection", "+@transaction", "-@dangerous", "+info", "+acl|whoami"]
-      // Libraries load a script when a node doesn't know its digest, and locks and rate limits ask for the time.
-      let scripts = ["+script|exists", "+time"]
-      return switch self {
-      case .read: ["~*", "+@read"] + scripts + common
-      case .write: ["~*", "+@read", "+@write", "+script|load"] + scripts + common
-      case .owner: ["~*", "&*", "+@all", "owner"]
-      case .admin: ["~*", "&*", "+@all"]
-      case .monitor: ["+dbsize"] + common
-      }
-    }
-
-    /// The rules for channels. Only owners have their own, so other users of a single namespace get none.
-    var channelRules: [String] {
-      switch self {
-      case .read: ["&*", "+@pubsub", "-publish"]
-      case .write: ["&*", "+@pubsub"]
-      case .owner, .admin, .monitor: []
-      }
-    }
-  }
-
-  /// A user with a role.
-  struct UserRoleArguments: ParsableArguments {
-    @Option(help: "The role of the user: read, write, owner, admin or monitor.") var role: RolePreset
-    @Option(name: .shortAndLong, help: "The only namespace that the user may use. (default: all)")
-    var namespace: String?
-    @Argument(help: "The name.") var name: String
-
-    func validate() throws {
-      guard namespace == nil || role != .admin else {
-        throw ValidationError("--role admin is for all namespaces; remove --namespace")
-      }
-      guard namespace != nil || role != .owner else {
-        throw ValidationError("--role owner needs the namespace that the user owns; add --namespace NAME")
-      }
-      guard namespace.map({ !$0.isEmpty && !$0.contains { " ,\t\n".contains($0) } }) ?? true else {
-        throw ValidationError(
-          "--namespace is '\(namespace ?? "")'; it must not be empty, or contain spaces or commas")
-      }
-    }
-
-    var rules: [String] { role.rules + (namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules) }
-  }
-
   struct List: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "List all users with their rules.")
 
@@ -189,7 +131,7 @@ package enum PasswordInput {
   }
 
   /// Returns the password in a file or variable, without what an editor has added. Blanks belong to it.
-  static func firstLine(of bytes: Bytes) -> String { String(TextFile.lines(of: bytes).first ?? "") }
+  package static func firstLine(of bytes: Bytes) -> String { String(TextFile.lines(of: bytes).first ?? "") }
 
   /// Asks twice for a new password on a terminal, or else reads the first line of standard input.
   static func read(for name: String) throws(NodeError) -> String {

@@ -1,6 +1,5 @@
 import RaftCore
 import RaftKVSupport
-import RaftOperator
 
 /// The values that provision files have declared, and which member's copy has which. It is the content of the cluster's
 /// `ReplicatedProvisionState`, and tells a change from a stale copy:

@@ -1,4 +1,3 @@
-import RaftOperator
 import RaftServer
 
 /// Words the differences of a node's provision file for `status`, and decides whether they are a problem or only a note.

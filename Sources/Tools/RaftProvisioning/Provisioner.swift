@@ -3,14 +3,13 @@ import RaftCore
 import RaftKV
 import RaftKVMachine
 import RaftKVSupport
-import RaftOperator
 import RaftProcess
 import RaftServer
 import RaftTransport
 
 /// Follows the file of `--provision`, has a ``ProvisionReconciler`` apply it, and reports what goes wrong.
-actor Provisioner {
-  static let hold = "the node has not applied the file of --provision yet"
+package actor Provisioner {
+  package static let hold = "the node has not applied the file of --provision yet"
   private static let levelAdvice =
     "Finish the rolling upgrade and remove --hold-level from all nodes, or remove the new declaration from the file."
   private static let waitingAdvice =
@@ -38,7 +37,7 @@ actor Provisioner {
   /// The reason for each kind of problem, as it was last logged.
   private var faults: [ProblemKind: String] = [:]
 
-  init(_ file: ProvisionFile, _ replica: KeyValueReplica, _ port: ClientPort, _ logger: Logger) {
+  package init(_ file: ProvisionFile, _ replica: KeyValueReplica, _ port: ClientPort, _ logger: Logger) {
     self.file = file
     reconciler = ProvisionReconciler(file, replica)
     self.replica = replica
@@ -47,7 +46,7 @@ actor Provisioner {
   }
 
   /// Runs until the task is cancelled.
-  func follow() async {
+  package func follow() async {
     logWarnings()
     while !Task.isCancelled {
       do {
@@ -224,7 +223,7 @@ actor Provisioner {
   }
 
   /// Tells the cluster that this node has no file. Otherwise, the copy that it once had would block every rollback.
-  static func withdrawCopy(from replica: KeyValueReplica) async {
+  package static func withdrawCopy(from replica: KeyValueReplica) async {
     while !Task.isCancelled {
       if (try? await replica.ready()) != nil, (try? await replica.withdrawProvisionCopy()) == true { return }
       try? await Task.sleep(for: .seconds(1))

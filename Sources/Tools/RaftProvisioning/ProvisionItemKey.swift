@@ -6,42 +6,42 @@ import RaftText
 
 /// One thing that a provision file declares. A password is apart from its user's rules, because it comes from another file, which
 /// can be stale on its own.
-package struct ProvisionItemKey: ByteCodable, Hashable, Comparable, Sendable {
+struct ProvisionItemKey: ByteCodable, Hashable, Comparable, Sendable {
   private var kind: UInt8
   private var name: Bytes = []
   private var namespace: Bytes = []
 
-  package static func user(_ name: Bytes) -> Self { Self(1, name) }
-  package static func password(of name: Bytes) -> Self { Self(2, name) }
-  package static func setting(_ setting: ClusterSetting, of namespace: Bytes = []) -> Self {
+  static func user(_ name: Bytes) -> Self { Self(1, name) }
+  static func password(of name: Bytes) -> Self { Self(2, name) }
+  static func setting(_ setting: ClusterSetting, of namespace: Bytes = []) -> Self {
     Self(3, Bytes(setting.name.utf8), namespace)
   }
-  package static let backups = Self(4, [])
+  static let backups = Self(4, [])
 
-  package var isPassword: Bool { kind == 2 }
+  var isPassword: Bool { kind == 2 }
   /// Whether it is a user's rules or passwords.
-  package var isOfUser: Bool { kind == 1 || isPassword }
+  var isOfUser: Bool { kind == 1 || isPassword }
 
   /// For a user's passwords, the key of that user's rules.
-  package var rulesOfPassword: Self? { isPassword ? .user(name) : nil }
+  var rulesOfPassword: Self? { isPassword ? .user(name) : nil }
 
   private init(_ kind: UInt8, _ name: Bytes, _ namespace: Bytes = []) {
     (self.kind, self.name, self.namespace) = (kind, name, namespace)
   }
 
-  package init(from reader: inout ByteReader) throws(MalformedBytes) {
+  init(from reader: inout ByteReader) throws(MalformedBytes) {
     kind = try reader.readUInt8()
     name = try reader.readBytes()
     namespace = try reader.readBytes()
   }
 
-  package func encode(into writer: inout ByteWriter) {
+  func encode(into writer: inout ByteWriter) {
     writer.write(kind)
     writer.write(name)
     writer.write(namespace)
   }
 
-  package static func < (one: Self, other: Self) -> Bool {
+  static func < (one: Self, other: Self) -> Bool {
     if one.kind != other.kind { return one.kind < other.kind }
     return one.name == other.name
       ? one.namespace.lexicographicallyPrecedes(other.namespace)
@@ -59,7 +59,7 @@ package struct ProvisionItemKey: ByteCodable, Hashable, Comparable, Sendable {
   }
 
   /// Names the first few subjects, without their values.
-  package static func text(of subjects: Set<Self>) -> String {
+  static func text(of subjects: Set<Self>) -> String {
     TextFormatting.list(
       subjects.sorted().prefix(5).map(\.text) + (subjects.count > 5 ? ["\(subjects.count - 5) more"] : []))
   }
@@ -68,7 +68,7 @@ package struct ProvisionItemKey: ByteCodable, Hashable, Comparable, Sendable {
 extension ProvisionFile {
   /// The declared values, as bytes that are equal if the values are, however the lines are written. Only a user's passwords can
   /// be more than one.
-  package var contents: [ProvisionItemKey: [(bytes: Bytes, isSecret: Bool)]] {
+  var contents: [ProvisionItemKey: [(bytes: Bytes, isSecret: Bool)]] {
     var contents: [ProvisionItemKey: [(bytes: Bytes, isSecret: Bool)]] = [:]
     func declare(_ subject: ProvisionItemKey, _ words: String?...) {
       contents[subject] = [(Bytes(words.map { $0 ?? "" }.joined(separator: "\n").utf8), false)]

@@ -4,6 +4,7 @@ import RaftCore
 import RaftKVClient
 import RaftKVMachine
 import RaftKVSupport
+import RaftOperator
 import RaftProcess
 import RaftServer
 import RaftSystem
@@ -17,20 +18,20 @@ package struct ProvisionFile: Sendable {
   }
 
   private struct UserLine: ParsableArguments {
-    @OptionGroup var account: UserCommand.UserRoleArguments
+    @OptionGroup var account: UserRoleArguments
     @Option(transform: ArgumentParsing.path) var passwordFile: String
     @Option(transform: ArgumentParsing.path) var secondPasswordFile: String?
   }
 
   private struct ConfigLine: ParsableArguments {
-    @OptionGroup var scope: ConfigCommand.NamespaceOption
+    @OptionGroup var scope: NamespaceOption
     @Argument var words: [String] = []
   }
 
-  package let path: String
+  let path: String
   package private(set) var users: [DeclaredUser] = []
-  package private(set) var settings: [SettingChange] = []
-  package private(set) var namespaceSettings: [NamespaceSettingChange] = []
+  private(set) var settings: [SettingChange] = []
+  private(set) var namespaceSettings: [NamespaceSettingChange] = []
   package private(set) var backups: Backups?
   /// Whether anonymous clients lack any permission.
   package private(set) var restrictsDefault = false
@@ -72,7 +73,7 @@ package struct ProvisionFile: Sendable {
   }
 
   /// Whether any of the files has changed since it was read.
-  package var isOutdated: Bool { sources.contains { WholeFileReader.bytes(of: $0.path) != $0.bytes } }
+  var isOutdated: Bool { sources.contains { WholeFileReader.bytes(of: $0.path) != $0.bytes } }
 
   private mutating func load(_ path: String) throws(UsageError) -> Bytes {
     let bytes = try WholeFileReader.smallFile(at: path)
@@ -92,7 +93,7 @@ package struct ProvisionFile: Sendable {
     case ("config set", 2): try add(setting: try ConfigLine.parse(["--"] + arguments))
     case ("config set", 3...4): try add(setting: try ConfigLine.parse(arguments))
     case ("config reset", 0...3): try add(reset: try ConfigLine.parse(arguments))
-    case ("backup schedule", _): try add(try BackupCommand.ScheduleArguments.parse(arguments))
+    case ("backup schedule", _): try add(try BackupScheduleArguments.parse(arguments))
     default:
       if let refusal = RedisConfDirectiveAdvice.refusal(of: words[0]),
         words[0] != "user" || ["on", "off"].contains(arguments.first)
@@ -195,14 +196,14 @@ package struct ProvisionFile: Sendable {
     }
   }
 
-  private mutating func add(_ line: BackupCommand.ScheduleArguments) throws {
+  private mutating func add(_ line: BackupScheduleArguments) throws {
     guard backups == nil else { throw UsageError("the backup schedule is declared twice") }
     if ArgumentParsing.word(line.place) == "off" {
       backups = .off
     } else {
       backups = .scheduled(
         place: try BackupLocation(line.place).description,
-        seconds: line.every.flatMap(BackupCommand.ScheduleArguments.seconds),
+        seconds: line.every.flatMap(BackupScheduleArguments.seconds),
         keep: line.keep.map { UInt32($0) },
         logSeconds: try line.lagSeconds().map { UInt32($0) })
     }
@@ -211,7 +212,7 @@ package struct ProvisionFile: Sendable {
 
 extension ProvisionFile.Backups {
   /// Returns the changes that a cluster's backups need.
-  package func changes(in state: BackupState) -> [BackupChange] {
+  func changes(in state: BackupState) -> [BackupChange] {
     let last = state.schedule ?? state.formerSchedule
     guard case .scheduled(let place, let seconds, let keep, let logSeconds) = self else {
       return last == nil ? [] : [.schedule(nil), .dismissal]

@@ -1,0 +1,83 @@
+import ArgumentParser
+import RaftCore
+import RaftJSON
+import RaftKVMachine
+import RaftKVSupport
+import RaftProcess
+import RaftServer
+import RaftSystem
+import RaftText
+
+/// The option that chooses a namespace instead of the cluster.
+package struct NamespaceOption: ParsableArguments {
+  @Option(
+    name: .shortAndLong, help: "The namespace, or the number of a database. (default: the whole cluster)")
+  var namespace: String?
+
+  package init() {}
+
+  package func validate() throws {
+    guard let namespace, !(1...NamespaceSettings.nameBytesMax).contains(namespace.utf8.count) else {
+      return
+    }
+    throw ValidationError("--namespace must have 1 to \(NamespaceSettings.nameBytesMax) bytes")
+  }
+
+  /// The name as nodes store it.
+  package var name: String? { namespace == "0" ? "default" : namespace }
+  /// The words that follow a setting in messages.
+  var suffix: String { name.map { " of namespace \(Bytes($0.utf8).legibleWord)" } ?? "" }
+  var settings: [ClusterSetting] {
+    namespace == nil ? ClusterSetting.allCases : NamespaceSettings.supported
+  }
+
+  func setting(named name: String) throws(ValidationError) -> ClusterSetting {
+    guard let setting = ClusterSetting(named: name.lowercased()) else {
+      if let refusal = RedisConfDirectiveAdvice.refusal(of: name) { throw ValidationError(refusal) }
+      throw ValidationError(
+        "there is no setting '\(name)'; the settings are \(settings.map(\.name).joined(separator: ", "))")
+    }
+    guard settings.contains(setting) else {
+      throw ValidationError(
+        "\(setting.name) is a setting of the whole cluster; a namespace can have its own \(TextFormatting.list(ownNames))"
+      )
+    }
+    return setting
+  }
+
+  package func change(of name: String, to value: String) throws(ValidationError) -> SettingChange {
+    let setting = try setting(named: name)
+    do throws(UsageError) {
+      return SettingChange(setting, to: try setting.number(typed: value))
+    } catch {
+      let hint = setting == .dataLimit && !value.contains(where: \.isNumber) ? "; 0 means no limit" : ""
+      throw ValidationError("\(setting.name) is '\(value)'; \(error)\(hint)")
+    }
+  }
+
+  /// Returns the settings as they apply here.
+  func read(from node: NodeConnectionOptions) throws -> NodeReply {
+    let reply = try node.ask(NodeRequest("config", [("namespace", name)]))
+    guard namespace == nil || reply["own"] != nil else {
+      throw NodeError.senseless("the settings of a namespace need version 0.8 on all nodes")
+    }
+    return reply
+  }
+
+  /// Changes settings of the namespace, in a form that older nodes refuse.
+  func write(_ values: [(ClusterSetting, String?)], to node: NodeConnectionOptions) throws -> NodeReply {
+    var request = NodeRequest("config", [("namespace", name)])
+    request.add("value", JSONValue.object(values.map { JSONValue.Member($0.name, $1.json) }))
+    return try node.ask(request)
+  }
+
+  /// Returns one setting of the namespace, or all for nil.
+  package func settingsToReset(_ name: String?) throws(ValidationError) -> [ClusterSetting] {
+    guard namespace != nil else {
+      throw ValidationError(
+        "config reset needs --namespace; to change a setting of the cluster, use config set")
+    }
+    guard let name else { return settings }
+    return [try setting(named: name)]
+  }
+}
