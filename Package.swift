@@ -285,7 +285,8 @@ let package = Package(
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
-    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTestCluster"),
+    tests("RaftReplicaTests", "RaftCore RaftStore RaftTransport RaftReplica RaftJSON RaftTestCluster"),
+    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftReplicaTests"),
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),

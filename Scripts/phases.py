@@ -18,7 +18,7 @@ NIO = "Examples/NIOTransport"
 LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftServiceTests")
 CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftStyleTests")
 # The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
-PARTS = {"RaftKVTests": 5, "RaftServerTests": 2}
+PARTS = {"RaftKVTests": 5, "RaftReplicaTests": 2}
 # The end-to-end suites that run in another phase than `processes`.
 PHASE_OF_SUITE = {"FuzzTests": "compute", "ReadmePackageTests": "build-more", "SoakTests": "soaks"}
 # These move much data, or wait for long timers.

@@ -33,7 +33,7 @@ FOLDERS = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
 LONG_JOBS = r"^(?!API$|lint$|coverage$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
 FIRST = ("build", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RecordedFileTests",
-         "RaftKVTests", "RaftStoreTests", "RaftServerTests", "RaftSimulationTests", "Raft",
+         "RaftKVTests", "RaftStoreTests", "RaftReplicaTests", "RaftSimulationTests", "Raft",
          "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
          "RedisLimitTests", "TortureTests", "VerifyTests", "SecurityTests", "MixedClientTests", "BackupTests",
          "JoinTests", "WatchTests", "FailureTests", "RestartTests")
@@ -147,6 +147,9 @@ def build(options: argparse.Namespace) -> bool:
     if not folders:
         sys.exit(f"no test has a name with {' or '.join(options.only)} in it")
     goals = [["--product", BINARY.stem]]
+    if "RaftServerTests" in folders and "RaftReplicaTests" not in folders:
+        # They share its state machines and clusters.
+        folders.append("RaftReplicaTests")
     if "EndToEndTests" in folders:
         folders, goals = [*folders, "SmokeTests"], [["--build-tests"]]
     elif "SmokeTests" in folders and "RaftNodeTests" not in folders:

@@ -5,6 +5,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaTests
 
 @Suite("The fencing tokens of a cluster's successors", .realTime, .timeLimit(.minutes(2)))
 struct FencingTokenTests {

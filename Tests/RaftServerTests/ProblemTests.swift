@@ -4,6 +4,7 @@ import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
+@testable import RaftReplicaTests
 @testable import RaftServer
 
 @Suite("The list of problems")

@@ -3,6 +3,8 @@ import RaftServer
 import RaftTestSupport
 import Testing
 
+@testable import RaftReplicaTests
+
 private protocol Pricing: SendableMetatype { static var fee: Int { get } }
 private enum Released: Pricing { static let fee = 0 }
 private enum Changed: Pricing { static let fee = 1 }

@@ -3,7 +3,6 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
-@testable import RaftServer
 
 @Suite("Bootstrapping a cluster")
 struct BootstrapTests {

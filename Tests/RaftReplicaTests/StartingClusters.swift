@@ -1,5 +1,4 @@
 import RaftCore
-import RaftServer
 import RaftTestSupport
 
 @testable import RaftReplica

@@ -1,5 +1,5 @@
 import Foundation
-import RaftServer
+import RaftReplica
 import RaftTestSupport
 import Synchronization
 import Testing

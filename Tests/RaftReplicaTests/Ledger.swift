@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 
 /// A list of words, as a machine that only has `apply`.
 struct Ledger: CodableStateMachine {

@@ -3,7 +3,6 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
-@testable import RaftServer
 
 @Suite("Codable values in logs and snapshots")
 struct CodableValueTreeTests {

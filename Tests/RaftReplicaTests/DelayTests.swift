@@ -2,7 +2,6 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
-@testable import RaftServer
 
 @Suite("Measured delays")
 struct DelayTests {

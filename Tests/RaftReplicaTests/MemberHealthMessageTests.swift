@@ -2,7 +2,6 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
-@testable import RaftServer
 
 @Suite("The vital signs that nodes exchange")
 struct MemberHealthMessageTests {

@@ -1,6 +1,6 @@
 import Foundation
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftTestSupport
 import Testing
 

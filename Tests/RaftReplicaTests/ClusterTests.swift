@@ -4,7 +4,6 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
-@testable import RaftServer
 
 /// A node. The test acts as its disk, network and clock.
 private struct Host {

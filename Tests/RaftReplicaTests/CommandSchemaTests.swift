@@ -1,6 +1,6 @@
 import Foundation
 import RaftCore
-import RaftServer
+import RaftReplica
 import Testing
 
 private struct Machine<Command: Codable & Sendable>: CodableStateMachine {

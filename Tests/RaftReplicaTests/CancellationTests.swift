@@ -1,5 +1,5 @@
 import Dispatch
-import RaftServer
+import RaftReplica
 import RaftTestSupport
 import RaftTransport
 import Testing

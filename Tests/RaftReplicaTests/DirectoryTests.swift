@@ -1,6 +1,6 @@
 import Foundation
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 import RaftTestSupport
 import Testing

@@ -3,7 +3,6 @@ import RaftCore
 import Testing
 
 @testable import RaftReplica
-@testable import RaftServer
 
 @Suite("The room that the disks have for data")
 struct DiskDataCapacityTests {

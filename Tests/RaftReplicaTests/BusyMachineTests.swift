@@ -4,7 +4,6 @@ import RaftTransport
 import Testing
 
 @testable import RaftReplica
-@testable import RaftServer
 
 extension DriverNetwork {
   /// Lets the nodes commit what they have, and lends out the machines of some before they apply it.

@@ -1,6 +1,6 @@
 import Dispatch
 import RaftCore
-import RaftServer
+import RaftReplica
 import RaftStore
 import RaftTestSupport
 import RaftTransport

@@ -1,5 +1,4 @@
 import RaftCore
-import RaftServer
 import RaftStore
 import RaftTestSupport
 import Testing

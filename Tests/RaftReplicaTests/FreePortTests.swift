@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 import RaftTestSupport
 import RaftTransport
 import Testing

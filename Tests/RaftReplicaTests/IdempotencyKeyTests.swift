@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 import RaftTestCluster
 import RaftTestSupport
 import Synchronization

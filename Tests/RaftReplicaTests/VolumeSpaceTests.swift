@@ -1,4 +1,4 @@
-import RaftServer
+import RaftReplica
 import Testing
 
 @Suite("Free space on a node's disk")
