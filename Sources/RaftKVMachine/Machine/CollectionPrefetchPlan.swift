@@ -163,7 +163,8 @@ enum CollectionPrefetchPlan: Sendable {
       let bucket = CollectionMemberBucket(
         span: span, page: LoadedTreePage(number: number, count: 0, bytes: page))
       let range = key.lend(bucket.range)
-      return range.isEmpty ? [] : follow?(bucket.page.withEntry(at: range.lowerBound) { $0.value.array }) ?? []
+      return range.isEmpty
+        ? [] : follow?(bucket.page.withEntry(at: range.lowerBound) { $0.value.array }) ?? []
     }
     return [wanted]
   }

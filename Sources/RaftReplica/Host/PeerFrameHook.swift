@@ -44,7 +44,8 @@ package struct PeerFrameLinks {
 
   /// Returns whether a peer was heard from recently, at a time in milliseconds.
   package func isReachable(_ peer: NodeID, at now: UInt64) -> Bool {
-    context.running?.driver.isReachable(peer, now: Ticks(now / UInt64(context.options.tickMilliseconds))) ?? false
+    context.running?.driver.isReachable(peer, now: Ticks(now / UInt64(context.options.tickMilliseconds)))
+      ?? false
   }
 
   /// Sends a frame at the end of the turn.

@@ -18,7 +18,8 @@ extension ReplicaHost {
     cluster.around.rivals = running?.driver.rivals ?? []
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
     let value = input(&cluster)
-    frameHook?.note(distantPeers: distantPeers(activeSite: standing?.configuration.activeSite ?? options.site))
+    frameHook?.note(
+      distantPeers: distantPeers(activeSite: standing?.configuration.activeSite ?? options.site))
     context.clusterDidChange(identity: cluster.identity, linkedPeers: cluster.around.linked)
     for action in cluster.takeActions() where !isStopped { carryOut(action) }
     forks.note(committed: standing?.committed?.configuration)

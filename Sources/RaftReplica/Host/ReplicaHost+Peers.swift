@@ -31,7 +31,9 @@ extension ReplicaHost: TransportDelegate {
     forks.note(peer)
     forks.didDial(peer.address, isAnswered: peer.cluster != nil)
     compareEarlyHistories()
-    if context.identity.cluster != nil, peer.cluster == context.identity.cluster { frameHook?.linkUp(to: peer) }
+    if context.identity.cluster != nil, peer.cluster == context.identity.cluster {
+      frameHook?.linkUp(to: peer)
+    }
   }
 
   func linkDown(address: String, node: NodeID?, class trafficClass: TrafficClass, reason: String) {

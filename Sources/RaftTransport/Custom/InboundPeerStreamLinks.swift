@@ -19,7 +19,8 @@ final class InboundPeerStreamLinks {
     func didEstablish(with peer: RemotePeer, class trafficClass: TrafficClass) {
       guard let owner else { return }
       // A peer that has restarted has lost its older connections, even if this end hasn't noticed yet.
-      for older in owner.links(from: peer.node, class: trafficClass) where older.link.peer?.boot != peer.boot {
+      for older in owner.links(from: peer.node, class: trafficClass) where older.link.peer?.boot != peer.boot
+      {
         owner.drop(older)
       }
       owner.heardFrom(peer.address)
@@ -52,7 +53,8 @@ final class InboundPeerStreamLinks {
       guard let stranger else { return stream.close() }
       end(stranger, reason: "there are too many connections")
     }
-    let accepted = AcceptedLink(stream, InboundLinkDriver(as: identity, options, on: context.loop), owner: self)
+    let accepted = AcceptedLink(
+      stream, InboundLinkDriver(as: identity, options, on: context.loop), owner: self)
     all.append(accepted)
     stream.handler = { [weak self] event in
       switch event {

@@ -67,7 +67,8 @@ final class InboundLinkDriver {
   }
 
   /// Performs the effects of an input, which returns the link's next deadline.
-  private func perform(on carrier: some InboundLinkCarrier, _ input: (inout [InboundLink.Effect]) -> UInt64?) {
+  private func perform(on carrier: some InboundLinkCarrier, _ input: (inout [InboundLink.Effect]) -> UInt64?)
+  {
     guard !isStopped else { return }
     var effects = exchange(&spareEffects, with: [])
     let deadline = input(&effects)

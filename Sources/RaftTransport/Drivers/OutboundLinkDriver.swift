@@ -63,7 +63,8 @@ final class OutboundLinkDriver {
     timer = loop.schedule(at: deadline) { [weak self] in self?.advance() }
   }
 
-  private func perform(_ effect: OutboundLink.Effect, on carrier: any OutboundLinkCarrier, previous: NodeID?) {
+  private func perform(_ effect: OutboundLink.Effect, on carrier: any OutboundLinkCarrier, previous: NodeID?)
+  {
     let delegate = carrier.delegate
     switch effect {
     case .connect: carrier.dial()

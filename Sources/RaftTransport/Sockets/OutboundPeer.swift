@@ -35,7 +35,8 @@ final class OutboundPeer: OutboundLinkCarrier, StreamHandler, @unchecked Sendabl
     unacknowledgedMilliseconds =
       hello.trafficClass == .consensus
       ? owner.options.consensusUnacknowledgedMillisecondsMax : owner.options.unacknowledgedMillisecondsMax
-    driver = OutboundLinkDriver(to: address, hello: hello, timing: owner.options.linkTiming, seed: seed, on: loop)
+    driver = OutboundLinkDriver(
+      to: address, hello: hello, timing: owner.options.linkTiming, seed: seed, on: loop)
   }
 
   var address: String { driver.address }

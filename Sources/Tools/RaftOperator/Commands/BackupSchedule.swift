@@ -32,7 +32,8 @@ extension BackupCommand {
       }
       warnOfUnusableDirectory()
       let seconds =
-        timetable.every.flatMap(BackupScheduleArguments.seconds) ?? view.options["every"]?.integer(UInt64.self)
+        timetable.every.flatMap(BackupScheduleArguments.seconds) ?? view.options["every"]?.integer(
+          UInt64.self)
         ?? 3_600
       let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])

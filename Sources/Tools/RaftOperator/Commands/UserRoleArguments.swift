@@ -23,7 +23,9 @@ package struct UserRoleArguments: ParsableArguments {
     }
   }
 
-  package var rules: [String] { role.rules + (namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules) }
+  package var rules: [String] {
+    role.rules + (namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules)
+  }
 }
 
 /// A short name for a set of rules.
