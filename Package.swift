@@ -286,7 +286,9 @@ let package = Package(
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
     tests("RaftReplicaTests", "RaftCore RaftStore RaftTransport RaftReplica RaftJSON RaftTestCluster"),
-    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftReplicaTests"),
+    tests(
+      "RaftServerTests",
+      "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTestCluster RaftReplicaTests"),
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),

@@ -64,8 +64,8 @@ struct AbandonedHistoryTests {
   func recoveredRecord() throws {
     let folder = try TemporaryDirectory()
     defer { folder.remove() }
-    let shelves = [NodeIdentity(bootstrapAt: "a:1"), NodeIdentity(bootstrapAt: "a:1")].compactMap {
-      ConsistencyCheckFileStorage(forHistoryIn: folder.path, of: $0.node, $0.cluster)
+    let shelves = ([1, 2] as [UInt64]).compactMap {
+      ConsistencyCheckFileStorage(forHistoryIn: folder.path, of: NodeID($0), ClusterID(.init($0)))
     }
     try shelves[0].keep(stopped.record.encoded())
     #expect(shelves.map { $0.record() } == [stopped.record.encoded(), nil])

@@ -118,7 +118,7 @@ struct CodableMachineTests {
 
   @Test("a snapshot of which no field fits is refused")
   func foreign() throws {
-    var other = CodableMachine(CodableClusterTests.Motto())
+    var other = CodableMachine(Motto())
     try other.restore(from: other.snapshotBytes())
     let error = #expect(throws: MalformedBytes.self) { try other.restore(from: snapshot(1)) }
     #expect(error?.reason.hasSuffix("Motto has none of its fields (held)") == true)

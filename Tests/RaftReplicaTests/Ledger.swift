@@ -26,3 +26,9 @@ struct Ledger: CodableStateMachine {
     }
   }
 }
+
+/// A machine that takes the commands of ``Ledger``, and decodes from any fields.
+struct Motto: CodableStateMachine {
+  var motto: String?
+  mutating func apply(_ command: Ledger.Command, at context: ApplyContext) { motto = "\(command)" }
+}

@@ -11,12 +11,6 @@ import Testing
 
 @Suite("Clusters and folders of Codable machines", .realTime, .timeLimit(.minutes(1)))
 struct CodableClusterTests {
-  /// A machine that takes the commands of ``Ledger``, and decodes from any fields.
-  struct Motto: CodableStateMachine {
-    var motto: String?
-    mutating func apply(_ command: Ledger.Command, at context: ApplyContext) { motto = "\(command)" }
-  }
-
   /// ``Ledger`` under another name, with a further field in its command.
   struct Journal: CodableStateMachine {
     enum Command: Codable { case add(String, isUrgent: Bool) }

@@ -60,7 +60,7 @@ extension NamespaceClaims {
     }
     let visible = named.filter { permissions.allows(namespace: $0.name) }.map { owner($0.claim, of: $0.name) }
     return JSONValue(inOrder: [
-      "namespaces": visible + (claimToRest.map { [owner($0, of: nil)] } ?? []), "deleting": isPruning,
+      "namespaces": visible + (rest.map { [owner($0, of: nil)] } ?? []), "deleting": isPruning,
     ])
   }
 }

@@ -9,6 +9,8 @@ package final class ReusableTimer {
   private var timer: LoopTimer?
   private var due = UInt64.max
 
+  package init() {}
+
   /// Runs the action no later than at a time of the loop.
   package func fire(by deadline: UInt64, on loop: EventLoop) {
     let deadline = max(deadline, earliest)

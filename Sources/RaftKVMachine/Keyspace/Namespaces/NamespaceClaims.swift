@@ -25,7 +25,7 @@ package struct NamespaceClaims: Hashable, Sendable {
   /// The namespaces that differ from the ``rest``, in the order of their bytes. Those without a claim are open.
   private var entries: [Entry] = []
   /// The claim to all other namespaces, in a cluster that has split off.
-  private(set) var rest: Claim?
+  package private(set) var rest: Claim?
   /// The ID of the latest split that is known to have committed.
   package internal(set) var latestCommitted: UInt64 = 0
   /// The step of a split that was applied last. Every later configuration repeats it.
@@ -58,7 +58,6 @@ package struct NamespaceClaims: Hashable, Sendable {
   package var isPruning: Bool { cursor != nil }
   /// The namespaces that are named, each with its claim; nil for an open one.
   package var named: [(name: Bytes, claim: Claim?)] { entries.map { ($0.name, $0.claim) } }
-  package var claimToRest: Claim? { rest }
 
   /// The claim to a namespace; nil if it is open.
   package internal(set) subscript(namespace: Bytes) -> Claim? {

@@ -15,8 +15,25 @@ package struct ConfirmationPrompt: ParsableArguments {
   package func ask(_ consequences: String) throws {
     let text = "\(consequences)\nContinue? [y/N] "
     _ = write(STDERR_FILENO, text, text.utf8.count)
-    guard !["y", "yes"].contains(TextFile.trimmed(readLine() ?? "").lowercased()) else { return }
+    guard ["y", "yes"].contains(TextFile.trimmed(readLine() ?? "").lowercased()) else { throw Self.decline() }
+  }
+
+  /// Has a name typed before a step that can lose writes, and throws unless it is right. Without a terminal, it always throws.
+  static func demand(_ name: String, isRight: (String) -> Bool) throws {
+    guard isatty(STDIN_FILENO) == 1 else {
+      throw UsageError("there is no terminal to ask for confirmation; to continue, add --yes")
+    }
+    print("type \(name) to continue: ", terminator: "")
+    fflush(nil)
+    guard let answer = readLine(), isRight(answer) else { throw decline() }
+  }
+
+  static func demand(site: String) throws {
+    try demand("the name of the site") { TextFile.trimmed($0) == site }
+  }
+
+  private static func decline() -> ExitCode {
     StandardError.write("raftnode: nothing was changed")
-    throw ExitCode(ExitStatus.negative.rawValue)
+    return ExitCode(ExitStatus.negative.rawValue)
   }
 }

@@ -14,11 +14,10 @@ struct ConfigCommand: ParsableCommand {
     commandName: "config", abstract: "Show and change the settings of the whole cluster, or of a namespace.",
     discussion:
       "The settings are \(names.joined(separator: ", ")). They are stored with the data, and apply to all nodes. "
-      + "A namespace can have its own \(TextFormatting.list(ownNames)).",
+      + "A namespace can have its own \(TextFormatting.list(NamespaceOption.ownNames)).",
     subcommands: [Get.self, Set.self, Reset.self], defaultSubcommand: Get.self)
 
   private static let names = ClusterSetting.allCases.map(\.name)
-  private static let ownNames = NamespaceSettings.supported.map(\.name)
 
   /// Returns a value as people read it. Nodes give sizes in bytes.
   static func words(_ text: String, of setting: ClusterSetting) -> String {
@@ -90,7 +89,8 @@ struct ConfigCommand: ParsableCommand {
 
     @OptionGroup var node: NodeConnectionOptions
     @OptionGroup var scope: NamespaceOption
-    @Argument(help: "The name of the setting. (default: all)", completion: .list(ownNames)) var name: String?
+    @Argument(help: "The name of the setting. (default: all)", completion: .list(NamespaceOption.ownNames))
+    var name: String?
     @OptionGroup var confirmation: ConfirmationPrompt
 
     func validate() throws { _ = try scope.settingsToReset(name) }

@@ -10,6 +10,9 @@ import RaftText
 
 /// The option that chooses a namespace instead of the cluster.
 package struct NamespaceOption: ParsableArguments {
+  /// The settings that a namespace can have for itself.
+  static let ownNames = NamespaceSettings.supported.map(\.name)
+
   @Option(
     name: .shortAndLong, help: "The namespace, or the number of a database. (default: the whole cluster)")
   var namespace: String?
@@ -39,7 +42,7 @@ package struct NamespaceOption: ParsableArguments {
     }
     guard settings.contains(setting) else {
       throw ValidationError(
-        "\(setting.name) is a setting of the whole cluster; a namespace can have its own \(TextFormatting.list(ownNames))"
+        "\(setting.name) is a setting of the whole cluster; a namespace can have its own \(TextFormatting.list(Self.ownNames))"
       )
     }
     return setting

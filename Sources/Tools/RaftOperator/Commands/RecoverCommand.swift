@@ -96,9 +96,8 @@ struct RecoverCommand: OperatorCommand {
       print(Self.warning(report, known))
       print(cut.map(consequences) ?? Self.consequences(report, last: last))
     }
-    guard try yes || isConfirmed(known.address) else {
-      StandardError.write("raftnode: nothing was changed")
-      throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
+    if !yes {
+      try ConfirmationPrompt.demand("the node's address") { NodeAddressParser.member($0) == known.address }
     }
     try record?.begin(leaving: cluster)
     if let cut { try TruncatedCommandsFile.save(cut, as: savedPath(cut.mark.revision)) }
@@ -216,14 +215,5 @@ struct RecoverCommand: OperatorCommand {
       - Writes that never reached this node are gone, including acknowledged ones.
       - Do not recover the other members: each would form a cluster of its own. They can return with empty directories.
       """
-  }
-
-  private func isConfirmed(_ address: String) throws(UsageError) -> Bool {
-    guard isatty(STDIN_FILENO) == 1 else {
-      throw UsageError("there is no terminal to ask for confirmation; to continue, add --yes")
-    }
-    print("type the node's address to continue: ", terminator: "")
-    fflush(nil)
-    return readLine().map(NodeAddressParser.member) == address
   }
 }

@@ -141,7 +141,7 @@ struct SiteCommand: ParsableCommand {
           The site \(site) cannot be reached. If it has failed over, or ever does, it will no longer fence this cluster, and both will \
           take writes. Continue only if its nodes are gone for good.
           """)
-        try SiteCommand.confirm(site)
+        try ConfirmationPrompt.demand(site: site)
       }
       // The queried node may be among those that are removed, so only the leader's answer counts.
       _ = try SiteCommand.change("remove", site, node, until: nil)

@@ -25,7 +25,7 @@ extension SiteCommand {
       if let former, !before.isFenced {
         if !node.json { print(consequences(before, replacing: former)) }
         fflush(nil)
-        if !yes { try SiteCommand.confirm(site) }
+        if !yes { try ConfirmationPrompt.demand(site: site) }
       }
       // The nodes wait for the limit on the lag by themselves, and an election may take ten seconds more.
       let seconds = node.patience + Int((before.lagMillisecondsMax ?? 0) / 1_000)
@@ -76,18 +76,6 @@ extension SiteCommand {
         usleep(20_000)
       }
     }
-  }
-
-  /// Asks for the name of a site on the terminal, and throws if the answer differs.
-  static func confirm(_ site: String) throws {
-    guard isatty(STDIN_FILENO) == 1 else {
-      throw UsageError("there is no terminal to ask for confirmation; to continue, add --yes")
-    }
-    print("type the name of the site to continue: ", terminator: "")
-    fflush(nil)
-    guard readLine().map({ TextFile.trimmed($0) }) != site else { return }
-    StandardError.write("raftnode: nothing was changed")
-    throw ExitCode(ExitStatus.negative.rawValue)
   }
 
   /// Returns the address of a running node of a site.

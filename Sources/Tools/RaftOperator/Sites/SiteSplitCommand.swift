@@ -191,7 +191,7 @@ extension SiteCommand {
             The site \(site) may have split off, and may be serving the \(split.title). This cluster would serve them too, without \
             the writes that \(site) has taken, until it reaches that site. Continue only if the site's nodes are gone for good.
             """)
-          try SiteCommand.confirm(site)
+          try ConfirmationPrompt.demand(site: site)
         }
         var request = NodeRequest("site", [("action", "abandon_split"), ("site", site)])
         // Without the question, the split must not have gone any further meanwhile.

@@ -1,8 +1,10 @@
-import RaftReplica
+import RaftServer
 import RaftTestCluster
 import RaftTestSupport
 import Synchronization
 import Testing
+
+@testable import RaftReplicaTests
 
 @Suite("Commands with idempotency keys")
 struct IdempotencyKeyTests {
