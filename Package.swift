@@ -234,7 +234,7 @@ let package = Package(
     ),
     library(
       "Sources/Tools/RaftProvisioning",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftDigest RaftText RaftSystem RaftBackup RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVClient RaftKVMachine RaftKVSupport RaftDigest RaftText RaftSystem RaftBackup RaftProcess RaftOperator ArgumentParser Logging"
     ),
 
     library(

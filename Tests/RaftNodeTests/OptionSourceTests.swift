@@ -90,12 +90,16 @@ struct OptionSourceTests {
     #expect(try startup(["--ip", "h:1"], ["RAFTNODE_KEY": ""]).warnings.count == 1)
   }
 
-  @Test("without an authority, a key and a certificate from different sources are both used")
+  @Test("without an authority, a certificate is used beside the key, unless it is from a lower source")
   func certificateForClients() throws {
     let both = try plan("--ip=h:1", "--key=k", "--certificate=c", "--certificate-key=p")
     #expect(try node(["--ip=h:1", "--certificate=c", "--certificate-key=p"], ["RAFTNODE_KEY": "k"]) == both)
     let file = Bytes("certificate = other\ncertificate-key = p\n".utf8)
-    #expect(try node(["--ip=h:1", "--key=k"], ["RAFTNODE_CERTIFICATE": "c"], file: file) == both)
+    #expect(try node(["--ip=h:1"], ["RAFTNODE_KEY": "k", "RAFTNODE_CERTIFICATE": "c"], file: file) == both)
+    let leftover = ["RAFTNODE_CERTIFICATE": "c"]
+    #expect(try node(["--ip=h:1", "--key=k"], leftover, file: file) == plan("--ip=h:1", "--key=k"))
+    let warnings = try startup(["--ip=h:1", "--key=k"], leftover).warnings
+    #expect(warnings.count == 1 && warnings[0].contains("RAFTNODE_CERTIFICATE is ignored"))
     let variables = ["RAFTNODE_CERTIFICATE": "c", "RAFTNODE_AUTHORITY": "a"]
     #expect(try node(["--ip=h:1", "--key=k"], variables) == plan("--ip=h:1", "--key=k"))
   }

@@ -65,7 +65,7 @@ struct AbandonedHistoryTests {
     let folder = try TemporaryDirectory()
     defer { folder.remove() }
     let shelves = ([1, 2] as [UInt64]).compactMap {
-      ConsistencyCheckFileStorage(forHistoryIn: folder.path, of: NodeID($0), ClusterID(.init($0)))
+      ConsistencyCheckFileStorage(forHistoryIn: folder.path, of: NodeID($0), ClusterID($0))
     }
     try shelves[0].keep(stopped.record.encoded())
     #expect(shelves.map { $0.record() } == [stopped.record.encoded(), nil])

@@ -272,6 +272,11 @@ def test_an_export_has_no_code_of_another_namespace(teams: Teams, tmp_path: Path
     codes, errors = export("", 1)
     assert codes == {"all", "former"} and errors.count('not exported: the library "who"') == 3
 
+    # A team's deployment replaces the library that it once loaded as a shared one.
+    call(teams.add("jobs", "~* +@all resetdbs db=5", 5), "FUNCTION LOAD REPLACE", library("common", "code-of-app"))
+    codes, errors = export("--namespace 5", 0)
+    assert codes == {"app", "former"} and 'left out: the shared library "common"' in errors
+
 
 def test_an_import_from_redis_gives_its_libraries_to_the_namespace(teams: Teams) -> None:
     teams.add("app", "~* +@all resetdbs db=3")

@@ -152,8 +152,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
     duplicates = DuplicateNodeDetector(context)
     forks = ForkParticipant(context) { [notable = observers.notable] in notable.send($0) }
-    frameHook = (Machine.self as? any PeerFrameHookProvider.Type)?.makeFrameHook(
-      PeerFrameLinks(context: context))
+    frameHook = PeerFrameLinks(context: context).makeHook(for: Machine.self)
     longReads = BackgroundQueryRunner(loop: loop, budget: memory.budget)
     shedder = LowMemoryHandler(context, budget: memory.budget)
     members = MemberAdministration(context, measurements: measurements)

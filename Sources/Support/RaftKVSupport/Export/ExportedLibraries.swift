@@ -7,7 +7,10 @@ package struct ExportedLibraries {
   private(set) var texts: [Bytes] = []
   /// The libraries of namespaces that a whole export lacks. In the file, all clients would run their code.
   package private(set) var ofNamespaces: [(namespace: Bytes, name: Bytes)] = []
-  /// The shared libraries that the export of one namespace lacks, because that has a library or a function of the same name.
+  /// The shared libraries for which the namespace has its own of the same name. They are no omission, because a confined user's
+  /// next `FUNCTION LOAD REPLACE` leaves such a pair behind, and its nightly export would then begin to fail.
+  package private(set) var replaced: [Bytes] = []
+  /// The other shared libraries that the export of one namespace lacks, because that has a function of the same name.
   /// Redis would refuse the whole file.
   package private(set) var shadowed: [Bytes] = []
   /// The number of shared libraries that are left out because the namespace has an owner, who can't read their code.
@@ -38,7 +41,9 @@ package struct ExportedLibraries {
     }
     let (names, functions) = (Set(own.map(\.name)), Set(own.flatMap(\.functions)))
     for library in shared {
-      if names.contains(library.name) || !functions.isDisjoint(with: library.functions) {
+      if names.contains(library.name) {
+        replaced.append(library.name)
+      } else if !functions.isDisjoint(with: library.functions) {
         shadowed.append(library.name)
       } else {
         texts.append(library.text)

@@ -73,10 +73,20 @@ package struct MergedNodeOptions {
   }
 
   /// Without an authority, a certificate is for clients, and so it is no rival of the key.
+  ///
+  /// A certificate from a lower source than the key stays ignored. It may be a leftover, and clients that trust only the cluster's
+  /// key would fail if the node began to present it.
   private mutating func addCertificateBesideKey() throws(UsageError) {
-    let known = (given + replaced).filter { !$0.value.isEmpty }.map(\.name)
-    guard known.contains("certificate"), !known.contains("authority") else { return }
-    for option in replaced where ["key", "certificate", "certificate-key"].contains(option.name) {
+    guard !(given + replaced).contains(where: { $0.name == "authority" && !$0.value.isEmpty }) else { return }
+    guard given.contains(where: { $0.name == "certificate" }) else {
+      if let ignored = replaced.first(where: { $0.name == "certificate" && !$0.value.isEmpty }) {
+        warnings.append(
+          "the certificate from \(ignored.origin) is ignored, because --key overrides it; "
+            + "to present it to clients, give it in the same way as the key")
+      }
+      return
+    }
+    for option in replaced where ["key", "certificate-key"].contains(option.name) {
       try add([option], rivals: [:])
     }
   }

@@ -91,8 +91,12 @@ struct ExportCommand: OperatorCommand {
     }
     for name in libraries.shadowed {
       line.warn(
-        "not exported: the shared library \(name.quotedName), because the namespace has a library or function of the same name"
+        "not exported: the shared library \(name.quotedName), because the namespace has a function of the same name"
       )
+    }
+    for name in libraries.replaced {
+      line.warn(
+        "left out: the shared library \(name.quotedName), because the namespace has its own of that name")
     }
     guard libraries.hiddenCount > 0 else { return }
     let count = TextFormatting.count(libraries.hiddenCount, "shared library", "shared libraries")
