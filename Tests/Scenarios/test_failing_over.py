@@ -119,6 +119,24 @@ def test_a_fenced_node_serves_nothing_and_can_be_recovered_as_a_clone(pair):
     assert "fork" not in main.status()
 
 
+def test_commands_look_past_a_fenced_node(pair):
+    _, main, west = pair
+    diverge(main, west)
+    eventually("the table has a hint", lambda: "raftnode site rejoin main" in run(west, "site").stderr)
+    main.start()
+    eventually("the old site is fenced", lambda: is_fenced(main))
+
+    def ask(*words):
+        command = [main.executable, *words, "--ip", f"{main.address},{west.address}"]
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+
+    assert json.loads(ask("site", "--json"))["sites"][0]["name"] == "west"
+    assert json.loads(ask("member", "list", "--json"))["id"] == west.status()["id"]
+    assert "default" in ask("namespaces")
+    report = ask("status")
+    assert "FENCED" in report and "OTHER CLUSTER" not in report and "no leader" not in report
+
+
 def test_a_watch_from_the_other_history_ends_with_an_error(pair):
     _, main, west = pair
 

@@ -18,8 +18,9 @@ extension NodeStatus {
       .behind, at: address,
       "\(address) is \(TextFormatting.count(entries, "entry", "entries")) behind, and is not catching up.",
       advice:
-        "If it needs a snapshot, the leader may still be checking the files. Otherwise, its machine or its disk is too slow, "
-        + "or hangs: check the end of its log, and what else runs there.")
+        "If it needs a snapshot, the leader may still be checking the files. A new node may still be applying slow commands. "
+        + "Otherwise, its machine or its disk is too slow, or hangs: check the end of its log, and what else runs there."
+    )
   }
 
   private var problemOfWrite: Problem? {

@@ -47,12 +47,12 @@ public struct SiteStatus: Hashable, Sendable {
         "The standby '\(name)' was last up to date \(TextFormatting.time(lagMilliseconds)) ago. A failover would lose the writes since then.",
         advice: "It catches up by itself once it hears from a leader again.")
     }
+    let rejoining = status.adviceOnRejoining(name)
     return Problem(
       .standbyBehind, at: nil,
       "The standby '\(name)' is \(TextFormatting.time(lagMilliseconds)) behind, so a switch to it is refused. The active site is not affected.",
-      advice:
-        status.adviceOnRejoining(name)
-        + "It catches up by itself once a majority of its nodes run, and the link to them works. If the lag keeps growing "
+      advice: (rejoining.isEmpty ? "It" : rejoining + "After that, it")
+        + " catches up by itself once a majority of its nodes run, and the link to them works. If the lag keeps growing "
         + "although they do, the link or their disks are too slow for the writes. If the site is gone for good, see raftnode site remove --help."
     )
   }

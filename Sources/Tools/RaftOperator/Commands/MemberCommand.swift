@@ -23,7 +23,12 @@ struct MemberCommand: ParsableCommand {
     @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
-      let reply = try node.ask(.status)
+      var reply = try node.ask(.status)
+      if try NodeStatus(reply, of: node.ip).isFenced,
+        let other = ClusterProbe.unfenced(among: node.addresses, seconds: node.patience)
+      {
+        reply = try NodeRequestClient.askOnce(.status, at: other.address, seconds: node.patience)
+      }
       let view = try NodeStatus(reply, of: node.ip)
       node.show(
         reply, view.members.isEmpty ? "\(view.address) is not in a cluster yet" : view.memberTable)

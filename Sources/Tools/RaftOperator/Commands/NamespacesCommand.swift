@@ -1,6 +1,7 @@
 import ArgumentParser
 import RaftCore
 import RaftJSON
+import RaftKVClient
 import RaftKVMachine
 import RaftProcess
 import RaftServer
@@ -26,8 +27,11 @@ struct NamespacesCommand: ParsableCommand {
     @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
-      let address = NodeRequestClient.chooseNode(of: node.addresses, seconds: node.patience)
-      let reply = try NodeRequestClient.ask(.usage, anyOf: [address], seconds: node.patience)
+      var failover = RequestFailoverState(isRepeatable: true)
+      let (address, reply) = try NodeRequestClient.withNode(of: node.addresses, &failover) {
+        address throws(NodeError) in
+        (address, try NodeRequestClient.askOnce(.usage, at: address, seconds: node.patience))
+      }
       guard var uses = NamespaceUsageRow.list(in: reply) else {
         throw NodeError.senseless("\(address) is older than version 0.8, and can't report its namespaces")
       }

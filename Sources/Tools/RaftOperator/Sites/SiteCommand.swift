@@ -29,12 +29,20 @@ struct SiteCommand: ParsableCommand {
     @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
-      let view = try SiteCommand.view(node)
+      var view = try SiteCommand.view(node)
+      if view.isFenced {
+        view = ClusterProbe.unfenced(among: node.addresses, seconds: node.patience)?.view ?? view
+      }
       // Its table would show the sites as they were before the failover.
       if view.isFenced { try SiteCommand.refuse(stranded: [view.address], in: view) }
       print(node.json ? JSONLine.text(["sites": view.sites]) : view.siteTable)
       for problem in view.problems where problem.isOfFailover {
         StandardError.write("raftnode: \(problem.what)")
+      }
+      // Its lag counts from the failover, so the table alone would show it as a fresh standby.
+      for site in view.sites where site.reachableCount == 0 {
+        let advice = TextFile.trimmed(view.adviceOnRejoining(site.name))
+        if !advice.isEmpty { StandardError.write("raftnode: \(advice)") }
       }
     }
   }
