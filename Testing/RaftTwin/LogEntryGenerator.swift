@@ -61,7 +61,8 @@ struct LogEntryGenerator {
     let filling = lists.map { KeyValueCommand.run($0.map { call($0, in: Self.namespaces[0]) }) }
     let wide = hasSettings ? [KeyValueCommand.set([SettingChange(.workLimit, to: 50)])] : []
     let users = level >= 2 ? [UserGenerator.entry(UserGenerator.user(&random, at: level))] : []
-    return wide + filling + bulkRemovals() + users + namespaceOpening() + [limits()].compactMap { $0 }
+    return wide + filling + bulkRemovals() + largeDraws() + users + namespaceOpening()
+      + [limits()].compactMap { $0 }
   }
 
   /// Returns entries that remove many short members at once. Single commands rarely meet a collection that is large enough.
@@ -81,9 +82,40 @@ struct LogEntryGenerator {
         random.one(of: "spop visitors \(count)", "srandmember visitors \(1 + first / 20)"),
       ]
     }
-    return (lines + ["unlink ranking visitors"]).map { line in
-      .run(CommandExamples.commands(line).map { call($0, in: Self.namespaces[0]) })
+    return entries(lines + ["unlink ranking visitors"])
+  }
+
+  /// Returns entries that draw from collections too large to be read whole, and that trim a stream of long entries.
+  private func largeDraws() -> [KeyValueCommand] {
+    var random = random
+    // The first draw is the one that chooses the bulk removals.
+    _ = random.below(2)
+    guard hasNamespaceSettings, random.isOne(in: 4) else { return [] }
+    // Long members stay outside the buckets, and are drawn in another way.
+    let (longEvery, padding) = (random.one(of: 1, 2, 10), String(repeating: "p", count: 300))
+    // One very long member makes a hash table of what would be a tree, which has ranks.
+    let members =
+      [String(repeating: padding, count: 20)]
+      + (0..<1_100).map { $0 % longEvery == 0 ? "m\($0)\(padding)" : "m\($0)" }
+    let isHash = random.isOne(in: 2)
+    var lines = [
+      isHash
+        ? "hset crowd " + members.joined(separator: " v ") + " v"
+        : "sadd crowd " + members.joined(separator: " ")
+    ]
+    for count in [1, 3, -5, 100, -400] {
+      lines.append(
+        isHash
+          ? "hrandfield crowd \(count) withvalues"
+          : count > 0 ? "spop crowd \(count / 3 + 1)" : "srandmember crowd \(count)")
     }
+    let value = String(repeating: "v", count: random.one(of: 900, 5_000))
+    lines.append((0..<30).map { _ in "xadd capped maxlen ~ 12 * f \(value)" }.joined(separator: "; "))
+    return entries(lines + ["xtrim capped maxlen ~ 2", "unlink crowd capped"])
+  }
+
+  private func entries(_ lines: [String]) -> [KeyValueCommand] {
+    lines.map { .run(CommandExamples.commands($0).map { call($0, in: Self.namespaces[0]) }) }
   }
 
   /// Returns the entries that give namespaces records. Some have more keys than one command measures, or a flush removes singly.
