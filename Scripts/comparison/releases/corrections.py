@@ -57,9 +57,10 @@ SAME_ENTRIES = rewritten(rb":\d+\r\n:\d+\r\n", b"")
 SAME_NUMBERS = rewritten(
     rb"(?:\$\d+\r\n|,)(-?\d+(?:\.\d+)?(?:e[+-]\d+)?)\r\n", lambda match: b"%c%r;" % (match[0][0], float(match[1]))
 )
+NEW_REQUESTS = rewritten(b"config, (namespace, site, )?(clock, )?", b"")
 
 CORRECTIONS = [
-    Correction((0, 8), "the list of requests has grown", "{", rewritten(b"config, (namespace, )?(clock, )?", b"")),
+    Correction((0, 8), "the list of requests has grown", "{", NEW_REQUESTS),
     Correction((0, 7), "TIME overtook earlier requests", "TIME", fault("the clock stands still in a pipeline")),
     Correction((0, 7), "an offset missed a write", "ROLE|CLUSTER", fault("the offset stands still in a pipeline")),
     Correction((0, 6), "a read returned an expired key", "", fault("an expired value is returned")),
