@@ -317,7 +317,8 @@ def test_long_values_are_encoded_for_many_clients(small, form):
         with node.redis(600) as client:
             return len(client.insist("DUMP", "long").text)
 
-    arguments = [*PATIENT, "--data-bytes-max", "700MB"]
+    # The log drops the SET at the next heartbeat. With a long election timeout, it would keep the room of a reply.
+    arguments = ["--request-timeout", "300", "--data-bytes-max", "700MB"]
     with Cluster(small, 1, store="memory", arguments=arguments) as cluster, ThreadPoolExecutor(8) as pool:
         node = cluster.nodes[0]
         with node.redis(600) as client:
