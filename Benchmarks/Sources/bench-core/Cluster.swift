@@ -52,7 +52,8 @@ struct Cluster {
   /// has committed an entry.
   mutating func elect() {
     let old = nodes[0].commitIndex
-    nodes[0].advance(to: Ticks(nodes[0].ticksUntilNextDeadline), into: &leaving)
+    // The deadline of an only voter is due at once, but its timers fire only when the time moves.
+    nodes[0].advance(to: Ticks(max(nodes[0].ticksUntilNextDeadline, 1)), into: &leaving)
     complete(0)
     while nodes[0].commitIndex == old, deliverGeneration() {}
     precondition(nodes[0].isLeader && nodes[0].commitIndex > old, "the election has failed")
