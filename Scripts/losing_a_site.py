@@ -78,8 +78,17 @@ def lose_and_regain(sites: TwoSites, *, is_partition: bool) -> FailoverResult:
         assert lost <= reported_members(report, client.key), "the report lacks lost writes"
         sites.insist("get", "written-at")
         sites.insist("verify")
-        queue.finish()
+        queue.finish(lost_count=int(has_lost_record_of_job(report, queue.database)))
         return FailoverResult(ended - began, resumed - began, len(lost))
+
+
+def has_lost_record_of_job(report: Path, database: int) -> bool:
+    """Whether the lost writes begin between Celery's pop of a job and its record in `unacked`. That job is gone."""
+    entries = [json.loads(line) for line in report.read_text().splitlines()]
+    calls = [call for entry in entries for command in entry.get("commands", []) for call in command.get("calls", [])]
+    names = [call["words"][:2] for call in calls if call.get("namespace") == str(database)]
+    steps = [name for name in names if name in (["BRPOP", "celery"], ["HSET", "unacked"])]
+    return steps[:1] == [["HSET", "unacked"]]
 
 
 def is_fenced(node: Node) -> bool:

@@ -102,14 +102,15 @@ class JobQueue:
     def done(self) -> set[str]:
         return set((self.folder / "done").read_text().split())
 
-    def finish(self) -> None:
+    def finish(self, lost_count: int = 0) -> None:
         """Waits until each job has run, or is stored for another delivery, as Celery does with prefetched ones."""
         (self.folder / "slow").unlink()
+        count = JOB_COUNTS[self.name] - lost_count
         with (self.nodes[0] if self.nodes else self.sites.leader).redis() as client:
             client.insist("SELECT", self.database)
             eventually(
                 f"{self.name} has all its jobs",
-                lambda: len(self.done) + int(client.insist("HLEN", "unacked").text) >= JOB_COUNTS[self.name],
+                lambda: len(self.done) + int(client.insist("HLEN", "unacked").text) >= count,
             )
         assert self.process.poll() is None, f"{self.name} has exited"
 
