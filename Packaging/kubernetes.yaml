@@ -107,7 +107,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: raftnode
-          image: "raftnode:0.9.0"
+          image: "raftnode:0.10.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -77,7 +77,7 @@ namespaces: {}
 #  "1":
 #    maxmemory: 2gb
 #    maxmemory-policy: allkeys-lru
-# Options of each node, such as `hold-level: 10`.
+# Options of each node, such as `hold-level: 11`.
 options: {}
 
 backup:

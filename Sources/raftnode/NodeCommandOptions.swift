@@ -382,7 +382,7 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Option(
     \.replica.heldLevel, .level, default: "no hold",
-    "Keep the cluster from rising above this feature level, so that you can downgrade to the previous version. Version 0.8 has level 10, 0.7 level 9, 0.6 level 8, 0.5 level 7, 0.4 level 6, and 0.3 level 5."
+    "Keep the cluster from rising above this feature level, so that you can downgrade to the previous version. Version 0.9 has level 11."
   )
   var holdLevel: Setting?
 

@@ -8,7 +8,7 @@ import RaftSystem
 /// The program. Without a subcommand, it runs a node.
 struct RaftNodeCommand: ParsableCommand {
   /// The version that nodes report in their status.
-  static let versionNumber = "0.9.0"
+  static let versionNumber = "0.10.0"
 
   static let configuration = CommandConfiguration(
     commandName: "raftnode", version: "raftnode \(versionNumber)",

@@ -3,7 +3,7 @@ import RaftServer
 extension ClusterReport {
   /// The oldest release that reads each level, for the levels that a release had as its highest.
   private static let releases: [(level: UInt8, version: String)] = [
-    (5, "0.3"), (6, "0.4"), (7, "0.5"), (8, "0.6"), (9, "0.7"), (10, "0.8"), (11, "0.9"),
+    (5, "0.3"), (6, "0.4"), (7, "0.5"), (8, "0.6"), (9, "0.7"), (10, "0.8"), (11, "0.9"), (12, "0.10"),
   ]
 
   /// The warning before the last step of an upgrade; empty if a node holds the level, or the level can't rise.
