@@ -97,12 +97,12 @@ test-history: release ## Restore a hundred moments of a cluster, undo an acciden
 	@Scripts/prerequisites.sh python3
 	@Scripts/python.sh Tests/Scenarios/test-history.py .build/release/raftnode
 
-test-upgrade: ## Upgrade clusters under load from earlier releases, which it builds once, and take them back; OLD=PATH names the executable of one
+test-upgrade: ## Upgrade clusters under load from the previous release, which it builds once, and take them back; OLD=PATH names its executable
 	@Scripts/prerequisites.sh python3
 	Scripts/build.sh --product raftnode
 	@Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode $(if $(OLD),--old "$(OLD)")
 
-release-compare: release ## Compare generated conversations with 0.5.0 and later releases, which it builds once; SEED, ROUNDS (1), ONLY
+release-compare: release ## Compare generated conversations with the previous release, which it builds once; SEED, ROUNDS (1), ONLY
 	@Scripts/prerequisites.sh python3
 	@Scripts/python.sh Tests/Scenarios/compare-releases.py .build/release/raftnode --seed $(or $(SEED),1) --rounds $(or $(ROUNDS),1) --only "$(ONLY)"
 
@@ -130,10 +130,10 @@ test-workflow: $(if $(BUILT),,release) ## Run the release workflow's packaging s
 	@Scripts/prerequisites.sh mmdebstrap
 	@Scripts/test-workflow.sh
 
-test-kubernetes: $(if $(RAFTNODE),,release) ## Operate the chart on Kubernetes's control plane (needs root and micromamba); ONLY=TEXT selects tests; RAFTNODE and OLD (0.6) name executables
+test-kubernetes: $(if $(RAFTNODE),,release) ## Operate the chart on Kubernetes's control plane (needs root and micromamba); ONLY=TEXT selects tests; RAFTNODE and OLD name the executables of this and the previous release
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2 openssl
 	@Scripts/install-python.sh python
-	@Scripts/python.sh -m kube --old "$(or $(OLD),0.6.0)" --release 0.7.0 "$(or $(RAFTNODE),.build/release/raftnode)" python3 -m pytest Tests/Kubernetes -k "$(ONLY)"
+	@Scripts/python.sh -m kube --old $(if $(OLD),"$(OLD)",previous) "$(or $(RAFTNODE),.build/release/raftnode)" python3 -m pytest Tests/Kubernetes -k "$(ONLY)"
 
 test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk and a restore (needs root); ARGUMENTS: --mebibytes N, --kills N
 	@Scripts/prerequisites.sh python3 libsqlite3-dev

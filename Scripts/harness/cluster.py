@@ -169,6 +169,7 @@ class Cluster:
         environment: Mapping[str, str] | None = None,
         starts: bool = True,
         is_steady: bool = True,
+        ports: Sequence[int] = (),
     ) -> None:
         """With `starts`, entering the block starts the nodes and waits until they are ready.
 
@@ -179,7 +180,7 @@ class Cluster:
         self.starts = starts
         self.temporary = tempfile.TemporaryDirectory(prefix="raftnode-")
         self.folder = Path(self.temporary.name)
-        ports = free_ports(count)
+        ports = ports or free_ports(count)
         peers = ["--peers", ",".join(f"127.0.0.1:{port}" for port in ports)] if count > 1 else []
         self.nodes = [
             Node(Path(executable).resolve(), port, self.folder / str(port), ["--store", store, *peers, *arguments])

@@ -4,7 +4,7 @@ import itertools
 import threading
 from typing import Self
 
-from .clients import Command
+from .clients import Command, RedisClient
 from .cluster import Cluster, Node, eventually
 from .state import data_digest, is_converting
 
@@ -29,8 +29,9 @@ def transaction(writer: int, number: int) -> list[Command]:
 class Load:
     """One writer for each node. A writer whose node fails goes on to the next one, and repeats nothing."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, first_number: int = 1) -> None:
         self.cluster = cluster
+        self.first_number = first_number
         self.acknowledged: list[list[int]] = [[] for _ in cluster.nodes]
         self.is_over = threading.Event()
         self.threads = [threading.Thread(target=self.write, args=(n,), daemon=True) for n in range(len(cluster.nodes))]
@@ -45,15 +46,22 @@ class Load:
         for thread in self.threads:
             thread.join()
 
+    def transaction(self, writer: int, number: int) -> list[Command]:
+        return transaction(writer, number)
+
+    def stored(self, client: RedisClient, writer: int) -> list[int]:
+        """Returns the numbers of a writer's transactions that have taken effect."""
+        return [int(item.text) for item in client.insist("LRANGE", f"written-{writer}", 0, -1).items]
+
     def write(self, writer: int) -> None:
         nodes = self.cluster.nodes
         position = writer
-        for number in itertools.count(1):
+        for number in itertools.count(self.first_number):
             if self.is_over.wait(0.02):
                 return
             try:
                 with nodes[position % len(nodes)].redis(seconds=15) as client:
-                    replies = client.transaction(transaction(writer, number)).items
+                    replies = client.transaction(self.transaction(writer, number)).items
             except OSError:
                 replies = ()
             if replies and not any(reply.is_error for reply in replies):
@@ -85,7 +93,7 @@ class Load:
     def check_writes(self, node: Node) -> None:
         with node.redis() as client:
             for writer, numbers in enumerate(self.acknowledged):
-                stored = [int(item.text) for item in client.insist("LRANGE", f"written-{writer}", 0, -1).items]
+                stored = self.stored(client, writer)
                 if lost := sorted(set(numbers) - set(stored)):
                     raise Violation(f"{node.address} lacks the acknowledged writes {lost} of writer {writer}")
                 if len(set(stored)) < len(stored):

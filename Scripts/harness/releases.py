@@ -16,6 +16,8 @@ COMMITS = {
     "0.8.0": "023f6763",
     "0.9.0": "4a067dc3",
 }
+# The only release whose nodes can run beside this version's, and the only one that the tests build.
+PREVIOUS = list(COMMITS)[-1]
 
 
 def build_release(version: str) -> Path:

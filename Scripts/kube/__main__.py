@@ -11,7 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness.releases import COMMITS, ROOT, build_release, version_of
+from harness.releases import PREVIOUS, ROOT, build_release, version_of
 
 from . import control_plane, kubelet, network
 from .api import STATE
@@ -19,8 +19,7 @@ from .api import STATE
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="Scripts/python.sh -m kube", description=__doc__)
-    parser.add_argument("--old", help="a release or an executable for the untagged image, which 0.6's manifest names")
-    parser.add_argument("--release", choices=COMMITS, help="a release to add as the image raftnode:VERSION")
+    parser.add_argument("--old", help="the executable of another image raftnode:VERSION; 'previous' builds that release")
     parser.add_argument("--logs", type=Path, default=ROOT / ".build/kubernetes-logs", help="the directory for logs")
     parser.add_argument("raftnode", type=Path, help="the executable of the image raftnode:VERSION")
     parser.add_argument("command", nargs=argparse.REMAINDER, help="default: bash")
@@ -28,9 +27,7 @@ def parse_arguments() -> argparse.Namespace:
     if sys.platform != "linux" or os.geteuid() != 0:
         parser.error("this needs root on Linux")
     if arguments.old:
-        arguments.old = build_release(arguments.old) if arguments.old in COMMITS else Path(arguments.old)
-    if arguments.release:
-        build_release(arguments.release)
+        arguments.old = build_release(PREVIOUS) if arguments.old == "previous" else Path(arguments.old)
     for executable in filter(None, [arguments.raftnode, arguments.old]):
         if not executable.is_file():
             parser.error(f"{executable} doesn't exist")
@@ -80,9 +77,7 @@ def main() -> int:
     new = load_image(arguments.raftnode, "new")
     images = {f"raftnode:{version_of(new)}": new}
     if arguments.old:
-        images["raftnode"] = load_image(arguments.old, "old")
-    if arguments.release:
-        images[f"raftnode:{arguments.release}"] = load_image(build_release(arguments.release), "release")
+        images[f"raftnode:{version_of(arguments.old)}"] = load_image(arguments.old, "old")
     print(f"starting Kubernetes with {' and '.join(images)}; the logs are in {arguments.logs}", file=sys.stderr)
     control_plane.start(arguments.logs)
     kubelet.start(images, arguments.logs)

@@ -12,7 +12,7 @@ import urllib.request
 
 import pytest
 import yaml
-from harness.releases import COMMITS, ROOT, version_of
+from harness.releases import COMMITS, PREVIOUS, ROOT, version_of
 from kube.api import HOST, Cache
 from kube.control_plane import CONFIGURATION
 from kube.namespace import Namespace, await_that, container_of, is_ready, is_running, is_terminating
@@ -262,14 +262,14 @@ def test_lost_majority_and_maintenance(shell):
     shell.follow(heading, 3, 4, 5)
     shell.await_health(5)
     writers.check_pods()
-    assert "has already run" in roll_back_to_recovery(shell, 3, "", voters=5)
+    assert "has already run" in roll_back_to_recovery(shell, 3, voters=5)
 
 
-def roll_back_to_recovery(shell, ordinal, revision, voters=3):
+def roll_back_to_recovery(shell, ordinal, voters):
     """Returns what the pod says about its recovery, once an upgrade has brought the whole cluster back."""
     former = shell.uids()
     with Writers(shell) as writers:
-        shell.run(f"helm rollback raftnode {revision}")
+        shell.run("helm rollback raftnode")
         await_new_pod(shell, ordinal, former, is_running)
         logs = f"kubectl logs raftnode-{ordinal}"
         await_that("the pod idles", lambda: "In maintenance" in shell.attempt(logs)[1])
@@ -281,28 +281,14 @@ def roll_back_to_recovery(shell, ordinal, revision, voters=3):
     return said
 
 
-def test_rollback_to_a_recovery_by_the_chart_of_0_7(shell):
-    shell.use_chart("0.7.0")
-    install(shell, image={"tag": version_of(shutil.which("raftnode"))})
-    lose_volumes(shell, 0, 1)
-    shell.follow("Recovering from a lost majority", 1)
-    shell.run(f"""{UPGRADE} --set maintenance.enabled=true,maintenance.recover=raftnode-2 --wait
-        until kubectl logs raftnode-2 | grep Recovered; do sleep 1; done
-        kubectl delete pvc data-raftnode-0 data-raftnode-1 --wait=false""")
-    shell.use_chart()
-    shell.run(f"{UPGRADE}; kubectl delete pod --wait=false raftnode-2; {ROLLOUT}")
-    shell.await_health()
-    assert "a majority of the cluster" in roll_back_to_recovery(shell, 2, 3)
-
-
-def test_from_0_7_and_back(shell):
-    shell.use_chart("0.7.0")
-    install(shell, users={"app": {"role": "write"}}, options={"hold-level": 9})
+def test_from_the_previous_release_and_back(shell):
+    shell.use_chart(PREVIOUS)
+    install(shell, users={"app": {"role": "write"}}, options={"hold-level": 11})
     credentials = "kubectl get secrets raftnode-key raftnode-user-admin raftnode-user-app --output yaml"
     before = shell.run(credentials)
     shell.use_chart()
     with Writers(shell):
-        for command, version in [(UPGRADE, version_of(shutil.which("raftnode"))), ("helm rollback raftnode", "0.7.0")]:
+        for command, version in [(UPGRADE, version_of(shutil.which("raftnode"))), ("helm rollback raftnode", PREVIOUS)]:
             shell.run(f"{command}; {ROLLOUT}")
             shell.await_health()
             assert {container_of(pod)["image"] for pod in shell.pods().values()} == {f"raftnode:{version}"}
@@ -499,18 +485,18 @@ def test_manifest(shell):
 
 
 @pytest.mark.parametrize("tool", ["kubectl", "helm"])
-def test_from_0_6(shell, tool):
+def test_from_the_previous_manifest(shell, tool):
     shell.follow("Without Helm", 1)
-    shell.run(f"git -C '{ROOT}' show {COMMITS['0.6.0']}:Packaging/kubernetes.yaml | kubectl apply --filename -")
+    shell.run(f"git -C '{ROOT}' show {COMMITS[PREVIOUS]}:Packaging/kubernetes.yaml | kubectl apply --filename -")
     shell.await_health()
     shell.raftnode("user add admin --role admin <<<earlier-password")
     former = shell.uids()
     with Writers(shell, is_anonymous=True):
         if tool == "helm":
             assert "requireLogin=false" in shell.refusal("helm install raftnode Packaging/chart --take-ownership")
-            shell.follow("Upgrading from the manifest of 0.6")
+            shell.follow("Moving from the manifest to Helm")
             assert not former & shell.uids()
-            assert "level 8 is held" in shell.raftnode("status")
+            assert "level 11 is held" in shell.raftnode("status")
             shell.run(f"sed -i /hold-level/d values.yaml; {UPGRADE} --set resources.requests.cpu=1,replicas=4 --wait")
         else:
             shell.follow("Without Helm", 2)

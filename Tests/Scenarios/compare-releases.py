@@ -1,6 +1,6 @@
-"""Plays generated conversations to this version and to earlier releases, and compares what the clients see.
+"""Plays generated conversations to this version and to the previous release, and compares what the clients see.
 
-A pipeline must give the results of its requests sent one at a time. A difference from a release must be listed in
+A pipeline must give the results of its requests sent one at a time. A difference from the release must be listed in
 Scripts/comparison/releases/corrections.py.
 """
 
@@ -19,7 +19,7 @@ from comparison.releases import clocks, floods, mixes
 from comparison.releases.conversation import Step
 from comparison.releases.judge import SINGLY, TODAY, Judge
 from harness.cluster import Cluster
-from harness.releases import COMMITS, build_release, version_of
+from harness.releases import PREVIOUS, build_release, version_of
 
 # Kinds of conversations, each with its number in one round.
 Kinds = Mapping[Callable[[Random], Iterator[Step]], int]
@@ -63,7 +63,7 @@ def small_node(executable: Path) -> Cluster:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("new", type=Path, help="the executable of this version; a debug build is slow on long replies")
-    parser.add_argument("--old", type=Path, nargs="*", help="executables of releases; by default, 0.5 and later")
+    parser.add_argument("--old", type=Path, help="the executable of the previous release; by default, it is built")
     parser.add_argument("--seed", type=int, default=1, help="the seed of the first round")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--only", default="", help="play the conversations whose names match this pattern")
@@ -74,12 +74,10 @@ def parse_options() -> argparse.Namespace:
 def main() -> None:
     options = parse_options()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    if options.old is None:
-        options.old = [build_release(version) for version in list(COMMITS)[list(COMMITS).index("0.5.0") :]]
-    sides = {TODAY: options.new} | {version_of(path): path for path in options.old}
+    old = options.old or build_release(PREVIOUS)
     judge, count = Judge(options.context), 0
     for kinds, make, executables in (
-        (ON_THREE_NODES, three_nodes, sides | {SINGLY: options.new}),
+        (ON_THREE_NODES, three_nodes, {TODAY: options.new, version_of(old): old, SINGLY: options.new}),
         (ON_A_SMALL_NODE, small_node, {TODAY: options.new}),
     ):
         seeds = range(options.seed, options.seed + options.rounds)

@@ -1,4 +1,4 @@
-"""Upgrades clusters from earlier releases while clients write, and takes them back.
+"""Upgrades clusters from the previous release while clients write, and takes them back.
 
 No acknowledged write may be lost, and all replicas must end with the same data.
 """
@@ -6,6 +6,7 @@ No acknowledged write may be lost, and all replicas must end with the same data.
 import argparse
 import itertools
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -16,35 +17,15 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from harness.cluster import Cluster, NeverHappened, Node, eventually, free_ports
+from harness.cluster import Cluster, NeverHappened, Node, eventually
 from harness.load import Load, Violation
 from harness.place import Place
-from harness.releases import build_release, version_of
+from harness.releases import PREVIOUS, build_release, version_of
 
 ROLES = ("leader", "follower 1", "follower 2")
-
-
-@dataclass(frozen=True)
-class Release:
-    """A release whose nodes can work beside today's."""
-
-    level: int
-    # How its node ends once the level has risen: the exit status, and words of its log.
-    refusal: tuple[int, str]
-
-    @property
-    def hold(self) -> list[str]:
-        return ["--hold-level", str(self.level)]
-
-
-RELEASES = {
-    "0.8.0": Release(10, (76, "and this version reads level 10")),
-    "0.7.0": Release(9, (76, "and this version reads level 9")),
-    "0.6.0": Release(8, (76, "and this version reads level 8")),
-    "0.5.0": Release(7, (76, "and this version reads level 7")),
-    "0.4.0": Release(6, (76, "and this version reads level 6")),
-    "0.3.0": Release(5, (74, "is of format 2, and this version reads format 1")),
-}
+# The feature level of the previous release.
+LEVEL = 11
+HOLD = ["--hold-level", str(LEVEL)]
 
 
 @dataclass
@@ -53,20 +34,13 @@ class Trial:
 
     cluster: Cluster
     load: Load
-    release: Release
     old: Path
     new: Path
 
-    def has_exit_crash(self, node: Node, words: str) -> bool:
-        """Before 0.5, RocksDB could abort after a complete stop, if it closed while `exit` destroyed its mutexes."""
-        is_affected = node.executable == self.old and self.release.level < RELEASES["0.5.0"].level
-        return is_affected and " info stopped\n" in words and "pthread " in words
-
     def replace(self, node: Node, executable: Path, extra: Sequence[str] = ()) -> None:
         known = len(node.log)
-        status, words = node.stop(), node.log[known:]
-        if status and not (status == -signal.SIGABRT and self.has_exit_crash(node, words)):
-            raise Violation(f"{node.address} has shut down with status {status}:\n{words[:4_000]}")
+        if status := node.stop():
+            raise Violation(f"{node.address} has shut down with status {status}:\n{node.log[known:][:4_000]}")
         self.load.await_writes()
         node.start(executable, extra)
         node.await_ready()
@@ -81,12 +55,11 @@ class Trial:
         return voters == {node.status()["id"] for node in self.cluster.nodes}
 
     def expect_old_level(self) -> None:
-        if (levels := {node.status()["level"] for node in self.cluster.nodes}) != {self.release.level}:
-            raise Violation(f"the nodes are at the levels {levels}, and should be at {self.release.level}")
+        if (levels := {node.status()["level"] for node in self.cluster.nodes}) != {LEVEL}:
+            raise Violation(f"the nodes are at the levels {levels}, and should be at {LEVEL}")
 
     def await_new_level(self) -> None:
-        level = self.release.level
-        eventually("the level rises", lambda: all(node.status()["level"] > level for node in self.cluster.nodes))
+        eventually("the level rises", lambda: all(node.status()["level"] > LEVEL for node in self.cluster.nodes))
         self.load.await_writes()
 
     def one_by_one(self, order: Sequence[int]) -> None:
@@ -107,7 +80,7 @@ class Trial:
         self.await_new_level()
 
     def there_and_back(self) -> None:
-        for executable, extra in ((self.new, self.release.hold), (self.old, [])):
+        for executable, extra in ((self.new, HOLD), (self.old, [])):
             for node in self.cluster.nodes:
                 self.replace(node, executable, extra)
                 self.expect_old_level()
@@ -122,7 +95,7 @@ class Trial:
             others = [node for node in nodes if node is not absent]
             limits = ["--log-bytes-max", str(8 << 20), "--write-buffer-bytes", str(1 << 20)]
             for node in others:
-                node.start(sender, limits + (self.release.hold if sender == self.new else []))
+                node.start(sender, limits + (HOLD if sender == self.new else []))
             self.load.await_writes()
             # That is enough for files of both flushes and compactions.
             with self.cluster.await_leader().redis() as client:
@@ -136,25 +109,9 @@ class Trial:
                 raise Violation(f"{absent.address} has caught up without a snapshot")
             self.expect_old_level()
 
-    def full_cache(self) -> None:
-        """Long keys with expiries and tiny values fit into the limit only as the old version has counted them."""
-        keys = [f"{number:0400}" for number in range(2_000)]
-        leader = self.cluster.await_leader()
-        with leader.redis() as client:
-            client.pipeline([["SET", key, 1, "EX", 86_400] for key in keys])
-            client.insist("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
-            # The rest is for the writers.
-            client.insist("CONFIG", "SET", "maxmemory", leader.status()["data_bytes"] + 700_000)
-        self.one_by_one(range(3))
-        self.replace(leader, self.new)
-        with leader.redis() as client:
-            if lost := len(keys) - int(client.insist("EXISTS", *keys).text):
-                raise Violation(f"the upgrade has evicted {lost} keys")
-
     def backups(self) -> None:
         """Leaders of both versions continue the old version's backup, and both versions restore the result."""
         place, nodes = Place(self.cluster), self.cluster.nodes
-        has_log = self.release.level >= 7
 
         def write_and_restore(text: str) -> None:
             place.run("put", "stage", f'"{text}"')
@@ -163,60 +120,86 @@ class Trial:
                 if text not in place.run("get", "stage", "--ip", node.address).stdout:
                     raise Violation(f"the restored data lacks the write of {text}")
 
-        place.schedule(*(["--log-lag", "1s"] if has_log else []))
+        place.schedule("--log-lag", "1s")
         first = place.folder / place.state()["last"]["name"]
         self.replace(nodes[2], self.new)
         test = [self.new, "backup", "test", "--ip", nodes[2].address]
         subprocess.run(list(map(str, test)), check=True, capture_output=True)
-        for leader in (nodes[1], nodes[2]) if has_log else ():
+        for leader in nodes[1], nodes[2]:
             if leader is not self.cluster.await_leader():
                 place.run("transfer", leader.address)
             write_and_restore(leader.address)
         for node in nodes[:2]:
             self.replace(node, self.new)
         self.await_new_level()
-        if not has_log:
-            place.schedule("--log-lag", "1s")
         write_and_restore("the new level")
         place.run("backup", "schedule", "off")
         for backup in set(place.folder.glob("*/*.snapshot")) - {first}:
             backup.unlink()
         place.run("backup", "verify", place.address)
 
-    def client_address(self) -> None:
-        """The old version skips the addresses in the handshake, and is named by its own."""
-        node = self.cluster.nodes[0]
-        self.replace(node, self.new, ["--client-address", "localhost:1", "--sentinel-port", str(free_ports(1)[0])])
-        with node.redis() as client:
-            lines = client.insist("CLUSTER", "NODES").text.decode().splitlines()
-        named = {line.split()[1].split("@")[0] for line in lines}
-        if named != {"localhost:1", *(other.address for other in self.cluster.nodes[1:])}:
-            raise Violation(f"clients are sent to {named}")
-
     def too_late(self) -> None:
         self.cluster.kill()
-        self.cluster.start(self.new, self.release.hold)
+        self.cluster.start(self.new, HOLD)
         for node in self.cluster.nodes:
             self.expect_old_level()
             self.replace(node, self.new)
         self.await_new_level()
         node = self.cluster.nodes[0]
-        eventually("the log moves into segments", lambda: "format 2" in (node.volume / "VOLUME").read_text())
         node.stop()
         node.start(self.old)
-        expected, words = self.release.refusal
-        if (status := node.await_end()) != expected or words not in node.log:
+        if (status := node.await_end()) != 76 or f"this version reads level {LEVEL}" not in node.log:
             raise Violation(f"the old version has ended with status {status} after the level has risen")
         node.start(self.new)
 
+    def new_member(self) -> None:
+        """The old version opens a directory that the new one has created while the level was held."""
+        node = self.cluster.nodes[0]
+        former = node.status()["id"]
+        node.stop()
+        Place(self.cluster).run("member", "remove", former)
+        shutil.rmtree(node.volume)
+        node.start(self.new, HOLD)
+        node.await_ready()
+        eventually("all nodes vote", self.do_all_vote)
+        self.replace(node, self.old)
+        self.expect_old_level()
 
-def run(release: Release, old: Path, new: Path, name: str, store: str, steps: Callable[[Trial], None]) -> bool:
+    def expect_refusal(self, node: Node, extra: Sequence[str], advice: str) -> None:
+        def files() -> dict[Path, bytes]:
+            return {path: path.read_bytes() for path in node.file_sizes() if path.name != "LOCK"}
+
+        before, known = files(), len(node.log)
+        node.start(self.new, extra)
+        if (status := node.await_end()) <= 0 or advice not in node.log[known:]:
+            raise Violation(f"the new version has ended with status {status}:\n{node.log[known:]}")
+        if changed := {path for path, _ in before.items() ^ files().items()}:
+            raise Violation(f"the new version has changed {sorted(changed)} before it refused")
+
+    def unfinalized(self) -> None:
+        """The old nodes are held below their level. A new one refuses to go on, until they have finalized."""
+        node = self.cluster.nodes[0]
+        node.stop()
+        self.expect_refusal(node, ["--hold-level", str(LEVEL - 1)], "finalize")
+        for extra in [], HOLD:
+            self.expect_refusal(node, extra, "finalize")
+        node.start(self.old)
+        node.await_ready()
+        for each in self.cluster.nodes:
+            each.environment.clear()
+            self.replace(each, self.old)
+        eventually("the level rises", lambda: all(each.status()["level"] == LEVEL for each in self.cluster.nodes))
+        self.one_by_one(range(3))
+
+
+def run(old: Path, new: Path, name: str, store: str, steps: Callable[[Trial], None]) -> bool:
     start = time.monotonic()
     try:
-        with Cluster(old, store=store) as cluster:
+        held = {"RAFTNODE_HOLD_LEVEL": str(LEVEL - 1)} if steps is Trial.unfinalized else {}
+        with Cluster(old, store=store, environment=held) as cluster:
             with Load(cluster) as load:
                 load.await_writes(10)
-                steps(Trial(cluster, load, release, old, new))
+                steps(Trial(cluster, load, old, new))
             count = load.check()
     except (Violation, NeverHappened) as error:
         print(f"FAILED {name}: {error}", flush=True)
@@ -228,26 +211,25 @@ def run(release: Release, old: Path, new: Path, name: str, store: str, steps: Ca
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("new", type=Path, help="the executable to upgrade to")
-    parser.add_argument("--old", type=Path, help="the executable of one release; by default, all are built")
-    parser.add_argument("--build", action="store_true", help="only build the releases")
+    parser.add_argument("--old", type=Path, help="the executable of the previous release; by default, it is built")
+    parser.add_argument("--build", action="store_true", help="only build that release")
     parser.add_argument("--only", default="", help="run the trials whose names contain this text")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     new = options.new.resolve()
-    if options.old and version_of(options.old) not in RELEASES:
-        parser.error(f"{options.old} is none of the versions {', '.join(RELEASES)}")
-    executables = [options.old] if options.old else [build_release(version) for version in RELEASES]
+    old = options.old.resolve() if options.old else build_release(PREVIOUS)
+    if version_of(old) != PREVIOUS:
+        parser.error(f"{old} is version {version_of(old)}, and only {PREVIOUS} can run beside this one")
     if options.build:
         return
-    olds = {version_of(path): path.resolve() for path in executables}
 
     trials: list[tuple[str, str, Callable[[Trial], None]]] = [
         ("there and back while the level is held, in memory", "memory", Trial.there_and_back),
         ("there and back while the level is held", "database", Trial.there_and_back),
         ("snapshots in both directions", "database", Trial.snapshots),
-        ("a full cache keeps its keys", "database", Trial.full_cache),
         ("backups and their log", "database", Trial.backups),
-        ("one node announces an address for clients", "database", Trial.client_address),
+        ("back with a directory that the new version has created", "database", Trial.new_member),
+        ("refused while the old nodes are held below their level", "database", Trial.unfinalized),
         ("no way back once the hold has ended", "database", Trial.too_late),
         ("all at once after kill -9", "database", Trial.all_at_once),
     ]
@@ -260,13 +242,7 @@ def main() -> None:
     # The trials mostly wait for elections, so two of them share the processors.
     pool = ThreadPoolExecutor(2)
     try:
-        runs = [
-            pool.submit(run, RELEASES[version], old, new, f"from {version}, {name}", store, steps)
-            for version, old in olds.items()
-            for name, store, steps in trials
-            # Earlier releases can't be given so short a log, and not all of them evict.
-            if steps not in (Trial.snapshots, Trial.full_cache) or RELEASES[version].level >= 7
-        ]
+        runs = [pool.submit(run, old, new, *trial) for trial in trials]
         results = [started.result() for started in runs]
     finally:
         pool.shutdown(cancel_futures=True)

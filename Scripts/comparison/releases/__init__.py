@@ -1,1 +1,1 @@
-"""Compares whole conversations with this version and with earlier releases."""
+"""Compares whole conversations with this version and with the previous release."""

@@ -11,7 +11,7 @@ from .corrections import correction
 from .player import Player
 from .results import Reader, Result
 
-# The names of today's clusters. Each other one is named after its release.
+# The names of today's clusters. The other one is named after its release.
 TODAY, SINGLY = "today", "one at a time"
 
 
@@ -45,7 +45,7 @@ class Judge:
             self.compared[side] += 1
             if new.fault or old.essence == new.essence:
                 continue
-            listed = None if side == SINGLY else correction(side, old, new, today[:place])
+            listed = None if side == SINGLY else correction(old, new, today[:place])
             if not listed:
                 return self.report(name, today, place, {side: old})
             self.corrected[f"{side}: {listed.reason}"] += 1
