@@ -291,7 +291,7 @@ extension DispatchTransport {
     let connection = StreamConnection(
       descriptor: descriptor, remoteAddress: remote.description, origin: remote.origin, loop: loop,
       isConnecting: false)
-    connection.listener = listener
+    (connection.listener, connection.remoteIP) = (listener, remote.ipAddress)
     let link = AcceptedConnection(connection, share: share, owner: self)
     count(link)
     accepted[ObjectIdentifier(connection)] = link

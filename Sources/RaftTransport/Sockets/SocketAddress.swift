@@ -67,6 +67,12 @@ package struct SocketAddress: CustomStringConvertible, Sendable {
     }
   }
 
+  /// The address without its port; nil for a Unix socket.
+  var ipAddress: IPAddress? {
+    guard family == AF_INET || family == AF_INET6 else { return nil }
+    return withUnsafeBytes(of: storage) { IPAddress(bytes: Array($0[family == AF_INET6 ? 8..<24 : 4..<8])) }
+  }
+
   /// Whether machines outside the local network may reach the address. This includes the address that stands
   /// for all of the machine's interfaces.
   var isPublic: Bool {

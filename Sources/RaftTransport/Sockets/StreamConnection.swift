@@ -38,6 +38,8 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   weak var accepted: AcceptedConnection?
   /// The further listener that has accepted it; nil for the main port, or if this side dialed.
   package internal(set) var listener: ClientListener?
+  /// The address from which it was accepted; nil for a Unix socket, inside a process, or if this side dialed.
+  package internal(set) var remoteIP: IPAddress?
   /// The handler of the connection. It is retained until ``StreamHandler/closed(_:reason:)``.
   public var handler: (any StreamHandler)?
   /// Called when the connection is closed, before the handler is notified.
