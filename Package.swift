@@ -139,7 +139,6 @@ let package = Package(
     .library(name: "RaftSimulation", targets: ["RaftSimulation", "RaftServer"]),
     .library(name: "RaftTestCluster", targets: ["RaftTestCluster"]),
     .library(name: "RaftTesting", targets: ["RaftTesting"]),
-    .library(name: "RaftBench", targets: ["RaftBench"]),
     .executable(name: "raftnode", targets: ["raftnode"]),
     .executable(name: "raftsim", targets: ["raftsim"]),
   ],
@@ -239,7 +238,7 @@ let package = Package(
 
     library(
       "Testing/RaftSimulation",
-      "RaftCore RaftStore RaftTransport RaftReplica RaftExplorer RaftStoreConformance"),
+      "RaftCore RaftStore RaftTransport RaftReplica RaftStoreConformance"),
     library(
       "Testing/RaftTestCluster", "RaftCore RaftStore RaftTransport RaftReplica RaftSystem RaftSimulation"),
     library("Testing/RaftTesting", "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftTestCluster"),

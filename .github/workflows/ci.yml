@@ -48,6 +48,6 @@ jobs:
       - name: Install the README's packages
         run: brew install pkgconf openssl@3 rocksdb
       - name: Build the libraries, these and all that they import
-        run: for target in RaftService RaftTesting RaftBench; do Scripts/build.sh --target "$target"; done
+        run: for target in RaftService RaftTesting; do Scripts/build.sh --target "$target"; done
       - name: Run the quick tests
         run: make test

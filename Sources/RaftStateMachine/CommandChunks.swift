@@ -57,24 +57,3 @@ package struct CommandChunks: Sendable {
     }
   }
 }
-
-/// A state machine whose large commands needn't be encoded at once.
-package protocol MachineWithPieces: StateMachine {
-  /// Returns the encoding of a command that may be larger than `bytesMax`, and nil for any other. Decoding it must give
-  /// the same command, because the node that proposes it applies the original.
-  static func pieces(of command: Command, over bytesMax: Int) -> CommandChunks?
-}
-
-extension StateMachine {
-  package typealias Splitter = @Sendable (Command, _ bytesMax: Int) -> CommandChunks?
-
-  /// The machine's ``MachineWithPieces/pieces(of:over:)``; nil if it has none.
-  package static var splitter: Splitter? {
-    func open<Other: MachineWithPieces>(_: Other.Type) -> Any {
-      let splitter: Other.Splitter = { Other.pieces(of: $0, over: $1) }
-      return splitter
-    }
-    guard let type = self as? any MachineWithPieces.Type else { return nil }
-    return open(type) as? Splitter
-  }
-}

@@ -69,17 +69,3 @@ extension MachineFastPaths {
   package func takeNotableChanges() -> [AuditEvent] { [] }
   package func isSurelyReadable(_ command: Machine.Command) -> Bool { false }
 }
-
-/// A state machine that has ``MachineFastPaths``.
-package protocol MachineWithShortcuts: StateMachine {
-  static func makeShortcuts() -> any MachineFastPaths<Self>
-}
-
-extension StateMachine {
-  /// Returns new shortcuts for the machine; nil if it has none.
-  package static func makeKnownShortcuts() -> (any MachineFastPaths<Self>)? {
-    func open<Other: MachineWithShortcuts>(_: Other.Type) -> Any { Other.makeShortcuts() }
-    guard let type = self as? any MachineWithShortcuts.Type else { return nil }
-    return open(type) as? any MachineFastPaths<Self>
-  }
-}

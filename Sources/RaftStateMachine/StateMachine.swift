@@ -64,14 +64,6 @@ public protocol StateMachine: Sendable {
   ///
   /// - Throws: `MalformedBytes` if the state can't be read. The replica then stops, or rejects the snapshot.
   mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes)
-
-  /// Answers a query, for a machine of version 0.2. `index` is the revision of the last command.
-  @_documentation(visibility: package)
-  func read(_ query: Query, at index: LogIndex) -> Answer
-
-  /// Notifies a machine of version 0.2 of the revision after which it resumes.
-  @_documentation(visibility: package)
-  mutating func resume(after index: LogIndex)
 }
 
 extension StateMachine {
@@ -87,7 +79,8 @@ extension StateMachine {
   /// Returns 0, so the data counts as empty.
   public var dataBytes: Int { 0 }
 
-  public mutating func resume(after revision: UInt64) { resume(after: LogIndex(revision)) }
+  /// Does nothing.
+  public mutating func resume(after revision: UInt64) {}
 }
 
 /// A state machine whose state can live in its node's store. The state can be larger than memory, and is

@@ -24,7 +24,7 @@ public struct SimulationPlan: Hashable, Sendable {
   /// The longest time for which applying entries sometimes takes, in ticks; 0 if it never takes any.
   package var applyTicksMax: UInt64 = 0
   /// Whether the replicas compare their states every two seconds, as `ReplicaOptions.checks` makes them. A
-  /// difference is then a violation. ``RegisterSimulation`` also plants differences, and repairs them.
+  /// difference is then a violation.
   public var checksStates = false
   /// The number of ticks within which the healed part of the cluster must elect a leader, answer clients, and
   /// agree.

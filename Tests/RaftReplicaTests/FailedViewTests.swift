@@ -41,10 +41,10 @@ struct FailedViewTests {
   }
 
   /// A machine without data, which tells whether a key exists. All of its reads are long.
-  private struct Lookup: StoredStateMachine, MachineWithShortcuts {
+  private struct Lookup: StoredStateMachine, MachineWithHooks {
     var view: MachineStateView?
 
-    static func makeShortcuts() -> any MachineFastPaths<Self> { Shortcuts() }
+    static var hooks: MachineHooks<Self> { MachineHooks(makeFastPaths: { Shortcuts() }) }
 
     func apply(_ command: Int, at context: ApplyContext) -> Int { command }
     func read(_ key: Bytes) -> Bool { view?.get(key) != nil }

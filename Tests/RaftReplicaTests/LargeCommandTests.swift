@@ -296,7 +296,7 @@ struct LargeCommandTests {
     let cluster = try await LocalCluster(3, options: options)
     let leader = try await cluster.leader()
     let others = [cluster.replicas[(leader + 1) % 3], cluster.replicas[(leader + 2) % 3]]
-    _ = try await others[0].propose(Register.Add(0), within: 60_000)
+    _ = try await others[0].propose(Register.Add(0), timeout: .seconds(60))
     // The origin waits in the middle. Otherwise, the command could end while this task is paused.
     let (arrivals, arrival) = AsyncStream.makeStream(of: Void.self)
     let mayContinue = DispatchSemaphore(value: 0)
@@ -304,16 +304,16 @@ struct LargeCommandTests {
       arrival.finish()
       mayContinue.wait()
     }
-    async let outcome = others[0].propose(Register.Add(5, padding: 1_000_000), within: 60_000)
+    async let outcome = others[0].propose(Register.Add(5, padding: 1_000_000), timeout: .seconds(60))
     for await _ in arrivals {}
     do {
       defer { mayContinue.signal() }
-      let between = try await others[1].propose(Register.Add(0), within: 60_000)
+      let between = try await others[1].propose(Register.Add(0), timeout: .seconds(60))
       #expect(between == 0)
     }
     await cluster.replicas[leader].stop()
     #expect(try await outcome == 5)
-    for replica in others { #expect(try await replica.read((), within: 60_000).value == 5) }
+    for replica in others { #expect(try await replica.read((), timeout: .seconds(60)).value == 5) }
     await cluster.stop()
   }
 }

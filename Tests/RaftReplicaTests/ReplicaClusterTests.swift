@@ -214,9 +214,11 @@ struct ReplicaClusterTests {
     await cluster.replicas[rest[0]].stop()
     await cluster.replicas[rest[1]].stop()
     await #expect(throws: ReplicaError.self) {
-      try await cluster.replicas[leader].propose(Register.Add(1), within: 1_000)
+      try await cluster.replicas[leader].propose(Register.Add(1), timeout: .seconds(1))
     }
-    await #expect(throws: ReplicaError.self) { try await cluster.replicas[leader].read((), within: 1_000) }
+    await #expect(throws: ReplicaError.self) {
+      try await cluster.replicas[leader].read((), timeout: .seconds(1))
+    }
     #expect(try await cluster.replicas[leader].read((), .stale).value == 0)
     await cluster.stop()
   }

@@ -74,8 +74,8 @@ private struct Gated<Kind>: StateMachine {
   }
 }
 
-extension Gated: MachineWithShortcuts where Kind == WithShortcuts {
-  static func makeShortcuts() -> any MachineFastPaths<Self> { SumShortcuts() }
+extension Gated: MachineWithHooks where Kind == WithShortcuts {
+  static var hooks: MachineHooks<Self> { MachineHooks(makeFastPaths: { SumShortcuts() }) }
 }
 
 private final class SumShortcuts: MachineFastPaths {
@@ -125,12 +125,16 @@ struct SlowMachineTests {
     // If the loop is paused, the deadline can pass before the command enters the log.
     var ending: ReplicaError?
     repeat {
-      ending = await #expect(throws: ReplicaError.self) { try await replica.propose(10, within: 60) }
+      ending = await #expect(throws: ReplicaError.self) {
+        try await replica.propose(10, timeout: .milliseconds(60))
+      }
     } while ending == ReplicaError.notExecuted(.deadline) && !Task.isCancelled
     #expect(ending == ReplicaError.unknown(.deadline))
-    await #expect(throws: ReplicaError.notExecuted(.deadline)) { try await replica.read(.quick, within: 60) }
     await #expect(throws: ReplicaError.notExecuted(.deadline)) {
-      try await replica.read(.quick, .stale, within: 60)
+      try await replica.read(.quick, timeout: .milliseconds(60))
+    }
+    await #expect(throws: ReplicaError.notExecuted(.deadline)) {
+      try await replica.read(.quick, .stale, timeout: .milliseconds(60))
     }
     #expect(await replica.status().commitIndex > before.commitIndex)
     #expect(replica.readAtOnce(.summarized) == 1)

@@ -80,7 +80,7 @@ final class DurableMachineTests {
   @Test("a failed commit stops the replica without a reply, and retries after a restart run once")
   func failedCommit() async throws {
     let first = try await start(sumMax: 10)
-    let session = try await first.openSession(within: 600_000).id
+    let session = try await first.openSession(timeout: .seconds(600)).id
     #expect(try await add(7, as: 1, in: session, to: first) == 7)
     await #expect(throws: ReplicaError.unknown(.stopping)) {
       try await self.add(8, as: 2, in: session, to: first)
@@ -102,7 +102,7 @@ final class DurableMachineTests {
   @Test("a restore that the machine fails leaves no empty node, and the next start completes it")
   func failedRestore() async throws {
     let first = try await start(store: .folder(folder + "/old"))
-    _ = try await first.propose(7, within: 600_000)
+    _ = try await first.propose(7, timeout: .seconds(600))
     try await first.saveSnapshot(to: folder + "/saved")
     await first.stop()
     let small = DurableMachine { try FileCounter(in: $0, sumMax: 5) }
@@ -111,7 +111,7 @@ final class DurableMachineTests {
         small, from: self.folder + "/saved", into: self.folder + "/new", at: first.address)
     }
     let second = try await start(store: .folder(folder + "/new"))
-    #expect(try await second.propose(1, within: 600_000) == 8)
+    #expect(try await second.propose(1, timeout: .seconds(600)) == 8)
     await second.stop()
   }
 

@@ -49,7 +49,7 @@ struct FatalCommandTests {
     let replicas = try await start(addresses, in: folders)
     for replica in replicas {
       try await replica.ready()
-      _ = try await replica.propose(100, within: 600_000)
+      _ = try await replica.propose(100, timeout: .seconds(600))
     }
     replicas[0].loop.async {
       for amount in Array(repeating: 1, count: position) + [FileCounter.fatalAmount, 10] {
@@ -80,7 +80,7 @@ struct FatalCommandTests {
     let recovered = try await start(addresses, in: folders)
     for replica in recovered {
       try await replica.ready()
-      #expect(try await replica.propose(0, within: 600_000) == 300 + position)
+      #expect(try await replica.propose(0, timeout: .seconds(600)) == 300 + position)
     }
     for replica in recovered { await replica.stop() }
   }

@@ -1,7 +1,7 @@
 import RaftServer
 
 /// Runs the scheduled backups of a key-value replica. The leader assigns each backup to a member, and that member makes it.
-public final class BackupRunner: Sendable {
+package final class BackupRunner: Sendable {
   private let scheduler: BackupScheduler
 
   /// Starts to run the backups of a replica, for as long as the replica exists.
@@ -9,7 +9,7 @@ public final class BackupRunner: Sendable {
   /// - Parameters:
   ///   - replica: The replica. All work except the uploads happens on its loop.
   ///   - tell: Writes a line to the log.
-  public init(
+  package init(
     of replica: KeyValueReplica, tell: @escaping @Sendable (_ line: String, _ isFailure: Bool) -> Void
   ) {
     scheduler = BackupScheduler(of: replica, tell: tell)

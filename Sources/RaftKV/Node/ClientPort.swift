@@ -8,7 +8,7 @@ import RaftTransport
 /// holds the state that all clients share.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
-public final class ClientPort: @unchecked Sendable {
+package final class ClientPort: @unchecked Sendable {
   let context: SharedClientState
   let jsonClients: SharedJSONClientState
   let redisClients: SharedRedisClientState
@@ -22,7 +22,7 @@ public final class ClientPort: @unchecked Sendable {
   ///     request have the same limits as in `json`.
   ///   - process: Describes the process for `INFO`.
   /// - Throws: ``JSONProtocolOptionsError`` if the options are invalid.
-  public convenience init(
+  package convenience init(
     _ json: JSONProtocolOptions = JSONProtocolOptions(), _ resp: RESPOptions? = nil,
     process: @escaping @Sendable () -> NodeUsage.Process? = { nil }
   ) throws(JSONProtocolOptionsError) {
@@ -47,7 +47,7 @@ public final class ClientPort: @unchecked Sendable {
 
   /// The name under which Sentinel clients ask for the leader, without spaces. Default `mymaster`. Set it before
   /// the replica starts, to the same value on all nodes.
-  public var masterName: String {
+  package var masterName: String {
     get { redisClients.masterName }
     set { redisClients.masterName = newValue }
   }
@@ -91,7 +91,7 @@ public final class ClientPort: @unchecked Sendable {
   }
 
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
-  public func accept(
+  package func accept(
     _ replica: KeyValueReplica, _ connection: StreamConnection, _ firstBytes: Bytes
   ) -> (any StreamHandler)? {
     guard connection.listener?.kind != .sentinelPort else {

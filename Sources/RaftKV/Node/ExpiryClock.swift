@@ -13,7 +13,7 @@ import RaftTransport
 /// keeps commands within the memory of the members.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
-public final class ExpiryClock: @unchecked Sendable {
+package final class ExpiryClock: @unchecked Sendable {
   /// The minimum interval between checks for expired keys, in milliseconds.
   private let period: UInt64 = 20
   /// The maximum lag of the log's time while any key can expire, in milliseconds.
@@ -33,7 +33,7 @@ public final class ExpiryClock: @unchecked Sendable {
   /// Starts to advance the clock of a replica, for as long as the replica exists.
   ///
   /// - Parameter replica: The replica. All work happens on its loop.
-  public init(of replica: KeyValueReplica) {
+  package init(of replica: KeyValueReplica) {
     self.replica = replica
     reporter = KeyAccessBroadcaster(on: replica.loop)
     evictor.attach(to: replica)

@@ -3,27 +3,26 @@ import RaftStateMachine
 import Synchronization
 
 /// The definition of a command, with its properties and implementation.
-@_documentation(visibility: package)
-public final class CommandInfo: Sendable {
+@usableFromInline package final class CommandInfo: Sendable {
   /// The name in lowercase. The name of a subcommand includes its parent, as in `object|encoding`.
-  public let name: String
+  package let name: String
   /// A small number that no other command has, for tables and sets of bits. It may differ between processes.
   package let number = CommandInfo.count.wrappingAdd(1, ordering: .relaxed).oldValue
   /// The number of arguments, including the name. A negative value is the negated minimum.
-  public let arity: Int
+  @usableFromInline package let arity: Int
   /// Whether the command takes options only with ``Rules/hasMemberOptions``.
   private let hadFixedArity: Bool
   /// The lowest ``FeatureLevel`` at which the log may contain the command.
   package let level: UInt8
   /// The flags, from which COMMAND derives those that clients see.
-  public let flags: [String]
+  package let flags: [String]
   /// The categories for rules of users, without the `@`.
   package let categories: [String]
   /// Whether clients may send the command before they log in.
   package let needsNoLogin: Bool
   package let keys: KeyPositions
   /// Whether the command may change data.
-  public let isWrite: Bool
+  @usableFromInline package let isWrite: Bool
   /// Whether the command waits if there is nothing to take.
   package let isBlocking: Bool
   /// Whether scripts may call the command.
@@ -52,9 +51,9 @@ public final class CommandInfo: Sendable {
   /// The state that it touches; nil if that isn't declared.
   package let touchedState: TouchedState?
   /// Whether the connection layer runs the command.
-  public let isConnection: Bool
+  package let isConnection: Bool
   /// The subcommands, selected by the first argument. The last one is HELP.
-  public let subcommands: [CommandInfo]
+  @usableFromInline package let subcommands: [CommandInfo]
   /// The implementation, if the command works on data.
   let body: Body?
   /// The check for commands that can create a long string with a short request. `limit` is the maximum size
@@ -131,7 +130,7 @@ public final class CommandInfo: Sendable {
   }
 
   /// Whether the command accepts this number of arguments, including the name.
-  @inlinable public func accepts(argumentCount: Int) -> Bool {
+  @inlinable package func accepts(argumentCount: Int) -> Bool {
     arity >= 0 ? argumentCount == arity : argumentCount >= -arity
   }
 

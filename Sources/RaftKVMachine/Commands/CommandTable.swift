@@ -1,8 +1,7 @@
 import RaftCore
 
 /// All supported commands.
-@_documentation(visibility: package)
-public enum CommandTable {
+package enum CommandTable {
   /// The Redis version that clients see. That of scripts depends on the feature level.
   package static let redisVersion = "7.4.0"
 
@@ -19,7 +18,7 @@ public enum CommandTable {
   ]
 
   /// All commands in alphabetical order.
-  public static let all: [CommandInfo] = families.joined().sorted { $0.name < $1.name }
+  package static let all: [CommandInfo] = families.joined().sorted { $0.name < $1.name }
 
   /// A place in the table of names.
   private struct Slot: Sendable {
@@ -45,7 +44,7 @@ public enum CommandTable {
   }
 
   /// Returns the command with a name, in any case, or nil if there is none.
-  public static func find(_ name: Bytes) -> CommandInfo? { name.lend { find(borrowed: $0) } }
+  package static func find(_ name: Bytes) -> CommandInfo? { name.lend { find(borrowed: $0) } }
 
   static func find(_ name: ArraySlice<UInt8>) -> CommandInfo? { name.lend { find(borrowed: $0) } }
 
@@ -117,7 +116,7 @@ public enum CommandTable {
   }
 
   /// Returns the error for an unknown subcommand of `parent`.
-  public static func unknownSubcommand(_ word: Bytes, of parent: CommandInfo) -> String {
+  package static func unknownSubcommand(_ word: Bytes, of parent: CommandInfo) -> String {
     oneLine("ERR unknown subcommand '\(text(word, limit: 128))'. Try \(parent.name.uppercased()) HELP.")
   }
 

@@ -9,13 +9,12 @@ import struct RaftSystem.ByteArrayBuilder
 /// key. The end mark cannot occur inside an escaped namespace, so each pair of namespace and key has its own
 /// stored key. It also sorts below every escaped byte, so each namespace is one contiguous range, and
 /// namespaces sort by their bytes.
-@_documentation(visibility: package)
-public enum KeyLayout {
+package enum KeyLayout {
   /// The only Raft group so far.
-  public static let group: UInt32 = 0
+  package static let group: UInt32 = 0
 
   /// Returns the stored key of `key` in `namespace`.
-  public static func storedKey(namespace: Bytes, key: Bytes) -> Bytes {
+  package static func storedKey(namespace: Bytes, key: Bytes) -> Bytes {
     Bytes(upTo: startBytes(in: namespace) + key.count) { write(key, in: namespace, to: &$0) }
   }
 
@@ -34,7 +33,7 @@ public enum KeyLayout {
   }
 
   /// Returns the range that holds exactly the keys of `namespace`.
-  public static func range(of namespace: Bytes) -> (lower: Bytes, upper: Bytes) {
+  package static func range(of namespace: Bytes) -> (lower: Bytes, upper: Bytes) {
     let lower = storedKey(namespace: namespace, key: [])
     var upper = lower
     upper[upper.count - 1] += 1
@@ -51,7 +50,7 @@ public enum KeyLayout {
   }
 
   /// Returns the namespace and key of a stored key, or nil if it doesn't belong to user data.
-  public static func split(_ stored: Bytes) -> (namespace: Bytes, key: Bytes)? {
+  package static func split(_ stored: Bytes) -> (namespace: Bytes, key: Bytes)? {
     guard StoredTable(of: stored) == .values else { return nil }
     return splitNamespace(stored).map { ($0.namespace, Bytes($0.rest)) }
   }

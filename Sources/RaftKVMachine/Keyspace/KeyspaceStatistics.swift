@@ -250,25 +250,25 @@ extension KeyspaceStatistics {
 /// Statistics that a node has without scanning its data.
 public struct KeyspaceFigures: Hashable, Sendable {
   /// A numbered database.
-  public struct Database: Hashable, Sendable {
+  package struct Database: Hashable, Sendable {
     /// The number.
-    public var number: Int
+    package var number: Int
     /// The number of keys, including expired ones that are not removed yet.
-    public var keys: Int
+    package var keys: Int
     /// The number of keys with an expiry.
-    public var expiring: Int
+    package var expiring: Int
   }
 
   /// The databases that have keys.
-  public var databases: [Database] = []
+  package var databases: [Database] = []
   /// The number of keys that have expired since the node started.
-  public var expired: UInt64 = 0
+  package var expired: UInt64 = 0
   /// The number of changes to keys since the node started.
-  public var changes: UInt64 = 0
+  package var changes: UInt64 = 0
   /// The number of keys in all namespaces, including expired ones that are not removed yet.
-  public var keys = 0
+  package var keys = 0
   /// The number of keys that were evicted since the node started.
-  public var evicted: UInt64 = 0
+  package var evicted: UInt64 = 0
   /// The settings of the cluster.
   package var settings = ClusterSettings()
   /// The namespaces with settings, and some others whose size is known.

@@ -8,8 +8,7 @@ import struct RaftSystem.ByteArrayBuilder
 ///
 /// The keyspace and the commands use this concrete type, not a protocol, so that the compiler can specialize
 /// the code. With a generic store, each write takes a fifth longer.
-@_documentation(visibility: package)
-public struct NodeBackend: Sendable {
+package struct NodeBackend: Sendable {
   /// The size up to which the stores copy a pair anyway. They share the arrays of a longer one.
   static var copiedBytesMax: Int { 1_024 }
 
@@ -22,7 +21,7 @@ public struct NodeBackend: Sendable {
   var longQuery: BackgroundQueryHandle?
 
   /// Creates an empty backend in memory.
-  public init() {}
+  package init() {}
 
   /// Creates a backend on the node's store, including its existing data.
   init(in state: MachineState) { store = KeyspaceBackend(in: state) }

@@ -6,9 +6,9 @@ import struct RaftSystem.ByteArrayBuilder
 ///
 /// Layout: the format (1 byte), the kind, flags (bit 0: it has an expiry; bit 1: it is paged), the version and the expiry
 /// (8 bytes each, little-endian), and the payload up to the end.
-public struct StoredValue: Hashable, Sendable {
+package struct StoredValue: Hashable, Sendable {
   /// The kind of the payload.
-  public enum Kind: UInt8, Hashable, Sendable, CaseIterable {
+  package enum Kind: UInt8, Hashable, Sendable, CaseIterable {
     /// Bytes. A count of distinct elements is also a string.
     case string = 1
     /// A JSON text other than a string.
@@ -28,16 +28,16 @@ public struct StoredValue: Hashable, Sendable {
   }
 
   /// The kind of the payload.
-  public var kind: Kind
+  package var kind: Kind
   /// The revision of the last change.
-  public var version: UInt64
+  package var version: UInt64
   /// The time when the value expires, in milliseconds since 1970; nil if it doesn't.
-  public var expiry: UInt64?
+  package var expiry: UInt64?
   /// The value itself.
-  public var payload: Bytes
+  package var payload: Bytes
 
   /// Creates a value. ``Keyspace`` sets the version when it stores the value.
-  public init(kind: Kind, payload: Bytes, expiry: UInt64? = nil, version: UInt64 = 0) {
+  package init(kind: Kind, payload: Bytes, expiry: UInt64? = nil, version: UInt64 = 0) {
     self.kind = kind
     self.version = version
     self.expiry = expiry
@@ -45,10 +45,10 @@ public struct StoredValue: Hashable, Sendable {
   }
 
   /// The stored form of the value.
-  public var encoded: Bytes { Header(kind, expiry: expiry, version: version).record(with: payload).array }
+  package var encoded: Bytes { Header(kind, expiry: expiry, version: version).record(with: payload).array }
 
   /// Reads the output of ``encoded``, or returns nil if `bytes` are invalid.
-  public init?(encoded bytes: Bytes) {
+  package init?(encoded bytes: Bytes) {
     guard let header = Header(bytes), !header.isPaged else { return nil }
     self.init(
       kind: header.kind, payload: Bytes(bytes[header.length...]), expiry: header.expiry,

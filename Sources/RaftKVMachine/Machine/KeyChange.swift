@@ -1,27 +1,27 @@
 import RaftCore
 
 /// The conditions under which a change to a key is made. All of them must hold.
-public struct KeyCondition: ByteCodable, Hashable {
+@usableFromInline package struct KeyCondition: ByteCodable, Hashable {
   /// The key is absent, or holds a JSON null.
-  public var isAbsent = false
+  package var isAbsent = false
   /// The expected value, as a JSON text. Null also matches an absent key.
-  public var value: Bytes?
+  package var value: Bytes?
   /// The expected revision of the key's last change; 0 for an absent key.
-  public var version: UInt64?
+  package var version: UInt64?
 
   /// Creates a condition that always holds.
-  public init() {}
+  @usableFromInline package init() {}
 
   /// Whether the condition always holds.
-  public var isNone: Bool { !isAbsent && value == nil && version == nil }
+  @usableFromInline package var isNone: Bool { !isAbsent && value == nil && version == nil }
 
-  public func encode(into writer: inout ByteWriter) {
+  @usableFromInline package func encode(into writer: inout ByteWriter) {
     writer.write((isAbsent ? 1 : 0) | (value == nil ? 0 : 2) | (version == nil ? 0 : 4) as UInt8)
     if let value { writer.write(value) }
     if let version { writer.write(version) }
   }
 
-  public init(from reader: inout ByteReader) throws(MalformedBytes) {
+  @usableFromInline package init(from reader: inout ByteReader) throws(MalformedBytes) {
     let flags = try reader.readUInt8()
     guard flags < 8 else { throw MalformedBytes("condition \(flags)", offset: reader.offset - 1) }
     isAbsent = flags & 1 != 0
@@ -46,7 +46,7 @@ public struct KeyCondition: ByteCodable, Hashable {
 /// strings have a length prefix.
 public struct KeyChange: ByteCodable, Hashable {
   /// The kind of change.
-  public enum Action: Hashable, Sendable {
+  @usableFromInline package enum Action: Hashable, Sendable {
     /// Sets the key to the value of a JSON text, with an optional time to live.
     case put(Bytes, milliseconds: UInt64?)
     /// Removes the key.
@@ -55,17 +55,19 @@ public struct KeyChange: ByteCodable, Hashable {
     case add(Int64)
   }
 
-  public var namespace: Bytes
-  public var key: Bytes
+  package var namespace: Bytes
+  package var key: Bytes
   /// The kind of change.
-  public var action: Action
+  package var action: Action
   /// The condition for the change.
-  public var condition: KeyCondition
+  package var condition: KeyCondition
   /// Whether it puts one of the ``OutageProtectedRenewableKeys``. This needs a time to live, and feature level 9.
   package var isRenewable = false
 
   /// Creates a change.
-  public init(namespace: Bytes, key: Bytes, action: Action, condition: KeyCondition = KeyCondition()) {
+  @usableFromInline package init(
+    namespace: Bytes, key: Bytes, action: Action, condition: KeyCondition = KeyCondition()
+  ) {
     self.namespace = namespace
     self.key = key
     self.action = action
@@ -153,7 +155,7 @@ public enum KeyChangeResult: ByteCodable, Hashable {
 /// The reason why a batch of changes was rejected as a whole. Layout: position (4 bytes), reason (1), version
 /// (8).
 public struct KeyChangeRefusal: ByteCodable, Hashable {
-  public enum Reason: UInt8, Hashable, Sendable {
+  package enum Reason: UInt8, Hashable, Sendable {
     /// A condition doesn't hold.
     case condition = 1
     /// The old value for an addition isn't a 64-bit integer.
@@ -169,10 +171,10 @@ public struct KeyChangeRefusal: ByteCodable, Hashable {
   }
 
   /// The position of the first change that failed, counted from 0.
-  public var position: Int
-  public var reason: Reason
+  package var position: Int
+  package var reason: Reason
   /// The current version of its key; 0 if the key is absent.
-  public var version: UInt64
+  package var version: UInt64
 
   package init(position: Int, reason: Reason, version: UInt64) {
     self.position = position

@@ -3,7 +3,8 @@ import RaftStateMachine
 
 import struct RaftSystem.ByteArrayBuilder
 
-extension KeyValueMachine: MachineWithPieces {
+extension KeyValueMachine {
+  /// The ``MachineHooks/Splitter`` of this machine.
   package static func pieces(of command: KeyValueCommand, over bytesMax: Int) -> CommandChunks? {
     guard command.payloadBytes > bytesMax else { return nil }
     // No replica can decode a command that names two users. With chunks, its own node would run it nevertheless.

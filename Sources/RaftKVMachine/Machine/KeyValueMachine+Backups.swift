@@ -32,7 +32,7 @@ extension KeyValueMachine {
   }
 }
 
-extension KeyValueMachine: MachineWithBackups {
+extension KeyValueMachine {
   package static var ownBackups: BackupScheduleAccessors<Self> {
     BackupScheduleAccessors(
       // Whoever asks for a backup has been checked. Without a mark, the log would refuse it unless `default` is an administrator.

@@ -177,14 +177,17 @@ package final class KeyValueFastPaths: MachineFastPaths {
   }
 }
 
-extension KeyValueMachine: MachineWithShortcuts {
+extension KeyValueMachine: MachineWithHooks {
   /// The budget of a read on the loop's thread, about 3 ms on a slow processor. It also bounds the reply.
   ///
   /// A read gets twice as much, and counts as too long if it uses more than this. Counter-example to waiting for a
   /// refusal: some commands visit only as many records as the budget allows, and would answer with fewer.
   var briefUnits: Int { mutating get { keyspace.reading.isMemoryTight ? 512 << 10 : 8 << 20 } }
 
-  package static func makeShortcuts() -> any MachineFastPaths<Self> { KeyValueFastPaths() }
+  package static var hooks: MachineHooks<Self> {
+    MachineHooks(
+      makeFastPaths: { KeyValueFastPaths() }, splitter: { pieces(of: $0, over: $1) }, backups: ownBackups)
+  }
 
   /// Answers a query, or the first calls of one, within the small budget. Returns nil if the first call exceeds it.
   package mutating func readBriefly(_ query: KeyValueQuery) -> KeyValueAnswer? {

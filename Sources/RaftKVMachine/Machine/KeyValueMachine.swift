@@ -62,8 +62,7 @@ public struct KeyValueMachine: StateMachine {
   /// - Parameters:
   ///   - backend: The storage for the data.
   ///   - history: The history of the latest changes, for clients that follow them. Each replica has its own.
-  @_documentation(visibility: package)
-  public init(backend: NodeBackend, history: ChangeHistory = ChangeHistory()) {
+  package init(backend: NodeBackend, history: ChangeHistory = ChangeHistory()) {
     keyspace = Keyspace(backend: backend)
     users = UserTable(in: backend)
     memory = ReplicatedCommandMemoryBudget(in: backend)

@@ -5,27 +5,27 @@ import RaftStore
 /// A key's value, with the time at which it was read.
 public struct KeyFinding: Hashable, Sendable {
   /// The value; nil if the key is absent.
-  public var value: StoredValue?
+  package var value: StoredValue?
   /// The time of the log.
-  public var time: UInt64
+  package var time: UInt64
 }
 
 /// A request for a page of keys, in the order of their bytes.
 public struct PageQuery: Hashable, Sendable {
-  public var namespace: Bytes
+  package var namespace: Bytes
   /// The first key of the range.
-  public var lower: Bytes
+  package var lower: Bytes
   /// The end of the range, exclusive; nil for no end.
-  public var upper: Bytes?
+  package var upper: Bytes?
   /// The maximum number of keys in the page.
-  public var limit: Int
+  package var limit: Int
   /// The size limit in bytes. Once the keys and values reach it, the page ends.
-  public var bytesMax: Int
+  package var bytesMax: Int
   /// Whether the page includes values.
-  public var hasValues: Bool
+  package var hasValues: Bool
 
   /// Creates a request for keys.
-  public init(
+  package init(
     namespace: Bytes, from lower: Bytes, to upper: Bytes?, limit: Int, bytesMax: Int, hasValues: Bool = true
   ) {
     self.namespace = namespace
@@ -40,26 +40,26 @@ public struct PageQuery: Hashable, Sendable {
 /// A page of keys, in the order of their bytes.
 public struct KeyPage: Hashable, Sendable {
   /// A key and its value.
-  public struct Item: Hashable, Sendable {
-    public var key: Bytes
+  package struct Item: Hashable, Sendable {
+    package var key: Bytes
     /// The value; without its payload if the request didn't ask for values.
-    public var value: StoredValue
+    package var value: StoredValue
   }
 
   /// The keys in the page.
-  public var items: [Item] = []
+  package var items: [Item] = []
   /// The first key after the page; nil at the end of the range.
-  public var next: Bytes?
+  package var next: Bytes?
   /// The revision of the data.
-  public var index: UInt64
+  package var index: UInt64
 }
 
 /// A page of namespaces, in the order of their bytes.
 public struct NamespacePage: Hashable, Sendable {
   /// The names in the page.
-  public var names: [Bytes] = []
+  package var names: [Bytes] = []
   /// The first name after the page; nil at the end.
-  public var next: Bytes?
+  package var next: Bytes?
 }
 
 extension KeyPage {

@@ -3,12 +3,12 @@ import RaftCore
 /// The user of a connection, and the generation in which it logged in.
 public struct Login: ByteCodable, Hashable {
   /// The name of the user.
-  public var user: Bytes
+  package var user: Bytes
   /// The generation of the user at the time of the login; 0 for a connection without a login.
-  public var generation: UInt64
+  package var generation: UInt64
 
   /// A connection without a login. It belongs to `default` if that user needs no password.
-  public static let anonymous = Login(user: User.defaultName, generation: 0)
+  package static let anonymous = Login(user: User.defaultName, generation: 0)
 
   /// The holder of the cluster's key, who has all permissions regardless of the users. No user can have this name,
   /// because it contains a space, and no client can name a generation.

@@ -2,17 +2,17 @@ import RaftCore
 
 /// A key, and the version that it must still have.
 public struct WatchedKey: ByteCodable, Hashable {
-  public var namespace: Bytes
-  public var key: Bytes
+  package var namespace: Bytes
+  package var key: Bytes
   /// The revision of its last change; 0 if there was no such key.
-  public var version: UInt64
+  package var version: UInt64
 
   /// The mark in a version that says: the key was absent at the revision in the other bits. A query for versions asks
   /// for such answers by this version.
   package static let absence: UInt64 = 1 << 63
 
   /// Creates a watched key.
-  public init(namespace: Bytes, key: Bytes, version: UInt64) {
+  package init(namespace: Bytes, key: Bytes, version: UInt64) {
     self.namespace = namespace
     self.key = key
     self.version = version

@@ -38,8 +38,8 @@ package protocol AnyApplier: AnySnapshottableApplier {
   mutating func beginRecord()
   /// Stops recording, and returns the array of ``AppliedCommand``s.
   mutating func takeRecord() -> Any?
-  /// Lends the machine, with the revision of its last command, to a caller that knows its type.
-  mutating func lendMachine<Known>(as type: Known.Type, to body: (inout Known, LogIndex) -> Void)
+  /// Lends the machine to a caller that knows its type.
+  mutating func lendMachine<Known>(as type: Known.Type, to body: (inout Known) -> Void)
 }
 
 extension AnyApplier {
@@ -99,13 +99,12 @@ extension Applier: AnyApplier {
 
   package mutating func takeRecord() -> Any? { record.take() }
 
-  package mutating func lendMachine<Known>(as type: Known.Type, to body: (inout Known, LogIndex) -> Void) {
+  package mutating func lendMachine<Known>(as type: Known.Type, to body: (inout Known) -> Void) {
     precondition(Known.self == Machine.self, "a replica has one type of machine")
-    let index = LogIndex(revision.number)
     // The two types are the same, but a cast would copy the machine.
     withMachine { machine in
       withUnsafeMutablePointer(to: &machine) {
-        body(&UnsafeMutableRawPointer($0).assumingMemoryBound(to: Known.self).pointee, index)
+        body(&UnsafeMutableRawPointer($0).assumingMemoryBound(to: Known.self).pointee)
       }
     }
   }

@@ -27,7 +27,7 @@ extension Driver {
 
   /// Changes the machine behind the back of the log, so that a simulation can test checks.
   package mutating func tamper<Machine>(with type: Machine.Type, _ change: (inout Machine) -> Void) {
-    freeApplier.lendMachine(as: type) { machine, _ in change(&machine) }
+    freeApplier.lendMachine(as: type) { machine in change(&machine) }
   }
 
   /// Starts a check if the entry that was just applied asks for one.

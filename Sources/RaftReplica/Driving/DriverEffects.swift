@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 
 /// The result of a write, on the node that received it.
-public enum WriteResult<Outcome: Sendable>: Sendable {
+@usableFromInline package enum WriteResult<Outcome: Sendable>: Sendable {
   /// The command ran, with this outcome.
   case outcome(Outcome)
   /// A session was opened, with this ID.

@@ -79,11 +79,11 @@ final class ReadWaiter<Machine: StateMachine>: ReadResultWaiter<Result<Machine.A
   override func run(on applier: inout any AnyApplier, at moment: ReadContext) -> BoundedReadResult {
     var attempt = BoundedReadResult.answered
     if let shortcuts {
-      applier.lendMachine(as: Machine.self) { machine, _ in
+      applier.lendMachine(as: Machine.self) { machine in
         attempt = shortcuts.readBriefly(&machine, query, at: moment, into: &result)
       }
     } else {
-      applier.lendMachine(as: Machine.self) { result = .success($0.read(query, at: $1)) }
+      applier.lendMachine(as: Machine.self) { result = .success($0.read(query)) }
     }
     return attempt
   }
@@ -115,7 +115,7 @@ final class MachineInspectionWaiter<Machine: StateMachine, Value>: ReadResultWai
   }
 
   override func run(on applier: inout any AnyApplier, at moment: ReadContext) -> BoundedReadResult {
-    applier.lendMachine(as: Machine.self) { machine, _ in result = look(&machine) }
+    applier.lendMachine(as: Machine.self) { machine in result = look(&machine) }
     return .answered
   }
 

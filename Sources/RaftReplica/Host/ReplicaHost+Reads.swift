@@ -44,11 +44,11 @@ extension ReplicaHost {
     let moment = running.driver.readMoment()
     func ask(_ applier: inout any AnyApplier) -> StoreError? {
       if let shortcuts = machine.shortcuts {
-        applier.lendMachine(as: Machine.self) { state, _ in
+        applier.lendMachine(as: Machine.self) { state in
           result = .success(shortcuts.read(state, query, at: moment))
         }
       } else {
-        applier.lendMachine(as: Machine.self) { result = .success($0.read(query, at: $1)) }
+        applier.lendMachine(as: Machine.self) { result = .success($0.read(query)) }
       }
       return applier.failure
     }

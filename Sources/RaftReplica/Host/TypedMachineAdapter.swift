@@ -56,12 +56,12 @@ final class TypedMachineAdapter<Machine: StateMachine>: AnyMachineAdapter, @unch
 
   func summarize(_ applier: inout any AnyApplier) -> [AuditEvent] {
     guard let shortcuts else { return [] }
-    applier.lendMachine(as: Machine.self) { machine, _ in shortcuts.summarize(machine) }
+    applier.lendMachine(as: Machine.self) { machine in shortcuts.summarize(machine) }
     return shortcuts.takeNotableChanges()
   }
 
   func summarizeRarely(_ applier: inout any AnyApplier) {
-    applier.lendMachine(as: Machine.self) { machine, _ in shortcuts?.summarizeRarely(machine) }
+    applier.lendMachine(as: Machine.self) { machine in shortcuts?.summarizeRarely(machine) }
   }
 
   func takeCharges(into list: inout [TenantCharge]) -> Bool { shortcuts?.takeCharges(into: &list) ?? false }

@@ -138,9 +138,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package mutating func skipRestOfEntry() { (last, batch) = (underway, nil) }
 
   /// Queries the current state.
-  package func read(_ query: Machine.Query) -> Machine.Answer {
-    machine.read(query, at: LogIndex(revision.number))
-  }
+  package func read(_ query: Machine.Query) -> Machine.Answer { machine.read(query) }
 
   /// Performs an operation. Does nothing if it can't be read.
   ///

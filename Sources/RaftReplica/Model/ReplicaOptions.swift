@@ -13,8 +13,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The length of a tick in milliseconds, 1 to 1,000. Default 10. With the default options, a node notices a
   /// missing leader after 300 to 600 milliseconds.
   public var tickMilliseconds = 10
-  /// The timeout for requests, in milliseconds, 1 or more. Default 10,000.
-  public var requestMilliseconds: UInt64 = 10_000
+  /// The value of ``requestTimeout``.
+  package var requestMilliseconds: UInt64 = 10_000
   /// The maximum size in bytes of a command that travels in one entry, 1 or more. Default 2 MiB.
   public var commandBytesMax = Self.usualCommandBytesMax
   /// The maximum size in bytes of a larger command, which travels in parts; less than 4 GiB. Such commands need
@@ -74,14 +74,12 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The maximum number of snapshot bytes that this node sends per second, to all other nodes together; at
   /// least 65,536. The default, nil, means no limit.
   public var snapshotBytesPerSecond: UInt64?
-  /// The time in milliseconds after which a silent member is reported as unreachable, 1 or more. While its
-  /// connection is open, the minimum is 600. Default 1,000.
-  public var unreachableMilliseconds: UInt64 = 1_000
-  /// The time that a stopping leader waits for another node to take over, in milliseconds, 1 or more. Default
-  /// 2,000.
-  public var handoverMilliseconds: UInt64 = 2_000
-  /// The time that a leaving node waits for its removal, in milliseconds, 1 or more. Default 10,000.
-  public var leaveMilliseconds: UInt64 = 10_000
+  /// The value of ``unreachableTimeout``.
+  package var unreachableMilliseconds: UInt64 = 1_000
+  /// The value of ``transferTimeout``.
+  package var handoverMilliseconds: UInt64 = 2_000
+  /// The value of ``leaveTimeout``.
+  package var leaveMilliseconds: UInt64 = 10_000
   /// The name of the cluster: 1 to 64 ASCII letters, digits, dots, hyphens or underscores. A new replica bootstraps or joins
   /// a cluster only with replicas of the same name. The default, nil, matches only replicas without a name. See
   /// <doc:RunningForMonths#Name-the-cluster>.
@@ -114,9 +112,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// 0 means no wait. A node that replaces a member doesn't wait, and neither do the first three voters.
   /// Default 10,000.
   public var settleMilliseconds: UInt64 = 10_000
-  /// The time in milliseconds after which a leader removes a silent member, 1,000 or more. The default, nil,
-  /// leaves that to operators. See `DeadMemberRemovalPolicy`.
-  public var removeAbsentMilliseconds: UInt64?
+  /// The value of ``removeAbsentTimeout``. See `DeadMemberRemovalPolicy`.
+  package var removeAbsentMilliseconds: UInt64?
   /// The minimum number of voters that must remain when a leader removes a silent one, 1 or more. Default 3.
   public var votersMin = 3
   package var automation = AutomaticMembershipPolicy()
@@ -226,20 +223,24 @@ public struct ReplicaOptions: Hashable, Sendable {
       faults.append("tickMilliseconds is \(tickMilliseconds) and must be 1 to 1000")
     }
     for (name, value) in [
-      ("requestMilliseconds", Int(clamping: requestMilliseconds)), ("commandBytesMax", commandBytesMax),
+      ("commandBytesMax", commandBytesMax),
       ("requestsMax", requestsMax), ("requestBytesMax", requestBytesMax), ("applyBytesMax", applyBytesMax),
-      ("unreachableMilliseconds", Int(clamping: unreachableMilliseconds)),
       ("logBytesMax", Int(clamping: logBytesMax)), ("logEntriesMax", logEntriesMax),
       ("snapshotEntries", snapshotEntries), ("snapshotBytes", snapshotBytes), ("stateBytes", stateBytes),
-      ("handoverMilliseconds", Int(clamping: handoverMilliseconds)), ("sessionsMax", sessionsMax),
-      ("leaveMilliseconds", Int(clamping: leaveMilliseconds)), ("votersMin", votersMin),
+      ("sessionsMax", sessionsMax), ("votersMin", votersMin),
       ("sessionOutcomesMax", sessionOutcomesMax), ("heldLevel", Int(heldLevel ?? 1)),
       ("heldMachineVersion", heldMachineVersion ?? 1), ("idempotencyKeyBytesMax", idempotencyKeyBytesMax),
     ] where value < 1 {
       faults.append("\(name) is \(value) and must be at least 1")
     }
+    for (name, value) in [
+      ("requestTimeout", requestMilliseconds), ("unreachableTimeout", unreachableMilliseconds),
+      ("transferTimeout", handoverMilliseconds), ("leaveTimeout", leaveMilliseconds),
+    ] where value == 0 {
+      faults.append("\(name) must be longer than zero")
+    }
     if let removeAbsentMilliseconds, removeAbsentMilliseconds < 1_000 {
-      faults.append("removeAbsentMilliseconds is \(removeAbsentMilliseconds) and must be at least 1000")
+      faults.append("removeAbsentTimeout is \(removeAbsentMilliseconds) ms and must be at least 1 second")
     }
     if let snapshotBytesPerSecond, snapshotBytesPerSecond < 65_536 {
       faults.append("snapshotBytesPerSecond is \(snapshotBytesPerSecond) and must be at least 65536")

@@ -25,11 +25,11 @@ public actor ClientSession<Machine: StateMachine> {
   /// - Parameters:
   ///   - command: The command to run.
   ///   - attempts: The maximum number of times to send it.
-  ///   - milliseconds: The timeout for each attempt.
+  ///   - timeout: The timeout for each attempt.
   /// - Throws: The ``ReplicaError`` of the last attempt. After `.unknown`, the command may still have run,
   ///   and another call would run it again.
   public func propose(
-    _ command: Machine.Command, attempts: Int = 5, within milliseconds: UInt64? = nil
+    _ command: Machine.Command, attempts: Int = 5, timeout: Duration? = nil
   ) async throws(ReplicaError) -> Machine.Outcome {
     lastSequence += 1
     let sequence = lastSequence
@@ -40,7 +40,7 @@ public actor ClientSession<Machine: StateMachine> {
       let stamp = SessionStamp(
         session: id, sequence: sequence, lowestUnacknowledged: unacknowledged.first ?? sequence)
       do {
-        return try await replica.propose(command, stamp: stamp, within: milliseconds)
+        return try await replica.propose(command, stamp: stamp, within: timeout?.wholeMilliseconds)
       } catch {
         mayHaveRun = mayHaveRun || error.mayHaveRun
         let isFinal =
@@ -55,7 +55,7 @@ public actor ClientSession<Machine: StateMachine> {
   }
 
   /// Ends the session. The cluster then forgets it.
-  public func close(within milliseconds: UInt64? = nil) async throws(ReplicaError) {
-    try await replica.closeSession(id, within: milliseconds)
+  public func close(timeout: Duration? = nil) async throws(ReplicaError) {
+    try await replica.closeSession(id, within: timeout?.wholeMilliseconds)
   }
 }

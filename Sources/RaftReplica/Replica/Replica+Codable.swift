@@ -17,12 +17,12 @@ extension Replica {
       security: security, clients: nil)
   }
 
-  /// Runs a command on all replicas, and returns its outcome. For the errors, see ``propose(_:within:)``.
+  /// Runs a command on all replicas, and returns its outcome. For the errors, see ``propose(_:timeout:)-(Machine.Command,_)``.
   @discardableResult
   public func propose<State>(
     _ command: State.Command, timeout: Duration? = nil
   ) async throws(ReplicaError) -> State.Outcome where Machine == CodableMachine<State> {
-    try await propose(Machine.Command(command), within: timeout?.wholeMilliseconds).value
+    try await propose(Machine.Command(command), stamp: .none, within: timeout?.wholeMilliseconds).value
   }
 
   /// Returns what `query` finds in the state. It runs on the replica's thread, so keep it short.
@@ -36,7 +36,7 @@ extension Replica {
   ) async throws(ReplicaError) -> Answer where Machine == CodableMachine<State> {
     let erased: Machine.Query = { ErasedQueryResult(answer: query($0)) }
     return try ErasedQueryResult.answer(
-      in: try await read(erased, consistency, within: timeout?.wholeMilliseconds))
+      in: try await read(erased, consistency, timeout: timeout))
   }
 
   /// Returns the commands that this replica applies from now on, with their outcomes. See ``AppliedCommand``
@@ -73,12 +73,12 @@ extension CodableMachine {
 }
 
 extension ClientSession {
-  /// Runs a command at most once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
+  /// Runs a command at most once, like ``propose(_:attempts:timeout:)-(Machine.Command,_,_)``. The timeout is for each attempt.
   @discardableResult
   public func propose<State>(
     _ command: State.Command, attempts: Int = 5, timeout: Duration? = nil
   ) async throws(ReplicaError) -> State.Outcome where Machine == CodableMachine<State> {
-    try await propose(Machine.Command(command), attempts: attempts, within: timeout?.wholeMilliseconds).value
+    try await propose(Machine.Command(command), attempts: attempts, timeout: timeout).value
   }
 }
 

@@ -33,5 +33,5 @@ extension Replica {
   package var commandBytesMax: Int { host.options.commandBytesMax }
 
   /// The maximum number of client connections that the options and the system's open file limit allow.
-  public var clientConnectionsMax: Int { onLoop { host.transport.clientConnectionsMax } }
+  package var clientConnectionsMax: Int { onLoop { host.transport.clientConnectionsMax } }
 }

@@ -3,31 +3,11 @@ import RaftCore
 // The calls and options of a replica, with times as `Duration`.
 
 extension Replica {
-  /// Runs a command on all replicas, like ``propose(_:within:)``.
-  public func propose(_ command: Machine.Command, timeout: Duration) async throws(ReplicaError)
-    -> Machine.Outcome
-  {
-    try await propose(command, within: timeout.wholeMilliseconds)
-  }
-
-  /// Queries the state machine, like ``read(_:_:within:)``.
-  @_disfavoredOverload
-  public func read(
-    _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, timeout: Duration
-  ) async throws(ReplicaError) -> Machine.Answer {
-    try await read(query, consistency, within: timeout.wholeMilliseconds)
-  }
-
   /// Waits until the replica can serve requests, like ``ready()``.
   ///
   /// - Throws: `.notExecuted(.deadline)` after the timeout.
   public func ready(timeout: Duration) async throws(ReplicaError) {
     try await ready(within: timeout.wholeMilliseconds)
-  }
-
-  /// Opens a client session, like ``openSession(within:)``.
-  public func openSession(timeout: Duration) async throws(ReplicaError) -> ClientSession<Machine> {
-    try await openSession(within: timeout.wholeMilliseconds)
   }
 
   /// Changes the cluster's members, like ``changeMembers(_:within:)``.
@@ -48,22 +28,8 @@ extension Replica {
   }
 }
 
-extension ClientSession {
-  /// Runs a command at most once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
-  public func propose(
-    _ command: Machine.Command, attempts: Int = 5, timeout: Duration
-  ) async throws(ReplicaError) -> Machine.Outcome {
-    try await propose(command, attempts: attempts, within: timeout.wholeMilliseconds)
-  }
-
-  /// Ends the session, like ``close(within:)``.
-  public func close(timeout: Duration) async throws(ReplicaError) {
-    try await close(within: timeout.wholeMilliseconds)
-  }
-}
-
 extension ReplicaOptions {
-  /// The value of ``requestMilliseconds``.
+  /// The timeout for requests. Default 10 seconds.
   public var requestTimeout: Duration {
     get { .milliseconds(requestMilliseconds) }
     set { requestMilliseconds = newValue.wholeMilliseconds }
@@ -75,25 +41,26 @@ extension ReplicaOptions {
     set { electionMilliseconds = Int(newValue.wholeMilliseconds) }
   }
 
-  /// The value of ``unreachableMilliseconds``.
+  /// The time after which a silent member is reported as unreachable. While its connection is open, the minimum is
+  /// 600 milliseconds. Default 1 second.
   public var unreachableTimeout: Duration {
     get { .milliseconds(unreachableMilliseconds) }
     set { unreachableMilliseconds = newValue.wholeMilliseconds }
   }
 
-  /// The time for which a stopping leader waits for its transfer and for pending requests.
+  /// The time for which a stopping leader waits for its transfer and for pending requests. Default 2 seconds.
   public var transferTimeout: Duration {
     get { .milliseconds(handoverMilliseconds) }
     set { handoverMilliseconds = newValue.wholeMilliseconds }
   }
 
-  /// The value of ``leaveMilliseconds``.
+  /// The time that a leaving node waits for its removal. Default 10 seconds.
   public var leaveTimeout: Duration {
     get { .milliseconds(leaveMilliseconds) }
     set { leaveMilliseconds = newValue.wholeMilliseconds }
   }
 
-  /// The value of ``removeAbsentMilliseconds``.
+  /// The time after which a leader removes a silent member, 1 second or more. The default, nil, leaves that to operators.
   public var removeAbsentTimeout: Duration? {
     get { removeAbsentMilliseconds.map { .milliseconds($0) } }
     set { removeAbsentMilliseconds = newValue?.wholeMilliseconds }

@@ -86,7 +86,7 @@ extension Replica {
   // MARK: - For code on the replica's loop
 
   /// Permits a new node to join, like ``permitJoining(at:)``.
-  public func beginPermission(at address: String) -> Result<Void, MembershipError> {
+  package func beginPermission(at address: String) -> Result<Void, MembershipError> {
     onLoop { host.members.permitJoining(at: address) }
   }
 
@@ -99,7 +99,7 @@ extension Replica {
 
   /// Returns the member to remove, demote, or replace, given its address or ID. If a new node runs at the
   /// address of a member that is gone, returns the member, not the new node.
-  public func departingMember(named name: String) -> NodeID? {
+  package func departingMember(named name: String) -> NodeID? {
     onLoop { host.members.departingMember(named: name) }
   }
 
@@ -113,7 +113,7 @@ extension Replica {
   }
 
   /// Starts transferring leadership, like ``transferLeadership(to:)``.
-  public func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {
+  package func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {
     onLoop { host.members.beginTransfer(to: target) }
   }
 }

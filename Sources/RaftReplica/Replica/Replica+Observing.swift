@@ -12,7 +12,7 @@ extension Replica {
     access.changes.stream(buffering: limit) { $0 }
   }
 
-  /// Reads like ``read(_:_:within:)``, and also returns exactly the commands that come after the state that
+  /// Reads like ``read(_:_:timeout:)``, and also returns exactly the commands that come after the state that
   /// answered. Use it to keep a cache or an index in step with the machine.
   @_disfavoredOverload
   public func follow(

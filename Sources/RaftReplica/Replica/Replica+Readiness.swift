@@ -5,7 +5,7 @@ extension Replica {
   /// Sets the handler to call each time the state machine has changed, after the responses to pending
   /// requests. There is only one such handler; for any number of observers, use ``changes(buffering:)``. Call this
   /// on ``loop``, which also runs the handler.
-  public func whenApplied(_ handler: @escaping () -> Void) {
+  package func whenApplied(_ handler: @escaping () -> Void) {
     loop.preconditionOnLoop()
     host.progress.whenApplied = handler
   }
@@ -18,14 +18,14 @@ extension Replica {
 
   /// The maximum time by which this replica may lag behind writes that others have acknowledged, in
   /// milliseconds. It is nil, meaning unknown, until the replica has served a linearizable read.
-  public var ageMilliseconds: UInt64? { onLoop { host.ageMilliseconds } }
+  package var ageMilliseconds: UInt64? { onLoop { host.ageMilliseconds } }
 
   /// The timestamp that the state machine would see if this replica proposed a command now, in milliseconds
   /// since 1970; 0 until the cluster is bootstrapped.
-  public var proposalTime: UInt64 { onLoop { host.withDriver { $0.proposalTime } ?? 0 } }
+  package var proposalTime: UInt64 { onLoop { host.withDriver { $0.proposalTime } ?? 0 } }
 
   /// Whether lease reads are enabled in the configuration that this replica knows.
-  public var usesLeaseReads: Bool {
+  package var usesLeaseReads: Bool {
     onLoop { host.running?.driver.configuration.usesLeaseReads ?? false }
   }
 }

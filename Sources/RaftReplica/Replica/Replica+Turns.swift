@@ -52,7 +52,7 @@ extension Replica {
       return nil
     }
     var holds = false
-    running.driver.ownApplier.lendMachine(as: Machine.self) { machine, _ in holds = condition(&machine) }
+    running.driver.ownApplier.lendMachine(as: Machine.self) { machine in holds = condition(&machine) }
     return holds
   }
 

@@ -205,16 +205,16 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///
   /// - Parameters:
   ///   - command: The command to run.
-  ///   - milliseconds: The timeout; defaults to the one in the options.
+  ///   - timeout: The timeout; defaults to the one in the options.
   /// - Returns: The state machine's response, once a majority holds the command and this replica has applied
   ///   it.
   /// - Throws: ``ReplicaError``: `.notExecuted` if the command did not and will not take effect, or
   ///   `.unknown` if it might have. Each call runs the command anew. To retry safely, give every call the same
   ///   idempotency key; see <doc:CommandsAndRetries>.
   public func propose(
-    _ command: Machine.Command, within milliseconds: UInt64? = nil
+    _ command: Machine.Command, timeout: Duration? = nil
   ) async throws(ReplicaError) -> Machine.Outcome {
-    try await propose(command, stamp: .none, within: milliseconds)
+    try await propose(command, stamp: .none, within: timeout?.wholeMilliseconds)
   }
 
   /// Queries the state machine.
@@ -222,13 +222,15 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// - Parameters:
   ///   - query: The query to run.
   ///   - consistency: The consistency of the read.
-  ///   - milliseconds: The timeout; defaults to the one in the options.
+  ///   - timeout: The timeout; defaults to the one in the options.
   /// - Throws: ``ReplicaError``, always `.notExecuted`, so a read can be retried.
   @_disfavoredOverload
   public func read(
-    _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, within milliseconds: UInt64? = nil
+    _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, timeout: Duration? = nil
   ) async throws(ReplicaError) -> Machine.Answer {
-    try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [self, host] done in
+    let milliseconds = timeout?.wholeMilliseconds
+    return try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) {
+      [self, host] done in
       let (waiter, isLinearizable) = (ReadWaiter<Machine>(query, done), consistency == .linearizable)
       if host.readAhead.isOn {
         return fetchAndSubmit(waiter, isLinearizable: isLinearizable, within: milliseconds)
@@ -250,7 +252,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   public func stop() async { await end { [host] in host.stopGracefully(then: $0) } }
 
   /// Removes this replica from its cluster, then stops it like ``stop()`` and reports
-  /// ``ReplicaEvent/left(_:)``. If no leader removes it within ``ReplicaOptions/leaveMilliseconds``, or if it
+  /// ``ReplicaEvent/left(_:)``. If no leader removes it within ``ReplicaOptions/leaveTimeout``, or if it
   /// is the only voter, it stops anyway, remains a member, and reports ``ReplicaEvent/leaveFailed(reason:)``.
   public func leave() async { await end { [host] in host.leave(then: $0) } }
 
@@ -274,9 +276,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   /// Opens a client session, which resends a command within one call, and runs it once. To retry a call that has
   /// failed, use an idempotency key instead; see <doc:CommandsAndRetries>.
-  public func openSession(within milliseconds: UInt64? = nil) async throws(ReplicaError) -> ClientSession<
-    Machine
-  > {
+  public func openSession(timeout: Duration? = nil) async throws(ReplicaError) -> ClientSession<Machine> {
+    let milliseconds = timeout?.wholeMilliseconds
     guard case .opened(let id) = try await write(.openSession, .none, [], within: milliseconds) else {
       throw .unknown(.sessionExpired)
     }
@@ -327,7 +328,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   // MARK: - For code on the replica's loop
 
-  /// Runs a command on all replicas, like ``propose(_:within:)-(_,_)``. Call this on ``loop``, which also
+  /// Runs a command on all replicas, like ``propose(_:timeout:)-(Machine.Command,_)``. Call this on ``loop``, which also
   /// runs the handler.
   @inlinable
   public func propose(
@@ -428,7 +429,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
   }
 
-  /// Queries the state machine, like ``read(_:_:within:)``. Call this on ``loop``, which also runs the
+  /// Queries the state machine, like ``read(_:_:timeout:)``. Call this on ``loop``, which also runs the
   /// handler.
   ///
   /// A `.stale` read calls the handler before it returns. It holds up the loop, and with it the heartbeats, until the
@@ -476,7 +477,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   // MARK: - The current state
 
   /// Whether nodes authenticate each other and connections are encrypted.
-  public var isProtected: Bool { onLoop { host.transport.isProtected } }
+  package var isProtected: Bool { onLoop { host.transport.isProtected } }
 
   /// Whether the replica is the leader. To run work only on the leader, use ``whileLeader(_:)``.
   public var isLeader: Bool { onLoop { host.running?.driver.isLeader ?? false } }

@@ -185,7 +185,7 @@ extension NodeStatus {
     public var site = Member.defaultSite
     /// Whether the member votes.
     public var isVoter = false
-    /// Whether the member is connected and was heard from within ``ReplicaOptions/unreachableMilliseconds``.
+    /// Whether the member is connected and was heard from within ``ReplicaOptions/unreachableTimeout``.
     /// Always true for the node itself.
     public var isReachable = false
     /// The kind of store that holds the member's log.

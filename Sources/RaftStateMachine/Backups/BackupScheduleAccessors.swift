@@ -22,17 +22,3 @@ package struct BackupScheduleAccessors<Machine: StateMachine>: Sendable {
     (self.command, self.query, self.state, self.pause) = (command, query, state, pause)
   }
 }
-
-/// A state machine that has ``BackupScheduleAccessors``.
-package protocol MachineWithBackups: StateMachine {
-  static var ownBackups: BackupScheduleAccessors<Self> { get }
-}
-
-extension StateMachine {
-  /// The machine's own backup state; nil if the replica keeps it.
-  package static var knownBackups: BackupScheduleAccessors<Self>? {
-    func open<Other: MachineWithBackups>(_: Other.Type) -> Any { Other.ownBackups }
-    guard let type = self as? any MachineWithBackups.Type else { return nil }
-    return open(type) as? BackupScheduleAccessors<Self>
-  }
-}

@@ -3,17 +3,16 @@ import RaftCore
 /// The delay before the next attempt. It doubles each time up to a limit, and is then drawn at random between
 /// half and all of that. Nodes that lost each other at the same instant therefore do not dial at the same
 /// instant.
-@_documentation(visibility: package)
-public struct Backoff: Sendable {
+package struct Backoff: Sendable {
   /// The first delay before jitter, in milliseconds.
-  public let millisecondsMin: UInt64
+  package let millisecondsMin: UInt64
   /// The maximum delay, in milliseconds.
-  public let millisecondsMax: UInt64
+  package let millisecondsMax: UInt64
   private var ceiling: UInt64
   private var random: RandomSource
 
   /// Starts with the shortest delay. The same seed yields the same delays.
-  public init(millisecondsMin: UInt64, millisecondsMax: UInt64, seed: UInt64) {
+  package init(millisecondsMin: UInt64, millisecondsMax: UInt64, seed: UInt64) {
     precondition(
       millisecondsMin > 0 && millisecondsMin <= millisecondsMax,
       "a back-off grows from its minimum to its maximum")
@@ -24,20 +23,20 @@ public struct Backoff: Sendable {
   }
 
   /// Returns the delay before the next attempt, in milliseconds.
-  public mutating func next() -> UInt64 {
+  package mutating func next() -> UInt64 {
     let delay = draw(below: ceiling)
     ceiling = min(ceiling &* 2, millisecondsMax)
     return delay
   }
 
   /// Returns a delay as long as after many failures, for an attempt that is unlikely to succeed soon.
-  public mutating func nextLongest() -> UInt64 {
+  package mutating func nextLongest() -> UInt64 {
     ceiling = millisecondsMax
     return draw(below: ceiling)
   }
 
   /// Returns to the shortest delay, because the last attempt was a lasting success.
-  public mutating func reset() { ceiling = millisecondsMin }
+  package mutating func reset() { ceiling = millisecondsMin }
 
   private mutating func draw(below limit: UInt64) -> UInt64 {
     let half = limit / 2

@@ -2,11 +2,10 @@ import RaftCore
 
 /// The accepting half of a link, as a value. It waits for a hello, checks and answers it, and then yields
 /// frames. Sans-I/O and deterministic.
-@_documentation(visibility: package)
-public struct InboundLink: Sendable {
+package struct InboundLink: Sendable {
   /// An action for the shell to perform. Actions must be performed in order. After ``Effect/closeAfterFlush``
   /// or ``Effect/close``, the link is over.
-  public enum Effect: Hashable, Sendable {
+  package enum Effect: Hashable, Sendable {
     /// Send these bytes.
     case send(Bytes)
     /// The handshake is complete.
@@ -33,9 +32,9 @@ public struct InboundLink: Sendable {
   }
 
   /// The node at the other end, once it is known.
-  public private(set) var peer: RemotePeer?
+  package private(set) var peer: RemotePeer?
   /// The traffic class of the link, once it is known.
-  public private(set) var trafficClass: TrafficClass?
+  package private(set) var trafficClass: TrafficClass?
   /// The part of ``peer`` that each frame must name.
   private var sender: (node: NodeID, boot: UInt64)?
   private let identity: LocalIdentity
@@ -80,7 +79,7 @@ public struct InboundLink: Sendable {
   }
 
   /// The time of the next deadline, at which to call ``advance(to:into:)``.
-  public var nextDeadline: UInt64? {
+  package var nextDeadline: UInt64? {
     switch phase {
     case .awaitingHello(let deadline): deadline
     case .established(let deadline): deadline
@@ -89,7 +88,7 @@ public struct InboundLink: Sendable {
   }
 
   /// Advances the time to `now`.
-  public mutating func advance(to now: UInt64, into effects: inout [Effect]) {
+  package mutating func advance(to now: UInt64, into effects: inout [Effect]) {
     guard let nextDeadline, now >= nextDeadline else { return }
     if case .established = phase {
       return violated("a frame did not arrive whole within \(frameMillisecondsMax) ms", into: &effects)

@@ -1,20 +1,19 @@
 import RaftCore
 
 /// The timeouts and delays of a dialer, in milliseconds.
-@_documentation(visibility: package)
-public struct LinkTiming: Hashable, Sendable {
+package struct LinkTiming: Hashable, Sendable {
   /// The first delay before a new attempt.
-  public var reconnectMin: UInt64
+  package var reconnectMin: UInt64
   /// The maximum delay before a new attempt.
-  public var reconnectMax: UInt64
+  package var reconnectMax: UInt64
   /// The timeout for connecting, once the address is known.
-  public var connectMax: UInt64
+  package var connectMax: UInt64
   /// The timeout for the handshake, which applies to both the dialer and the acceptor. Resolving a host name
   /// has the same timeout.
-  public var handshakeMax: UInt64
+  package var handshakeMax: UInt64
 
   /// Creates timings with all four values.
-  public init(reconnectMin: UInt64, reconnectMax: UInt64, connectMax: UInt64, handshakeMax: UInt64) {
+  package init(reconnectMin: UInt64, reconnectMax: UInt64, connectMax: UInt64, handshakeMax: UInt64) {
     self.reconnectMin = reconnectMin
     self.reconnectMax = reconnectMax
     self.connectMax = connectMax
@@ -28,10 +27,9 @@ public struct LinkTiming: Hashable, Sendable {
 /// It cycles through the phases backing off, resolving, connecting, handshaking and established. After
 /// ``Effect/close`` and ``Effect/failed(reason:)``, the shell must report no more events from the old
 /// connection.
-@_documentation(visibility: package)
-public struct OutboundLink: Sendable {
+package struct OutboundLink: Sendable {
   /// An action for the shell to perform. Actions must be performed in order.
-  public enum Effect: Hashable, Sendable {
+  package enum Effect: Hashable, Sendable {
     /// Dial the address.
     case connect
     /// Send these bytes.
@@ -57,9 +55,9 @@ public struct OutboundLink: Sendable {
   }
 
   /// The hello sent to the acceptor.
-  public let hello: Hello
+  package let hello: Hello
   /// The acceptor's answer, while the link is established.
-  public private(set) var welcome: Welcome?
+  package private(set) var welcome: Welcome?
   private let timing: LinkTiming
   private var phase: Phase
   private var backoff: Backoff
@@ -68,7 +66,7 @@ public struct OutboundLink: Sendable {
   private var decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
 
   /// Creates a link that dials as soon as it is advanced to `now`, in milliseconds.
-  public init(hello: Hello, timing: LinkTiming, seed: UInt64, now: UInt64) {
+  package init(hello: Hello, timing: LinkTiming, seed: UInt64, now: UInt64) {
     self.hello = hello
     self.timing = timing
     phase = .backingOff(until: now)
@@ -78,7 +76,7 @@ public struct OutboundLink: Sendable {
 
   /// The time of the next deadline, at which to call ``advance(to:into:)``, or nil while only the other side
   /// can cause a change.
-  public var nextDeadline: UInt64? {
+  package var nextDeadline: UInt64? {
     switch phase {
     case .backingOff(let deadline), .resolving(let deadline), .connecting(let deadline),
       .handshaking(let deadline):
@@ -88,7 +86,7 @@ public struct OutboundLink: Sendable {
   }
 
   /// Whether a connection is being made. Only then may the shell report a new one.
-  public var isConnecting: Bool {
+  package var isConnecting: Bool {
     switch phase {
     case .resolving, .connecting: true
     case .backingOff, .handshaking, .established: false
@@ -96,14 +94,14 @@ public struct OutboundLink: Sendable {
   }
 
   /// Whether frames may be sent.
-  public var isEstablished: Bool { welcome != nil }
+  package var isEstablished: Bool { welcome != nil }
 
   /// The factor on the timeouts of this attempt. Most are short, to find a mended network soon. Counter-example to only
   /// short ones: a node behind a satellite is never reached.
   private var patience: UInt64 { timeouts % 4 == 3 ? 4 : 1 }
 
   /// Advances the time to `now`.
-  public mutating func advance(to now: UInt64, into effects: inout [Effect]) {
+  package mutating func advance(to now: UInt64, into effects: inout [Effect]) {
     guard let nextDeadline, now >= nextDeadline else { return }
     switch phase {
     case .backingOff:
@@ -132,7 +130,7 @@ public struct OutboundLink: Sendable {
   ///
   /// It is not dialed at once. Otherwise, two nodes whose links break as soon as they are established would
   /// keep dialing each other endlessly.
-  public mutating func heardFrom(at now: UInt64) {
+  package mutating func heardFrom(at now: UInt64) {
     guard case .backingOff(let deadline) = phase else { return }
     phase = .backingOff(until: min(deadline, now + timing.reconnectMin))
   }
@@ -144,7 +142,7 @@ public struct OutboundLink: Sendable {
   }
 
   /// Records that the connection is established.
-  public mutating func connected(at now: UInt64, into effects: inout [Effect]) {
+  package mutating func connected(at now: UInt64, into effects: inout [Effect]) {
     guard isConnecting else { return }
     phase = .handshaking(deadline: now + patience * timing.handshakeMax)
     decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
@@ -154,13 +152,13 @@ public struct OutboundLink: Sendable {
   }
 
   /// Records that the connection failed or has closed.
-  public mutating func closed(_ reason: String, at now: UInt64, into effects: inout [Effect]) {
+  package mutating func closed(_ reason: String, at now: UInt64, into effects: inout [Effect]) {
     if case .backingOff = phase { return }
     end(reason, mustClose: false, at: now, into: &effects)
   }
 
   /// Processes bytes from the acceptor.
-  public mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
+  package mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
     decoder.append(bytes)
     do {
       while let frame = try decoder.next() {

@@ -4,25 +4,24 @@ import RaftCore
 /// the spelling described in ``JSONParser``. Everything else stays as written, including the digits of
 /// numbers, the order of members, and repeated names inside a value. So every client reads exactly what it
 /// would read from its own text.
-@_documentation(visibility: package)
-public struct JSONDocument: Hashable, Sendable {
+@usableFromInline package struct JSONDocument: Hashable, Sendable {
   /// The canonical text, which is never longer than the original.
-  public let text: Bytes
+  package let text: Bytes
   /// The members of the outermost object, in order, repeated names included; empty for any other value.
-  public let members: [Member]
+  package let members: [Member]
   /// One bit for each name among the members. Most look-ups are for optional fields that are absent, and end here.
   @usableFromInline let nameBits: UInt64
 
   /// A member of an object, as ranges in the text.
-  public struct Member: Hashable, Sendable {
+  package struct Member: Hashable, Sendable {
     /// The range of the name, including quotes.
-    public let name: Range<Int>
+    package let name: Range<Int>
     /// The range of the value.
-    public let value: Range<Int>
+    package let value: Range<Int>
   }
 
   /// The type of a value.
-  public enum Kind: Hashable, Sendable {
+  package enum Kind: Hashable, Sendable {
     case null
     case bool
     case number
@@ -60,7 +59,7 @@ public struct JSONDocument: Hashable, Sendable {
   }
 
   /// The type of the whole value.
-  public var kind: Kind { JSONSlice(text, at: text.indices).kind }
+  package var kind: Kind { JSONSlice(text, at: text.indices).kind }
 
   /// Returns the value of the last member with a name, which must need no escapes. Inlining makes the name's bit a constant.
   @inlinable

@@ -1,15 +1,14 @@
 /// The limits for a JSON text.
-@_documentation(visibility: package)
-public struct JSONLimits: Hashable, Sendable {
+package struct JSONLimits: Hashable, Sendable {
   /// The maximum size of a text in bytes, including white space inside it.
-  public var bytesMax: Int
+  package var bytesMax: Int
   /// The maximum nesting of arrays and objects, where the outermost one is level 1.
-  public var nestingMax: Int
+  package var nestingMax: Int
   /// The maximum number of members in the outermost object, including repeated names.
-  public var membersMax: Int
+  package var membersMax: Int
 
   /// Creates a set of limits.
-  public init(bytesMax: Int = 4 << 20, nestingMax: Int = 128, membersMax: Int = 256) {
+  package init(bytesMax: Int = 4 << 20, nestingMax: Int = 128, membersMax: Int = 256) {
     self.bytesMax = bytesMax
     self.nestingMax = nestingMax
     self.membersMax = membersMax
@@ -17,10 +16,9 @@ public struct JSONLimits: Hashable, Sendable {
 }
 
 /// An error in a JSON text.
-@_documentation(visibility: package)
-public struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
+package struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The kinds of errors.
-  public enum Kind: Hashable, Sendable {
+  package enum Kind: Hashable, Sendable {
     /// The bytes aren't valid JSON according to RFC 8259.
     case malformed
     /// The text is longer than ``JSONLimits/bytesMax``.
@@ -31,19 +29,19 @@ public struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
     case tooManyMembers
   }
 
-  public let kind: Kind
+  package let kind: Kind
   /// The error message for people.
-  public let reason: String
+  package let reason: String
   /// The position of the error, in bytes from the start of the text.
-  public let offset: Int
+  package let offset: Int
 
   /// Creates an error at `offset`.
-  public init(_ kind: Kind, _ reason: String, offset: Int) {
+  package init(_ kind: Kind, _ reason: String, offset: Int) {
     self.kind = kind
     self.reason = reason
     self.offset = offset
   }
 
   /// The reason and the position.
-  public var description: String { "\(reason) at byte \(offset)" }
+  package var description: String { "\(reason) at byte \(offset)" }
 }

@@ -13,8 +13,7 @@ import RaftText
 /// it. It has no UTF-8 form, and stays an escape with lowercase digits.
 ///
 /// After an error, the parser is no longer usable, because the start of the next text is unknown.
-@_documentation(visibility: package)
-public struct JSONParser: Sendable {
+package struct JSONParser: Sendable {
   enum State: UInt8, Sendable {
     /// Expects a value.
     case value
@@ -47,9 +46,9 @@ public struct JSONParser: Sendable {
   }
 
   /// The limits for the text.
-  public let limits: JSONLimits
+  package let limits: JSONLimits
   /// The number of bytes parsed so far, which is also the offset of the next one in the text.
-  public private(set) var bytesTaken = 0
+  package private(set) var bytesTaken = 0
   /// The number of steps, each of which looks at a byte, and in a string at the plain bytes before it. It's at most
   /// twice ``bytesTaken``, plus one.
   private(set) var stepCount = 0
@@ -85,16 +84,16 @@ public struct JSONParser: Sendable {
   private static let membersExpected = 6
 
   /// Creates a parser at the start of a text.
-  public init(limits: JSONLimits = JSONLimits()) { self.limits = limits }
+  package init(limits: JSONLimits = JSONLimits()) { self.limits = limits }
 
   /// Whether the text has ended. A top-level number ends only with the byte after it, or with ``finish()``.
-  public var isComplete: Bool { state == .complete }
+  package var isComplete: Bool { state == .complete }
 
   /// Parses `bytes` from `start` on, until the end of the bytes or of the text.
   ///
   /// - Returns: The position of the first byte that was not parsed.
   /// - Throws: ``JSONError``.
-  public mutating func parse(_ bytes: Bytes, from start: Int = 0) throws(JSONError) -> Int {
+  package mutating func parse(_ bytes: Bytes, from start: Int = 0) throws(JSONError) -> Int {
     let room = limits.bytesMax - bytesTaken
     let end = bytes.count - start > room ? start + room : bytes.count
     if !formerText.isEmpty { reuseMemory() }
@@ -152,13 +151,13 @@ public struct JSONParser: Sendable {
   /// Ends the input.
   ///
   /// - Throws: ``JSONError`` if the text is incomplete.
-  public mutating func finish() throws(JSONError) {
+  package mutating func finish() throws(JSONError) {
     if closings.isEmpty, numberMayEnd { state = .complete }
     guard state == .complete else { throw malformed("the text ends too early") }
   }
 
   /// Returns the complete text, and gets ready for the next one.
-  public mutating func takeDocument() -> JSONDocument {
+  package mutating func takeDocument() -> JSONDocument {
     precondition(state == .complete, "only a complete text can be taken")
     let document = JSONDocument(text: text, members: members)
     if text.capacity <= 2 * Self.textBytesExpected, members.capacity < 2 * Self.membersExpected {

@@ -2,34 +2,35 @@ import RaftCore
 
 /// Writes compact JSON text in valid UTF-8 to a byte buffer. Strings have the canonical spelling of
 /// ``JSONParser``.
-@_documentation(visibility: package)
-public struct JSONWriter: Sendable {
+@usableFromInline package struct JSONWriter: Sendable {
   /// The text written so far.
-  public var bytes: Bytes
+  @usableFromInline package var bytes: Bytes
 
   /// Creates an empty buffer with room for `capacity` bytes.
-  public init(capacity: Int = 0) {
+  @usableFromInline package init(capacity: Int = 0) {
     bytes = []
     bytes.reserveCapacity(capacity)
   }
 
   /// Appends text that is already JSON, or a part of it.
-  @inlinable public mutating func write(raw text: some Collection<UInt8>) { bytes.append(contentsOf: text) }
+  @inlinable package mutating func write(raw text: some Collection<UInt8>) { bytes.append(contentsOf: text) }
 
   /// Appends fixed text that is already JSON, or a part of it.
-  @inlinable public mutating func write(raw text: StaticString) {
+  @inlinable package mutating func write(raw text: StaticString) {
     text.withUTF8Buffer { bytes.append(contentsOf: $0) }
   }
 
-  public mutating func write(_ string: String) {
+  @usableFromInline package mutating func write(_ string: String) {
     bytes.append(UInt8(ascii: "\""))
     for byte in string.utf8 { Self.append(asciiOrUTF8: byte, to: &bytes) }
     bytes.append(UInt8(ascii: "\""))
   }
 
-  public mutating func write(_ number: UInt64) { bytes.append(contentsOf: "\(number)".utf8) }
+  @usableFromInline package mutating func write(_ number: UInt64) {
+    bytes.append(contentsOf: "\(number)".utf8)
+  }
 
-  public mutating func write(_ value: Bool) { write(raw: value ? "true" : "false") }
+  @usableFromInline package mutating func write(_ value: Bool) { write(raw: value ? "true" : "false") }
 
   /// Appends one byte of a string's UTF-8, escaped if JSON requires it.
   static func append(asciiOrUTF8 byte: UInt8, to text: inout Bytes) {

@@ -1,10 +1,9 @@
 import RaftTransport
 
 /// The parameters of a load test.
-@_documentation(visibility: package)
-public struct BenchPlan: Sendable {
+package struct BenchPlan: Sendable {
   /// The protocol between clients and nodes.
-  public enum WireProtocol: String, Sendable, CaseIterable {
+  package enum WireProtocol: String, Sendable, CaseIterable {
     /// One JSON object per line.
     case json
     /// Version 2 of the Redis protocol.
@@ -12,7 +11,7 @@ public struct BenchPlan: Sendable {
   }
 
   /// The distribution of requests over the keys.
-  public enum Distribution: String, Sendable, CaseIterable {
+  package enum Distribution: String, Sendable, CaseIterable {
     /// All keys are equally frequent.
     case uniform
     /// A few keys receive most requests. The key of rank r is about 1/r as frequent as the first one, as in
@@ -34,43 +33,43 @@ public struct BenchPlan: Sendable {
 
   /// The nodes. Clients are spread evenly over them, and a client that loses its node switches to the next
   /// one.
-  public var nodes: [(host: String, port: UInt16)] = []
+  package var nodes: [(host: String, port: UInt16)] = []
   /// The protocol.
-  public var wireProtocol = WireProtocol.json
+  package var wireProtocol = WireProtocol.json
   /// The commands in the Redis protocol. Each `{n}` stands for the number of a key, and `{value}` for a value.
   package var writeCommand = "SET key:{n} {value}"
   package var readCommand = "GET key:{n}"
   /// The number of connections.
-  public var clients = 64
+  package var clients = 64
   /// The number of requests that each connection sends at once. The next ones follow after all of these are
   /// answered.
-  public var pipeline = 1
+  package var pipeline = 1
   /// The total number of requests per second; nil to send each request as soon as the previous one is
   /// answered. At a fixed rate, latency counts from the time a request was due, not from the time it could be
   /// sent. So a server that pauses can't hide the requests it has held up.
-  public var rate: Double?
+  package var rate: Double?
   /// The duration of the measurement, in seconds.
-  public var seconds = 10.0
+  package var seconds = 10.0
   /// The duration of the warm-up before the measurement, in seconds.
-  public var warmUpSeconds = 1.0
+  package var warmUpSeconds = 1.0
   /// The size of a value, in bytes.
-  public var valueBytes = 100
+  package var valueBytes = 100
   /// The number of different keys.
-  public var keys = 100_000
+  package var keys = 100_000
   /// The distribution of requests over the keys.
-  public var distribution = Distribution.uniform
+  package var distribution = Distribution.uniform
   /// The share of requests that are reads, from 0 to 1.
-  public var readShare = 0.0
+  package var readShare = 0.0
   /// The order of reads and writes.
   package var order = ReadWriteOrder.random
   /// The total number of requests, after which the test ends; nil to end it after ``seconds``. With
   /// ``Distribution/sequential``, each key is then written once, in order.
-  public var requests: Int?
+  package var requests: Int?
   /// The time after which an unanswered request counts as failed and the client switches to the next node, in
   /// seconds.
-  public var patienceSeconds = 10.0
+  package var patienceSeconds = 10.0
   /// The seed for the choice of keys.
-  public var seed: UInt64 = 1
+  package var seed: UInt64 = 1
 
   /// The encryption of the connections; nil for plain text.
   package var security: TLSContext?
@@ -78,10 +77,10 @@ public struct BenchPlan: Sendable {
   package var login: (user: String, password: String)?
 
   /// Creates a plan with default values.
-  public init() {}
+  package init() {}
 
   /// A description of the first invalid value and its allowed range; nil if the plan is valid.
-  public var fault: String? {
+  package var fault: String? {
     if nodes.isEmpty { return "no node is named" }
     if !(1...50_000).contains(clients) { return "\(clients) clients; allowed are 1 to 50000" }
     if !(1...10_000).contains(pipeline) {
@@ -121,10 +120,9 @@ public struct BenchPlan: Sendable {
 }
 
 /// An error that prevented the load test.
-@_documentation(visibility: package)
-public struct BenchError: Error, Sendable, CustomStringConvertible {
+package struct BenchError: Error, Sendable, CustomStringConvertible {
   /// A description of the cause.
-  public let description: String
+  package let description: String
 
   init(_ description: String) { self.description = description }
 }

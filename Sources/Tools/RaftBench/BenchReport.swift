@@ -1,44 +1,43 @@
 import RaftJSON
 
 /// The results of a load test.
-@_documentation(visibility: package)
-public struct BenchReport: Sendable {
+package struct BenchReport: Sendable {
   /// A group of requests that failed with the same error.
-  public struct Failure: Sendable {
+  package struct Failure: Sendable {
     /// The error code. It's the first word of an error in the Redis protocol, and `code` in JSON. The load
     /// generator itself adds `connection_lost` and `timeout`.
-    public var code: String
+    package var code: String
     /// The number of requests that failed this way.
-    public var count: UInt64
+    package var count: UInt64
     /// The first error of this kind.
-    public var example: String
+    package var example: String
   }
 
   /// The latencies of successful reads, in nanoseconds.
-  public internal(set) var reads = LatencyHistogram()
+  package internal(set) var reads = LatencyHistogram()
   /// The latencies of successful writes, in nanoseconds.
-  public internal(set) var writes = LatencyHistogram()
+  package internal(set) var writes = LatencyHistogram()
   /// The failures, in order of decreasing frequency.
-  public internal(set) var failures: [Failure] = []
+  package internal(set) var failures: [Failure] = []
   /// The duration of the measurement, in seconds.
-  public internal(set) var seconds = 0.0
+  package internal(set) var seconds = 0.0
   /// The longest period without a successful request, in nanoseconds.
-  public internal(set) var longestGap: UInt64 = 0
+  package internal(set) var longestGap: UInt64 = 0
   /// The longest time that any client was still waiting for an answer at the end, in nanoseconds.
   package internal(set) var longestUnanswered: UInt64 = 0
   /// The number of reconnections, including the warm-up.
-  public internal(set) var reconnections = 0
+  package internal(set) var reconnections = 0
   /// The processor time of the load generator during the measurement, in seconds.
-  public internal(set) var generatorSeconds = 0.0
+  package internal(set) var generatorSeconds = 0.0
 
   /// The number of successful requests.
-  public var succeeded: UInt64 { reads.count + writes.count }
+  package var succeeded: UInt64 { reads.count + writes.count }
   /// The number of requests that ended with an error or without an answer.
-  public var failed: UInt64 { failures.reduce(0) { $0 + $1.count } }
+  package var failed: UInt64 { failures.reduce(0) { $0 + $1.count } }
   /// The number of successful requests per second.
-  public var throughput: Double { Double(succeeded) / max(seconds, 1e-9) }
+  package var throughput: Double { Double(succeeded) / max(seconds, 1e-9) }
   /// The latencies of all successful requests, in nanoseconds.
-  public var latencies: LatencyHistogram {
+  package var latencies: LatencyHistogram {
     var all = reads
     all.add(writes)
     return all
@@ -55,14 +54,13 @@ public struct BenchReport: Sendable {
   mutating func sortFailures() { failures.sort { ($0.count, $1.code) > ($1.count, $0.code) } }
 }
 
-@_documentation(visibility: package)
 extension BenchReport {
   private static let percentiles: [(name: String, percent: Double)] = [
     ("p50", 50), ("p90", 90), ("p99", 99), ("p99.9", 99.9), ("max", 100),
   ]
 
   /// A human-readable report.
-  public var text: String {
+  package var text: String {
     var lines = [
       "throughput   \(Int(throughput.rounded())) requests/s: \(succeeded) in \(Self.decimal(seconds, 2)) s",
       "",
@@ -112,10 +110,9 @@ extension BenchReport {
   }
 }
 
-@_documentation(visibility: package)
 extension BenchReport {
   /// Returns the report and its plan as one JSON object. Latencies are in microseconds.
-  public func json(of plan: BenchPlan) -> String {
+  package func json(of plan: BenchPlan) -> String {
     let report = JSONValue(inOrder: [
       "nodes": plan.nodes.map { "\($0.host):\($0.port)" }, "protocol": "\(plan.wireProtocol)",
       "clients": plan.clients, "pipeline": plan.pipeline, "value_bytes": plan.valueBytes, "keys": plan.keys,

@@ -1,20 +1,19 @@
 /// Counts latencies in buckets whose width grows with the latency. There are 128 buckets per doubling, so
 /// every percentile is accurate to within one percent over the whole range.
-@_documentation(visibility: package)
-public struct LatencyHistogram: Sendable {
+package struct LatencyHistogram: Sendable {
   private static let bitsPerDoubling = 7
   private var counts = [UInt64](repeating: 0, count: (64 - 6) << 7)
   /// The number of recorded latencies.
-  public private(set) var count: UInt64 = 0
+  package private(set) var count: UInt64 = 0
   /// The highest latency, in nanoseconds.
-  public private(set) var longest: UInt64 = 0
+  package private(set) var longest: UInt64 = 0
   private var sum: UInt64 = 0
 
   /// Creates an empty histogram.
-  public init() {}
+  package init() {}
 
   /// Records a latency in nanoseconds.
-  public mutating func record(_ nanoseconds: UInt64) {
+  package mutating func record(_ nanoseconds: UInt64) {
     counts[Self.bucket(of: nanoseconds)] += 1
     count += 1
     sum &+= nanoseconds
@@ -22,7 +21,7 @@ public struct LatencyHistogram: Sendable {
   }
 
   /// Adds the counts of another histogram.
-  public mutating func add(_ other: LatencyHistogram) {
+  package mutating func add(_ other: LatencyHistogram) {
     for position in counts.indices { counts[position] += other.counts[position] }
     count += other.count
     sum &+= other.sum
@@ -30,10 +29,10 @@ public struct LatencyHistogram: Sendable {
   }
 
   /// The mean latency in nanoseconds; 0 if the histogram is empty.
-  public var mean: UInt64 { count == 0 ? 0 : sum / count }
+  package var mean: UInt64 { count == 0 ? 0 : sum / count }
 
   /// Returns the latency that `percent` of all requests didn't exceed, in nanoseconds.
-  public func percentile(_ percent: Double) -> UInt64 {
+  package func percentile(_ percent: Double) -> UInt64 {
     guard count > 0 else { return 0 }
     let rank = max(1, UInt64((percent / 100 * Double(count)).rounded(.up)))
     var seen: UInt64 = 0

@@ -4,8 +4,7 @@ import RaftSystem
 ///
 /// The generator shares the machine with the nodes it measures, so it's designed to use few resources. It
 /// runs on one thread, copies requests from a template, and only searches answers for their end.
-@_documentation(visibility: package)
-public final class LoadGenerator {
+package final class LoadGenerator {
   /// The pause of a client after an error. Without it, fast rejections would take processor time away from
   /// nodes that are about to become available.
   static let pauseNanoseconds: UInt64 = 5_000_000
@@ -37,7 +36,7 @@ public final class LoadGenerator {
   let incoming: UnsafeMutableRawBufferPointer
 
   /// Creates a load generator for a plan.
-  public init(_ plan: BenchPlan) {
+  package init(_ plan: BenchPlan) {
     self.plan = plan
     scanner = ReplyBoundaryScanner(wireProtocol: plan.wireProtocol)
     encoder = BenchRequestEncoder(plan)
@@ -58,7 +57,7 @@ public final class LoadGenerator {
   /// - Parameter progress: Called about once a second with the results so far.
   /// - Throws: ``BenchError`` if the plan is invalid. Also if a node can't be reached at the start, rejects
   ///   the first request, or speaks another protocol.
-  public func run(_ progress: (BenchReport) -> Void = { _ in }) throws(BenchError) -> BenchReport {
+  package func run(_ progress: (BenchReport) -> Void = { _ in }) throws(BenchError) -> BenchReport {
     if let fault = plan.fault { throw BenchError(fault) }
     try connectAll()
     start = Self.now

@@ -4,9 +4,9 @@ import RaftCore
 ///
 /// Messages can be delayed or lost any number of times, so the plan doesn't count those events. It doesn't
 /// count the loss of writes that weren't durable before a crash either.
-public struct ExplorationPlan: Sendable {
+package struct ExplorationPlan: Sendable {
   /// A deliberate fault in the layer below the cores, used to check that the explorer finds it.
-  public enum Fault: String, Sendable, CaseIterable {
+  package enum Fault: String, Sendable, CaseIterable {
     /// Disks lose votes, so a node can vote twice in a term across a restart.
     case lostVotes
     /// Disks lose entries, so an acknowledgement means nothing.
@@ -14,48 +14,48 @@ public struct ExplorationPlan: Sendable {
   }
 
   /// The number of voters, from 1 to 5.
-  public var nodes = 3
+  package var nodes = 3
   /// The maximum number of campaigns.
-  public var timeouts = 2
+  package var timeouts = 2
   /// The maximum number of proposals.
-  public var proposals = 2
+  package var proposals = 2
   /// The maximum number of crashes. Each loses everything that wasn't durable.
-  public var crashes = 1
+  package var crashes = 1
   /// The maximum number of messages delivered twice. The second delivery can come at any time.
-  public var doubles = 0
+  package var doubles = 0
   /// The maximum number of messages that later ones from the same node may overtake. Only relevant if links
   /// keep the order.
-  public var delays = 0
+  package var delays = 0
   /// Whether links keep the order of messages, as connections do, apart from ``delays`` and ``doubles``. If
   /// not, every message may overtake every other one, which makes the world about fifty times larger.
-  public var keepsOrder = true
+  package var keepsOrder = true
   /// The maximum number of reads.
-  public var reads = 0
+  package var reads = 0
   /// The configuration changes that may begin, in this order.
-  public var changes: [ConfigurationChange] = []
+  package var changes: [ConfigurationChange] = []
   /// The nodes that may campaign, in this order, which restricts the search. If it's empty, any node may
   /// campaign.
-  public var campaigners: [NodeID] = []
+  package var campaigners: [NodeID] = []
   /// A deliberate fault below the cores.
-  public var fault: Fault?
+  package var fault: Fault?
   /// The approximate maximum number of states to visit. Each takes 40 bytes.
-  public var statesMax = 250_000_000
+  package var statesMax = 250_000_000
   /// The shortcuts that reduce the number of states to visit.
   var shortcuts = StateSpaceReduction.all
 
   /// Creates a plan with default values.
-  public init() {}
+  package init() {}
 
   /// Creates one of the named plans.
   ///
   /// - Parameter name: One of ``names``.
-  public init?(named name: String) {
+  package init?(named name: String) {
     guard let plan = Self.named.first(where: { $0.name == name })?.plan else { return nil }
     self = plan
   }
 
   /// The names accepted by ``init(named:)``.
-  public static var names: [String] { named.map(\.name) }
+  package static var names: [String] { named.map(\.name) }
 
   private static let named: [(name: String, plan: ExplorationPlan)] = [
     ("quick", .quick), ("required", .required), ("overtaking", .overtaking), ("reads", .reading),
@@ -65,7 +65,7 @@ public struct ExplorationPlan: Sendable {
   ]
 
   /// Two campaigns, a proposal and a crash. Takes half a second.
-  public static var quick: ExplorationPlan {
+  package static var quick: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.proposals = 1
     return plan
@@ -73,21 +73,21 @@ public struct ExplorationPlan: Sendable {
 
   /// Three nodes, two campaigns, two proposals, a crash that loses everything not yet durable, a duplicated
   /// message, and any number of lost messages. Takes a few minutes.
-  public static var required: ExplorationPlan {
+  package static var required: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.doubles = 1
     return plan
   }
 
   /// The same as ``required``, but with an overtaken message instead of a duplicated one.
-  public static var overtaking: ExplorationPlan {
+  package static var overtaking: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.delays = 1
     return plan
   }
 
   /// A read at any time, in two terms.
-  public static var reading: ExplorationPlan {
+  package static var reading: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.proposals = 1
     plan.crashes = 0
@@ -99,7 +99,7 @@ public struct ExplorationPlan: Sendable {
 
   /// Two nodes lead in turn, and overwrite the entries that open each other's terms. Finds cores that commit
   /// an entry of an earlier term by counting replicas (thesis fig. 3.7).
-  public static var earlierTerm: ExplorationPlan {
+  package static var earlierTerm: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.campaigners = [1, 2, 1, 2].map { NodeID($0) }
     plan.timeouts = 4
@@ -109,14 +109,14 @@ public struct ExplorationPlan: Sendable {
   }
 
   /// A voter restarts between the requests of two candidates of the same term.
-  public static var doubleVote: ExplorationPlan {
+  package static var doubleVote: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.proposals = 0
     return plan
   }
 
   /// Two leaders each remove one of four voters (scenario 45).
-  public static var membership: ExplorationPlan {
+  package static var membership: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.nodes = 4
     plan.campaigners = [1, 2, 1].map { NodeID($0) }
@@ -128,7 +128,7 @@ public struct ExplorationPlan: Sendable {
   }
 
   /// A leader receives a read without knowing what was committed before it, or after it.
-  public static var staleRead: ExplorationPlan {
+  package static var staleRead: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.campaigners = [1, 2].map { NodeID($0) }
     plan.proposals = 0
@@ -139,7 +139,7 @@ public struct ExplorationPlan: Sendable {
 
   /// A deposed leader learns of a term before it receives a vote request for that term. It votes, and
   /// restarts before another candidate of the same term asks.
-  public static var lateVote: ExplorationPlan {
+  package static var lateVote: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.campaigners = [1, 2, 3].map { NodeID($0) }
     plan.timeouts = 3
@@ -150,7 +150,7 @@ public struct ExplorationPlan: Sendable {
   }
 
   /// A candidate restarts without the state it had not yet written, and campaigns again in the same term.
-  public static var lostCampaign: ExplorationPlan {
+  package static var lostCampaign: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.campaigners = [1, 2, 2].map { NodeID($0) }
     plan.timeouts = 3
@@ -160,7 +160,7 @@ public struct ExplorationPlan: Sendable {
   }
 
   /// A follower restarts after acknowledging an entry that its leader has committed.
-  public static var earlyAcknowledgement: ExplorationPlan {
+  package static var earlyAcknowledgement: ExplorationPlan {
     var plan = ExplorationPlan()
     plan.proposals = 0
     return plan

@@ -14,21 +14,21 @@ import RaftCore
 /// - No two nodes consider different entries committed.
 /// - If two logs share an entry, they agree on everything before it.
 /// - No read is older than what was committed when the client asked for it.
-public struct Explorer {
+package struct Explorer {
   /// The results of an exploration.
-  public struct Report: Sendable, CustomStringConvertible {
+  package struct Report: Sendable, CustomStringConvertible {
     /// The number of distinct states.
-    public var states = 0
+    package var states = 0
     /// The number of steps between states, including steps to known states.
-    public var transitions = 0
+    package var transitions = 0
     /// The length of the longest of all shortest paths to a state.
-    public var depth = 0
+    package var depth = 0
     /// Whether the explorer visited every reachable state.
-    public var isExhausted = false
+    package var isExhausted = false
     /// The broken rule, and a shortest path to it with one line per step.
-    public var violation: (rule: String, steps: [String])?
+    package var violation: (rule: String, steps: [String])?
     /// The numbers in one line, followed by the broken rule and the path to it, if any.
-    public var description: String {
+    package var description: String {
       var lines = ["\(states) states, \(transitions) transitions, depth \(depth)"]
       if let violation {
         lines.append("broken after \(violation.steps.count) steps: \(violation.rule)")
@@ -44,13 +44,13 @@ public struct Explorer {
   private let plan: ExplorationPlan
 
   /// Creates an explorer for `plan`.
-  public init(_ plan: ExplorationPlan) { self.plan = plan }
+  package init(_ plan: ExplorationPlan) { self.plan = plan }
 
   /// Visits all states, until a rule is broken or the maximum number of states is reached.
   ///
   /// - Parameter progress: Called after each depth with the results so far.
   /// - Throws: `ConfigurationError` or `RecoveryError` if the plan doesn't describe a valid cluster.
-  public func run(progress: (Report) -> Void = { _ in }) throws -> Report {
+  package func run(progress: (Report) -> Void = { _ in }) throws -> Report {
     var search = try StateSpaceSearch(plan)
     return try search.run(progress)
   }

@@ -6,9 +6,9 @@ import RaftCore
 /// A trace is newline-delimited JSON with one event per line. It covers all nodes, in causal order.
 /// `Docs/internals/specification-traces.md` explains each line, and lists the deliberate differences of
 /// this core that the scenarios avoid.
-public struct SpecificationTrace {
+package struct SpecificationTrace {
   /// The scenario that a trace shows.
-  public enum Scenario: String, CaseIterable, Hashable, Sendable {
+  package enum Scenario: String, CaseIterable, Hashable, Sendable {
     /// Several leaders in succession, with one campaign at a time.
     case election
     /// A leader replicates bursts of entries.
@@ -32,11 +32,11 @@ public struct SpecificationTrace {
   }
 
   /// All scenarios, in the best order to read them.
-  public static var scenarios: [Scenario] { Scenario.allCases }
+  package static var scenarios: [Scenario] { Scenario.allCases }
 
   /// Returns the trace of one run. It has 300 to 1,000 lines, each a JSON object without a line break. The
   /// same seed produces the same trace in every process.
-  public static func lines(of scenario: Scenario, seed: UInt64) -> [String] {
+  package static func lines(of scenario: Scenario, seed: UInt64) -> [String] {
     do {
       var world = try SpecificationTraceCluster(voters: scenario.voters, seed: seed)
       try world.play(scenario)

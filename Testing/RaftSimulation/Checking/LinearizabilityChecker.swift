@@ -10,18 +10,18 @@
 /// let checker = LinearizabilityChecker(MyModel())
 /// guard case .linearizable = checker.check(history) else { ... }
 /// ```
-public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
+package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
   /// An operation of the history.
-  public typealias Operation = ClientOperation<Model.Input, Model.Output>
+  package typealias Operation = ClientOperation<Model.Input, Model.Output>
 
   /// The model that defines what the operations mean.
-  public var model: Model
+  package var model: Model
   /// The maximum number of configurations to visit for each key, at least 1. A configuration takes a few
   /// hundred bytes. Default 500,000.
-  public var statesMax: Int
+  package var statesMax: Int
 
   /// Creates a checker for a model.
-  public init(_ model: Model, statesMax: Int = 500_000) {
+  package init(_ model: Model, statesMax: Int = 500_000) {
     self.model = model
     self.statesMax = statesMax
   }
@@ -30,7 +30,7 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
   ///
   /// - Returns: The violation with the earliest answer, if there are several. The result is `undecided` only
   ///   if no key has a violation.
-  public func check(_ history: [Operation]) -> LinearizabilityVerdict {
+  package func check(_ history: [Operation]) -> LinearizabilityVerdict {
     var earliest: KeyHistory<Model>.Contradiction?
     var undecided: [String] = []
     for (key, positions) in partitions(history) {

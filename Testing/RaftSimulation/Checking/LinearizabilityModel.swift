@@ -1,7 +1,7 @@
 /// An operation as its client saw it.
-public struct ClientOperation<Input: Hashable & Sendable, Output: Hashable & Sendable>: Hashable, Sendable {
+package struct ClientOperation<Input: Hashable & Sendable, Output: Hashable & Sendable>: Hashable, Sendable {
   /// The outcome of an operation, as far as the client knows.
-  public enum Ending: Hashable, Sendable {
+  package enum Ending: Hashable, Sendable {
     /// The operation was answered, so it took effect between its invocation and this instant.
     case completed(Output, at: UInt64)
     /// The operation may have taken effect since its invocation, may still do so, or may never do so.
@@ -11,16 +11,16 @@ public struct ClientOperation<Input: Hashable & Sendable, Output: Hashable & Sen
   }
 
   /// The client that sent the operation. It only appears in reports. Operations of one client may overlap.
-  public var client: Int
+  package var client: Int
   /// An instant before the operation was sent, on a monotonic clock shared by all operations.
-  public var invocation: UInt64
+  package var invocation: UInt64
   /// The request.
-  public var input: Input
+  package var input: Input
   /// The outcome.
-  public var ending: Ending
+  package var ending: Ending
 
   /// Creates an operation. An answer timed before the invocation counts as arriving at the invocation.
-  public init(client: Int, invocation: UInt64, input: Input, ending: Ending) {
+  package init(client: Int, invocation: UInt64, input: Input, ending: Ending) {
     self.client = client
     self.invocation = invocation
     self.input = input
@@ -30,19 +30,19 @@ public struct ClientOperation<Input: Hashable & Sendable, Output: Hashable & Sen
 
 /// The properties of an operation that don't depend on the state in which it runs. The search uses them to
 /// rule out orders early. A model that provides none gets the same verdicts, only more slowly.
-public struct OperationEffect<State: Hashable & Sendable>: Hashable, Sendable {
+package struct OperationEffect<State: Hashable & Sendable>: Hashable, Sendable {
   /// The only state in which the operation is possible. If the output is unknown, the only state that the
   /// operation changes. Nil if there may be several.
-  public var before: State?
+  package var before: State?
   /// The only state that the operation leaves behind if it changes anything. Nil if there may be several.
-  public var after: State?
+  package var after: State?
   /// Whether the operation is possible in every state and always leaves ``after`` behind.
-  public var isBlind: Bool
+  package var isBlind: Bool
   /// Whether the operation never changes a state in which it is possible.
-  public var isObservation: Bool
+  package var isObservation: Bool
   /// The progress of all states in which the operation is possible; see ``SequentialModel/progress(of:)``.
   /// It's optional if ``before`` is set. Nil if the states differ in progress, or if the model has none.
-  public var progressBefore: UInt64?
+  package var progressBefore: UInt64?
 
   private init(before: State?, after: State?, isBlind: Bool, isObservation: Bool) {
     self.before = before
@@ -52,38 +52,39 @@ public struct OperationEffect<State: Hashable & Sendable>: Hashable, Sendable {
   }
 
   /// An effect about which nothing is known.
-  public static var unclear: Self { Self(before: nil, after: nil, isBlind: false, isObservation: false) }
+  package static var unclear: Self { Self(before: nil, after: nil, isBlind: false, isObservation: false) }
 
   /// Returns the effect of an operation that changes nothing and is possible only in `state`. If `state` is
   /// nil, it's possible in several states.
-  public static func observes(_ state: State?) -> Self {
+  package static func observes(_ state: State?) -> Self {
     Self(before: state, after: nil, isBlind: false, isObservation: true)
   }
 
   /// Returns the effect of an operation that always leaves `state` behind.
-  public static func overwrites(with state: State) -> Self {
+  package static func overwrites(with state: State) -> Self {
     Self(before: nil, after: state, isBlind: true, isObservation: false)
   }
 
   /// Returns the effect of an operation that leads from one state to another. Nil stands for several states.
-  public static func leads(from before: State?, to after: State?) -> Self {
+  package static func leads(from before: State?, to after: State?) -> Self {
     Self(before: before, after: after, isBlind: false, isObservation: false)
   }
 }
 
 /// An operation as the search sees it.
-public struct ConsideredOperation<Input: Hashable & Sendable, Output: Hashable & Sendable>: Hashable, Sendable
+package struct ConsideredOperation<Input: Hashable & Sendable, Output: Hashable & Sendable>: Hashable,
+  Sendable
 {
   /// The request.
-  public var input: Input
+  package var input: Input
   /// The answer; nil if unknown.
-  public var output: Output?
+  package var output: Output?
   /// Whether the operation may never have taken effect.
-  public let isUnknown: Bool
+  package let isUnknown: Bool
 }
 
 /// A deterministic machine that defines what operations mean when they run one after another.
-public protocol SequentialModel: Sendable {
+package protocol SequentialModel: Sendable {
   /// The state of one key.
   associatedtype State: Hashable & Sendable
   /// A client's request.
@@ -129,19 +130,19 @@ public protocol SequentialModel: Sendable {
 
 extension SequentialModel {
   /// An effect about which nothing is known.
-  public func effect(of input: Input, _ output: Output?) -> OperationEffect<State> { .unclear }
+  package func effect(of input: Input, _ output: Output?) -> OperationEffect<State> { .unclear }
 
   /// Nil, because the model has no measure of progress.
-  public func progress(of state: State) -> UInt64? { nil }
+  package func progress(of state: State) -> UInt64? { nil }
 
   /// Leaves the operations unchanged.
-  public func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {}
+  package func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {}
 
   /// Returns Swift's description of the values.
-  public func describe(_ input: Input, _ output: Output?) -> String {
+  package func describe(_ input: Input, _ output: Output?) -> String {
     output.map { "\(input) -> \($0)" } ?? "\(input)"
   }
 
   /// Returns Swift's description of the value.
-  public func describe(state: State) -> String { "\(state)" }
+  package func describe(state: State) -> String { "\(state)" }
 }

@@ -1,6 +1,6 @@
 /// The result of checking whether one order of all operations explains what the clients saw and respects real
 /// time.
-public enum LinearizabilityVerdict: Hashable, Sendable {
+package enum LinearizabilityVerdict: Hashable, Sendable {
   /// Such an order exists.
   case linearizable
   /// No such order exists.
@@ -9,28 +9,28 @@ public enum LinearizabilityVerdict: Hashable, Sendable {
   case undecided(String)
 
   /// The shortest part of a history, from its start to one answer, that no order explains.
-  public struct Explanation: Hashable, Sendable, CustomStringConvertible {
+  package struct Explanation: Hashable, Sendable, CustomStringConvertible {
     /// The key whose operations contradict each other.
-    public var key: String
+    package var key: String
     /// The position in the history of the operation with the unexplained answer. Without this answer, an
     /// order explains everything up to that instant.
-    public var operation: Int
+    package var operation: Int
     /// The positions of the operations in an order that explains everything answered earlier. It's empty if
     /// the search for that order gave up, or if nothing was answered earlier.
-    public var linearized: [Int]
+    package var linearized: [Int]
     /// The positions of the key's other operations that were under way at that instant.
-    public var underWay: [Int]
+    package var underWay: [Int]
     /// A human-readable form of the explanation, with one fact per line.
-    public var lines: [String]
+    package var lines: [String]
 
     /// All lines, joined.
-    public var description: String { lines.joined(separator: "\n") }
+    package var description: String { lines.joined(separator: "\n") }
   }
 }
 
 extension LinearizabilityVerdict: CustomStringConvertible {
   /// A human-readable verdict. Violations take several lines.
-  public var description: String {
+  package var description: String {
     switch self {
     case .linearizable: "linearizable"
     case .violation(let explanation): explanation.description

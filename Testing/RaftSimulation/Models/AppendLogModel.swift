@@ -1,8 +1,7 @@
 /// A model of append-only lists, each initially empty.
-@_documentation(visibility: package)
-public struct AppendLogModel: SequentialModel {
+package struct AppendLogModel: SequentialModel {
   /// A client's request.
-  public enum Input: Hashable, Sendable {
+  package enum Input: Hashable, Sendable {
     /// Reads a list's length and last number.
     case read(String)
     /// Appends a number to a list.
@@ -10,7 +9,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// An answer to a client.
-  public enum Output: Hashable, Sendable {
+  package enum Output: Hashable, Sendable {
     /// The number was appended, and the list now has this length.
     case appended(length: Int)
     /// The list has this length and ends with this number, or nil if it is empty.
@@ -18,28 +17,28 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// The part of a list's state that answers can reveal.
-  public struct State: Hashable, Sendable {
+  package struct State: Hashable, Sendable {
     /// The number of elements.
-    public var length = 0
+    package var length = 0
     /// The last element; nil if the list is empty.
-    public var last: UInt64?
+    package var last: UInt64?
   }
 
   /// Creates the model.
-  public init() {}
+  package init() {}
 
   /// The empty list.
-  public var initialState: State { State() }
+  package var initialState: State { State() }
 
   /// The name of the list.
-  public func partition(of input: Input) -> String {
+  package func partition(of input: Input) -> String {
     switch input {
     case .read(let key), .append(let key, _): key
     }
   }
 
   /// The list after an operation.
-  public func step(_ state: State, _ input: Input, _ output: Output?) -> State? {
+  package func step(_ state: State, _ input: Input, _ output: Output?) -> State? {
     switch (input, output) {
     case (.read, nil): return state
     case (.read, .list(let length, let last)): return state == State(length: length, last: last) ? state : nil
@@ -51,7 +50,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// The effect of an operation. Reads reveal a list, and answered appends reveal their position.
-  public func effect(of input: Input, _ output: Output?) -> OperationEffect<State> {
+  package func effect(of input: Input, _ output: Output?) -> OperationEffect<State> {
     switch (input, output) {
     case (.read, .list(let length, let last)): return .observes(State(length: length, last: last))
     case (.read, _): return .observes(nil)
@@ -65,12 +64,12 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// The length of the list.
-  public func progress(of state: State) -> UInt64? { UInt64(state.length) }
+  package func progress(of state: State) -> UInt64? { UInt64(state.length) }
 
   /// Merges appends that no answer can tell apart. If an append's outcome is unknown and no answer shows its
   /// number, it's interchangeable with any other such append. If a number was appended once and seen in one
   /// place, the append can only have happened there.
-  public func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
+  package func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
     /// The place where each number was seen; 0 if there are several.
     var places: [UInt64: Int] = [:]
     var appends: [UInt64: Int] = [:]
@@ -94,7 +93,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// Returns a description such as "append 12 -> length 3".
-  public func describe(_ input: Input, _ output: Output?) -> String {
+  package func describe(_ input: Input, _ output: Output?) -> String {
     let asked =
       switch input {
       case .read: "read"
@@ -109,7 +108,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// Returns a description such as "length 3, last 12".
-  public func describe(state: State) -> String {
+  package func describe(state: State) -> String {
     "length \(state.length)" + (state.last.map { ", last \($0)" } ?? "")
   }
 }

@@ -1,8 +1,7 @@
 /// A model of counters that only grow, each initially 0.
-@_documentation(visibility: package)
-public struct CounterModel: SequentialModel {
+package struct CounterModel: SequentialModel {
   /// A client's request. The answer is always the counter's value after the operation.
-  public enum Input: Hashable, Sendable {
+  package enum Input: Hashable, Sendable {
     /// Reads a counter.
     case read(String)
     /// Adds 0 or more to a counter.
@@ -10,20 +9,20 @@ public struct CounterModel: SequentialModel {
   }
 
   /// Creates the model.
-  public init() {}
+  package init() {}
 
   /// Zero.
-  public var initialState: UInt64 { 0 }
+  package var initialState: UInt64 { 0 }
 
   /// The name of the counter.
-  public func partition(of input: Input) -> String {
+  package func partition(of input: Input) -> String {
     switch input {
     case .read(let key), .add(let key, _): key
     }
   }
 
   /// The value after an operation, which must match the answer. A full counter keeps its value.
-  public func step(_ state: UInt64, _ input: Input, _ output: UInt64?) -> UInt64? {
+  package func step(_ state: UInt64, _ input: Input, _ output: UInt64?) -> UInt64? {
     let next =
       switch input {
       case .read: state
@@ -33,7 +32,7 @@ public struct CounterModel: SequentialModel {
   }
 
   /// The effect of an operation. The answer reveals the counter's previous value.
-  public func effect(of input: Input, _ output: UInt64?) -> OperationEffect<UInt64> {
+  package func effect(of input: Input, _ output: UInt64?) -> OperationEffect<UInt64> {
     switch (input, output) {
     case (.read, _): .observes(output)
     case (.add(_, 0), nil): .observes(nil)
@@ -46,10 +45,10 @@ public struct CounterModel: SequentialModel {
   }
 
   /// The value itself.
-  public func progress(of state: UInt64) -> UInt64? { state }
+  package func progress(of state: UInt64) -> UInt64? { state }
 
   /// Returns a description such as "add 2 -> 7".
-  public func describe(_ input: Input, _ output: UInt64?) -> String {
+  package func describe(_ input: Input, _ output: UInt64?) -> String {
     let asked =
       switch input {
       case .read: "read"

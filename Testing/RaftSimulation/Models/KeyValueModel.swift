@@ -1,8 +1,7 @@
 /// A model of a map from names to numbers. Any key may be absent.
-@_documentation(visibility: package)
-public struct KeyValueModel: SequentialModel {
+package struct KeyValueModel: SequentialModel {
   /// A client's request.
-  public enum Input: Hashable, Sendable {
+  package enum Input: Hashable, Sendable {
     /// Reads a key.
     case read(String)
     /// Writes a key, or removes it if the value is nil.
@@ -18,7 +17,7 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// An answer to a client.
-  public enum Output: Hashable, Sendable {
+  package enum Output: Hashable, Sendable {
     /// The write succeeded.
     case written
     /// The value found by a read, or by a comparison that failed and therefore set nothing.
@@ -28,15 +27,15 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Creates the model. All keys are initially absent.
-  public init() {}
+  package init() {}
 
   /// The absent value.
-  public var initialState: Int? { nil }
+  package var initialState: Int? { nil }
 
-  public func partition(of input: Input) -> String { input.key }
+  package func partition(of input: Input) -> String { input.key }
 
   /// The value after an operation. The outer optional is nil if the answer is impossible.
-  public func step(_ state: Int?, _ input: Input, _ output: Output?) -> Int?? {
+  package func step(_ state: Int?, _ input: Input, _ output: Output?) -> Int?? {
     switch (input, output) {
     case (.read, nil): .some(state)
     case (.read, .value(let value)): value == state ? .some(state) : nil
@@ -52,7 +51,7 @@ public struct KeyValueModel: SequentialModel {
 
   /// The effect of an operation. A read reveals a value, a write leaves one, and a successful comparison does
   /// both.
-  public func effect(of input: Input, _ output: Output?) -> OperationEffect<Int?> {
+  package func effect(of input: Input, _ output: Output?) -> OperationEffect<Int?> {
     switch (input, output) {
     case (.read, nil), (.compareAndSet, .compared(false)): .observes(nil)
     case (.read, .value(let value)), (.compareAndSet, .value(let value)): .observes(.some(value))
@@ -65,7 +64,7 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Merges writes whose values no answer or comparison mentions, because they're interchangeable.
-  public func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
+  package func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
     var mentioned: Set<Int?> = [nil]
     for operation in operations {
       if case .value(let value) = operation.output { mentioned.insert(value) }
@@ -88,7 +87,7 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Returns a description such as "write 4" or "read -> nothing".
-  public func describe(_ input: Input, _ output: Output?) -> String {
+  package func describe(_ input: Input, _ output: Output?) -> String {
     let asked =
       switch input {
       case .read: "read"
@@ -105,5 +104,5 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Returns the value, or "nothing".
-  public func describe(state: Int?) -> String { state.map { "\($0)" } ?? "nothing" }
+  package func describe(state: Int?) -> String { state.map { "\($0)" } ?? "nothing" }
 }

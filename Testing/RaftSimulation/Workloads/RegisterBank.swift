@@ -4,9 +4,9 @@ import RaftStore
 
 /// The default state machine for simulations. It holds numbered registers that clients can write, compare and
 /// set, add to, and read.
-public struct RegisterBank: StateMachine {
+package struct RegisterBank: StateMachine {
   /// A command that changes a register.
-  public enum Command: ByteCodable, Hashable {
+  package enum Command: ByteCodable, Hashable {
     /// Sets the register.
     case write(key: UInt8, value: UInt64)
     /// Sets the register if it holds `expected`.
@@ -15,7 +15,7 @@ public struct RegisterBank: StateMachine {
     case add(key: UInt8, amount: UInt64)
 
     /// Encodes the command.
-    public func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter) {
       switch self {
       case .write(let key, let value):
         writer.write(1 as UInt8)
@@ -34,7 +34,7 @@ public struct RegisterBank: StateMachine {
     }
 
     /// Decodes a command.
-    public init(from reader: inout ByteReader) throws(MalformedBytes) {
+    package init(from reader: inout ByteReader) throws(MalformedBytes) {
       let kind = try reader.readUInt8()
       let key = try reader.readUInt8()
       switch kind {
@@ -48,16 +48,16 @@ public struct RegisterBank: StateMachine {
   }
 
   /// A query for a register's value.
-  public struct Query: Hashable, Sendable {
+  package struct Query: Hashable, Sendable {
     /// The number of the register.
-    public var key: UInt8
+    package var key: UInt8
 
     /// Creates a query for register `key`.
-    public init(key: UInt8) { self.key = key }
+    package init(key: UInt8) { self.key = key }
   }
 
   /// The number of registers.
-  public static let count = 16
+  package static let count = 16
 
   /// The registers, followed by the last time and a flag that says whether time has ever gone back.
   private var numbers = [UInt64](repeating: 0, count: RegisterBank.count + 2)
@@ -65,7 +65,7 @@ public struct RegisterBank: StateMachine {
   private var view: MachineStateView?
 
   /// Creates a bank in which all registers are 0.
-  public init() {}
+  package init() {}
 
   private subscript(number: Int) -> UInt64 {
     get {
@@ -90,14 +90,14 @@ public struct RegisterBank: StateMachine {
   }
 
   /// Whether time in the log has ever gone back.
-  public private(set) var didTimeGoBack: Bool {
+  package private(set) var didTimeGoBack: Bool {
     get { self[Self.count + 1] == 1 }
     set { self[Self.count + 1] = newValue ? 1 : 0 }
   }
 
   /// Changes a register and returns its new value. A `compareAndSet` returns 1 if it succeeded, and 0
   /// otherwise.
-  public mutating func apply(_ command: Command, at context: ApplyContext) -> UInt64 {
+  package mutating func apply(_ command: Command, at context: ApplyContext) -> UInt64 {
     if context.time < lastTime { didTimeGoBack = true }
     lastTime = context.time
     switch command {
@@ -115,27 +115,27 @@ public struct RegisterBank: StateMachine {
   }
 
   /// Returns the value of a register.
-  public func read(_ query: Query) -> UInt64 { self[Int(query.key)] }
+  package func read(_ query: Query) -> UInt64 { self[Int(query.key)] }
 
   /// Writes all registers.
-  public func snapshot(into writer: inout SnapshotWriter) {
+  package func snapshot(into writer: inout SnapshotWriter) {
     for number in numbers.indices { writer.write(self[number]) }
   }
 
   /// Replaces the registers with those of a snapshot.
   ///
   /// - Throws: `MalformedBytes` if the snapshot is malformed.
-  public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
+  package mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
     for number in numbers.indices { self[number] = try reader.read() }
   }
 }
 
 extension RegisterBank: StoredStateMachine {
   /// Stores the registers in `state` from now on.
-  public mutating func keep(in state: MachineState) { self.state = state }
+  package mutating func keep(in state: MachineState) { self.state = state }
 
   /// Returns the registers as seen through `view`.
-  public func frozen(in view: MachineStateView) -> RegisterBank {
+  package func frozen(in view: MachineStateView) -> RegisterBank {
     var bank = RegisterBank()
     bank.view = view
     return bank

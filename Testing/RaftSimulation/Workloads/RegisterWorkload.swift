@@ -3,19 +3,19 @@ import RaftReplica
 
 /// The simulation that tests this project. Clients write unique values to a few registers, compare and set
 /// them, add to counters, and read.
-public struct RegisterSimulation {
+package struct RegisterSimulation {
   private let plan: SimulationPlan
 
   /// Creates a simulation.
-  public init(_ plan: SimulationPlan) { self.plan = plan }
+  package init(_ plan: SimulationPlan) { self.plan = plan }
 
   /// Runs the simulation.
-  public func run() -> SimulationReport { recorded(keeping: 0).report }
+  package func run() -> SimulationReport { recorded(keeping: 0).report }
 
   /// Runs the simulation and keeps its last events, for a trace or a diagram.
   ///
   /// - Parameter events: The maximum number of events to keep.
-  public func recorded(keeping events: Int) -> (report: SimulationReport, recording: RunRecording) {
+  package func recorded(keeping events: Int) -> (report: SimulationReport, recording: RunRecording) {
     // In this module, the compiler specializes the world for this machine. For machines of other modules it
     // stays generic, and slower.
     let world = SimulatedWorld<RegisterBank>(Self.program, plan: plan, eventsKept: events)

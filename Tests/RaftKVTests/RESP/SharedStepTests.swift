@@ -194,7 +194,7 @@ struct SharedStepTests {
     let keys = (0..<140_000).flatMap { [Bytes("\($0)".utf8), []] }
     let call = KeyValueCall(namespace: MachineLog.namespace, arguments: [Bytes("MSET".utf8)] + keys)
     // Under the address sanitizer, this can take a minute.
-    _ = try await stage.replica.propose(.run([call]), within: 300_000)
+    _ = try await stage.replica.propose(.run([call]), timeout: .seconds(300))
     #expect(stage.replies(to: 1, isOpen: false) == "")
     #expect(stage.ask(0, "PUBLISH news x") == ":1\r\n")
     await stage.stop()

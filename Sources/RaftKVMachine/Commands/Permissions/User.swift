@@ -7,7 +7,7 @@ import RaftStateMachine
 /// `sanitize-payload` and its opposite, 16 all databases, 32 owner), generation (8), lowest valid generation of a login
 /// (8), and name. Lists of passwords, command rules, key patterns, channel patterns, and databases follow,
 /// each with a 4-byte length. Each key pattern has its access (1 byte) before it.
-public struct User: ByteCodable, Hashable {
+package struct User: ByteCodable, Hashable {
   /// The properties of a user besides its rules.
   package struct Flags: OptionSet, Hashable {
     package let rawValue: UInt8
@@ -82,7 +82,7 @@ public struct User: ByteCodable, Hashable {
   /// The same for an owner; nil for other users.
   package var ownedNamespace: Bytes? { flags.contains(.owner) ? soleNamespace : nil }
 
-  public func encode(into writer: inout ByteWriter) {
+  package func encode(into writer: inout ByteWriter) {
     writer.write(Self.version)
     writer.write(flags.rawValue)
     writer.write(generation)
@@ -102,7 +102,7 @@ public struct User: ByteCodable, Hashable {
 
   /// Reads the value back. Unknown rules are rejected, because skipping one could grant more permissions than
   /// intended.
-  public init(from reader: inout ByteReader) throws(MalformedBytes) {
+  package init(from reader: inout ByteReader) throws(MalformedBytes) {
     guard try reader.readUInt8() == Self.version else {
       throw MalformedBytes("a user of a later version", offset: reader.offset - 1)
     }
@@ -143,11 +143,11 @@ public struct User: ByteCodable, Hashable {
 /// so.
 public struct UserChange: ByteCodable, Hashable {
   /// The name.
-  public var name: Bytes
+  package var name: Bytes
   /// The generation that the user must still have; 0 if the user must not exist.
-  public var expected: UInt64
+  package var expected: UInt64
   /// The new user; nil to remove it.
-  public var user: User?
+  package var user: User?
 
   package init(name: Bytes, expected: UInt64, user: User?) {
     self.name = name

@@ -3,7 +3,7 @@ import RaftCore
 /// A change to user data.
 public struct KeyEvent: Hashable, Sendable {
   /// The new state of the key.
-  public enum Content: Hashable, Sendable {
+  package enum Content: Hashable, Sendable {
     /// The key now holds this ``StoredValue``. It's kept in its stored form, so that both share their memory.
     case put(record: Bytes)
     /// A command removed the key.
@@ -27,13 +27,13 @@ public struct KeyEvent: Hashable, Sendable {
   }
 
   /// The revision of the command that made the change.
-  public var index: UInt64
+  package var index: UInt64
   /// The namespace; nil for all namespaces.
-  public var namespace: Bytes?
+  package var namespace: Bytes?
   /// The key; empty for all keys.
-  public var key: Bytes
+  package var key: Bytes
   /// The new state of the key.
-  public var content: Content
+  package var content: Content
   /// Whether the change created the key.
   package var isNew = false
   /// The name of the command that made the change; empty if it isn't a command of the table.
@@ -44,15 +44,15 @@ public struct KeyEvent: Hashable, Sendable {
 }
 
 /// A filter for the changes that a client follows.
-public struct KeyFilter: Hashable, Sendable {
-  public var namespace: Bytes
+package struct KeyFilter: Hashable, Sendable {
+  package var namespace: Bytes
   /// The key itself, or a prefix of keys.
-  public var key: Bytes
+  package var key: Bytes
   /// Whether the filter matches all keys with that prefix.
-  public var isPrefix: Bool
+  package var isPrefix: Bool
 
   /// Creates a filter for one key, or for all keys with a prefix.
-  public init(namespace: Bytes, key: Bytes, isPrefix: Bool) {
+  package init(namespace: Bytes, key: Bytes, isPrefix: Bool) {
     self.namespace = namespace
     self.key = key
     self.isPrefix = isPrefix
@@ -67,14 +67,14 @@ public struct KeyFilter: Hashable, Sendable {
 }
 
 /// A follower's position in the history of changes.
-public struct HistoryPosition: Hashable, Sendable {
+package struct HistoryPosition: Hashable, Sendable {
   /// The revision of the next change.
-  public var index: UInt64
+  package var index: UInt64
   /// The number of changes at that index that the follower has already seen.
-  public var seen: Int
+  package var seen: Int
 
   /// Creates a position before the first change at a revision.
-  public init(index: UInt64, seen: Int = 0) {
+  package init(index: UInt64, seen: Int = 0) {
     self.index = index
     self.seen = seen
   }
@@ -83,14 +83,13 @@ public struct HistoryPosition: Hashable, Sendable {
 /// The latest changes, in log order. The history isn't part of the replicated state, but all replicas agree
 /// on the part that they remember. Each replica remembers, within the limits, the changes that it has applied
 /// since it started or received a snapshot.
-@_documentation(visibility: package)
-public struct ChangeHistory: Sendable {
+package struct ChangeHistory: Sendable {
   /// The maximum size in bytes.
-  public let bytesMax: Int
+  package let bytesMax: Int
   /// The maximum number of changes.
-  public let eventsMax: Int
+  package let eventsMax: Int
   /// The index up to which changes may be forgotten. All later changes are remembered.
-  public private(set) var forgottenThrough: UInt64 = 0
+  package private(set) var forgottenThrough: UInt64 = 0
 
   /// The calls of the latest command; nil unless they are wanted.
   package var trail: ExecutedCallsForUndo?
@@ -131,7 +130,7 @@ public struct ChangeHistory: Sendable {
   /// - Parameters:
   ///   - bytesMax: The approximate maximum size in bytes.
   ///   - eventsMax: The maximum number of changes.
-  public init(bytesMax: Int = 16 << 20, eventsMax: Int = 65_536) {
+  package init(bytesMax: Int = 16 << 20, eventsMax: Int = 65_536) {
     self.bytesMax = bytesMax
     self.eventsMax = eventsMax
   }
@@ -144,7 +143,7 @@ public struct ChangeHistory: Sendable {
   }
 
   /// The number of changes in the history.
-  public var count: Int { queue.count }
+  package var count: Int { queue.count }
   /// The size that counts towards the limit.
   var bytes: Int { queue.bytes }
   /// The position after the latest held change.
@@ -317,14 +316,14 @@ public struct ChangeHistory: Sendable {
 /// A follower's request for changes.
 public struct ChangeQuery: Hashable, Sendable {
   /// The filter for the changes.
-  public var filter: KeyFilter
+  package var filter: KeyFilter
   /// The position to start from.
-  public var position: HistoryPosition
+  package var position: HistoryPosition
   /// The size limit in bytes. Once the changes reach it, the page ends.
-  public var bytesMax: Int
+  package var bytesMax: Int
 
   /// Creates a request for changes.
-  public init(filter: KeyFilter, position: HistoryPosition, bytesMax: Int) {
+  package init(filter: KeyFilter, position: HistoryPosition, bytesMax: Int) {
     self.filter = filter
     self.position = position
     self.bytesMax = bytesMax
@@ -334,19 +333,19 @@ public struct ChangeQuery: Hashable, Sendable {
 /// A page of changes, in log order.
 public struct ChangePage: Hashable, Sendable {
   /// A change in a page.
-  public struct Item: Hashable, Sendable {
+  package struct Item: Hashable, Sendable {
     /// The change.
-    public var event: KeyEvent
+    package var event: KeyEvent
     /// Whether more matching changes with the same revision follow.
-    public var hasMore = false
+    package var hasMore = false
   }
 
   /// The matching changes.
-  public var items: [Item] = []
+  package var items: [Item] = []
   /// The position to start the next request from.
-  public var next: HistoryPosition
+  package var next: HistoryPosition
   /// Whether the page reaches the end of the history.
-  public var isAll = true
+  package var isAll = true
 }
 
 extension ChangeHistory {
