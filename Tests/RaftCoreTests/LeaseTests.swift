@@ -171,6 +171,34 @@ struct LeaseTests {
     #expect(read(&network, number: 2) == [])
   }
 
+  @Test(
+    "a leader that has just become the only voter reads at once, because the former voters still need its vote",
+    arguments: [ConfigurationChange.demote(NodeID(2)), .remove(NodeID(2))])
+  func onlyVoter(change: ConfigurationChange) throws {
+    var network = try cluster(2)
+    // The other voter hears nothing for longer than a lease, so it would vote for anybody.
+    network.run(ticks: 40, only: [1]) { _ in false }
+    try network.change([change], at: 0)
+    network.packets = []
+    #expect(network.nodes[1].configuration.voters == [NodeID(1), NodeID(2)])
+    let term = network.nodes[0].term
+    var campaigns = 0
+    for number in 1...300 as ClosedRange<UInt64> {
+      #expect(read(&network, number: number) == [network.nodes[0].commitIndex])
+      network.run(ticks: 1) { message in
+        switch message.body {
+        case .requestVote: campaigns += 1
+        case .requestVoteReply: break
+        default: return false
+        }
+        return true
+      }
+      #expect(network.nodes.map(\.isLeader) == [true, false])
+    }
+    #expect(campaigns > 0)
+    #expect(network.nodes.map(\.term) == [term, term])
+  }
+
   @Test("no read is answered before the leader has committed in its own term (scenario 37)")
   func firstCommit() throws {
     var network = try cluster()

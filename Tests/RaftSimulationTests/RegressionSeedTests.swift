@@ -54,6 +54,9 @@ struct RegressionSeedTests {
     Seed(
       seed: 889_072_486_365, nodes: 3, ticks: 10_000,
       found: "the healed quorum relied on a configuration that its only member then lost in a crash"),
+    Seed(
+      seed: 731_000_411, nodes: 5, ticks: 20_000,
+      found: "the check of leases judged a leader that had just become the only voter by its former voters"),
   ]
 
   @Test("no rule is broken any more", arguments: seeds)

@@ -28,6 +28,24 @@ struct RareInputProbe {
     return deliver(.requestVote(request), from: Self.stranger, term: term).core.term == term
   }
 
+  var id: NodeID { core.id }
+
+  /// Returns whether the node's configuration has a majority apart from these nodes.
+  func keepsMajority(without others: [RareInputProbe]) -> Bool {
+    hasMajority { voter in !others.contains { $0.id == voter } }
+  }
+
+  /// Returns whether the node would be elected if these nodes took part in its campaign.
+  func wouldWin(among voters: [RareInputProbe]) -> Bool {
+    hasMajority { id in voters.contains { $0.id == id && $0.core.lastEntry <= core.lastEntry } }
+  }
+
+  private func hasMajority(of isCounted: (NodeID) -> Bool) -> Bool {
+    let (voters, outgoing) = (core.configuration.voters, core.configuration.outgoingVoters)
+    return 2 * voters.count(where: isCounted) > voters.count
+      && (outgoing.isEmpty || 2 * outgoing.count(where: isCounted) > outgoing.count)
+  }
+
   /// Returns the rule that the node breaks, or nil if it keeps all.
   ///
   /// - Parameter process: Returns the number of the process that runs a node.

@@ -52,15 +52,22 @@ extension SimulatedWorld {
 
   /// Checks that no other node can be elected while a leader answers reads under its lease. The read and the
   /// campaigns are tried on copies of the nodes.
+  ///
+  /// The configuration comes from the same copy as the read. The node's `glance` is older, and a change is in force as
+  /// soon as it is appended: a leader that has just become the only voter needs nobody else.
   func inspectLeases() {
-    for node in nodes where node.cluster == clusters.last {
-      guard let glance = node.glance, glance.isLeader, glance.configuration.usesLeaseReads,
-        probe(of: node)?.answersReadAtOnce == true
+    for node in nodes where node.cluster == clusters.last && node.glance?.isLeader == true {
+      guard node.glance?.configuration.usesLeaseReads == true, let leader = probe(of: node),
+        leader.answersReadAtOnce
       else { continue }
-      let free = nodes.filter { $0 !== node && probe(of: $0)?.followsCampaign == true }.map(\.id)
-      for voters in [glance.configuration.voters, glance.configuration.outgoingVoters]
-      where !voters.isEmpty && 2 * voters.count(where: free.contains) >= voters.count {
-        report("lease", "\(node.address) reads under a lease, while \(free) would vote for another node")
+      let free = nodes.filter { $0 !== node }.compactMap(probe).filter(\.followsCampaign)
+      if !leader.keepsMajority(without: free) {
+        report(
+          "lease", "\(node.address) reads under a lease, while \(free.map(\.id)) would vote for another node")
+      }
+      // A candidate counts by its own configuration, which may be older or newer than the leader's.
+      if let rival = free.first(where: { $0.wouldWin(among: free) }) {
+        report("lease", "\(node.address) reads under a lease, while \(rival.id) could be elected")
       }
     }
   }

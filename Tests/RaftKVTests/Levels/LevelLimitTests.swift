@@ -46,10 +46,10 @@ struct LevelLimitTests {
     let calls = data.commands(of: dataSet).lines.map { call(data.words($0)) }
     var logs: [MachineLog] = []
     for level in 9...newest {
-      // Small commands store the same at levels 10 and 11.
-      var log = level == 11 ? logs[logs.count - 1] : MachineLog()
+      // Small commands store the same from level 10 on.
+      var log = level > 10 ? logs[logs.count - 1] : MachineLog()
       log.level = level
-      if level != 11 { for call in calls { log.apply(.run([call])) } }
+      if level <= 10 { for call in calls { log.apply(.run([call])) } }
       logs.append(log)
     }
     return logs
