@@ -106,11 +106,11 @@ release-compare: release ## Compare generated conversations with the previous re
 	@Scripts/prerequisites.sh python3
 	@Scripts/python.sh Tests/Scenarios/compare-releases.py .build/release/raftnode --seed $(or $(SEED),1) --rounds $(or $(ROUNDS),1) --only "$(ONLY)"
 
-api: ## Check that programs written for the releases still work: compare the build with the lists in API/
+api: ## Check that what the manual of the previous release shows still works; builds that release once
 	@Scripts/prerequisites.sh python3
 	$(if $(BUILT),,Scripts/build.sh)
-	cd Scripts && python3 -m unittest api.test_checker
-	@Scripts/check-api.py check
+	@Scripts/python.sh -m unittest api.test_check
+	@Scripts/python.sh -m api
 
 test-fresh: ## Follow the README's "Try it" in a minimal Debian that has only Swift, git and make (needs root)
 	@Scripts/prerequisites.sh mmdebstrap systemd-nspawn=systemd-container

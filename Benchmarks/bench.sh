@@ -10,7 +10,7 @@ raftnode=.build/release/raftnode
 build() { for product in "$@"; do Scripts/build.sh --configuration release --product "$product"; done; }
 
 # The previous release.
-old_commit=$(sed -n '$s/.* //p' API/releases)
+old_commit=$(Scripts/python.sh -c 'from harness.releases import COMMITS; print(list(COMMITS.values())[-1])')
 
 case $name in
   peers)

@@ -168,13 +168,15 @@ def costs(_: list[Test]) -> list[Check]:
 
 
 def build_more(tests: list[Test]) -> list[Check]:
+    released = "Scripts/python.sh -m api --package"
     return [
         tool("build for sanitizers", "Scripts/test-sanitized.sh --build address thread"),
         tool("build for upgrades", "Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode --build"),
         tool("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
         tool("build for SQLite", f"Scripts/build.sh --package-path {SQLITE} --build-tests"),
-        tool("released SQLite", f"Scripts/check-api.py example ReplicatedSQLite {SQLITE}", "build for SQLite"),
+        tool("released SQLite", f"{released} ReplicatedSQLite {SQLITE}", "build for SQLite"),
         tool("build for NIO", f"Scripts/build.sh --package-path {NIO}"),
+        tool("released NIO", f"{released} NIOTransport {NIO}", "build for NIO"),
         tool("build without RocksDB", "Scripts/python.sh Tests/Scenarios/test-without-rocksdb.py --build .build/plain"),
         tool("build for distribution", "make dist BUILT=1"),
         tool("coverage", "make fuzz-coverage"),

@@ -1,4 +1,5 @@
 """The targets that results must meet. Those for speed and memory are ratios within one run, never absolute figures."""
+import runpy
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -18,7 +19,7 @@ class Target:
 
 LEAST, MOST = "at least", "at most"
 # A version must not be slower than the release before it.
-OLD_RELEASE = (Path(__file__).resolve().parents[2] / "API/releases").read_text().split()[-2]
+OLD_RELEASE = list(runpy.run_path(str(Path(__file__).resolve().parents[2] / "Scripts/harness/releases.py"))["COMMITS"])[-1]
 
 ALL_RIGHTS = "all rights", ("raftnode", "all-rights")
 OLD_ALL_RIGHTS = OLD_RELEASE, ("all-rights", "old")

@@ -1,1 +1,1 @@
-"""Compares a build with the lists of the releases. `Scripts/check-api.py` is the program."""
+"""The reference of the libraries, and the check against the previous release, which `make api` runs."""

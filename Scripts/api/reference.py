@@ -1,36 +1,48 @@
 """Builds the reference of the libraries with DocC, from the debug build."""
 
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
 
-from .checkout import Checkout
+from .modules import search_options
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
-def documented_modules(checkout: Checkout, library: str, libraries: list[str]) -> list[str]:
+def reexports(module: str) -> set[str]:
+    """The Swift modules of this package that a program gets by importing this one."""
+    folders = [*ROOT.glob(f"[A-Z]*/{module}"), *ROOT.glob(f"Sources/*/{module}")]
+    text = "\n".join(path.read_text() for folder in folders for path in folder.rglob("*.swift"))
+    return set(re.findall(r"^@_exported import (Raft\w+)$", text, re.MULTILINE))
+
+
+def visible_modules(module: str) -> set[str]:
+    """A module and those that it re-exports, directly or not."""
+    return {module}.union(*map(visible_modules, reexports(module)))
+
+
+def documented_modules(library: str, libraries: list[str]) -> list[str]:
     """The re-exported modules whose symbols appear under a library, because they have no reference of their own."""
-    inner = [name for name in checkout.reexports(library) if name not in libraries]
+    inner = [name for name in reexports(library) if name not in libraries]
     # Several libraries may reach a module. It belongs to the first one.
-    earlier = {name for other in libraries[: libraries.index(library)] for name in checkout.visible_modules(other)}
-    return sorted({name for module in inner for name in checkout.visible_modules(module)} - earlier)
+    earlier = {name for other in libraries[: libraries.index(library)] for name in visible_modules(other)}
+    return sorted({name for module in inner for name in visible_modules(module)} - earlier)
 
 
 def write(libraries: list[str], site: str) -> None:
     """Writes one site for the libraries, each of which must follow those that it uses."""
-    checkout = Checkout(ROOT)
     docc = ["docc"] if shutil.which("docc") else ["xcrun", "docc"]
     archives: list[str] = []
     with tempfile.TemporaryDirectory() as folder:
         for library in libraries:
             graphs = pathlib.Path(folder, library)
             graphs.mkdir()
-            modules = ",".join(documented_modules(checkout, library, libraries))
+            modules = ",".join(documented_modules(library, libraries))
             extract = ["swift-symbolgraph-extract", "-module-name", library, "-emit-extension-block-symbols"]
             extract += [f"-experimental-allowed-reexported-modules={modules}", "-output-dir", str(graphs)]
-            subprocess.run([*extract, *checkout.options], check=True)
+            subprocess.run([*extract, *search_options()], check=True)
             (catalog,) = ROOT.glob(f"[A-Z]*/{library}/{library}.docc")
             convert = ["convert", str(catalog), "--additional-symbol-graph-dir", str(graphs)]
             convert += ["--enable-experimental-external-link-support", "--output-path", f"{graphs}.doccarchive"]

@@ -284,7 +284,7 @@ def main() -> None:
         raftnode = publish(folder / "raftnode")
         check_neighbours(folder / "neighbours", raftnode)
         executable = build_service(folder / "service", raftnode)
-        subprocess.run([ROOT / "Scripts/check-api.py", "example", "JobService", folder / "service"], check=True)
+        subprocess.run([sys.executable, "-m", "api", "--package", "JobService", folder / "service"], check=True)
         check_worker(folder / "service")
         if not options.build:
             return check_service(executable, folder)
