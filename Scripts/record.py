@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes a released executable record logs, a volume, a snapshot and a backup, in Tests/Recorded/VERSION.
+"""Makes a released executable record logs, files and a crashed cluster, in Tests/Recorded/VERSION.
 
 It only writes files that are missing. A recording says what users have stored, so never replace one to make a
 test pass.
@@ -12,7 +12,21 @@ from pathlib import Path
 
 from harness.cluster import Cluster
 from harness.releases import COMMITS
-from recording import cases, files, level5, level6, level7, level8, level9, level10, limits
+from recording import (
+    cases,
+    crashes,
+    files,
+    level5,
+    level6,
+    level7,
+    level8,
+    level9,
+    level10,
+    level11,
+    limits,
+    reopening,
+    sites,
+)
 from recording.recorder import Recorder
 
 SCENES = {
@@ -23,6 +37,7 @@ SCENES = {
     "0.6.0": level8.SCENES,
     "0.7.0": level9.SCENES,
     "0.8.0": level10.SCENES,
+    "0.9.0": level11.SCENES + sites.SCENES,
 }
 # The first release that has each kind of file.
 FILES = {"volume": "0.2.0", "snapshot": "0.2.0", "backup": "0.3.0", "stored-log": "0.5.0"}
@@ -34,6 +49,7 @@ ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
     level8.held_at_level_7: {"RAFTNODE_HOLD_LEVEL": "7"},
     level9.held_at_level_8: {"RAFTNODE_HOLD_LEVEL": "8"},
     level10.held_at_level_9: {"RAFTNODE_HOLD_LEVEL": "9"},
+    level11.held_at_level_10: {"RAFTNODE_HOLD_LEVEL": "10"},
 }
 
 
@@ -61,6 +77,7 @@ def main() -> None:
         jobs[scene.__name__.replace("_", "-") + ".entries.gz"] = partial(record_log, executable, scene)
     for kind in (kind for kind, since in FILES.items() if since <= options.version):
         jobs[f"{kind}.tar.gz"] = partial(files.record, executable, kind)
+    jobs["cluster.tar.xz"] = partial(crashes.record, options.version, executable)
 
     folder = cases.ROOT / "Tests/Recorded" / options.version
     folder.mkdir(parents=True, exist_ok=True)
@@ -68,6 +85,9 @@ def main() -> None:
         if not (path := folder / name).exists():
             job(path)
             print(f"{path.stat().st_size:8} bytes  {name}", flush=True)
+    for archive in (path for kind in FILES for path in folder.parent.glob(f"*/{kind}.tar.gz")):
+        if not (path := reopening.inventory_file(archive)).exists():
+            reopening.record_inventory(executable, archive, path)
 
 
 if __name__ == "__main__":

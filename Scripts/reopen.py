@@ -5,7 +5,7 @@ import argparse
 import sys
 from pathlib import Path
 
-from recording.files import reopen
+from recording.reopening import reopen
 
 
 def main() -> None:

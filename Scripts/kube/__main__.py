@@ -19,7 +19,7 @@ from .api import STATE
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="Scripts/python.sh -m kube", description=__doc__)
-    parser.add_argument("--old", help="the executable of another image raftnode:VERSION; 'previous' builds that release")
+    parser.add_argument("--old", help="the executable of a second image; 'previous' builds that release")
     parser.add_argument("--logs", type=Path, default=ROOT / ".build/kubernetes-logs", help="the directory for logs")
     parser.add_argument("raftnode", type=Path, help="the executable of the image raftnode:VERSION")
     parser.add_argument("command", nargs=argparse.REMAINDER, help="default: bash")

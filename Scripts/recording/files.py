@@ -3,21 +3,22 @@
 import hashlib
 import json
 import os
-import shutil
 import subprocess
 import tarfile
 from pathlib import Path
 
 from harness.clients import JSON, JSONClient, RedisClient
-from harness.cluster import Cluster, Node, eventually
+from harness.cluster import Cluster, Node
 from harness.state import data_digest
 
 from . import large
 from .level5 import LIBRARY, back_up
 from .level7 import await_stored_log
 from .level8 import DESCRIBED
+from .level11 import ALL_RIGHTS, OWN_LIBRARY
 from .limits import many_keys
 from .recorder import config_requests
+from .sites import SPLIT, await_standby, operate
 
 # Version 0.2 doesn't know the later ones of these commands, so they are not asked of its files.
 WRITES = """SET text# value; INCRBY count 7; SET timed# v EXAT 7258118400; PFADD visitors a b #; BF.MADD filter a #
@@ -32,6 +33,10 @@ LEVEL_6_WRITES = "GEOADD places 13.4 52.5 a; HPEXPIREAT hash 7258118400000 FIELD
 LEVEL_6_SETTINGS = "work-limit=2s maxmemory=1gb maxmemory-policy=volatile-ttl notify-keyspace-events=KEg"
 LEVEL_6_READS = """GEOPOS places a; HPEXPIRETIME hash FIELDS 2 f1 f2; STRLEN large; CONFIG GET work-limit
     CONFIG GET maxmemory; CONFIG GET maxmemory-policy; CONFIG GET notify-keyspace-events"""
+
+# What version 0.9 has added. The last questions are those of an owner.
+LEVEL_11_READS = """SELECT 2; GET moved; SELECT gone; EXISTS s; SELECT shop; SCARD deleted; config get maxmemory
+    AUTH shop secret; FUNCTION LIST WITHCODE; KEYS *; GET own"""
 
 
 def commands(text: str) -> list[str]:
@@ -57,6 +62,34 @@ def write(node: Node, number: int) -> None:
                 "seq": 1,
             }
         )
+
+
+def split_off(node: Node) -> None:
+    """Moves database 2 to another cluster."""
+    with node.redis() as client:
+        client.pipeline([["SELECT", 2], ["SET", "moved", 1]])
+    with Cluster(node.executable, 1, arguments=["--site", "west", "--join", node.address]):
+        await_standby(node)
+        operate(node, *SPLIT)
+    node.await_quiet_log()
+
+
+def add_owners(node: Node) -> None:
+    """Gives two owners keys, code and a limit, and removes one of them."""
+    with node.redis() as client, administrator(node) as operator:
+        operator.insist(*config_requests("outage-replies=loading"))
+        for name in ("shop", "gone"):
+            client.insist("AUTH", "app", "secret")
+            client.insist("ACL", "SETUSER", name, *ALL_RIGHTS, f"db={name}", "owner")
+            operator.insist({"type": "config", "namespace": name, "name": "maxmemory", "value": "50mb"})
+            client.insist("AUTH", name, "secret")
+            client.insist("FUNCTION", "LOAD", OWN_LIBRARY)
+            client.insist("SCRIPT", "LOAD", "return 1")
+            client.insist("FCALL", "add", 1, "own", 7)
+            client.insist("SADD", "deleted" if name == "shop" else "s", *range(2_000))
+            client.insist("DEL", "deleted")
+        operator.insist({"type": "namespace", "action": "remove", "namespace": "gone"})
+    node.await_quiet_log()
 
 
 def answers(client: RedisClient, questions: list[str]) -> dict[str, str]:
@@ -92,7 +125,8 @@ def pack(source: Path, path: Path) -> None:
         member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""
         return member
 
-    with tarfile.open(path, "w:gz") as archive:
+    # Only xz finds the bytes that the directories of several nodes share.
+    with tarfile.open(path, "w:xz") if path.suffix == ".xz" else tarfile.open(path, "w:gz") as archive:
         archive.add(source, "content", filter=anonymous)
 
 
@@ -108,6 +142,8 @@ def record(executable: Path, kind: str, path: Path) -> None:
     with Cluster(executable, 1) as cluster:
         node = cluster.nodes[0]
         write(node, 1)
+        if has_owners := node.status().get("level", 0) >= 11:
+            split_off(node)
         node.stop()
         cluster.start()
         if kind == "stored-log":
@@ -134,6 +170,9 @@ def record(executable: Path, kind: str, path: Path) -> None:
                 questions += commands(LEVEL_6_READS)
             if has_large_values := node.status().get("level", 0) >= 8:
                 questions += [*commands(large.READS), "FCALL told 0"]
+            if has_owners:
+                add_owners(node)
+                questions += commands(LEVEL_11_READS)
             if kind == "volume":
                 client.call(*many_keys(20_000))
             client.insist("SET", "after", 1)
@@ -166,71 +205,6 @@ def record(executable: Path, kind: str, path: Path) -> None:
                     client, commands(f"{large.CHANGES}; {large.READS}")
                 )
         expectation(path).write_text(json.dumps(expected, indent=2) + "\n")
-
-
-def reopen(executable: Path, path: Path) -> list[str]:
-    """Starts a node from a recorded archive, and returns its differences from the node that wrote it."""
-    expected = json.loads(expectation(path).read_text())
-    with Cluster(executable, 1, starts=False) as cluster:
-        node = cluster.nodes[0]
-        subprocess.run(["tar", "-xzf", path, "-C", node.folder], check=True)
-        content = node.folder / "content"
-        if path.name.startswith("volume"):
-            shutil.move(content, node.volume)
-            run(executable, "check", node.volume)
-        else:
-            source = content.as_uri() if content.is_dir() else content
-            moment = ["--at", "latest"] if path.name.startswith("stored-log") else []
-            run(
-                executable,
-                "snapshot",
-                "restore",
-                source,
-                *moment,
-                "--volume",
-                node.volume,
-                "--ip",
-                node.address,
-            )
-        # Level 9 converts collections, which changes their records, but no reply.
-        cluster.start(extra=["--hold-level", "8"])
-        eventually("level 8", lambda: node.status()["level"] >= 8)
-        found = observe(node, list(expected["replies"]))
-        with node.redis() as client:
-            # The many keys that start with `k` are strings.
-            dumps = answers(
-                client,
-                [
-                    f"DUMP {key.text.decode()}"
-                    for key in client.call("KEYS", "[^k]*").items
-                ],
-            )
-        node.stop()
-        cluster.start()
-        eventually("level 9", lambda: node.status()["level"] >= 9)
-        node.await_quiet_log()
-        with node.redis() as client:
-            converted = answers(client, [*dumps, *expected["replies"]])
-        with node.redis() as client:
-            later = answers(client, list(expected.get("afterwards", {})))
-    compared = [
-        (question, reply, found["replies"][question])
-        for question, reply in expected["replies"].items()
-    ]
-    compared += [
-        (f"afterwards, {words}", expected["afterwards"][words], reply)
-        for words, reply in later.items()
-    ]
-    compared += [
-        (f"converted, {words}", reply, converted[words])
-        for words, reply in (dumps | found["replies"]).items()
-    ]
-    compared.append(("the digest of the data", expected["digest"], found["digest"]))
-    return [
-        f"{what}: {now!r}, and was {then!r}"
-        for what, then, now in compared
-        if now != then
-    ]
 
 
 def run(executable: Path, *arguments: str | Path) -> None:

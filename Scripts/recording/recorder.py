@@ -46,6 +46,7 @@ class Recorder:
         self.namespace: Word = 0
         self.protocol = 3
         self.copies = 0
+        self.is_finished = False
         self.connect()
         self.has_collections = not self.client.call("SCARD", "none").is_error
         self.level: int = node.status().get("level", 0)
@@ -54,6 +55,16 @@ class Recorder:
     def connect(self) -> None:
         self.client, self.json = self.node.redis(), self.node.json()
         self.use_protocol(self.protocol)
+
+    def log_in(self, user: str) -> None:
+        self.client.insist("AUTH", user, "secret")
+        self.json.insist({"type": "login", "user": user, "password": "secret"})
+
+    def follow(self, node: Node) -> None:
+        """Goes on at a node whose log begins with the entries so far."""
+        self.node, self.follower, self.copies = node, LogFollower(node.volume), 0
+        self.follower.last = len(self.entries)
+        self.connect()
 
     def use_protocol(self, version: int) -> None:
         self.protocol = version
@@ -78,7 +89,8 @@ class Recorder:
         if not reply.items:
             if reply.is_error and not reply.text.startswith(b"EXECABORT"):
                 raise RuntimeError(f"{sent[1]!r:.200} got {reply.text!r}")
-            undone = b"%d" % self.protocol, b"-ERR %s\r\n" % reply.text.removeprefix(UNDONE)
+            reason = reply.text.removeprefix(UNDONE)
+            undone = b"%d" % self.protocol, b"-%s%s\r\n" % (b"" if reason.startswith(b"OOM ") else b"ERR ", reason)
             self.collect(lambda _: undone if reply.text.startswith(UNDONE) else (b"O", b"changed"))
             return [reply]
         replies = [item for item, command in zip(reply.items, sent, strict=True) if command[0] != "SELECT"]
@@ -184,8 +196,14 @@ class Recorder:
                 raise RuntimeError(f"the limit is not between {accepted} and {refused}")
         self.run("FLUSHALL")
 
+    def finish(self) -> None:
+        """Notes the last state. A scene calls it if the node that it has followed ends with the scene."""
+        if not self.is_finished:
+            self.note_state()
+        self.is_finished = True
+
     def save(self, path: Path) -> None:
-        self.note_state()
+        self.finish()
         content = bytearray()
         for entry in self.entries:
             state = [(b"S", entry.state)] if entry.state else []
@@ -200,7 +218,7 @@ def with_mark(record: tuple[bytes, bytes], entry: bytes) -> tuple[bytes, bytes]:
     _, mark, rest = entry.partition(TRANSACTION_MARK)
     if not mark or kind not in b"23":
         return record
-    if replies.startswith(b"-ERR not executed") and replies.count(b"\n") == 1:
+    if replies.startswith((b"-ERR not executed", b"-OOM ")) and replies.count(b"\n") == 1:
         return kind, replies * (1 + int.from_bytes(rest[:4], "little"))
     return kind, b"+OK\r\n" + replies
 

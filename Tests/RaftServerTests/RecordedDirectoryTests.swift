@@ -111,7 +111,7 @@ struct RecordedDirectoryTests {
 
   @Test(
     "keep their state, replies and backup schedule, also through snapshots of a replica that makes no backups",
-    arguments: ["0.7.0", "0.8.0"])
+    arguments: ["0.7.0", "0.8.0", "0.9.0"])
   func reopen(_ version: String) async throws {
     let (folder, address) = (
       try await unpack("directory", of: version, or: recordStop), try reservedAddress()
@@ -155,7 +155,7 @@ struct RecordedDirectoryTests {
 
   @Test(
     "keep the outcomes from before a crash, so only a build with the same replies serves",
-    arguments: ["0.8.0"])
+    arguments: ["0.8.0", "0.9.0"])
   func outcomes(_ version: String) async throws {
     let (folder, address) = (try await unpack("crashed", of: version, or: recordCrash), try reservedAddress())
     defer { folder.remove() }
@@ -168,7 +168,7 @@ struct RecordedDirectoryTests {
     await replica.stop()
   }
 
-  @Test("keep the schemas of their peers", arguments: ["0.8.0"])
+  @Test("keep the schemas of their peers", arguments: ["0.8.0", "0.9.0"])
   func schemas(_ version: String) async throws {
     let (folder, address) = (try await unpack("crashed", of: version, or: recordCrash), try reservedAddress())
     defer { folder.remove() }
