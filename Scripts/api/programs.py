@@ -22,9 +22,11 @@ APP_IMPORT = "@testable import App\n"
 
 
 def names_in(message: str, line: str) -> frozenset[str]:
-    """The declarations that an error quotes. The type that lacks a member doesn't count, because it would excuse all
-    changes of that type. If the error quotes nothing else, it concerns a call or a member in its line."""
-    quoted = " ".join(re.findall(r"'([^']+)'", re.sub(r"(?<!find )type '[^']*'( \(aka '[^']*'\))?", "", message)))
+    """The declarations that an error quotes, or else the calls and members in its line.
+
+    An access level and the type that lacks a member don't count, because each would excuse many other breaks."""
+    message = re.sub(r"'\w+' protection level|(?<!find )type '[^']*'( \(aka '[^']*'\))?", "", message)
+    quoted = " ".join(re.findall(r"'([^']+)'", message))
     return frozenset(re.findall(r"[A-Za-z]\w*", quoted) or re.findall(r"\w+(?=\()|(?<=\.)\w+", line))
 
 

@@ -70,4 +70,4 @@ class CheckTests(unittest.TestCase):
 
     def test_a_declaration_that_only_the_package_sees(self):
         breaks = self.errors_with_edited_core("public mutating func takeWrite(", "package mutating func takeWrite(")
-        self.assert_needs_step(breaks, "takeWrite", near_miss="RaftNode")
+        self.assert_needs_step(breaks, "takeWrite", near_miss="package")

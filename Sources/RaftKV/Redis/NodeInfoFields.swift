@@ -73,7 +73,7 @@ package struct NodeInfoFields: Sendable {
   /// Returns the average remaining lifetime in each numbered database, given the number of keys that have one.
   var lifetimes: @Sendable (Int) -> [UInt64] = { _ in [] }
 
-  /// The facts for `INFO` that aren't part of the public ``NodeUsage``.
+  /// The facts for `INFO` that aren't part of ``NodeUsage``.
   struct Details {
     var peakDataBytes = 0
     /// The memory that all clients hold.

@@ -3,7 +3,7 @@ import RaftStateMachine
 import RaftStore
 
 /// The replicated key-value store. It has isolated namespaces of keys. Namespaces and keys are bytes, and
-/// each value is a ``StoredValue``. The client protocols give them their meaning and enforce their limits.
+/// each value is a `StoredValue`. The client protocols give them their meaning and enforce their limits.
 ///
 /// Time comes from the log. It advances with each command, and stands still in between.
 public struct KeyValueMachine: StateMachine {
