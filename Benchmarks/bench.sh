@@ -10,7 +10,7 @@ raftnode=.build/release/raftnode
 build() { for product in "$@"; do Scripts/build.sh --configuration release --product "$product"; done; }
 
 # The previous release.
-old_commit=$(Scripts/python.sh -c 'from harness.releases import COMMITS; print(list(COMMITS.values())[-1])')
+old_commit=$(Scripts/python.sh -c 'from harness.releases import COMMITS, PREVIOUS; print(COMMITS[PREVIOUS])')
 
 case $name in
   peers)

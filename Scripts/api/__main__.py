@@ -7,11 +7,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-from harness.releases import ROOT, build_release
+from harness.releases import PREVIOUS, ROOT, build_release
 
 from . import interface, programs
 from .modules import BUILD
-from .release import VERSION, extract, unannounced
+from .release import extract, unannounced
 
 
 def main() -> None:
@@ -30,13 +30,13 @@ def main() -> None:
             breaks = programs.package_breaks(release, package[0], Path(package[1], ".build/debug").resolve())
         else:
             breaks = programs.breaks(release) + interface.simulator_breaks(release, BUILD / "raftsim")
-            breaks += interface.breaks(release, build_release(VERSION), BUILD / "raftnode")
+            breaks += interface.breaks(release, build_release(PREVIOUS), BUILD / "raftnode")
     if faults := unannounced(breaks, (ROOT / "CHANGELOG.md").read_text()):
         print(*faults, sep="\n", file=sys.stderr)
-        sys.exit(f'This breaks what {VERSION} documents. Keep it, or name it in backticks under "Upgrading".')
+        sys.exit(f'This breaks what {PREVIOUS} documents. Keep it, or name it in backticks under "Upgrading".')
     for text in sorted({each.text for each in breaks}):
         print(f"announced: {text}")
-    print(f"{VERSION}: kept")
+    print(f"{PREVIOUS}: kept")
 
 
 main()

@@ -6,9 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness.releases import COMMITS, ROOT
+from harness.releases import COMMITS, PREVIOUS, ROOT
 
-VERSION = list(COMMITS)[-1]
 USER_PAGES = ("README.md", "Docs/operating/*.md", "Docs/reference/*.md", "[ST]*/*/*.docc/*.md")
 
 
@@ -22,9 +21,9 @@ class Break:
 
 def extract(folder: Path) -> None:
     """Writes the files of the previous release."""
-    archive = subprocess.run(["git", "archive", COMMITS[VERSION]], cwd=ROOT, stdout=subprocess.PIPE, check=False)
+    archive = subprocess.run(["git", "archive", COMMITS[PREVIOUS]], cwd=ROOT, stdout=subprocess.PIPE, check=False)
     if archive.returncode:
-        raise SystemExit(f"the history lacks version {VERSION}: run 'git fetch --unshallow'")
+        raise SystemExit(f"the history lacks version {PREVIOUS}: run 'git fetch --unshallow'")
     subprocess.run(["tar", "-x"], cwd=folder, input=archive.stdout, check=True)
 
 
@@ -40,7 +39,7 @@ def mentions(text: str, name: str) -> bool:
 
 def unannounced(breaks: Iterable[Break], changelog: str) -> list[str]:
     """The breaks that no code span names in a section "Upgrading" of a later version."""
-    later = re.split(rf"^## {re.escape(VERSION)}$", changelog, flags=re.MULTILINE)[0]
+    later = re.split(rf"^## {re.escape(PREVIOUS)}$", changelog, flags=re.MULTILINE)[0]
     steps = "".join(re.findall(r"^### Upgrading$(.*?)(?=^##+ |\Z)", later, re.MULTILINE | re.DOTALL))
     spans = "\n".join(re.findall(r"`([^`]+)`", steps))
     return sorted({each.text for each in breaks if not any(mentions(spans, name) for name in each.names)})

@@ -7,11 +7,11 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from harness.releases import ROOT
+from harness.releases import PREVIOUS, ROOT
 
 from . import interface, programs
 from .modules import BUILD, search_options
-from .release import VERSION, Break, extract, unannounced
+from .release import Break, extract, unannounced
 
 
 class CheckTests(unittest.TestCase):
@@ -23,7 +23,7 @@ class CheckTests(unittest.TestCase):
 
     def assert_needs_step(self, breaks: list[Break], name: str, near_miss: str):
         """The breaks pass with a step that names them, and with nothing less."""
-        released = f"## {VERSION}\n\n### Upgrading\n\n- `{name}` is new.\n"
+        released = f"## {PREVIOUS}\n\n### Upgrading\n\n- `{name}` is new.\n"
         for text in ("", f"- {name} is gone.", f"- `{near_miss}` is gone.", f"### Fixed\n\n- `{name}` is gone."):
             faults = unannounced(breaks, f"## Next\n\n### Upgrading\n\n{text}\n\n{released}")
             self.assertTrue(faults, text)
