@@ -67,6 +67,7 @@ struct Launcher {
       let environment = ProcessStartupEnvironment(plan, backups: provision?.backups, logger)
       let startup = try environment.prepare()
       let replica = try await start(security?.first, port, startup)
+      replica.loop.async { port.followUsers(of: replica) }
       let runner = NodeStartupRunner(startup, of: replica, in: environment)
       let provisioning = Task {
         guard let provision else { return await Provisioner.withdrawCopy(from: replica) }
@@ -216,7 +217,7 @@ struct Launcher {
     guard plan.listen.isPublic || plan.address.isPublic else { return }
     logger.warning(
       """
-      this node has no key, and its address is public: anyone who can reach it can read and change all data. Create a key with \
+      this node has no key, and its address is public: anyone who can reach it can pose as another node. Create a key with \
       raftnode key new FILE, and start all nodes with --key FILE
       """)
   }

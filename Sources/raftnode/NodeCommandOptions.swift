@@ -88,6 +88,12 @@ struct NodeCommandOptions: ParsableArguments {
   var clusterName: String?
 
   @Option(
+    networks: \.replica.trustedNetworks,
+    "The networks whose clients need no login, such as 10.0.0.0/24. Loopback needs none, and neither do the members' machines while "
+      + "the cluster has no key and no users. Trusting a gateway or proxy trusts everybody behind it.")
+  var trust: Setting?
+
+  @Option(
     help: ArgumentHelp(
       "The cluster's key file, which raftnode key new creates. Use the same key on all nodes. It encrypts all "
         + "connections, and nodes authenticate each other with it.", valueName: "file"), completion: .file())

@@ -42,7 +42,9 @@ extension TestCluster where Node == KeyValueStore {
   private static func boot(_ options: KeyValueStore.Options) -> Boot {
     { site in
       let port = try ClientPort(options.limits, budgetBytes: .max)
-      let replica = try site.start(KeyValueMachine(), options: options.replica, clients: port.accept)
+      var trusting = options.replica
+      trusting.trustedNetworks.append(SocketNetwork.allHosts)
+      let replica = try site.start(KeyValueMachine(), options: trusting, clients: port.accept)
       let store = KeyValueStore(
         embedding: KeyValueNode(replica, port: port), options: options,
         on: SimulatedThread.makeLoop(in: site.system))

@@ -11,7 +11,8 @@ struct ClientPortTests {
     arguments: [
       ("{\"type\"", DetectedProtocol.known(.json)), ("[", .known(.json)), ("-0", .known(.json)),
       ("*2\r\n", .known(.resp)),
-      ("ping", .known(.resp)), ("GET key\r\n", .known(.resp)), ("GET / HTTP/1.1\r\n", .known(.http)),
+      ("ping", .undecided), ("ping\n", .known(.resp)), ("SET /config/db HTTP/1.1\r\n", .known(.http)),
+      ("GET key\r\n", .known(.resp)), ("GET / HTTP/1.1\r\n", .known(.http)),
       ("HEAD / HTTP/1.0\r\n", .known(.http)), ("GET /", .undecided), ("H", .undecided), ("", .undecided),
       (" ", .undecided), ("\r\n", .undecided), ("é", .unknown),
     ])

@@ -77,8 +77,16 @@ struct HTTPTests {
       #expect(HTTPParser.speaksHTTP(Bytes(line.utf8.prefix(count))) == nil, "\(count)")
     }
     #expect(HTTPParser.speaksHTTP(bytes(line)) == true)
-    #expect(HTTPParser.speaksHTTP(bytes("HEAD / HTTP/1.0\nHost")) == true)
-    for text in ["GET a\r\n", "GET HTTP/1.1 a\r\n", "get", "GETEX", "POST / HTTP/1.1\r\n", "*", "GET\t"] {
+    for text in ["HEAD / HTTP/1.0\nHost", "POST / HTTP/1.1\r\n", "set /config/db HTTP/1.1\r\n"] {
+      #expect(HTTPParser.speaksHTTP(bytes(text)) == true, "\(text)")
+    }
+    // A web page can pad its path until the limit falls anywhere in the line.
+    for count in HTTPParser.headBytesMax - 20...HTTPParser.headBytesMax {
+      let path = "/" + String(repeating: "a", count: count)
+      #expect(HTTPParser.speaksHTTP(bytes("SET \(path) HTTP/1.1\r\n")) == true, "\(count)")
+    }
+    #expect(HTTPParser.speaksHTTP(bytes("SET /a " + String(repeating: "b", count: 20_000))) == false)
+    for text in ["GET a\r\n", "GET HTTP/1.1 a\r\n", "get\n", "*", "GET\t\n"] {
       #expect(HTTPParser.speaksHTTP(bytes(text)) == false, "\(text)")
     }
     #expect(HTTPParser.speaksHTTP(bytes("GET " + String(repeating: "a", count: 20_000))) == false)

@@ -306,7 +306,7 @@ def test_a_file_that_leaves_the_cluster_open_warns(raftnode: Path) -> None:
         node.start()
         eventually("the node answers", lambda: call(node, "PING"))
         assert call(node, "PING").startswith((b"+PONG", b"-TRYAGAIN"))
-        eventually("the node warns", lambda: "anonymous clients still have all permissions" in node.log)
+        eventually("the node warns", lambda: "still need no login" in node.log)
 
 
 def test_status_reports_a_file_that_is_invalid_or_refused(raftnode: Path) -> None:

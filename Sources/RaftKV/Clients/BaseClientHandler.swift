@@ -55,6 +55,10 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
   /// The ticket of the latest read that the client didn't share with others. Only such a read can become long.
   final var latestRead: UInt64?
   private let activity: StatusPageHistory
+  /// Why it isn't served without a login, as of an edition of ``access``; no edition is negative.
+  final var accessVerdict: (edition: Int, refusal: AnonymousAccess.Refusal?) = (-1, nil)
+  /// Whether the operator was told that its address isn't trusted.
+  final var wasRefused = false
   /// The time since which its requests wait for their start, or 0 if none does, and the gate's busy time then, in nanoseconds.
   final var waitStart: (time: UInt64, busy: UInt64) = (0, 0)
 

@@ -48,6 +48,7 @@ final class SharedClientState: @unchecked Sendable {
     self.process = process
     load = NamespaceLoadMonitor(statistics.namespaces)
     namespaces = NamespaceUsageReporter(statistics.namespaces, load)
+    access.accessDidChange = { [weak memory] in memory?.dropListenersWithoutAccess(on: $0) }
     statistics.namespaces.hasSettings = { [limiter] in !limiter.settings(of: $0).isEmpty }
   }
 

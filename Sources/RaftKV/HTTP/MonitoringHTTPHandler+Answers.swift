@@ -7,8 +7,11 @@ extension MonitoringHTTPHandler {
   func answer(_ request: HTTPRequest) {
     guard !replica.answerProbe(at: request.path, then: { [self] in send($0, to: request) }) else { return }
     logIn(request) { [self] login in
-      if let refusal = refusal(of: login) { return send(refusal, to: request) }
-      answer(request, for: viewer(login, of: request)) { [self] in send($0, to: request) }
+      let viewer = viewer(login)
+      if let refusal = refusal(of: login) ?? refusalOfAddress(request, viewer) {
+        return send(refusal, to: request)
+      }
+      answer(request, for: viewer) { [self] in send($0, to: request) }
     }
   }
 
@@ -40,19 +43,28 @@ extension MonitoringHTTPHandler {
 
   // MARK: - Users
 
-  private func viewer(_ login: Login, of request: HTTPRequest) -> StatusPageViewer {
+  private func viewer(_ login: Login) -> StatusPageViewer {
     let entry = context.access.source?.users()?.entry(for: login)
     let isProven =
       !login.isAnonymous
       && (entry?.user.hasNoPassword == false || login == context.access.login(of: connection))
     return StatusPageViewer(
       login: login, userPermissions: entry?.userPermissions ?? .beforeLogin, isProven: isProven,
-      seesData: isProven
-        || page.showsKeysToAll && request.isAddressed(toOneOf: memberAddresses))
+      seesData: isProven || page.showsKeysToAll)
   }
 
-  private var memberAddresses: [String] {
-    replica.currentStatus.members.flatMap { [$0.address, $0.clientAddress ?? $0.address] }
+  /// Checks where a viewer without a password or a certificate comes from, and by which name it has called the node.
+  private func refusalOfAddress(_ request: HTTPRequest, _ viewer: StatusPageViewer) -> HTTPResponse? {
+    guard !viewer.isProven else { return nil }
+    // A browser asks for a password after a 401, which helps only if there are users.
+    let hasUsers = access.knownUsers.isTouched
+    let status: HTTPStatus = hasUsers ? .unauthorized : .forbidden
+    if viewer.login.isAnonymous, let refusal = access.refusal(ofAnonymous: connection, isForPage: true) {
+      let (advice, isTransient) = report(refusal)
+      return HTTPResponse(isTransient ? .unavailable : status, advice)
+    }
+    guard !replica.isAddressed(by: request) else { return nil }
+    return HTTPResponse(status, HTTPResponse.foreignHost + (hasUsers ? ", or log in with a password" : ""))
   }
 
   /// Passes the login of a request to `body`, or answers that it has failed.
@@ -72,7 +84,9 @@ extension MonitoringHTTPHandler {
         )
       }
       switch result {
-      case .success(let login): body(login)
+      case .success(let login):
+        noteLogin(login)
+        body(login)
       // Clients can't log in before the node knows the users. Without a key, any client may see why the node
       // isn't ready.
       case .failure(.notReady) where !access.needsKey(own),

@@ -19,8 +19,7 @@ struct StatusPageViewer {
   /// The reason why it can't browse keys; nil if it can.
   var obstacleToKeys: String? {
     guard seesData else {
-      return "To browse keys, log in as a user with a password. "
-        + "Or start the node with --browse-keys, and open the page at the node's own address."
+      return "To browse keys, log in as a user with a password. Or start the node with --browse-keys."
     }
     guard !userPermissions.needsLogin else { return "The node has not loaded the users yet." }
     return userPermissions.allows("scan") && userPermissions.allows("type")

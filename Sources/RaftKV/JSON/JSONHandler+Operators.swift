@@ -38,6 +38,11 @@ extension JSONHandler {
   /// The node's status. For a client that may list the users, it has the note about their channels.
   var statusWithNotes: NodeStatus {
     var status = replica.currentStatus
+    if access.hasLostUsers, access.source?.users() != nil, !replica.isStillJoining {
+      status.notes.append(
+        "The users were lost when all nodes restarted, so clients that needed a login are refused. Add the users again, "
+          + "beginning with an admin, and then change or remove default as before.")
+    }
     guard let users = access.source?.users(), users.isTouched,
       users.userPermissions(of: login).allows("acl|list")
     else { return status }

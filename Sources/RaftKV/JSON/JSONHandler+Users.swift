@@ -12,6 +12,7 @@ extension JSONHandler {
       return logIn(credentials, number) { $0.admit(inner, number) }
     default: break
     }
+    if let refusal = accessRefusal(as: login), refuses(operation, number, because: refusal) { return }
     let isAdministrative = operation.isAdministrative
     let users =
       isAdministrative ? access.source?.users() : access.users(for: login)
@@ -24,9 +25,11 @@ extension JSONHandler {
         )
         return client.refuse(number, refusal)
       }
-      guard !access.needsKey(login) else {
-        return client.refuse(
-          number, RequestRefusal(.forbidden, RequestRefusal.needsKey))
+      guard !access.barsManagement(by: login, on: connection) else {
+        let advice =
+          access.needsKey(login)
+          ? RequestRefusal.needsKey : AnonymousAccess.Refusal.usersLost.advice(for: nil)
+        return client.refuse(number, RequestRefusal(.forbidden, advice))
       }
     }
     guard let users, users.isTouched || !login.isAnonymous else {
@@ -94,11 +97,13 @@ extension JSONHandler {
   private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: PermissionDenial?) {
     guard let denial else { return carryOut(operation, number, as: login) }
     if denial != .loginRequired { note(denial.reason, operation.name, login.user) }
+    let isGuest = access.knownUsers.userPermissions(of: login).isGuest
+    let forbidden = RequestRefusal.forbidden + (isGuest ? "; \(RequestRefusal.guestAdvice)" : "")
     let refusal =
       denial == .loginRequired
       ? RequestRefusal(.loginRequired, RequestRefusal.loginRequired)
       : RequestRefusal(
-        .forbidden, operation.isAdministrative ? RequestRefusal.needsAdministrator : RequestRefusal.forbidden)
+        .forbidden, operation.isAdministrative ? RequestRefusal.needsAdministrator : forbidden)
     client.refuse(number, refusal)
   }
 
@@ -114,6 +119,7 @@ extension JSONHandler {
       switch result {
       case .success(let login):
         self.login = login
+        noteLogin(login)
         body(self)
       case .failure(let refusal):
         if refusal.isFailedAttempt { note("auth", "login", credentials.user) }

@@ -52,7 +52,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   override var isIdle: Bool { client.requestCount == 0 }
   override var isPipelining: Bool { client.requestCount >= Self.bulkCount }
   override var isListening: Bool { !client.watches.isEmpty }
-  override var mayPause: Bool { access.isLoggedIn(login) }
+  override var mayPause: Bool { access.isLoggedIn(login, on: connection) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
   override var announcedBytes: Int? { client.isInRequest ? 0 : nil }
   override var namespace: Bytes { slotNamespace ?? [] }
@@ -185,6 +185,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
 
   /// Sends changes to a client that watches them, as fast as the client reads.
   private func tellChanges() {
+    if listensWithoutAccess { return dropIfWithoutAccess() }
     if replica.isMachineBusy { return awaitMachine() }
     while takesEvents, let query = client.nextChanges() {
       var lines: Bytes?

@@ -191,7 +191,7 @@ private final class ProtocolDetectingHandler: StreamHandler, ClientMemoryHolder,
       let access = port.context.access
       access.attach(to: replica)
       isStalled = true
-      if access.isLoggedIn(access.login(of: connection)) { return limitTime() }
+      if access.isLoggedIn(access.login(of: connection), on: connection) { return limitTime() }
       connection.noteDrop(.slowRequest)
       let text = "ERR the request did not arrive whole within \(limit) milliseconds"
       connection.write(RESPWriter.encoded(.error(text), version: 2))

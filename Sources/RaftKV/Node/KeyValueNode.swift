@@ -14,6 +14,7 @@ package final class KeyValueNode: EmbeddedNode, @unchecked Sendable {
     (self.replica, self.port) = (replica, port)
     // The cluster records the result of each backup, so nothing is lost without a log.
     replica.loop.async { [self] in
+      port.followUsers(of: replica)
       duties = [self, ExpiryClock(of: replica), BackupRunner(of: replica) { _, _ in }]
     }
   }

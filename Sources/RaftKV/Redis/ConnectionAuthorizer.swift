@@ -11,6 +11,9 @@ final class ConnectionAuthorizer {
   var login = Login.anonymous {
     didSet { (userPermissions, edition) = (currentPermissions, nil) }
   }
+  /// Whether the connection isn't served without a login. `RESET` ends a login in the middle of a pipeline, before the shell can
+  /// replace ``users``.
+  var refusesAnonymous = false
   /// The feature level that is committed.
   var level = FeatureLevel.highest {
     didSet { userPermissions = currentPermissions }
@@ -29,12 +32,16 @@ final class ConnectionAuthorizer {
   /// Counter-example to the latest verdicts at every level: the node queues a command that the log still denies, and
   /// the rest of its transaction runs.
   private var currentPermissions: UserPermissions? {
+    if refusesAnonymous, login.isAnonymous { return .beforeLogin }
     let userPermissions = users?.userPermissions(of: login)
     return level < FeatureLevel.ofKeyEffects ? userPermissions?.former ?? userPermissions : userPermissions
   }
 
   /// Whether the client belongs to a user, as far as this node knows.
   var isLoggedIn: Bool { userPermissions?.needsLogin != true }
+
+  /// Whether the client has less than the rules of `default`, because the cluster has an admin.
+  var isGuest: Bool { userPermissions?.isGuest == true }
 
   /// Whether the user may send a command, whatever its words are.
   func allowsAnyRequest(for info: CommandInfo) -> Bool {

@@ -65,7 +65,9 @@ final class RDBTransfer: @unchecked Sendable {
     let isAdministrator = users.entry(for: login).map {
       $0.userPermissions.isAdministrator && !$0.user.hasNoPassword
     }
-    guard !access.needsKey(login), isAdministrator == true || !users.isTouched && login.isAnonymous else {
+    guard !access.barsManagement(by: login, on: client.connection),
+      isAdministrator == true || !users.isTouched && login.isAnonymous
+    else {
       return refuse("NOPERM a copy of all data needs a user with the role admin, who has logged in")
     }
     guard isWithinLimit else {

@@ -65,7 +65,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   override var replyBytes: Int { state.writer.heldBytes + connection.pendingBytes + awaitingBytes }
   override var isIdle: Bool { client.isIdle }
   override var isListening: Bool { state.subscriptions.isListening || state.wantsFile }
-  override var mayPause: Bool { access.isLoggedIn(state.session.login) }
+  override var mayPause: Bool { access.isLoggedIn(state.session.login, on: connection) }
   override var isRequestOverdue: Bool { client.isRequestOverdue }
   override var announcedBytes: Int? { client.announcedBytes }
   override var namespace: Bytes { state.session.namespace }
@@ -151,7 +151,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   /// The current permissions of the client; nil if it has all.
   var limitedPermissions: UserPermissions? {
     let login = state.session.login
-    let userPermissions = access.users(for: login)?.userPermissions(of: login)
+    let userPermissions = effectiveUsers(for: login)?.userPermissions(of: login)
     return userPermissions?.isUnrestricted == true ? nil : userPermissions
   }
 
@@ -182,7 +182,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     guard !isOver else { return }
     let (login, request): (Login, Words) = (state.session.login, [Bytes("monitor".utf8)])
     // The user may have changed since the client sent MONITOR.
-    if let users = access.users(for: login) {
+    if let users = effectiveUsers(for: login) {
       guard let info = CommandTable.command(of: request),
         users.userPermissions(of: login).denial(of: request, info, in: state.session.namespace) == nil
       else { return end(telling: [], .permissions) }
@@ -244,7 +244,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   private func wake() {
     client.wake()
     // The caller is still notifying other clients.
-    connection.loop.async { [self] in pump() }
+    connection.loop.async { [self] in listensWithoutAccess ? dropIfWithoutAccess() : pump() }
   }
 
   // MARK: - The client's cache
@@ -338,7 +338,8 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     if state.isDataFull { state.areDisksFull = limiter.isLimitedByDisks }
     let edition = access.edition
     guard state.gate.edition != edition else { return }
-    state.follow(access.users(for: state.session.login))
+    state.gate.refusesAnonymous = anonymousRefusal != nil
+    state.follow(effectiveUsers(for: state.session.login))
     state.gate.edition = edition
   }
 
@@ -411,7 +412,8 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
         claimOutcome()
         guard !isOver else { return }
         if case .loggedIn(.success(let login)) = answer {
-          state.gate.users = access.users(for: login)
+          noteLogin(login)
+          state.gate.users = effectiveUsers(for: login)
         }
         client.answer(access: answer)
         pump()

@@ -151,7 +151,10 @@ final class RESPRequestDispatcher {
     if denial.concernsUnknownSubcommand(in: request, of: info) {
       return UnsupportedCommandAdvice.refusal(of: request[1], in: info)
     }
-    guard gate.doubtsDenial(of: info) else { return denial.text(for: session.login.user) }
+    if denial == .loginRequired, let text = accessRefusalText() { return text }
+    guard gate.doubtsDenial(of: info) else {
+      return denial.text(for: session.login.user) + (gate.isGuest ? "; \(RequestRefusal.guestAdvice)" : "")
+    }
     return errorText(for: RequestFailure(LoginRefusal.unconfirmed)) ?? LoginRefusal.unconfirmed.text
   }
 
@@ -403,6 +406,7 @@ final class RESPRequestDispatcher {
       return .ok
     case "sync": return .error("ERR Command not allowed inside a transaction")
     case "hello":
+      if !gate.isLoggedIn, let text = accessRefusalText() { return .error(text) }
       return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn, topology: facts().topology())
     // If a password is needed, AUTH is an operation of its own.
     case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")

@@ -56,10 +56,9 @@ extension ClientAuthenticator {
     _ operation: AuthOrACLOperation, as login: Login, from client: StreamConnection,
     then handler: @escaping (UserTableResult) -> Void
   ) {
-    let needsKey = needsKey(login)
     switch operation {
     case .change, .remove:
-      guard needsKey else { break }
+      guard barsManagement(by: login, on: client) else { break }
       let refusal = UserTableError.refused(PermissionDenial.command("acl|setuser").text)
       return handler(operation.isRemoval ? .removed(.failure(refusal)) : .changed(.failure(refusal)))
     default: break

@@ -13,7 +13,7 @@ extension ClientAuthenticator {
 
   /// Applies the rules of `ACL SETUSER` to a user, which is created if necessary.
   ///
-  /// - Returns: To `handler`, the new generation of the user.
+  /// - Returns: To `handler`, the generation with which the user's own connection stays logged in.
   func change(
     _ name: Bytes, by rules: [Bytes], as login: Login, attempts: Int = attemptsMax,
     then handler: @escaping (Result<UInt64, UserTableError>) -> Void
@@ -29,11 +29,13 @@ extension ClientAuthenticator {
         switch result {
         case nil: handler(.failure(.postponed(LoginRefusal.tooManyLogins)))
         case .failure(let error)?: handler(.failure(error))
-        case .success(let user)?:
+        case .success(var user)?:
+          user.note(rules: rules, by: login.user, at: source.level())
+          let staysAnonymous = login.isAnonymous && user.hasNoPassword
           let change = UserChange(name: name, expected: former.generation, user: user)
           propose([change], as: login) { [self] result in
             switch result {
-            case .success(let version?): handler(.success(version))
+            case .success(let version?): handler(.success(staysAnonymous ? 0 : version))
             case .success(nil) where attempts > 1:
               self.change(name, by: rules, as: login, attempts: attempts - 1, then: handler)
             case .success(nil): handler(.failure(Self.keepsChanging))

@@ -73,6 +73,8 @@ final class ClientAuthenticator: @unchecked Sendable {
     let loop: EventLoop
     /// Whether the cluster has a key.
     let isProtected: () -> Bool
+    /// Returns the feature level that is committed.
+    let level: () -> UInt8
     /// Returns the users that this node has applied; nil if it doesn't know them yet.
     let users: () -> UserTable?
     /// Gets the current users of the cluster.
@@ -90,6 +92,9 @@ final class ClientAuthenticator: @unchecked Sendable {
   private(set) var source: ReplicaAccess?
   /// The replica's summary. It has the users even on an outvoted node, which must still tell its operator from strangers.
   private var summary: KeyValueFastPaths?
+  private var anonymous: AnonymousAccessTracker?
+  /// Called when clients without a login may have lost their access.
+  var accessDidChange: (EventLoop) -> Void = { _ in }
   let passwords = PasswordHashingQueue()
   let provision = ProvisionGate()
   private let key = PasswordHashing.random(SHA256Digest.bytes)
@@ -104,7 +109,7 @@ final class ClientAuthenticator: @unchecked Sendable {
   private var closedUsers: UserTable? {
     didSet { editionMask &+= 1 << 32 }
   }
-  /// The part of ``edition`` that changes with what the node expects.
+  /// The part of ``edition`` that changes with what the node expects, and with the members' machines.
   private var editionMask = 0
 
   /// The declared users, until the node has applied them. Meanwhile, a client must satisfy both the stored user and the
@@ -122,7 +127,7 @@ final class ClientAuthenticator: @unchecked Sendable {
 
   /// The users that the node has applied; nil if it doesn't know them, or expects others.
   private var appliedUsers: UserTable? {
-    guard let users = summary?.users, !(expectsUsers && users.isOpen) else { return nil }
+    guard let users = summary?.users, !(expectsUsers && users.isDefaultUnrestricted) else { return nil }
     return users
   }
 
@@ -141,8 +146,16 @@ final class ClientAuthenticator: @unchecked Sendable {
     guard source == nil else { return }
     summary = replica.shortcuts as? KeyValueFastPaths
     replica.describeLogins { [summary] in summary?.users.map { $0.entry(for: .anonymous) == nil } }
+    anonymous = AnonymousAccessTracker(of: replica) { [weak self, loop = replica.loop] in
+      self?.accessDidChange(loop)
+    }
+    replica.clientTrust.machines.didChange = { [weak self, loop = replica.loop] in
+      self?.editionMask &+= 1 << 32
+      self?.accessDidChange(loop)
+    }
     source = ReplicaAccess(
       loop: replica.loop, isProtected: { [weak replica] in replica?.isProtected ?? true },
+      level: { [weak replica] in replica?.committedLevel ?? FeatureLevel.lowest },
       users: { [weak self] in self?.appliedUsers },
       currentUsers: { [weak replica] handler in
         guard let replica else { return handler(.failure(.notExecuted(.stopping))) }
@@ -165,7 +178,30 @@ final class ClientAuthenticator: @unchecked Sendable {
   }
 
   /// Whether a client may send commands, as far as this node knows.
-  func isLoggedIn(_ login: Login) -> Bool { users(for: login)?.userPermissions(of: login).needsLogin != true }
+  func isLoggedIn(_ login: Login, on connection: StreamConnection) -> Bool {
+    if login.isAnonymous, refusal(ofAnonymous: connection) != nil { return false }
+    return users(for: login)?.userPermissions(of: login).needsLogin != true
+  }
+
+  /// Returns why a connection isn't served without a login; nil if the rules of `default` decide.
+  func refusal(ofAnonymous connection: StreamConnection, isForPage: Bool = false) -> AnonymousAccess.Refusal?
+  {
+    guard let anonymous else { return .usersUnknown }
+    return anonymous.current.refusal(of: anonymous.source(of: connection), isForPage: isForPage)
+  }
+
+  func mayAddFirstAdministrator(_ connection: StreamConnection) -> Bool {
+    anonymous.map { $0.current.mayAddFirstAdministrator($0.source(of: connection)) } ?? false
+  }
+
+  /// Returns whether a client is kept from managing the cluster because it has no login.
+  func barsManagement(by login: Login, on connection: StreamConnection) -> Bool {
+    guard login.isAnonymous, let anonymous else { return false }
+    return anonymous.current.barsManagement(by: anonymous.source(of: connection))
+  }
+
+  /// Whether the cluster has lost its users, and they haven't been added again.
+  var hasLostUsers: Bool { anonymous?.current.lost != nil }
 
   /// Returns the users if the client's requests need checks, or nil if everything is allowed.
   func users(for login: Login) -> UserTable? {
@@ -210,7 +246,9 @@ final class ClientAuthenticator: @unchecked Sendable {
       guard !isCurrent else { return refuseUnknown(credentials, from: client, as: refusal, handler) }
       return logInAgain(credentials, from: client, ifChangedSince: nil, then: handler)
     }
-    let login = Login(user: user.name, generation: user.generation)
+    // Any password is right for a `default` without one, so it proves nothing.
+    let login =
+      isDefault && user.hasNoPassword ? .anonymous : Login(user: user.name, generation: user.generation)
     // Only a client that passes the usual check learns this result. Otherwise, it could guess passwords without a delay.
     let isReplaced =
       source.users() != nil && pendingUser(user.name)?.accepts(credentials.password, for: user) == false

@@ -32,7 +32,8 @@ extension KeyValueMachine {
     if case .tick = command { return perform(command) }
     // Nodes report on backups themselves, without a user.
     if case .backup(let change) = command, !change.isOfOperator { return perform(command) }
-    var userPermissions = users.userPermissions(of: login)
+    let entry = keyspace.rules.limitsDefault ? users.entry(for: login) : users.storedEntry(for: login)
+    var userPermissions = entry?.userPermissions ?? .beforeLogin
     if userPermissions.isUnrestricted { return perform(command) }
     if !keyspace.rules.followsRedis74, let former = userPermissions.former { userPermissions = former }
     if case .run(let calls, let watched) = command {

@@ -11,9 +11,9 @@ public struct UserTable: Sendable {
     package let user: User
     package let userPermissions: UserPermissions
 
-    init(_ user: User) {
+    init(_ user: User, _ userPermissions: UserPermissions? = nil) {
       self.user = user
-      userPermissions = UserPermissions(user)
+      self.userPermissions = userPermissions ?? UserPermissions(user)
     }
   }
 
@@ -33,6 +33,8 @@ public struct UserTable: Sendable {
   /// An object that copies of the table share until one of them changes.
   private(set) var identity = TableVersionToken()
   private var defaultEntry = untouchedDefault
+  /// `default` as a client without a login gets it, if that is less than its stored rules.
+  private var guestEntry: Entry?
   /// Whether every connection has all permissions without a login.
   package private(set) var isOpen = true
   /// The namespaces that have an owner, in the order of their bytes.
@@ -64,6 +66,20 @@ public struct UserTable: Sendable {
   /// Whether there are any users besides an unchanged `default`.
   package var isTouched: Bool { !entries.isEmpty }
 
+  /// Whether `default` has ever been changed.
+  package var isDefaultStored: Bool { defaultEntry !== Self.untouchedDefault }
+
+  /// Whether `default` is on, and has no password.
+  package var isDefaultOpen: Bool { defaultEntry.user.isOn && defaultEntry.user.hasNoPassword }
+
+  /// Whether the stored rules of `default` allow everything without a password.
+  package var isDefaultUnrestricted: Bool { isDefaultOpen && defaultEntry.userPermissions.isUnrestricted }
+
+  /// Whether an admin has chosen what clients without a login may do.
+  package var isDefaultExplicit: Bool {
+    isDefaultOpen && defaultEntry.user.isExplicit(with: defaultEntry.userPermissions)
+  }
+
   /// The users in the order of their names.
   package var all: [User] {
     let users = entries.map(\.user)
@@ -93,6 +109,12 @@ public struct UserTable: Sendable {
 
   /// Returns the user of a login, or nil if the login isn't valid, or no longer valid.
   package func entry(for login: Login) -> Entry? {
+    let entry = storedEntry(for: login)
+    return entry === defaultEntry ? guestEntry ?? entry : entry
+  }
+
+  /// The same without the limits that an admin's existence puts on `default`.
+  func storedEntry(for login: Login) -> Entry? {
     if login.generation == .max, login == .keyHolder { return Self.keyHolder }
     guard let entry = self[login.user], entry.user.isOn else { return nil }
     guard entry.user.hasNoPassword || login.generation >= max(entry.user.firstValidGeneration, 1) else {
@@ -119,10 +141,15 @@ public struct UserTable: Sendable {
     let position = position(of: User.defaultName)
     let isStored = position < entries.count && entries[position].user.name == User.defaultName
     defaultEntry = isStored ? entries[position] : Self.untouchedDefault
-    isOpen =
-      defaultEntry.user.isOn && defaultEntry.user.hasNoPassword && defaultEntry.userPermissions.isUnrestricted
     ownedNamespaces = Set(entries.compactMap(\.userPermissions.ownedNamespace)).sorted(
       by: LexicographicMemberOrder.precedes)
+    guestEntry = nil
+    if isDefaultOpen, !isDefaultExplicit, hasAdministrator {
+      let user = defaultEntry.user
+      guestEntry = Entry(
+        user, UserPermissions(asGuest: user, defaultEntry.userPermissions, owned: ownedNamespaces))
+    }
+    isOpen = isDefaultUnrestricted && guestEntry == nil
   }
 
   // MARK: - Changing

@@ -203,4 +203,9 @@ struct Rules: Hashable, Sendable {
   /// Whether each namespace works off its own ``GarbageQueues``, and can't grow far beyond its limit. Before, all shared a
   /// ``LegacyGarbageList``. Reads follow the log in this, as in ``storesTrees``.
   var ownsGarbage: Bool { logLevel >= 11 }
+
+  // MARK: - Since version 0.10
+
+  /// Whether an admin's existence keeps `default` from managing the cluster, and out of the namespaces of owners.
+  var limitsDefault: Bool { level >= 12 }
 }

@@ -58,7 +58,7 @@ final class DisklessNodeMembershipFile: Sendable {
     }
   }
 
-  private static func replace(_ path: String, with text: String?) throws(StoreError) {
+  static func replace(_ path: String, with text: String?) throws(StoreError) {
     if let text {
       try VolumeDirectory.makeDirectory(PrivateFile.folder(of: path))
       try PrivateFile.replace(path, with: text)

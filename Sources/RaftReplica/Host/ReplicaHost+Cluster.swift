@@ -21,6 +21,7 @@ extension ReplicaHost {
     frameHook?.note(
       distantPeers: distantPeers(activeSite: standing?.configuration.activeSite ?? options.site))
     context.clusterDidChange(identity: cluster.identity, linkedPeers: cluster.around.linked)
+    trust.follow(standing?.configuration, around: cluster.around)
     for action in cluster.takeActions() where !isStopped { carryOut(action) }
     forks.note(committed: standing?.committed?.configuration)
     if let deadline = cluster.nextDeadline { clusterAlarm.fire(by: deadline, on: loop) }

@@ -20,6 +20,7 @@ extension ReplicaHost: TransportDelegate {
       $0.linkUp(peer.node, trafficClass, reading: peer.identity.level, running: peer.identity.machineVersion)
     }
     guard trafficClass == .consensus else { return }
+    trust.machines.refresh()
     duplicates.noteLink(to: peer.address)
     schemas?.note(peer.identity)
     measurements.clientAddresses.note(peer.identity, keeping: isMember)
@@ -41,6 +42,7 @@ extension ReplicaHost: TransportDelegate {
     if let node, !transport.hasLink(to: node, class: trafficClass) {
       _ = withDriver { $0.linkDown(node, trafficClass) }
       frameHook?.linkDown()
+      trust.machines.refresh()
     } else if trafficClass == .bulk {
       _ = withDriver { $0.didLoseBulkLink() }
     }
@@ -152,6 +154,7 @@ extension ReplicaHost {
     }
     if isNewSecond {
       certificates.check()
+      trust.machines.refreshIfOld()
       shareLastSecond()
       displaceDisconnectedReads()
       releaseReplacedState()

@@ -105,11 +105,12 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let snapshots: SnapshotExporter
   let tenants: TenantWorkExchange
   let timeouts: TimeoutTuner
+  let trust: ClientTrust
   let health: MemberHealthExchange
 
   var status: NodeStatus {
     noticeVersion()
-    return reporter.status(in: cluster, dataPolicy: dataPolicy)
+    return reporter.status(in: cluster, dataPolicy: dataPolicy, trust: trust)
   }
   var isJoining: Bool { cluster.isJoining }
   var isStopped: Bool { shutdown.isStopped }
@@ -168,6 +169,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     snapshots = SnapshotExporter(context, shutdown: shutdown, held: held)
     tenants = TenantWorkExchange(context, measurements: measurements, machine: machine)
     timeouts = TimeoutTuner(context, measurements: measurements, disk: disk, members: members)
+    trust = ClientTrust(context) { [notable = observers.notable] in notable.send($0) }
     health = MemberHealthExchange(context, measurements: measurements, space: space, readiness: readiness)
     reporter = StatusReporter(
       context, measurements: measurements, disk: disk, space: space, clock: clock, health: health,

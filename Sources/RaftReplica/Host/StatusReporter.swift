@@ -37,7 +37,9 @@ final class StatusReporter {
   }
 
   /// Returns the current status of this node.
-  func status(in cluster: ClusterMembership, dataPolicy: ReportedMaxmemorySettings) -> NodeStatus {
+  func status(in cluster: ClusterMembership, dataPolicy: ReportedMaxmemorySettings, trust: ClientTrust)
+    -> NodeStatus
+  {
     context.loop.preconditionOnLoop()
     var status = context.running?.driver.status ?? NodeStatus()
     status.id = context.identity.node
@@ -52,6 +54,7 @@ final class StatusReporter {
     status.isSynced = context.identity.store == .durable ? disk.isLogSynced : nil
     status.isEncrypted = context.transport.isProtected
     status.needsLogin = measurements.needsLogin?()
+    trust.add(to: &status)
     status.space = space.volume
     status.founders = cluster.founders
     if cluster.around.given.isEmpty, cluster.around.joinAddresses.isEmpty, status.members.count > 1 {

@@ -180,6 +180,10 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var foundsWithLeaseReads = false
   /// The server for operators, which RaftServer's `servesOperators` sets.
   package var operatorService: OperatorServiceHook?
+  /// The networks whose clients are served without a login or a key, such as `10.0.0.0/24`, `fd00::/64` or a single address.
+  /// Loopback always is, and so are the members' machines while the cluster has neither a key nor users. Trusting a gateway or
+  /// proxy trusts everybody behind it. Default none.
+  public var trustedNetworks: [String] = []
   /// The seed that, with the replica's address, decides its random timeouts; nil takes one from the system. A replica's ID is
   /// always random. To repeat a whole run, use `TestCluster` of RaftTesting.
   public var seed: UInt64?
@@ -269,11 +273,18 @@ public struct ReplicaOptions: Hashable, Sendable {
     if let clusterName, !ClusterName.isValid(clusterName) {
       faults.append("clusterName is '\(clusterName)' and must be \(ClusterName.rule)")
     }
-    faults += faultsOfSite + (checks?.faults ?? [])
+    faults += faultsOfSite + faultsOfTrust + (checks?.faults ?? [])
     do { _ = try raft.validated() } catch { faults += error.faults }
     do { _ = try transport.validated() } catch { faults += error.faults }
     guard faults.isEmpty else { throw ReplicaOptionsError(faults: faults) }
     return self
+  }
+
+  private var faultsOfTrust: [String] {
+    trustedNetworks.compactMap { network in
+      do { _ = try IPNetwork(network) } catch { return "trustedNetworks: \(error)" }
+      return nil
+    }
   }
 
   private var faultsOfSite: [String] {

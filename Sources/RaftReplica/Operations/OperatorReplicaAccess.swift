@@ -8,6 +8,7 @@ package protocol OperatorReplicaAccess: BackupSource {
   var recentActivity: StatusPageHistory { get }
   var unreadyReason: String? { get }
   var isProtected: Bool { get }
+  var clientTrust: ClientTrust { get }
   var isWithdrawn: Bool { get }
   var isStateInDoubt: Bool { get }
   /// Whether this node is testing whether it can write backups. Only one test runs at a time.

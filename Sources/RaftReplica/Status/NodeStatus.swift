@@ -77,6 +77,9 @@ public struct NodeStatus: Hashable, Sendable {
   package var isEncrypted: Bool?
   /// Whether clients must log in; nil if the node knows no users, and before version 0.6.
   package var needsLogin: Bool?
+  /// The networks that the node trusts, and the other addresses that it has lately refused to serve without a login.
+  package var trustedNetworks: [String] = []
+  package var refusedAddresses: [String] = []
   /// True if the node was started without peers, and has other members now; nil otherwise.
   package var lacksPeers: Bool?
   /// The options on which all nodes should agree, each as `name=value`; empty before version 0.8, and for an embedded replica.
@@ -143,6 +146,8 @@ extension NodeStatus: JSONRecord {
     fields.pass("synced", ifAny: &isSynced)
     fields.pass("encrypted", ifAny: &isEncrypted)
     fields.pass("needs_login", ifAny: &needsLogin)
+    fields.pass("trusted", ifAny: &trustedNetworks)
+    fields.pass("refused", ifAny: &refusedAddresses)
     fields.pass("lacks_peers", ifAny: &lacksPeers)
     fields.pass("shared_options", ifAny: &sharedOptions)
     fields.pass("memory_limit", ifAny: &memoryLimit)

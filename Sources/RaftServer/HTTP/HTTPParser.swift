@@ -16,11 +16,15 @@ package struct HTTPRequest: Hashable, Sendable {
   /// The value of the `Host` header, in lower case.
   var host = ""
 
-  /// Returns whether the client has called the node by an IP address, `localhost`, or the host of one of `addresses`.
+  /// The endings of names that nobody can register.
+  private static let privateSuffixes = [".localhost", ".internal", ".svc", ".cluster.local"]
+
+  /// Returns whether the client has called the node by an IP address, a private name, or the host of one of `addresses`.
   /// Any other name may be that of a web site, which has pointed it at the node to read the answers.
   package func isAddressed(toOneOf addresses: [String]) -> Bool {
     let name = host.prefix { $0 != ":" }
-    return name == "localhost" || name.hasPrefix("[") || name.allSatisfy { "0123456789.".contains($0) }
+    return !name.contains(".") || name.hasPrefix("[") || name.allSatisfy { "0123456789.".contains($0) }
+      || Self.privateSuffixes.contains { name.hasSuffix($0) }
       || addresses.contains { $0.lowercased().hasPrefix("\(name):") }
   }
 
@@ -166,16 +170,22 @@ package struct HTTPParser {
 
   /// Returns whether the first line of a connection is HTTP, or nil if more of it is needed.
   ///
-  /// `GET` is also a Redis command, so the method alone isn't enough.
+  /// Only its end tells. `GET` is also a Redis command, and a web page can choose any method, such as `SET`.
   package static func speaksHTTP(_ bytes: Bytes) -> Bool? {
-    let methods = ["GET ", "HEAD ", "OPTIONS ", "PUT ", "DELETE ", "PATCH ", "TRACE "].map { Bytes($0.utf8) }
-    guard methods.contains(where: { $0.starts(with: bytes.prefix($0.count)) }) else { return false }
-    guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else {
-      return bytes.count < headBytesMax ? nil : false
+    if let first = bytes.first, !(0x61...0x7A).contains(first | 0x20) { return false }
+    let head = bytes.prefix(headBytesMax)
+    guard let end = head.firstIndex(of: UInt8(ascii: "\n")) else {
+      return bytes.count < headBytesMax ? nil : mayBeginRequestLine(head)
     }
-    let line = bytes[..<end]
-    let last = line.split(separator: UInt8(ascii: " ")).last ?? []
+    let last = head[..<end].split(separator: UInt8(ascii: " ")).last ?? []
     return isVersion(last.last == UInt8(ascii: "\r") ? last.dropLast() : last)
+  }
+
+  /// Whether an overlong line may still end like HTTP. Otherwise, a page could pad its path until the line counts as a Redis command.
+  private static func mayBeginRequestLine(_ head: ArraySlice<UInt8>) -> Bool {
+    let words = head.split(separator: UInt8(ascii: " "), maxSplits: 2, omittingEmptySubsequences: false)
+    guard words.count > 1, words[1].first ?? UInt8(ascii: "/") == UInt8(ascii: "/") else { return false }
+    return words.count == 2 || "HTTP/1.".utf8.starts(with: words[2].prefix(7))
   }
 }
 

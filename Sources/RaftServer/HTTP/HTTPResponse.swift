@@ -62,6 +62,10 @@ package struct HTTPResponse {
 }
 
 extension HTTPResponse {
+  /// The reason why a request with a foreign `Host` is refused.
+  package static let foreignHost =
+    "a web site may have pointed this host name at the node; call the node by its IP address"
+
   /// Creates the response for a connection that the node closes.
   package init(closing refusal: ClientRefusalReason) {
     switch refusal {

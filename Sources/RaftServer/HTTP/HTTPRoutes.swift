@@ -14,6 +14,13 @@ extension OperatorReplicaAccess {
     return true
   }
 
+  /// Returns whether a request names the node as no web site can. Only such a request gets a page without a password or a certificate.
+  package func isAddressed(by request: HTTPRequest) -> Bool {
+    let status = currentStatus
+    let members = status.members.flatMap { [$0.address, $0.clientAddress ?? $0.address] }
+    return request.isAddressed(toOneOf: members + [status.address])
+  }
+
   private func answerReadiness(then send: @escaping (HTTPResponse) -> Void) {
     if let reason = unreadyReason { return send(HTTPResponse(.unavailable, reason)) }
     // Only a read shows how far the leader is ahead. Counter-example to going by the own commit index: a node restarts

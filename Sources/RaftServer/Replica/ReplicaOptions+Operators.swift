@@ -4,7 +4,7 @@ extension ReplicaOptions {
   /// Whether the replica's address answers the `raftnode` commands, and serves the status page, `/metrics` and the health
   /// routes. The replica then also makes scheduled backups. Must be the same on all nodes. Default false.
   ///
-  /// Without `security`, anyone who reaches the address can copy the state and change the members. See
+  /// Without `security`, it serves only loopback, the members' machines and ``trustedNetworks``, apart from the health routes. See
   /// <doc:OperatingYourCluster>.
   public var servesOperators: Bool {
     get { operatorService != nil }

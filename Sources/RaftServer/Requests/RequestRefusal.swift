@@ -99,6 +99,7 @@ package struct RequestRefusal: Error, Hashable, Sendable {
   package static let loginRequired =
     "this needs a login: send \"auth\":[user,password] with the request, or a login before it"
   package static let forbidden = "this user may not do that"
+  package static let guestAdvice = "this cluster has an admin, so log in as a user who may"
   /// The error of a node that is outvoted, being repaired, or fenced.
   package static let withdrawn = RequestRefusal(
     .notReady,

@@ -35,6 +35,15 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
     return connection.certificate.map { $0.isForNodes ? .managing : .watching } ?? .probing
   }
 
+  /// Returns why the client isn't served; nil if its ``userPermissions`` decide. With a key, no address replaces a certificate.
+  private func refusalOfAddress() -> String? {
+    guard !replica.isProtected,
+      let refusal = AnonymousAccess(hasKey: false).refusal(of: replica.clientTrust.source(of: connection))
+    else { return nil }
+    replica.clientTrust.noteRefusal(of: connection)
+    return refusal.advice(for: connection.remoteIP, isEmbedded: true)
+  }
+
   func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard timer != nil else { return }
     if isJSON { receive(json: bytes) } else { receive(http: bytes) }
@@ -49,6 +58,7 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
     endReceiving()
     do throws(RequestRefusal) {
       let request = try OperatorRequest(json.takeDocument())
+      if let advice = refusalOfAddress() { throw request.refusal(.forbidden, advice) }
       try request.carryOut(on: replica, with: userPermissions, from: connection.remoteAddress) {
         [weak self] in
         self?.finish($0)
@@ -70,6 +80,10 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
       guard userPermissions >= .watching else {
         return send(
           HTTPResponse(.forbidden, "this needs a client certificate of the cluster; see raftnode key client"))
+      }
+      if let advice = refusalOfAddress() { return send(HTTPResponse(.forbidden, advice)) }
+      guard replica.isProtected || replica.isAddressed(by: request) else {
+        return send(HTTPResponse(.forbidden, HTTPResponse.foreignHost))
       }
       send(replica.page(at: request.path, withNames: userPermissions == .managing))
     } catch {

@@ -13,7 +13,7 @@ package enum RedisConfDirectiveAdvice {
       "user aclfile acl-pubsub-default",
       "create users with raftnode user add or ACL SETUSER, or declare them in the --provision file"
     ),
-    ("protected-mode", "to keep strangers out, use --key FILE and raftnode user add"),
+    ("protected-mode", "it is always on; to serve other machines without a login, use --trust NETWORK"),
     (
       "rename-command enable-debug-command enable-module-command enable-protected-configs",
       "to deny a command, use ACL SETUSER NAME -COMMAND"

@@ -285,7 +285,7 @@ actor ProvisionReconciler {
   private func userChanges(_ consistency: ReadConsistency, at level: UInt8) async throws -> Changes {
     var changes = Changes()
     let table = try await users(consistency)
-    changes.isOpen = table.isOpen
+    changes.isOpen = table.isDefaultUnrestricted
     // This is read last, because a split closes a namespace before it removes its users. The file would bring those back.
     let claims = try await figures(consistency).claims
     for user in file.users {

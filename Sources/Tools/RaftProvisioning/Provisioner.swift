@@ -190,7 +190,7 @@ package actor Provisioner {
       // A misspelled `user remove default` is valid, and removes nobody.
       if !file.users.isEmpty, outcome.isOpen {
         logger.warning(
-          "--provision: anonymous clients still have all permissions; to require a login, declare 'user remove default'"
+          "--provision: clients on loopback and in --trust still need no login; to require one, declare 'user remove default'"
         )
       }
     }

@@ -44,6 +44,7 @@ final class SimulatedProcess: @unchecked Sendable {
   /// Returns limits so low that a few seconds reach them, unless the plan is calm.
   private static func options(_ plan: NodeSimulationPlan) -> ReplicaOptions {
     var options = ReplicaOptions()
+    options.trustedNetworks = [SocketNetwork.allHosts]
     options.foundsWithLeaseReads = plan.usesLeases
     if plan.isUncongested { return options }
     (options.commandBytesMax, options.largeCommandBytesMax) = (commandBytesMax, 1 << 20)

@@ -29,6 +29,9 @@ package final class SocketNetwork {
 
   package func host(at address: String) -> Int? { machines.indices.first { Self.address(of: $0) == address } }
 
+  /// The network of all hosts, those of clients too.
+  package static var allHosts: String { "10.0.0.0/24" }
+
   package static func address(of host: Int) -> String { "10.0.0.\(host + 1):5000" }
 }
 

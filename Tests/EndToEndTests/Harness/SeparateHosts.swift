@@ -72,8 +72,8 @@ final class SeparateHosts: Sendable {
     try addresses.enumerated().map { number, address in
       let peers = addresses.filter { $0 != address }.joined(separator: ",")
       return try start(
-        try BuiltProduct.path("raftnode"), ["--ip", address, "--peers", peers] + steadied(options), on: number
-      )
+        try BuiltProduct.path("raftnode"),
+        ["--ip", address, "--peers", peers, "--trust", "10.213.0.0/16"] + steadied(options), on: number)
     }
   }
 

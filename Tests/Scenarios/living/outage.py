@@ -36,6 +36,7 @@ def start(executable: str, folder: str, stack: ExitStack) -> None:
             ip -n {host} address add {host}/24 dev eth0; ip -n {host} link set eth0 up; ip -n {host} link set lo up""")
         peers = ",".join(f"{peer}:{PORT}" for peer in HOSTS)
         options = ["--ip", f"{host}:{PORT}", "--peers", peers, "--volume", f"{folder}/{host}", "--store", "database"]
+        options += ["--trust", "10.98.0.254"]
         node = subprocess.Popen(["ip", "netns", "exec", host, executable, *options], stderr=subprocess.DEVNULL)
         stack.callback(node.wait)
         stack.callback(node.kill)

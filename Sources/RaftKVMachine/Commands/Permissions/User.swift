@@ -4,8 +4,8 @@ import RaftStateMachine
 /// A user's stored passwords and rules.
 ///
 /// Layout, integers little-endian: version (1 byte, 1), flags (1: 1 on, 2 no password, 4 and 8 Redis's
-/// `sanitize-payload` and its opposite, 16 all databases, 32 owner), generation (8), lowest valid generation of a login
-/// (8), and name. Lists of passwords, command rules, key patterns, channel patterns, and databases follow,
+/// `sanitize-payload` and its opposite, 16 all databases, 32 owner, 64 explicit), generation (8), lowest valid generation
+/// of a login (8), and name. Lists of passwords, command rules, key patterns, channel patterns, and databases follow,
 /// each with a 4-byte length. Each key pattern has its access (1 byte) before it.
 package struct User: ByteCodable, Hashable {
   /// The properties of a user besides its rules.
@@ -21,6 +21,8 @@ package struct User: ByteCodable, Hashable {
     package static let allDatabases = Flags(rawValue: 16)
     /// The user sees its only database as a server of its own. It needs feature level 11.
     package static let owner = Flags(rawValue: 32)
+    /// An admin has said that `default` needs no password. It needs feature level 12.
+    package static let explicit = Flags(rawValue: 64)
   }
 
   /// The access to keys that a pattern grants.
@@ -172,6 +174,7 @@ public struct UserChange: ByteCodable, Hashable {
 extension User {
   /// The feature level that the log needs for this user. Version 0.3 can't read a rule with a later command.
   var level: UInt8 {
+    guard !flags.contains(.explicit) else { return FeatureLevel.ofLimitedDefault }
     guard !flags.contains(.owner) else { return FeatureLevel.ofOwners }
     return commands.map(ACLRuleCommands.level).filter { $0 > 5 }.max() ?? 2
   }

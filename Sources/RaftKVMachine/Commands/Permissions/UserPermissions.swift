@@ -55,6 +55,10 @@ package final class UserPermissions: Sendable {
   private let allowsAllChannels: Bool
   /// The allowed databases by name; nil for all.
   private let databases: [Bytes]?
+  /// The databases that are excluded, whatever ``databases`` says.
+  private let closedDatabases: Set<Bytes>
+  /// Whether these are the permissions of a client without a login, in a cluster that has an admin.
+  package let isGuest: Bool
   /// The same as ``User/soleNamespace`` and ``User/ownedNamespace``.
   package let soleNamespace: Bytes?
   package let ownedNamespace: Bytes?
@@ -65,8 +69,19 @@ package final class UserPermissions: Sendable {
 
   convenience init(_ user: User) { self.init(user, former: UserPermissions(user, former: nil)) }
 
-  private init(_ user: User, former: UserPermissions?, needsLogin: Bool = false) {
+  /// Narrows the permissions of `default`, so that it neither manages the cluster nor reaches the namespaces of owners.
+  convenience init(asGuest user: User, _ stored: UserPermissions, owned: [Bytes]) {
+    var user = user
+    // Libraries read settings when they connect.
+    user.commands += ["-@admin"] + (stored.allows("config|get") ? ["+config|get"] : [])
+    // Owners call the shared functions, which then run in their namespaces.
+    if !owned.isEmpty { user.commands += ["-function|load", "-function|delete", "-function|flush"] }
+    self.init(user, former: UserPermissions(user, former: nil, closed: owned), closed: owned)
+  }
+
+  private init(_ user: User, former: UserPermissions?, needsLogin: Bool = false, closed: [Bytes]? = nil) {
     (self.needsLogin, self.former, isFormer) = (needsLogin, former, former == nil)
+    (closedDatabases, isGuest) = (Set(closed ?? []), closed != nil)
     var allowed = former?.commands ?? AllowedCommandSet(rules: user.commands)
     if former == nil, user.flags.contains(.owner) { allowed.confineToOwner() }
     (commands, soleNamespace, ownedNamespace) = (allowed, user.soleNamespace, user.ownedNamespace)
@@ -75,7 +90,7 @@ package final class UserPermissions: Sendable {
     channels = former?.channels ?? user.channels.map { ($0, GlobPattern($0)) }
     allowsAllChannels = user.channels == User.untouchedDefault.channels
     databases = user.flags.contains(.allDatabases) ? nil : user.databases
-    limitsData = !allowsAllKeys || databases != nil
+    limitsData = !allowsAllKeys || databases != nil || closed?.isEmpty == false
     limitsArguments = limitsData || !allowsAllChannels
     isUnrestricted = user.commands == ["+@all"] && !limitsArguments
   }
@@ -110,6 +125,7 @@ package final class UserPermissions: Sendable {
   package func allows(namespace: Bytes?) -> Bool { (try? checkDatabase(namespace)) != nil }
 
   func checkDatabase(_ name: Bytes?) throws(PermissionDenial) {
+    if !closedDatabases.isEmpty, name.map(closedDatabases.contains) ?? true { throw .database }
     guard let databases else { return }
     guard let name, databases.contains(name) else { throw .database }
   }
@@ -210,7 +226,7 @@ package final class UserPermissions: Sendable {
     if ownedNamespace != nil {
       // ``DatabaseMap`` gives an owner no other database to name.
       if !info.isConnection || info.name == "watch" { try checkDatabase(namespace) }
-    } else if databases != nil {
+    } else if databases != nil || !closedDatabases.isEmpty {
       // Outside the log, the command itself rejects a number that the cluster lacks.
       let count =
         meter.settings?[.databases] ?? (isFormer ? NumberedDatabases.count : NumberedDatabases.countMax)

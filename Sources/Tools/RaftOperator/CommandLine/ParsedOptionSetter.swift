@@ -1,6 +1,7 @@
 import ArgumentParser
 import RaftKVMachine
 import RaftProcess
+import RaftTransport
 
 /// A set of values that options change. A new instance has the defaults, which the help shows.
 package protocol CommandLineOptionValues: Sendable {
@@ -85,6 +86,23 @@ extension Option {
           throw UsageError("\(option) is '\(text)'; it must be \(list)")
         }
         target[keyPath: path] = choice
+      }
+    }
+  }
+
+  /// Creates an option whose value is a list of networks.
+  package init<Target: CommandLineOptionValues>(
+    networks path: any WritableKeyPath<Target, [String]> & Sendable, _ help: String
+  ) where Value == ParsedOptionSetter<Target>? {
+    self.init(help: ArgumentHelp("\(help) (default: none)", valueName: "network,...")) { text in
+      ParsedOptionSetter(value: text) { option, target throws(UsageError) in
+        var networks: [String] = []
+        for word in ArgumentParsing.list(text) {
+          do throws(IPNetwork.ParsingError) { networks.append(try IPNetwork(word).description) } catch {
+            throw UsageError("\(option): \(error)")
+          }
+        }
+        target[keyPath: path] = networks
       }
     }
   }

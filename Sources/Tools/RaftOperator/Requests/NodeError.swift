@@ -95,7 +95,10 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
     case .nobody(let errors): errors.map(Self.withoutAdvice).joined(separator: "; ")
     case .refused(let failure) where failure.code == "not_leader":
       "the node knows no leader at the moment (not_leader, \(failure.outcome))"
-    case .refused(let failure) where failure.code == "login_required":
+    // A login can't help in a cluster without users, so the node then names another step.
+    case .refused(let failure)
+    where failure.code == "login_required"
+      && !["--trust", "user add"].contains(where: { failure.message.contains($0) }):
       "the cluster requires a login: add --user NAME, and set the password in \(PasswordInput.variable) (login_required, \(failure.outcome))"
     case .refused(let failure) where failure.code == "tls_required":
       "the cluster accepts only encrypted connections: add --key FILE with its key, or set \(NodeTLSSettings.variable)"

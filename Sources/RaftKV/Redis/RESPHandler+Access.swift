@@ -1,0 +1,26 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+extension RESPHandler: ListeningClient {
+  var listensWithoutAccess: Bool {
+    accessRefusal(as: client.state.session.login) != nil && (isListening || awaitsChanges || tracking.isOn)
+  }
+
+  func dropIfWithoutAccess() {
+    guard !isOver, listensWithoutAccess, let refusal = anonymousRefusal else { return }
+    let text = "\(PermissionDenial.loginRequired.text) \(report(refusal).advice)"
+    end(telling: RESPWriter.encoded(.error(text), version: 2), .permissions)
+  }
+}
+
+extension RESPRequestDispatcher {
+  /// Returns the error for a client that isn't served without a login; nil if the rules of its user decide.
+  func accessRefusalText() -> String? {
+    guard let handler = slots, let refusal = handler.accessRefusal(as: session.login) else { return nil }
+    let (advice, isTransient) = handler.report(refusal)
+    guard isTransient else { return "\(PermissionDenial.loginRequired.text) \(advice)" }
+    let failure = TransientFailure.notExecuted(advice)
+    return errorText(for: .transient(failure)) ?? failure.text
+  }
+}

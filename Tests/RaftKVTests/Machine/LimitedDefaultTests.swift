@@ -1,0 +1,94 @@
+import RaftCore
+import RaftKVSupport
+import RaftServer
+import Testing
+
+@testable import RaftKV
+@testable import RaftKVMachine
+
+extension MachineLog {
+  /// Changes a user as a node does for the holder of the key.
+  fileprivate mutating func manage(_ name: String, _ rules: String) throws {
+    var user = machine.users[Bytes(name.utf8)]?.user ?? User(name: Bytes(name.utf8))
+    let words = rules.utf8.split(separator: 0x20).map { Bytes($0) }
+    try user.apply(words)
+    user.note(rules: words, by: Login.keyHolder.user, at: level)
+    let command = KeyValueCommand.users([UserChange(name: user.name, expected: user.generation, user: user)])
+    #expect(KeyValueMachine.level(of: command) <= level)
+    #expect(apply(.by(.keyHolder, command)) == .made(version: revision, []))
+  }
+
+  fileprivate mutating func addAdministrator() throws {
+    try manage("root", "on ~* &* +@all #\(String(repeating: "a", count: 96))")
+  }
+}
+
+@Suite("The user default in a cluster with an admin")
+struct LimitedDefaultTests {
+  @Test("from level 12, the log keeps it from the namespaces of owners", arguments: [UInt8(11), 12])
+  func owners(level: UInt8) throws {
+    var log = MachineLog()
+    log.level = level
+    try log.addOwner(of: "shop")
+    #expect(log.run("@shop SET a 1") == .ok)
+    try log.addAdministrator()
+    for line in [
+      "@shop SET a 2", "@shop GET a", "EVAL redis.call('select','shop') 0", "COPY a a DB shop", "FLUSHALL",
+      "FUNCTION FLUSH",
+    ] {
+      let reply = log.run(line)
+      #expect("\(reply)".contains("NOPERM") == (level >= 12), "\(line): \(reply)")
+    }
+    #expect(log.run("SET a 3") == .ok && log.run("@blog SET a 3") == .ok)
+    let removal = log.apply(.users([UserChange(name: Bytes("nobody".utf8), expected: 0, user: nil)]))
+    #expect((removal == .made(version: log.revision, [])) == (level < 12))
+  }
+
+  @Test(
+    "its rules are explicit if an admin says nopass, or if they name all that they allow",
+    arguments: [
+      ("on", false, false), ("-flushall", false, false), ("-@dangerous", false, false),
+      ("nopass", false, true), ("reset on nopass ~* +@all", false, true), ("-@all +get", true, true),
+      ("reset on nopass +sentinel +ping", true, true), ("nopass off", false, false),
+    ])
+  func explicit(rules: String, atLevel11: Bool, atLevel12: Bool) throws {
+    for (level, expected) in [(UInt8(11), atLevel11), (12, atLevel12)] {
+      var log = MachineLog()
+      log.level = level
+      try log.addAdministrator()
+      try log.manage("default", rules)
+      #expect(log.machine.users.isDefaultExplicit == expected, "level \(level)")
+      #expect(log.machine.users.entry(for: .anonymous)?.userPermissions.isGuest != expected)
+    }
+  }
+
+  @Test("its limits grant nothing that its rules deny")
+  func narrowing() throws {
+    var log = MachineLog()
+    try log.addAdministrator()
+    #expect(log.machine.users.userPermissions(of: .anonymous).allows("config|get"))
+    try log.manage("default", "-config|get")
+    #expect(!log.machine.users.userPermissions(of: .anonymous).allows("config|get"))
+  }
+
+  @Test("users count as lost only if the node's state has started again without them")
+  func lostUsers() throws {
+    var log = MachineLog()
+    let none = log.machine.users
+    try log.addAdministrator()
+    let some = log.machine.users
+    try log.manage("default", "off")
+    let closed = log.machine.users
+
+    var detector = LostUsersDetector(saved: .noUsers)
+    let steps: [(UserTable, life: Int, saved: LoginRequirement, lost: LoginRequirement?)] = [
+      (some, 0, .users, nil), (none, 0, .noUsers, nil), (some, 0, .users, nil), (none, 1, .users, .users),
+      (some, 1, .users, nil), (closed, 1, .login, nil), (none, 2, .login, .login), (some, 2, .login, .login),
+      (closed, 2, .login, nil),
+    ]
+    for (position, step) in steps.enumerated() {
+      detector.note(step.0, life: step.life)
+      #expect(detector.saved == step.saved && detector.lost == step.lost, "step \(position)")
+    }
+  }
+}
