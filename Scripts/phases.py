@@ -192,7 +192,9 @@ def upgrades(_: list[Test]) -> list[Check]:
     """The comparison runs alone. Otherwise, its many nodes would starve those of the trials into elections."""
     comparison = scenario("releases", f"compare-releases.py {RELEASE}")
     comparison.after = "upgrades"
-    return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000), comparison]
+    trust = scenario("upgrade with trust", "upgrade-with-trust.py .build/debug/raftnode")
+    trust.after = "releases"
+    return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000), comparison, trust]
 
 
 def packages(_: list[Test]) -> list[Check]:

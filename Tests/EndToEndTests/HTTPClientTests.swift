@@ -137,11 +137,12 @@ extension EndToEnd {
         let redis = try RedisSocket(to: node.port.number)
         #expect(try get("/metrics", of: node).status == "200")
         for rules in [
-          ["root", "on", ">r", "~*", "+@all"], ["viewer", "on", ">v", "+info"], ["app", "on", ">a", "+get"],
+          ["viewer", "on", ">v", "+info"], ["app", "on", ">a", "+get"], ["root", "on", ">r", "~*", "+@all"],
         ] {
           try redis.send(RedisSocket.encoded((["ACL", "SETUSER"] + rules).map { Array($0.utf8) }))
           #expect(String(decoding: try redis.reply(), as: UTF8.self) == "+OK\r\n")
         }
+        #expect(try redis.ask("AUTH", "root", "r") == "+OK\r\n")
         #expect(try redis.ask("ACL", "SETUSER", "default", "off") == "+OK\r\n")
         #expect(try get("/livez", of: node).status == "200")
         #expect(try get("/readyz", of: node).status == "200")

@@ -71,7 +71,8 @@ struct AnonymousAccessTests {
   func embedded() async throws {
     var options = ReplicaOptions()
     (options.servesOperators, options.trustedNetworks) = (true, ["10.8.0.0/24", "fd00:8::/32"])
-    let (endpoint, source) = (try Endpoint(reservedAddress()), Mutex(""))
+    let endpoint = try Endpoint(reservedAddress())
+    let source = Mutex("")
     // Each connection counts as one from `source`, and is then left to the operators' server.
     let replica = try await Replica.start(Switch(), at: endpoint.description, options: options) {
       _, connection, _ in

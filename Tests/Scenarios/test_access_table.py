@@ -13,7 +13,7 @@ pytestmark = pytest.mark.skipif(not has_namespaces(), reason="it needs root, uns
 TLS_PORT, SENTINEL_PORT = 6380, 26379
 LOGIN = ("app", "word")
 EVERYBODY = {"local", "member", "trusted", "stranger"}
-# Each change of the users, and the sources that are then served without a login. With a key, members count as strangers.
+# Each change of the users, and the sources that are then served without a login. With a key, members are strangers.
 STAGES = [
     ("", {"local", "member", "trusted"}),
     ("app on >word ~* +@read +info", {"local", "trusted"}),
@@ -60,7 +60,7 @@ class Route:
 
 
 def start(network: Network, has_key: bool, has_trust: bool) -> list[RemoteNode]:
-    """The first node listens on IPv6, so it sees IPv4 clients as mapped. The third is a member under its IPv6 address."""
+    """The first node listens on IPv6, so it sees IPv4 clients as mapped. The third has an IPv6 address."""
     common = ["--peers", "10.0.0.1:5000,10.0.0.2:5000,[fd00::3]:5000", "--election-timeout", "1"]
     common += ["--unixsocket", "socket", "--sentinel-port", str(SENTINEL_PORT)]
     if has_trust:

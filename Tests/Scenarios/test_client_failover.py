@@ -129,6 +129,7 @@ def test_only_a_member_gets_the_password(raftnode, node, tmp_path):
         with given.redis() as client:
             client.insist("SET", "k", 0)
             client.insist("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all")
+            client.insist("AUTH", "app", "secret")
             client.insist("ACL", "SETUSER", "default", "off")
         shell.environment.update(RAFTNODE_USER="app", RAFTNODE_PASSWORD="secret")
         shell.start(f"raftnode watch k --current --ip {given.address} > changes 2> notes")

@@ -27,7 +27,7 @@ def test_users_behind_one_address_log_in_together(raftnode: Path) -> None:
     with Cluster(raftnode, 1, store="memory") as cluster, ExitStack() as stack:
         clients = [stack.enter_context(cluster.nodes[0].redis()) for _ in range(200)]
         for user in range(40):
-            clients[0].insist("ACL", "SETUSER", f"user{user}", "on", f">secret{user}", "+@all")
+            clients[0].insist("ACL", "SETUSER", f"user{user}", "on", f">secret{user}", "+@read")
         for number, client in enumerate(clients):
             client.send([["AUTH", f"user{number % 40}", f"secret{number % 40}"]])
         assert sum(client.read().is_error for client in clients) == 0

@@ -117,7 +117,7 @@ def test_an_admin_finds_and_closes_the_clients_of_a_namespace(cluster):
 
 def test_a_subscriber_is_disconnected_when_its_user_becomes_an_owner(cluster):
     admin = connect(cluster.nodes[0])
-    admin.execute_command("ACL SETUSER", "moving", "on", ">secret", "~*", "&*", "+@all", "db=moving")
+    admin.execute_command("ACL SETUSER", "moving", "on", ">secret", "~*", "&*", "+@all", "-acl", "db=moving")
     with cluster.nodes[1].redis() as listener:
         listener.insist("AUTH", "moving", "secret")
         listener.insist("SUBSCRIBE", "news")

@@ -54,7 +54,8 @@ def check_log(cluster: Cluster, client: RedisClient) -> None:
 
     eventually("all hear each other", lambda: all(len(data(n, "/activity", "")["nodes"]) == 3 for n in cluster.nodes))
     address = f"address 127.0.0.1:{client.socket.getsockname()[1]}, revision "
-    for name, rules in USERS.items():
+    # The admin comes last, because default then no longer manages users.
+    for name, rules in reversed(USERS.items()):
         client.insist("ACL", "SETUSER", name, "on", ">sesame", *rules.split())
         await_line(f'added user "{name}": user "default", {address}')
     client.insist("AUTH", "root", "sesame")

@@ -151,7 +151,7 @@ def test_a_node_whose_file_is_refused_serves_no_data(raftnode: Path) -> None:
     with Cluster(raftnode, 1, arguments=["--request-timeout", "1s"]) as cluster:
         (node,) = cluster.nodes
         assert call(node, "ACL SETUSER root on >secret ~* &* +@all", "default") == b"+OK\r\n"
-        assert call(node, "ACL SETUSER app on >secret ~* +@write", "default") == b"+OK\r\n"
+        assert call(node, "ACL SETUSER app on >secret ~* +@write") == b"+OK\r\n"
         assert call(node, "ACL SETUSER default off") == b"+OK\r\n"
         assert node.stop() == 0
         declare(cluster, "user remove root\nconfig set maxmemory 1gb")
@@ -592,7 +592,7 @@ def test_a_point_in_time_with_declared_users(raftnode: Path, archive: Archive, t
 def test_a_restored_default_user_admits_nobody(raftnode: Path, tmp_path: Path) -> None:
     with Cluster(raftnode, 1) as original:
         assert call(original.nodes[0], "ACL SETUSER root on >former ~* &* +@all", "default") == b"+OK\r\n"
-        assert call(original.nodes[0], "ACL SETUSER default -flushall", "default") == b"+OK\r\n"
+        assert call(original.nodes[0], "ACL SETUSER default -flushall", "root", "former") == b"+OK\r\n"
         operator = Place(original)
         operator.environment |= {"RAFTNODE_USER": "root", "RAFTNODE_PASSWORD": "former"}
         operator.run("snapshot", "save", tmp_path / "snapshot")

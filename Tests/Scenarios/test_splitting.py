@@ -151,6 +151,7 @@ def test_a_provision_file_does_not_bring_the_other_team_back(pair):
 
     def teams(node):
         with node.redis() as client:
+            client.insist("AUTH", "root", "secret")
             return [item.text for item in client.insist("ACL", "USERS").items if item.text != b"default"]
 
     for node in (main, queue):

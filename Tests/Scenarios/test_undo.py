@@ -51,7 +51,7 @@ def send(client: RedisClient, lines: str) -> None:
 @contextmanager
 def deploy(node: Node) -> Iterator[RedisClient]:
     with node.redis() as client:
-        send(client, "ACL SETUSER deploy on >secret ~* &* +@all; AUTH deploy secret")
+        send(client, "ACL SETUSER deploy on >secret ~* &* +@all -acl; AUTH deploy secret")
         yield client
 
 

@@ -20,7 +20,7 @@ extension RESPRequestDispatcher {
     guard let handler = slots, let refusal = handler.accessRefusal(as: session.login) else { return nil }
     let (advice, isTransient) = handler.report(refusal)
     guard isTransient else { return "\(PermissionDenial.loginRequired.text) \(advice)" }
-    let failure = TransientFailure.notExecuted(advice)
-    return errorText(for: .transient(failure)) ?? failure.text
+    // After `LOADING`, a Sentinel client asks its next sentinel. After `TRYAGAIN`, redis-py would give up during each restart.
+    return TransientFailure.notExecuted(advice).text(in: TransientFailure.Circumstances(style: .loading))
   }
 }

@@ -144,7 +144,8 @@ public struct UserTable: Sendable {
     ownedNamespaces = Set(entries.compactMap(\.userPermissions.ownedNamespace)).sorted(
       by: LexicographicMemberOrder.precedes)
     guestEntry = nil
-    if isDefaultOpen, !isDefaultExplicit, hasAdministrator {
+    // As an owner, `default` is confined already, and must reach its own namespace.
+    if isDefaultOpen, !isDefaultExplicit, defaultEntry.user.ownedNamespace == nil, hasAdministrator {
       let user = defaultEntry.user
       guestEntry = Entry(
         user, UserPermissions(asGuest: user, defaultEntry.userPermissions, owned: ownedNamespaces))

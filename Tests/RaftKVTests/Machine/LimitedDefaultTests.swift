@@ -71,6 +71,14 @@ struct LimitedDefaultTests {
     #expect(!log.machine.users.userPermissions(of: .anonymous).allows("config|get"))
   }
 
+  @Test("as an owner, it keeps its own namespace")
+  func owner() throws {
+    var log = MachineLog()
+    try log.addAdministrator()
+    try log.manage("default", "resetdbs db=shop owner")
+    #expect(log.run("@shop SET a 1") == .ok && !log.machine.users.isDefaultExplicit)
+  }
+
   @Test("users count as lost only if the node's state has started again without them")
   func lostUsers() throws {
     var log = MachineLog()
