@@ -50,6 +50,7 @@ ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
     level9.held_at_level_8: {"RAFTNODE_HOLD_LEVEL": "8"},
     level10.held_at_level_9: {"RAFTNODE_HOLD_LEVEL": "9"},
     level11.held_at_level_10: {"RAFTNODE_HOLD_LEVEL": "10"},
+    level11.adopted_garbage: {"RAFTNODE_HOLD_LEVEL": "10"},
 }
 
 

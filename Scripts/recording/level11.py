@@ -189,7 +189,7 @@ def outage_replies(recorder: Recorder) -> None:
 
 
 def held_at_level_10(recorder: Recorder) -> None:
-    """Collections, a confined user's functions and unfinished garbage of level 10 that go on at level 11."""
+    """Collections, a confined user and shared functions of level 10 that go on at level 11."""
     add_users(recorder, app="db=shop db=probe")
     recorder.together([*large.writes(1), ["FUNCTION", "LOAD", level5.LIBRARY]])
     recorder.namespace = 1
@@ -207,6 +207,22 @@ def held_at_level_10(recorder: Recorder) -> None:
     recorder.each(f"{large.READS}; SPOP S 3; XTRIM X MAXLEN ~ 700 LIMIT 50; FCALL add 1 n 1")
 
 
+def adopted_garbage(recorder: Recorder) -> None:
+    """The level rises while the collections that level 10 has deleted are still being freed."""
+    fill_set = "for i = 1, 2500 do redis.call('sadd', KEYS[1], ('m'):rep(130) .. i) end"
+    keys = [f"s{number}" for number in range(6)]
+    for recorder.namespace in (1, "shop"):
+        recorder.client.pipeline([["SELECT", recorder.namespace], *(["EVAL", fill_set, 1, key] for key in keys)])
+        recorder.collect_unanswered()
+    recorder.together([["UNLINK", *keys], ["SELECT", 1], ["UNLINK", *keys]])
+    recorder.node.environment.clear()
+    recorder.restart()
+    eventually("the level rises", lambda: recorder.node.status()["level"] >= 11)
+    recorder.each("SET a 1")
+    recorder.note_state()
+    recorder.node.await_quiet_log()
+
+
 SCENES = [
     *level10.SCENES,
     owners,
@@ -218,4 +234,5 @@ SCENES = [
     random_keys,
     outage_replies,
     held_at_level_10,
+    adopted_garbage,
 ]

@@ -167,7 +167,7 @@ class Trial:
 
     def expect_refusal(self, node: Node, extra: Sequence[str], advice: str) -> None:
         def files() -> dict[Path, bytes]:
-            return {path: path.read_bytes() for path in node.file_sizes() if path.name != "LOCK"}
+            return {path: path.read_bytes() for path in node.file_sizes()}
 
         before, known = files(), len(node.log)
         node.start(self.new, extra)
