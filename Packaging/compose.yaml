@@ -1,7 +1,8 @@
 # Three nodes on one machine. The first command builds the image if it is missing.
 #
 #   docker compose --file Packaging/compose.yaml up --detach --wait
-#   redis-cli -p 5001 set color blue
+#   export REDISCLI_AUTH=$(docker compose --file Packaging/compose.yaml exec -T node1 cat /run/cluster/password)
+#   redis-cli -p 5001 --user admin set color blue
 #   docker compose --file Packaging/compose.yaml exec node1 raftnode status
 #
 # Sentinel and Cluster clients are sent to node1:5000 and so on. If yours run on the host, add compose.host-clients.yaml.
@@ -17,6 +18,7 @@ x-options: &options
   # Imports and exports need temporary files, and only the volume can be written.
   TMPDIR: /var/lib/raftnode
   RAFTNODE_KEY: /run/cluster/cluster.key
+  RAFTNODE_PROVISION: /run/cluster/provision
   # Clients need no TLS, because the ports are published on this machine only.
   RAFTNODE_PLAIN_CLIENTS: all
 
@@ -40,13 +42,25 @@ x-node: &node
     start_period: 60s
 
 services:
-  # Creates the cluster's key once. A new volume belongs to the image's user only if it is mounted at this path.
+  # Creates the cluster's key and its admin once. A cluster that has a key already keeps its users.
+  # A new volume belongs to the image's user only if it is mounted at this path.
   key:
     image: raftnode
     pull_policy: never
     # The nodes use this image too.
     build: {context: .., dockerfile: Containerfile}
-    entrypoint: [sh, -c, test -e cluster.key || raftnode key new cluster.key]
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        umask 077
+        if ! test -e cluster.key; then
+          openssl rand -hex 16 >password
+          echo 'user add admin --role admin --password-file /run/cluster/password' >provision
+          echo 'user remove default' >>provision
+          raftnode key new cluster.key
+        fi
+        touch provision
     volumes: ["key:/var/lib/raftnode"]
   node1:
     <<: *node

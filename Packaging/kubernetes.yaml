@@ -1,6 +1,6 @@
 # Three nodes, each with its own volume. Scripts/manifest.sh generates this file from the chart.
 # Push the image to your registry, name it in a copy of this file, and follow Docs/operating/kubernetes.md.
-# Any pod may connect without TLS, and without a login until you add users.
+# Clients need TLS and a login. The password of the user admin is in the Secret raftnode-user-admin.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -74,6 +74,8 @@ spec:
           # The file of --config.
         raftnode/provision: |
           # The file of --provision.
+          user add admin --role admin --password-file /run/raftnode/password-admin
+          user remove default
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -145,7 +147,7 @@ spec:
             - name: RAFTNODE_CERTIFICATE_NAMES
               value: "$(POD_IP),raftnode,raftnode.$(NAMESPACE),raftnode.$(NAMESPACE).svc,raftnode.$(NAMESPACE).svc.cluster.local,$(POD).raftnode-peers,$(POD).raftnode-peers.$(NAMESPACE),$(POD).raftnode-peers.$(NAMESPACE).svc,$(POD).raftnode-peers.$(NAMESPACE).svc.cluster.local"
             - name: RAFTNODE_PLAIN_CLIENTS
-              value: all
+              value: none
             - name: RAFTNODE_ELASTIC
               value: "true"
             - name: RAFTNODE_SAFE_STOP
@@ -214,6 +216,9 @@ spec:
                       fieldRef: {fieldPath: "metadata.annotations['raftnode/options']"}
                     - path: provision
                       fieldRef: {fieldPath: "metadata.annotations['raftnode/provision']"}
+              - secret:
+                  name: "raftnode-user-admin"
+                  items: [{key: password, path: password-admin}]
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -30,7 +30,7 @@ gzip -9n "$root/usr/share/man/man1/raftnode.1"
 sed -i '1{/^#!/d}' "$root/usr/share/bash-completion/completions/raftnode"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 install -m 644 Packaging/raftnode.service "$root/usr/lib/systemd/system/raftnode.service"
-install -m 644 Packaging/default "$root/etc/default/raftnode"
+cp Packaging/default "$root/etc/default/raftnode"
 printf 'raftnode (%s) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- %s  %s\n' \
   "$version" "$maintainer" "$(date -R -u -d "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$root/usr/share/doc/raftnode/changelog.gz"
 
@@ -48,6 +48,8 @@ sed -e "s/@VERSION@/$version/" -e "s/@ARCHITECTURE@/$architecture/" -e "s/@SIZE@
 (cd "$root" && find usr etc -type f ! -path etc/default/raftnode -print0 | sort -z | xargs -0 md5sum) >"$root/DEBIAN/md5sums"
 
 chmod -R u=rwX,go=rX "$root"
+# Operators put credentials there, and only systemd reads it.
+chmod 600 "$root/etc/default/raftnode"
 mkdir -p "$folder"
 package=$folder/raftnode_${version}_$architecture.deb
 dpkg-deb --root-owner-group -Zxz --build "$root" "$package"

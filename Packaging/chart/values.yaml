@@ -54,9 +54,11 @@ clientCertificateSecret: ""
 sentinel: false
 
 # Adds the user admin, and removes anonymous access. Turning it off later undoes neither.
+# Without it, clients need no login only in the networks that options.trust names.
 requireLogin: true
-# Rejects clients without TLS. Nodes always use TLS among themselves.
-requireTLS: false
+# Rejects clients without TLS, whose passwords anyone on the path could read. Nodes always use TLS among themselves.
+# The default is true. To upgrade a release that accepts such clients, set it, so that they aren't cut off by surprise.
+requireTLS:
 # Names for the certificates, besides those of the Service and the pod.
 certificateNames: []
 clusterDomain: cluster.local
@@ -65,7 +67,7 @@ clusterDomain: cluster.local
 users: {}
 #  app:
 #    role: write         # read, write, owner, monitor or admin
-#    namespace: shop     # confines the user; optional, except for an owner
+#    namespace: shop     # confines the user; optional, except for an owner. To lift that later, add the rule alldbs
 #    rules: +keys        # optional: more rules of ACL SETUSER
 #    secret: app-login   # optional: your own Secret, with the item password
 removedUsers: []

@@ -1,6 +1,7 @@
 """Clients that write through the Service, and the checks that no write and no majority is lost meanwhile."""
 
 import itertools
+import ssl
 import threading
 from contextlib import suppress
 from typing import Self
@@ -12,8 +13,16 @@ from .namespace import Namespace, await_that, is_running
 NUMBERS = itertools.count()
 
 
-def connect(host: str, *login: str) -> RedisClient:
+def connect(host: str, *login: str, is_plain: bool = False) -> RedisClient:
+    """Doesn't verify the certificate, whose authority some tests replace. They verify it themselves."""
     client = RedisClient(5000, seconds=30, host=host)
+    if not is_plain:
+        context = ssl.create_default_context()
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+        client.input.close()
+        client.socket = context.wrap_socket(client.socket)
+        client.input = client.socket.makefile("rb")
     if login:
         client.insist("AUTH", *login)
     return client

@@ -8,6 +8,7 @@ import secrets
 import shutil
 import socket
 import ssl
+import urllib.error
 import urllib.request
 
 import pytest
@@ -99,6 +100,8 @@ def test_install_without_values_and_reinstall(shell):
     assert 'violates PodSecurity "restricted' in shell.refusal("kubectl run unrestricted --image raftnode")
 
     service = f"raftnode.{shell.name}.svc"
+    with connect(service, is_plain=True) as client:
+        assert b"encrypted connections only" in client.call("PING").text
     with connect(service) as client:
         assert client.call("GET", "color").text.startswith(b"NOAUTH")
         client.insist("AUTH", "admin", (shell.directory / "password").read_text())
@@ -287,8 +290,10 @@ def test_from_the_previous_release_and_back(shell):
     credentials = "kubectl get secrets raftnode-key raftnode-user-admin raftnode-user-app --output yaml"
     before = shell.run(credentials)
     shell.use_chart()
+    assert "requireTLS=true once all clients use TLS" in shell.refusal(UPGRADE)
+    upgrade = f"{UPGRADE} --set requireTLS=true"
     with Writers(shell):
-        for command, version in [(UPGRADE, version_of(shutil.which("raftnode"))), ("helm rollback raftnode", PREVIOUS)]:
+        for command, version in [(upgrade, version_of(shutil.which("raftnode"))), ("helm rollback raftnode", PREVIOUS)]:
             shell.run(f"{command}; {ROLLOUT}")
             shell.await_health()
             assert {container_of(pod)["image"] for pod in shell.pods().values()} == {f"raftnode:{version}"}
@@ -479,7 +484,9 @@ def test_own_certificates_and_account(shell):
 
 def test_manifest(shell):
     shell.follow("Without Helm")
-    with Writers(shell, is_anonymous=True):
+    with connect(shell.host(0)) as stranger:
+        assert stranger.call("GET", "color").text.startswith(b"NOAUTH")
+    with Writers(shell):
         shell.run("kubectl scale statefulset raftnode --replicas 4")
         shell.await_health(4)
 
@@ -491,7 +498,8 @@ def test_from_the_previous_manifest(shell, tool):
     shell.await_health()
     shell.raftnode("user add admin --role admin <<<earlier-password")
     former = shell.uids()
-    with Writers(shell, is_anonymous=True):
+    shell.run("kubectl create secret generic raftnode-user-admin --from-literal password=earlier-password")
+    with Writers(shell, is_anonymous=tool == "helm"):
         if tool == "helm":
             assert "requireLogin=false" in shell.refusal("helm install raftnode Packaging/chart --take-ownership")
             shell.follow("Moving from the manifest to Helm")
@@ -499,7 +507,7 @@ def test_from_the_previous_manifest(shell, tool):
             assert "level 11 is held" in shell.raftnode("status")
             shell.run(f"sed -i /hold-level/d values.yaml; {UPGRADE} --set resources.requests.cpu=1,replicas=4 --wait")
         else:
-            shell.follow("Without Helm", 2)
+            shell.follow("Without Helm", 3)
         assert not former & shell.uids()
         shell.await_health(4 if tool == "helm" else 3)
     connect(shell.host(0), "admin", "earlier-password").close()
@@ -524,7 +532,7 @@ def test_monitoring_with_tls(shell):
         shell.run(f"kubectl apply --filename - <<<'{json.dumps(definition)}'")
     shell.run("kubectl wait crd --all --for condition=Established")
     parts = {part: {"enabled": True} for part in ("podMonitor", "prometheusRule", "dashboard", "networkPolicy")}
-    install(shell, requireTLS=True, **parts)
+    install(shell, **parts)
 
     (endpoint,) = json.loads(shell.run("kubectl get podmonitor raftnode -o json"))["spec"]["podMetricsEndpoints"]
     references = [endpoint["tlsConfig"]["ca"]["secret"], *map(endpoint["basicAuth"].get, ["username", "password"])]
@@ -535,8 +543,8 @@ def test_monitoring_with_tls(shell):
     )
     with urllib.request.urlopen(request, context=ssl.create_default_context(cadata=authority)) as response:
         assert b"raftnode_has_leader" in response.read()
-    with connect(shell.host(0)) as client:
-        assert b"encrypted connections only" in client.call("PING").text
+    with pytest.raises(urllib.error.HTTPError, match="401"):
+        urllib.request.urlopen(url, context=ssl.create_default_context(cadata=authority))
 
 
 def test_split(shell):

@@ -48,6 +48,19 @@ def test_the_chart_has_the_version_and_settings_of_the_node(raftnode):
     assert set(schema["properties"]["settings"]["propertyNames"]["enum"]) == set(re.findall(r"\n\| `(.+?)`", table))
 
 
+def test_the_chart_and_the_manifest_take_only_logins_over_tls():
+    def plain_clients(pod):
+        variables = pod["spec"]["containers"][0]["env"]
+        return next(each["value"] for each in variables if each["name"] == "RAFTNODE_PLAIN_CLIENTS")
+
+    manifest = yaml.safe_load_all((ROOT / "Packaging/kubernetes.yaml").read_text())
+    pods = [item["spec"]["template"] for item in manifest if item["kind"] == "StatefulSet"]
+    for pod in [*pods, pod_template(""), pod_template("requireTLS: true")]:
+        assert plain_clients(pod) == "none"
+        assert "user remove default" in pod["metadata"]["annotations"]["raftnode/provision"].splitlines()
+    assert plain_clients(pod_template("requireTLS: false")) == "all"
+
+
 def test_scaling_changes_no_pod():
     assert pod_template("replicas: 3") == pod_template("replicas: 7")
 
@@ -75,7 +88,7 @@ def test_values_that_0_7_lacks_may_be_missing(tmp_path):
     show = ["git", "-C", ROOT, "show", f"{COMMITS['0.7.0']}:Packaging/chart/values.yaml"]
     (chart / "values.yaml").write_bytes(subprocess.check_output(show))
     for values in ["", "maintenance: {enabled: true, recover: shop-raftnode-0}"]:
-        assert template(values, chart).stdout == template(values).stdout != ""
+        assert template(values, chart).stdout == template(f"requireTLS: false\n{values}").stdout != ""
 
 
 def test_the_service_has_no_port_of_a_pod_in_maintenance():

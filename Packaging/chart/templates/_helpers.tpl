@@ -36,6 +36,11 @@ secret: {name: {{ include "raftnode.keySecret" . }}, key: {{ if .Values.certific
 {{ if or (.Values.authority).secret (.Values.authority).configMap }}true{{ end }}
 {{- end }}
 
+{{/* Empty unless the values let clients connect without TLS. */}}
+{{- define "raftnode.hasPlainClients" -}}
+{{ if eq (toString .Values.requireTLS) "false" }}true{{ end }}
+{{- end }}
+
 {{/* Empty with `helm template` or Argo CD, where `lookup` returns nothing, not even an empty list. */}}
 {{- define "raftnode.seesCluster" -}}
 {{ if lookup "v1" "Secret" .Release.Namespace "" }}true{{ end }}

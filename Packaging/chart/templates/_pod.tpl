@@ -117,7 +117,7 @@ securityContext:
   value: {{ quote $number }}
 {{- end }}
 - name: RAFTNODE_PLAIN_CLIENTS
-  value: {{ ternary "none" "all" .Values.requireTLS }}
+  value: {{ if include "raftnode.hasPlainClients" . }}all{{ else }}none{{ end }}
 - name: RAFTNODE_ELASTIC
   value: "true"
 - name: RAFTNODE_SAFE_STOP

@@ -88,6 +88,11 @@
 {{- if and (not (dig "annotations" "meta.helm.sh/release-name" "" .metadata)) (or $.Values.requireLogin (ne $replicas (int .spec.replicas))) }}
 {{- fail (printf "to adopt the running cluster with its clients and members, set requireLogin=false and replicas=%d; you can change both afterwards" (int .spec.replicas)) }}
 {{- end }}
+{{- range (first .spec.template.spec.containers).env }}
+{{- if and (eq .name "RAFTNODE_PLAIN_CLIENTS") (eq (toString .value) "all") (not (kindIs "bool" $.Values.requireTLS)) }}
+{{- fail "the running pods accept clients without TLS, which the chart now rejects by default; set requireTLS=true once all clients use TLS, or requireTLS=false until then" }}
+{{- end }}
+{{- end }}
 {{- if and $.Values.maintenance.recover (not (first .spec.template.spec.containers).command) }}
 {{- fail "all nodes must stop before maintenance.recover; upgrade with only maintenance.enabled first" }}
 {{- end }}

@@ -77,11 +77,15 @@ class Container:
     def can_stop(self) -> bool:
         return self.run("raftnode", "status", "--can-stop", self.variables["RAFTNODE_IP"])
 
-    def answers(self, command: str, reply: str) -> bool:
+    def answers(self, command: str, reply: str, logs_in: bool = True) -> bool:
         try:
             with socket.create_connection((self.address, 5000), 5) as client:
+                replies = client.makefile("rb")
+                if logs_in:
+                    client.sendall(f"AUTH admin {(WORK / 'key/password').read_text().strip()}\r\n".encode())
+                    replies.readline()
                 client.sendall(f"{command}\r\n".encode())
-                return client.recv(100) == f"{reply}\r\n".encode()
+                return replies.readline().startswith(reply.encode())
         except OSError:
             return False
 
@@ -153,8 +157,11 @@ def main() -> None:
             container.connect(number)
         publish(nodes)
         assert creator.run(*creation), creator.log.read_text()
+        secrets = {path: path.read_bytes() for path in (WORK / "key").iterdir()}
+        assert creator.run(*creation) and all(path.read_bytes() == content for path, content in secrets.items())
         processes = [node.start(["raftnode"]) for node in nodes]
         await_that("all nodes are healthy", lambda: all(node.is_healthy() for node in nodes))
+        assert all(node.answers("GET color", "-NOAUTH", logs_in=False) for node in nodes), "a stranger can read"
         await_that("a client writes", lambda: nodes[0].answers("SET color blue", "+OK"))
         await_that("status finds no problem", lambda: nodes[0].run("raftnode", "status"))
         assert not any("no effect" in node.log.read_text() for node in nodes)
