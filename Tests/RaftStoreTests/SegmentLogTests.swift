@@ -88,6 +88,11 @@ private final class Trial {
       case 1:
         (folder, self.log) = (folder.remains(&batches.random), nil)
         watch()
+      case 2:
+        let model = try #require(possible.last)
+        try log.eraseCompactedEntries()
+        possible = [model]
+        #expect(try pairs(of: log) == pairs(of: model))
       default:
         var model = try #require(possible.last)
         let (batch, isSynced) = (try batches.next(for: model), batches.random.next() % 3 > 0)

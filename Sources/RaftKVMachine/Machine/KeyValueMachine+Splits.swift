@@ -123,6 +123,12 @@ extension KeyValueMachine {
   }
 }
 
+extension KeyValueMachine: SplittableMachine {
+  package func hasPruned(afterSplit id: UInt64) -> Bool {
+    keyspace.claims.latestCommitted >= id && !keyspace.claims.isPruning
+  }
+}
+
 extension ArraySlice<KeyValueCall> {
   /// Returns the error for a transaction with a call that uses a closed namespace. None of its calls may run then.
   @inline(never)

@@ -7,6 +7,7 @@ import RaftText
 ///
 /// - `CHECKS` has one line: the node, its cluster, the checksum of the record, and the record in hexadecimal.
 /// - `HISTORY` has the same form, with a ``StoredLogHistory``.
+/// - `ERASED` has the same form, with the ID of a split; see ``SplitErasure``.
 /// - `aside-INDEX-TIME.snapshot` is a state that was replaced, in the format of a backup.
 struct ConsistencyCheckFileStorage: ConsistencyCheckResultStorage {
   let path: String

@@ -25,6 +25,8 @@ package enum DiskWorkItem: Sendable {
   case withdraw(fingerprint: UInt64)
   /// Records that the log has regained the entries that it may have lost.
   case didRegain
+  /// Takes a step toward files without compacted entries, and without snapshots from before an entry.
+  case erase(round: UInt64, olderThan: LogIndex)
   /// Copies the state for another node's repair, as it is when the work begins.
   case lend
   /// Performs work for a check or a repair.
@@ -75,6 +77,7 @@ package enum DiskTask: ~Copyable, Sendable {
     case .work(.fetch): "fetch"
     case .work(.compact): "compact"
     case .work(.retain): "retain"
+    case .work(.erase): "erase"
     case .work(.lend): "lend"
     case .work(.check): "check"
     }
@@ -174,6 +177,11 @@ package enum DiskTask: ~Copyable, Sendable {
     case .retain(let fingerprints): try store.retain(fingerprints: fingerprints)
     case .withdraw(let fingerprint): try store.withdraw(fingerprint: fingerprint)
     case .didRegain: try store.didRegain()
+    case .erase(let round, let index):
+      // No other store has files.
+      let isDone = try (store as? DurableStore<RocksBackend>)?.eraseRemovedData(
+        round: round, olderThan: index)
+      return .erased(round: round, isDone: isDone ?? true)
     }
     return .done
   }
@@ -212,6 +220,8 @@ package enum DiskResult: ~Copyable, Sendable {
   case fetched(ArraySlice<Entry<Bytes>>)
   /// The result of work for a check or a repair.
   case checked(ConsistencyCheckWorkItem.Outcome)
+  /// A step of erasing was taken.
+  case erased(round: UInt64, isDone: Bool)
   /// The task is complete and has no further result.
   case done
 

@@ -55,6 +55,7 @@ package struct Driver: Sendable {
     core.time.resume(ownApplier.timeOffset, at: ownApplier.last.index, of: recovered.entries)
     core.time.didApply(at: ownApplier.time)
     if ownApplier.state != nil { core.disk.flushed = ownApplier.last.index }
+    prepareErasure()
   }
 
   // MARK: - State
@@ -109,7 +110,10 @@ package struct Driver: Sendable {
   // MARK: - Inputs
 
   /// Updates the time. Call this before every other input.
-  package mutating func advance(to moment: MonotonicAndWallTime) { core.advance(to: moment) }
+  package mutating func advance(to moment: MonotonicAndWallTime) {
+    core.advance(to: moment)
+    if core.erasure.isActive { advanceErasure() }
+  }
 
   /// Returns the time that lies `milliseconds` ahead. If that is nil, uses the default request timeout.
   package func deadline(in milliseconds: UInt64?) -> Ticks { core.deadline(in: milliseconds) }
@@ -386,6 +390,7 @@ package struct Driver: Sendable {
     case .read(let message, let bytes): core.send(message, with: bytes)
     case .fetched(let entries): core.didFetch(entries)
     case .checked(let outcome): core.didComplete(outcome)
+    case .erased(let round, let isDone): core.didErase(round: round, isDone: isDone)
     case .done: break
     }
     core.drainOutputs()

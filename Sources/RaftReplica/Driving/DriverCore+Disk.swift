@@ -54,8 +54,8 @@ extension DriverCore {
   /// 9, but its log ends with entry 8.
   var isAheadOfDisk: Bool { lastApplied.index > node.durableIndex }
 
-  /// Whether every member that may need a snapshot can use database files.
-  var sendsFiles: Bool { node.configuration.members.allSatisfy { $0.store == .durable } }
+  /// Whether every member that may need a snapshot can use database files, and those have nothing that must be erased.
+  var sendsFiles: Bool { !erasure.isActive && node.configuration.members.allSatisfy { $0.store == .durable } }
 
   /// Handles a finished copy of the state's files, as of entry `last`.
   mutating func didCopy(_ files: SnapshotFolder, _ last: EntryID) {
@@ -132,6 +132,7 @@ extension DriverCore {
     self.time.didApply(at: time)
     disk.didInstall(through: snapshot.last.index, dataBytes: machine.dataBytes)
     compactor.didReplaceLog()
+    erasure.stage = .pruning
     (applyingThrough, isApplyingOwn) = (nil, false)
     didSkipEntries(through: snapshot.last)
     offer(snapshot)
@@ -196,7 +197,7 @@ extension DriverCore {
     disk.isNewestOutdated = true
   }
 
-  private mutating func withdrawSnapshot(_ fingerprint: UInt64) {
+  mutating func withdrawSnapshot(_ fingerprint: UInt64) {
     node.withdrawSnapshot()
     disk.newest = nil
     disk.waiting.append(.withdraw(fingerprint: fingerprint))
@@ -282,7 +283,7 @@ extension DriverCore {
 
   private var hasCostlyChanges: Bool { options.flushes.isCostly(milliseconds: disk.applyMilliseconds) }
 
-  private mutating func beginFlush() {
+  mutating func beginFlush() {
     guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed else { return }
     guard !isReplayUnchecked else { return }
     (disk.isFlushing, disk.isFlushUrgent) = (true, hasCostlyChanges)

@@ -135,6 +135,9 @@ extension DriverCore {
     let policy = known.configuration.sites
     status.failoverSite = policy.isRevoked ? nil : policy.designatedSite
     status.split = node.configuration(at: known.commitIndex)?.configuration.sites.split.map(SplitStatus.init)
+    if let split = status.split, split.state == .taken, erasure.isSupported {
+      status.split?.isErased = erasure.finished == split.id
+    }
     if policy.lagTicksMax > 0 {
       status.lagMillisecondsMax = UInt64(policy.lagTicksMax) * UInt64(options.tickMilliseconds)
     }

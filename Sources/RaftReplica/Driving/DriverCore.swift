@@ -21,6 +21,7 @@ struct DriverCore: Sendable {
   // The store.
   var disk: DiskTaskTracker
   var compactor: LogCompactor
+  var erasure = SplitErasure()
   /// The number of chunks in ``outputs`` that have been collected, and the number of discarded snapshots.
   var chunksSeen = 0
   var discardsSeen = 0
@@ -303,7 +304,7 @@ struct DriverCore: Sendable {
   var nextDeadline: Ticks {
     var deadline = now.ticks + Int(clamping: node.ticksUntilNextDeadline)
     if requestCount > 0 || machine.isBusy || readQueue.views > 0 || links.hasUnreportedSilence
-      || repair.isRunning || admission.hasWaiters
+      || repair.isRunning || admission.hasWaiters || erasure.isActive
     {
       deadline = min(deadline, nextDeadlineCheck)
     }
@@ -318,9 +319,11 @@ struct DriverCore: Sendable {
 
   /// Encodes the core's messages for their peers, and processes its responses to reads.
   mutating func drainOutputs() {
+    if erasure.configurationIndex != node.configurationIndex { noteSplit() }
     guard !outputs.isEmpty else { return }
     collectChunks()
     for message in outputs.messages {
+      if erasure.isActive, leaksErasedData(message) { continue }
       let held = notices.take(for: message.to)
       switch message.body {
       // These two tell the peer at least as much as a held notice.

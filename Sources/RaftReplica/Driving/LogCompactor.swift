@@ -18,6 +18,8 @@ struct LogCompactor: Sendable {
   private var storeBase: LogIndex?
   /// The last entry that is stored with the backups; nil if the log isn't stored there.
   var backedUp: LogIndex?
+  /// The last entry that must go even if a member lacks it.
+  var unwantedThrough = LogIndex.zero
   /// Whether the replica has started from a stored state.
   private let hasResumed: Bool
 
@@ -59,6 +61,7 @@ struct LogCompactor: Sendable {
     if base == .zero, limit > 0, node.appliedBytes > Self.replayedBytesMax {
       (target, isWorthwhile) = (max(target, LogIndex(1)), true)
     }
+    if base < unwantedThrough { (target, isWorthwhile) = (max(target, min(unwantedThrough, applied)), true) }
     // The size limits also work in steps, of a half or an eighth.
     if node.appliedBytes > retainedBytesMax {
       target = max(

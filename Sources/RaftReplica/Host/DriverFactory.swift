@@ -50,6 +50,7 @@ final class DriverFactory {
     driver.checkReplay(with: replayCheck.take())
     driver.resumeHistory(
       from: history, on: ConsistencyCheckFileStorage(forHistoryIn: directory, of: identity.node, cluster))
+    resumeErasure(of: &driver, in: cluster)
     guard let folder = checksFolder(in: cluster) else { return }
     driver.resumeChecks(from: folder.record(), on: folder)
   }
@@ -59,6 +60,13 @@ final class DriverFactory {
     driver.moveRecords(
       history: ConsistencyCheckFileStorage(forHistoryIn: directory, of: context.identity.node, cluster),
       checks: checksFolder(in: cluster))
+    resumeErasure(of: &driver, in: cluster)
+  }
+
+  private func resumeErasure(of driver: inout Driver, in cluster: ClusterID?) {
+    var file = ConsistencyCheckFileStorage(forHistoryIn: directory, of: context.identity.node, cluster)
+    file?.recordName = "ERASED"
+    driver.resumeErasure(from: file?.record(), on: file)
   }
 
   private func checksFolder(in cluster: ClusterID?) -> ConsistencyCheckFileStorage? {

@@ -16,6 +16,8 @@ package struct SplitStatus: Hashable, Sendable {
   package var addresses: [String] = []
   package var cluster: ClusterID?
   package var namespaces: [String] = []
+  /// In the new cluster, whether the old one's data is gone from this node. Version 0.9 doesn't say.
+  package var isErased: Bool?
 
   package init() {}
 
@@ -52,6 +54,7 @@ extension SplitStatus: JSONRecord {
     fields.pass("nodes", &addresses)
     fields.pass("cluster", &cluster)
     fields.pass("namespaces", &namespaces)
+    fields.pass("erased", ifAny: &isErased)
   }
 }
 

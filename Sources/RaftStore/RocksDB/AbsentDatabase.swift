@@ -29,6 +29,7 @@ package final class RocksDatabase {
   func noteRemovals(in batch: WriteBatch) {}
   func reclaimSpace(keeping liveBytes: Int? = nil) {}
   func mergeTinyFiles() {}
+  func eraseRemovedData(round: UInt64) -> Bool { true }
   func build(_ filter: inout KeyBloomFilter, afterMisses misses: Int) {}
   package func leave() {}
 }

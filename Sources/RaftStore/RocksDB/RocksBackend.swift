@@ -75,6 +75,16 @@ public struct RocksBackend: OrderedStore {
     return folder
   }
 
+  /// See ``DurableStore/eraseRemovedData(round:olderThan:)``.
+  func eraseRemovedData(round: UInt64) throws(StoreError) -> Bool {
+    switch storage {
+    case .database(let database): database.eraseRemovedData(round: round)
+    case .log(let log): try log.eraseRemovedData(round: round)
+    // Each snapshot is a file, which goes with it.
+    case .snapshots: true
+    }
+  }
+
   private func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {
     switch storage {
     case .database(let database):

@@ -42,6 +42,34 @@ struct RocksCompactionOperations: @unchecked Sendable {
     return sizes
   }
 
+  /// The names of the table files in use.
+  var liveTables: Set<String> {
+    let files = rocksdb_livefiles(handle)
+    defer { rocksdb_livefiles_destroy(files) }
+    return Set(
+      (0..<rocksdb_livefiles_count(files)).map {
+        String(String(cString: rocksdb_livefiles_name(files, $0)).drop { $0 == "/" })
+      })
+  }
+
+  /// Writes the library's buffer to a file, after which it removes all replaced files that nothing reads. Returns whether
+  /// that has succeeded.
+  func flushAndRemoveReplaced() -> Bool {
+    let (writing, flushing) = (rocksdb_writeoptions_create(), rocksdb_flushoptions_create())
+    var fault: UnsafeMutablePointer<CChar>?
+    defer {
+      rocksdb_writeoptions_destroy(writing)
+      rocksdb_flushoptions_destroy(flushing)
+      free(fault)
+    }
+    rocksdb_writeoptions_disable_WAL(writing, 1)
+    rocksdb_flushoptions_set_wait(flushing, 1)
+    // The library skips an empty buffer. No store has the empty key.
+    rocksdb_delete(handle, writing, "", 0, &fault)
+    if fault == nil { rocksdb_flush(handle, flushing, &fault) }
+    return fault == nil
+  }
+
   func number(_ property: String) -> Int {
     var number: UInt64 = 0
     return rocksdb_property_int(handle, "rocksdb." + property, &number) == 0 ? Int(clamping: number) : 0

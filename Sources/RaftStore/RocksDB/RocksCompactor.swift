@@ -15,9 +15,18 @@ final class RocksCompactor: Sendable {
     var liveBytes: Int?
     var mergesTinyFiles = false
     var scansSizes = false
+    var erases = false
 
     var compacts: Bool { !removals.isEmpty || liveBytes != nil || mergesTinyFiles }
-    var isEmpty: Bool { !compacts && !scansSizes }
+    var isEmpty: Bool { !compacts && !scansSizes && !erases }
+  }
+
+  private struct Erasure {
+    var round: UInt64 = 0
+    /// The table files that may have removed data; nil until they are listed.
+    var tables: [String]?
+    /// The earliest time of the next step, in milliseconds.
+    var due = 0
   }
 
   /// The amount of removed data from which a compaction is worthwhile.
@@ -32,6 +41,7 @@ final class RocksCompactor: Sendable {
   private let path: String
   private let settings: RocksDatabase.Options
   private let waiting = Mutex((work: PendingWork(), isRunning: false))
+  private let erasure = Mutex(Erasure())
   /// Whether the database is open. The thread holds this lock while it uses the database.
   private let isOpen = Mutex(true)
   /// It ends a scan, which could otherwise take that lock again and again.
@@ -91,6 +101,20 @@ final class RocksCompactor: Sendable {
     if !waiting.withLock({ exchange(&$0.work.scansSizes, with: true) }) { start() }
   }
 
+  /// Takes a step toward files without any data that was removed before the first call with this number. Returns whether that
+  /// is reached. It never blocks.
+  func erase(round: UInt64) -> Bool {
+    let (isDone, isDue) = erasure.withLock { erasure in
+      if erasure.round != round { erasure = Erasure(round: round) }
+      return (erasure.tables?.isEmpty == true, SystemClock.milliseconds >= erasure.due)
+    }
+    if !isDone, isDue {
+      waiting.withLock { $0.work.erases = true }
+      start()
+    }
+    return isDone
+  }
+
   /// Notes a removed range for the next ``start(keeping:)``.
   func noteRemoval(from lower: Bytes, to upper: Bytes) {
     waiting.withLock { $0.work.removals.append((lower, upper)) }
@@ -127,11 +151,33 @@ final class RocksCompactor: Sendable {
       if work.scansSizes, isOpen.withLock({ $0 && scanSomeSizes() }) {
         waiting.withLock { $0.work.scansSizes = true }
       }
+      if work.erases { advanceErasure() }
       guard work.compacts else { continue }
       awaitOlderViews()
       isOpen.withLock { if $0 { perform(work) } }
     }
   }
+
+  /// Only the directory shows the end. Counter-example to trusting one compaction: it moves a file without rewriting it, or
+  /// a lookup keeps a replaced one.
+  private func advanceErasure() {
+    var step = erasure.withLock { $0 }
+    guard step.tables?.isEmpty != true, SystemClock.milliseconds >= step.due else { return }
+    if step.tables == nil { awaitOlderViews() }
+    isOpen.withLock { isOpen in
+      guard isOpen, files.flushAndRemoveReplaced(), let former = step.tables ?? tables() else { return }
+      if !files.liveTables.isDisjoint(with: former),
+        hasRoom(toRewrite: min(files.bytes, files.levels.stepBytes))
+      {
+        files.compact(nil)
+      }
+      step.tables = tables().map { Set($0) }.map { former.filter($0.contains) } ?? former
+    }
+    step.due = SystemClock.milliseconds + 500
+    erasure.withLock { [step] in if $0.round == step.round { $0 = step } }
+  }
+
+  private func tables() -> [String]? { try? VolumeDirectory.names(in: path).filter { $0.hasSuffix(".sst") } }
 
   /// Scans so little that closing the database needn't wait. Returns whether the scan should go on.
   private func scanSomeSizes() -> Bool {

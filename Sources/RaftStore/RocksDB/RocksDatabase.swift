@@ -391,6 +391,9 @@ extension RocksDatabase {
   func reclaimSpace(keeping liveBytes: Int? = nil) { compactor.start(keeping: liveBytes) }
 
   func mergeTinyFiles() { compactor.mergeTinyFiles() }
+
+  /// See ``RocksCompactor/erase(round:)``.
+  func eraseRemovedData(round: UInt64) -> Bool { compactor.erase(round: round) }
 }
 
 extension RocksDatabase: StateDevice {

@@ -62,6 +62,25 @@ struct SegmentContents {
     }
   }
 
+  /// Returns the bytes of a sound segment in which the entries before an offset consist of zeros.
+  func erasingEntries(before limit: Int) throws(StoreError) -> Bytes {
+    var copy = bytes
+    try replay { change in
+      guard case .put(let key, let value) = change, ReplicaRecordKeys.isEntry(key), value.lowerBound < limit
+      else { return }
+      copy.replaceSubrange(value, with: Bytes(repeating: 0, count: value.count))
+    }
+    var offset = SegmentHeader.bytes
+    while offset < limit, case (var header, let body)? = frame(at: offset) {
+      header.digest = FrameBodyChecksum.of(copy, body)
+      var encoded = Bytes(repeating: 0, count: SegmentFrameHeader.bytes)
+      header.write(into: &encoded, at: offset, salt: head.salt)
+      copy.replaceSubrange(offset..<body.lowerBound, with: encoded)
+      offset = body.upperBound
+    }
+    return copy
+  }
+
   /// Returns the header at an offset and the place of its body, if the header is sound and the body's mark
   /// is within the file.
   private func frame(at offset: Int) -> (SegmentFrameHeader, Range<Int>)? {

@@ -153,16 +153,9 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
   package func sync() throws(StoreError) { try writer?.sync() }
 
   private func append(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {
-    guard var open = writer else { throw .failed("the log in \(folder.path) is open only for reading") }
+    guard var open = writer else { throw readOnly }
     defer { writer = open }
-    if open.isClosed || open.end >= segmentBytes {
-      // The next head promises that this segment is complete.
-      try open.sync()
-      var records = WriteBatch()
-      for (key, value) in index.records { records.put(value, for: key) }
-      let head = SegmentHeader(after: open.head, endingAt: open.end, salt: folder.drawSalt())
-      open = try SegmentWriter(head, first: records, oldest: oldest, in: folder)
-    }
+    if open.isClosed || open.end >= segmentBytes { try beginSegment(after: &open) }
     var offsets = try open.append(batch, oldest: oldest, isSynced: isSynced).makeIterator()
     for operation in batch.operations {
       switch operation {
@@ -173,6 +166,37 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
       case .deleteRange(let lower, let upper): index.deleteRange(from: lower, to: upper)
       }
     }
+  }
+
+  private var readOnly: StoreError { .failed("the log in \(folder.path) is open only for reading") }
+
+  private func beginSegment(after open: inout SegmentWriter) throws(StoreError) {
+    // The next head promises that this segment is complete.
+    try open.sync()
+    var records = WriteBatch()
+    for (key, value) in index.records { records.put(value, for: key) }
+    let head = SegmentHeader(after: open.head, endingAt: open.end, salt: folder.drawSalt())
+    open = try SegmentWriter(head, first: records, oldest: oldest, in: folder)
+  }
+
+  /// Leaves no bytes of compacted entries in any file.
+  ///
+  /// Only the oldest segment can have some. It is replaced by a copy with zeros in their places, so all offsets stay, and a
+  /// crash may leave either file.
+  package func eraseCompactedEntries() throws(StoreError) {
+    guard var open = writer else { throw readOnly }
+    // This also makes the compaction durable, without which a restart would read the zeros as entries.
+    try beginSegment(after: &open)
+    writer = open
+    try write(WriteBatch(), isSynced: true)
+    guard let first = index.places.first else { return }
+    let segment = try SegmentContents(oldest, in: folder, before: try head(of: oldest + 1))
+    let draft = SegmentName.draft(of: oldest)
+    let file = try folder.open(draft, isNew: true)
+    try file.write(try segment.erasingEntries(before: first.bytes.lowerBound)[...], at: 0)
+    try file.sync()
+    try folder.rename(draft, to: SegmentName.of(oldest))
+    try folder.sync()
   }
 
   // MARK: - Reading

@@ -7,6 +7,10 @@ extension MachineState {
     if let database, storedCounts != nil { database.reclaimSpace(keeping: liveBytes) }
   }
 
+  /// Rewrites the device's files in the background, without the data that is removed and flushed. Call this with the same
+  /// number until it returns true.
+  package func eraseRemovedData(round: UInt64) -> Bool { database?.eraseRemovedData(round: round) ?? true }
+
   /// Whether the device's files can serve as a snapshot.
   package var hasFiles: Bool { database?.copies != nil }
 

@@ -11,6 +11,7 @@ package final class VolumeLog: Sendable {
 
   private let volume: any LogVolumeAccess
   private let storage: Mutex<Storage>
+  private let erasedRound = Atomic<UInt64>(0)
 
   /// Opens the store, unless it is damaged or lacks synced writes.
   package init(in volume: any LogVolumeAccess, _ synced: any SyncedWriteCount) throws(StoreError) {
@@ -100,6 +101,19 @@ package final class VolumeLog: Sendable {
       switch storage {
       case .database(let database): try database.syncLog()
       case .segments(let log): try log.sync()
+      }
+    }
+  }
+
+  /// See ``DurableStore/eraseRemovedData(round:olderThan:)``.
+  func eraseRemovedData(round: UInt64) throws(StoreError) -> Bool {
+    try storage.withLock { storage throws(StoreError) in
+      switch storage {
+      case .database(let database):
+        return (database as? RocksDatabase)?.eraseRemovedData(round: round) ?? true
+      case .segments(let log):
+        if erasedRound.exchange(round, ordering: .relaxed) != round { try log.eraseCompactedEntries() }
+        return true
       }
     }
   }

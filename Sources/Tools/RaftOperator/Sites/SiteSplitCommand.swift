@@ -13,8 +13,9 @@ extension SiteCommand {
       commandName: "split", abstract: "Make a standby a cluster of its own, and move some namespaces to it.",
       discussion: """
         First point the clients of those namespaces at the standby's nodes. The namespaces then pause for a moment, and no write is \
-        lost. Each cluster deletes what the other owns, and answers requests for it with an error. The nodes finish a split without \
-        this command. To see how it has ended, run the command again.
+        lost. Each cluster deletes what the other owns, and answers requests for it with an error. The command ends once the \
+        other namespaces are gone from the disks of the new cluster. The nodes finish a split without this command. To see how it has \
+        ended, run the command again.
         """)
 
     @OptionGroup var node: NodeConnectionOptions
@@ -156,11 +157,55 @@ extension SiteCommand {
       guard ![.abandoned, .forced].contains(split.state) else {
         throw .notInTime("the split was abandoned, and the old cluster serves the \(split.title) again")
       }
+      let remaining = awaitErasure(after: split)
+      show(split, isErased: remaining.isEmpty)
+      guard !remaining.isEmpty else { return }
+      fflush(nil)
+      throw .notInTime(
+        "the other namespaces may still be on the disks of the site \(site): \(remaining.joined(separator: "; ")). "
+          + "Each node erases them by itself once it follows its cluster. To confirm that, run the command again"
+      )
+    }
+
+    /// Waits for each node of the site as long as it follows a leader, because the time grows with the data. Returns why the
+    /// others haven't finished.
+    private func awaitErasure(after split: SplitStatus) -> [String] {
+      var (remaining, lastHeard) = ([String](), SystemClock.milliseconds)
+      var noticeTime = lastHeard + 5_000
+      for address in split.addresses {
+        while true {
+          let reply = try? NodeRequestClient.ask(.status, anyOf: [address], seconds: 2)
+          let view = reply.flatMap { try? NodeStatus($0, of: address) }
+          let own = view?.split.flatMap { $0.id == split.id && $0.state == .taken ? $0 : nil }
+          if own?.isErased == true { break }
+          let now = SystemClock.milliseconds
+          if own?.isErased == false, view?.leaderAddress != nil { lastHeard = now }
+          let isOld = own != nil && own?.isErased == nil
+          guard !isOld, now < lastHeard + node.patience * 1_000 else {
+            let reason =
+              isOld
+              ? "needs an upgrade" : view == nil ? "does not answer" : "follows no leader of the new cluster"
+            remaining.append("\(address) \(reason)")
+            break
+          }
+          if now >= noticeTime {
+            StandardError.write(
+              "raftnode: the site has split off; waiting until \(address) has erased the other namespaces")
+            noticeTime = now + 60_000
+          }
+          usleep(50_000)
+        }
+      }
+      return remaining
+    }
+
+    private func show(_ split: SplitStatus, isErased: Bool) {
       let (cluster, nodes) = (split.cluster?.description ?? "", split.addresses.joined(separator: ","))
       guard !node.json else {
         return print(
           JSONLine.text([
             "site": site, "cluster": cluster, "namespaces": split.namespaces, "nodes": split.addresses,
+            "erased": isErased,
           ]))
       }
       let join =
@@ -170,7 +215,8 @@ extension SiteCommand {
       print(
         """
         the site \(site) is now the cluster \(cluster), and serves the \(split.title)
-        Each cluster deletes the other's data in the background. The new one then begins its own backups, if there is a schedule.
+        \(isErased ? "The other namespaces are gone from its disks, and it" : "Once it has deleted the other namespaces, it") \
+        makes its own backups, if there is a schedule. The old cluster deletes the moved ones in the background.
         Still to do:
         - \(join)
         - Those nodes have the old cluster's key, if it has one. Rotate the key in each cluster, with its own copy of the file: raftnode key renew --help
