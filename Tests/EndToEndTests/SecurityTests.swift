@@ -103,7 +103,7 @@ extension EndToEnd {
       try eventually("the node takes a write") {
         try run(raftnode, put + ["--key", files.path("cluster.key")]).contains("done")
       }
-      #expect(try run(raftnode, put).contains("--key FILE"))
+      #expect(try run(raftnode, put).contains("--authority FILE"))
       let port = "\(node.port.number)"
       let redis = ["--tls", "--cacert", files.path("ca.pem"), "-p", port, "GET", "color"]
       #expect(try run("redis-cli", redis).contains("blue"))

@@ -210,7 +210,7 @@ def test_secure(raftnode: Path) -> None:
             url = f"rediss://127.0.0.1:{port}"
             assert "--source-authority" in run(node, "import", url, *key, status=69)
             assert "REDISCLI_AUTH" in run(node, "import", url, *key, *own, status=75)
-            assert "--key" in run(node, "import", url, *own, status=75)
+            assert "--authority" in run(node, "import", url, *own, status=75)
             run(node, "import", url, *key, *own, REDISCLI_AUTH="p@ss/w")
             run(node, "import", f"rediss://default:p%40ss%2Fw@127.0.0.1:{port}/0", *key, *own, "--flush")
             assert "yes" in run(node, "get", "moved", *key)

@@ -229,7 +229,9 @@ def test_user_add_warns_while_default_is_open_and_causes_no_denial(raftnode: Pat
         with cluster.nodes[0].redis() as client:
             client.insist("AUTH", "second", "secret")
             client.insist("ACL", "SETUSER", "cannot-list", "on", ">secret", "+acl|setuser")
-            shell.run("echo secret | raftnode user add new --role read --user cannot-list")
+            blind = "echo secret | raftnode user add new --role read --user cannot-list"
+            assert "--replace" in shell.run(blind, 64)
+            shell.run(f"{blind} --replace")
             assert not client.insist("ACL", "LOG").items
             assert "forbidden" in shell.run("echo secret | raftnode user add x --role read --user app", 75)
             assert b"acl_access_denied_cmd:1\r" in client.insist("INFO", "stats").raw

@@ -6,8 +6,8 @@ package enum RedisConfDirectiveAdvice {
   static let table: [(names: String, advice: String)] = [
     (
       "requirepass",
-      "passwords belong to users; run raftnode user add default --role admin, or put that line with --password-file FILE "
-        + "into the --provision file"
+      "passwords belong to users; once there is an admin, run raftnode user add default --role write, or put that line with "
+        + "--password-file FILE into the --provision file"
     ),
     (
       "user aclfile acl-pubsub-default",

@@ -64,7 +64,7 @@ struct ImportNodeConnector {
       failure.hasPrefix("NOAUTH")
       ? ". Add --user NAME, and set the password in \(PasswordInput.variable)"
       : failure.hasPrefix("ERR") && NodeTLSSettings.context == nil
-        ? ". If the cluster has a key, add --key FILE" : ""
+        ? ". If the cluster uses TLS, \(NodeTLSSettings.advice)" : ""
     throw .notInTime("\(link.address) refuses the connection: \(failure)\(advice)")
   }
 }

@@ -164,7 +164,7 @@ package struct ProvisionFile: Sendable {
       passwords.append(password)
     }
     var user = try DeclaredUser(line.account.name, passwords: passwords)
-    try user.add(line.account.rules)
+    try user.add(role: line.account.rules, rulesIfConfined: line.account.rulesIfConfined)
     try add(user)
   }
 

@@ -44,6 +44,11 @@ package struct AllowedCommandSet: Hashable, Sendable {
     }
   }
 
+  /// Returns the names of the commands that this set has, and another one lacks.
+  package func names(missingFrom other: AllowedCommandSet) -> [String] {
+    CommandTable.parts.filter { $0.subcommands.isEmpty && contains($0) && !other.contains($0) }.map(\.name)
+  }
+
   /// Whether a rule such as `+select|1` allows a request.
   func allowsFirstArgument(of request: Words, _ info: CommandInfo) -> Bool {
     request.count > 1 && firstArguments[info.name]?.contains(request.option(1)) == true

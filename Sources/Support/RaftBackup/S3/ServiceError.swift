@@ -37,7 +37,8 @@ extension BackupError {
     case coldStorageCode: "The object is in an archive storage class, such as Glacier; restore it there first"
     case "NoSuchBucket": "Create the bucket first"
     case "InvalidAccessKeyId", "SignatureDoesNotMatch": "The credentials are wrong"
-    case "AccessDenied": "The credentials need permission to put, get, list and delete objects"
+    case "AccessDenied":
+      "To read backups, the credentials need permission to list and get objects; only to make them, also to put and delete"
     case "" where status == 403: "The credentials are wrong, or lack a permission"
     default: nil
     }

@@ -21,7 +21,7 @@ final class DirectoryBackupStore: BackupStore {
         ". It may have been deleted, or not be mounted here. The directory has to exist on every node"
       case ENOENT: ". The directory has to exist on every node"
       case EACCES where action == "read":
-        ". This user lacks the permission to read it; use the user of the nodes, or root"
+        ". This user lacks the permission to read it; give it that permission, or use the user of the nodes"
       case EACCES, EPERM: ". The user of raftnode needs permission to write there"
       case EROFS: ". If raftnode runs as a service, allow the directory by ReadWritePaths in its unit"
       default: ""

@@ -8,6 +8,8 @@ package struct DeclaredUser: Sendable {
   package let name: Bytes
   /// The user, with only those passwords that were given as salted hashes; nil if it must not exist.
   private var user: User?
+  /// The same, besides its namespaces, if the stored user is confined and must stay so; nil if the rules name the namespaces.
+  private var confined: User?
   /// The SHA-256 digests of the passwords from files, which no rule removes.
   private var fileDigests: [Bytes] = []
   /// Those from rules.
@@ -49,6 +51,25 @@ package struct DeclaredUser: Sendable {
     return (try? user.apply(partOfRules: [Bytes(word.utf8)])) != nil
   }
 
+  /// Adds the rules of a role.
+  ///
+  /// - Parameter rulesIfConfined: Those that a confined user gets instead, who keeps its namespaces; nil if it must not.
+  package mutating func add(role rules: [String], rulesIfConfined: [String]?) throws(CommandError) {
+    var other = user
+    try add(rules)
+    guard let rulesIfConfined else { return }
+    try other?.apply(partOfRules: rulesIfConfined.map { Bytes($0.utf8) })
+    confined = other
+  }
+
+  /// Returns the user that a stored one must become. Leaving out `--namespace` opens no namespace to it.
+  private func target(for current: User?) -> User? {
+    guard var confined, let current, !current.flags.contains(.allDatabases) else { return user }
+    confined.flags.remove(.allDatabases)
+    confined.databases = current.databases
+    return confined
+  }
+
   /// Adds rules of `ACL SETUSER`.
   package mutating func add(_ rules: [String]) throws(CommandError) {
     guard user != nil else { throw CommandError("a removed user takes no rules") }
@@ -67,9 +88,16 @@ package struct DeclaredUser: Sendable {
       }
       if ["reset", "resetpass", "nopass"].contains(rule.lowercased()) { ruleDigests = [] }
       try user?.apply(partOfRules: [Bytes(rule.utf8)])
+      if ["reset", "alldbs", "resetdbs"].contains(rule.lowercased()) || rule.lowercased().hasPrefix("db=") {
+        confined = nil
+      }
+      try confined?.apply(partOfRules: [Bytes(rule.utf8)])
     }
     try user?.checkOwnership()
-    if !digests.isEmpty { user?.flags.remove(.noPassword) }
+    if !digests.isEmpty {
+      user?.flags.remove(.noPassword)
+      confined?.flags.remove(.noPassword)
+    }
     guard digests.count + (user?.passwords.count ?? 0) <= User.passwordsMax else {
       throw CommandError(ACLRuleError.tooManyPasswords.text)
     }
@@ -111,7 +139,7 @@ package struct DeclaredUser: Sendable {
 
   /// Returns whether a stored user has the declared flags and rules. It ignores passwords, whose hashes are slow to compare.
   package func hasSameRules(as current: User) -> Bool {
-    guard var wanted = user else { return false }
+    guard var wanted = target(for: current) else { return false }
     wanted.generation = current.generation
     wanted.firstValidGeneration = current.firstValidGeneration
     wanted.passwords = current.passwords
@@ -137,7 +165,7 @@ package struct DeclaredUser: Sendable {
   package func change(
     from current: User?, newSalt: Bytes, scrypt: @Sendable (Bytes, _ salt: Bytes) async throws -> Bytes
   ) async throws -> UserChange? {
-    var wanted = user
+    var wanted = target(for: current)
     wanted?.generation = current?.generation ?? 0
     wanted?.firstValidGeneration = current?.firstValidGeneration ?? 0
     // An unchanged password keeps its salt. Otherwise, every restart of a node would change the user.

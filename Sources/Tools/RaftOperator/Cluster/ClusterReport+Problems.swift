@@ -315,7 +315,7 @@ extension ClusterReport {
       addWayBack(of: member, to: &problem)
     case .notSecure:
       problem.advice =
-        "Start it with the same --key as the other nodes, and use that key for this command, too."
+        "Start it with the same --key as the other nodes, and give this command their current CA certificate as --authority."
     case .closed, .endless, .other:
       problem.advice = "Check its log. If it does not recover, start it again with the same command."
     }

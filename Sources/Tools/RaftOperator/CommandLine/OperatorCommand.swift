@@ -73,13 +73,14 @@ package struct NodeConnectionOptions: ParsableArguments {
 struct SecurityOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
-      "The cluster's key file, if it has one. (default: \(NodeTLSSettings.variable) in the environment)",
+      "The cluster's key file, which grants all permissions. A user needs only --authority. (default: \(NodeTLSSettings.variable) in the environment)",
       valueName: "file"), completion: .file())
   var key: String?
 
   @Option(
     help: ArgumentHelp(
-      "Instead of --key: a node's certificate. The file may also hold its private key.", valueName: "file"),
+      "Instead of a password: a user's certificate, or that of a node. The file may also hold its private key.",
+      valueName: "file"),
     completion: .file())
   var certificate: String?
 

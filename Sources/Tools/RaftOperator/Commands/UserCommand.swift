@@ -14,7 +14,7 @@ struct UserCommand: ParsableCommand {
       Until there are users, anyone who can reach a node may do everything, as the user default. Redis clients can change users \
       in more detail with ACL SETUSER.
       """,
-    subcommands: [List.self, Add.self, Remove.self], defaultSubcommand: List.self)
+    subcommands: [List.self, Add.self, Password.self, Remove.self], defaultSubcommand: List.self)
 
   struct List: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "List all users with their rules.")
@@ -37,22 +37,31 @@ struct UserCommand: ParsableCommand {
       discussion: """
         Asks for the password, or reads it from standard input. read: read keys. write: read and change keys. owner: use the \
         namespace of --namespace as a Redis server of its own, with private channels, functions and scripts. monitor: see how \
-        the cluster is doing. admin: do everything, and manage members, users and copies of the data.
+        the cluster is doing. admin: do everything, and manage members, users and copies of the data. An existing user keeps its \
+        namespaces, unless it gets --namespace or the role admin. If the role would lift one of its other restrictions, nothing \
+        changes.
         """)
 
     @OptionGroup var node: NodeConnectionOptions
     @OptionGroup var account: UserRoleArguments
+    @Flag(help: "Treat an existing user like a new one, even if it gains namespaces or loses restrictions.")
+    var replace = false
 
     func perform() throws {
       let name = account.name
       let password = try PasswordInput.read(for: name)
-      let rules = ["reset", "on", ">" + password] + account.rules
       // This comes first, because the change can end the client's right to list users: the first admin does, and
       // so does its own new role or password. Asking afterwards would lose the warning, and log a denial.
-      let wasOpen = try isDefaultOpen()
-      let reply = try node.ask(UserCommand.change(name, rules))
-      let place = account.namespace.map { " in \($0)" } ?? ""
+      let users = try presentUsers()
+      // Removing `default` only switches it off.
+      let current = users.first { $0.name.utf8.elementsEqual(name.utf8) && ($0.isOn || name != "default") }
+      var change = RoleChange(replacingWith: account)
+      if let current, !replace { change = try RoleChange(of: current, to: account) }
+      let reply = try node.ask(UserCommand.change(name, ["reset", "on", ">" + password] + change.rules))
+      let place =
+        change.namespaces.map { " in \($0.isEmpty ? "no namespace" : TextFormatting.list($0))" } ?? ""
       node.show(reply, "\(name) can log in, with the role \(account.role.rawValue)\(place)")
+      let wasOpen = users.contains { $0.name == "default" && $0.isOn && !$0.needsPassword }
       guard wasOpen, name != "default" else { return }
       StandardError.write(
         "raftnode: anyone can still read and change data without a password, as the user default; to prevent that "
@@ -60,15 +69,40 @@ struct UserCommand: ParsableCommand {
       )
     }
 
-    private func isDefaultOpen() throws(NodeError) -> Bool {
+    private func presentUsers() throws(NodeError) -> [UserRow] {
       do {
         return try UserRow.list(of: node.ask(UserCommand.listRequest), from: node.ip)
-          .contains { $0.name == "default" && $0.isOn && !$0.needsPassword }
       } catch {
         // A user may have the right to change users, but not to list them. Any other error would fail the change too.
         guard case .refused(let failure) = error, failure.code == "bad_user" else { throw error }
-        return false
+        guard !replace else { return [] }
+        throw .senseless(
+          "this login may not list users, so it can't see whether \(account.name) exists. To add it regardless, add --replace"
+        )
       }
+    }
+  }
+
+  struct Password: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Change the password of a user, and nothing else.",
+      discussion: """
+        Asks for the password, or reads it from standard input. It replaces all passwords of the user. Connections that have \
+        logged in stay logged in.
+        """)
+
+    @OptionGroup var node: NodeConnectionOptions
+    @Argument(help: "The name.") var name: String
+
+    func perform() throws {
+      // The change would create a user with a mistyped name.
+      let users = try UserRow.list(of: node.ask(UserCommand.listRequest), from: node.ip)
+      guard let user = users.first(where: { $0.name.utf8.elementsEqual(name.utf8) }) else {
+        throw NodeError.senseless("there is no user \(name); see raftnode user list")
+      }
+      let password = try PasswordInput.read(for: name)
+      let reply = try node.ask(UserCommand.change(name, ["resetpass", ">" + password]))
+      node.show(reply, "\(name) has a new password\(user.isOn ? "" : ", but is switched off")")
     }
   }
 
@@ -100,7 +134,7 @@ struct UserCommand: ParsableCommand {
 }
 
 /// A user, as a node reports it.
-private struct UserRow {
+struct UserRow {
   let name: String
   let isOn: Bool
   let needsPassword: Bool

@@ -4,7 +4,9 @@ import RaftProcess
 /// A user with a role, as `user add` and provision files declare it.
 package struct UserRoleArguments: ParsableArguments {
   @Option(help: "The role of the user: read, write, owner, admin or monitor.") var role: RolePreset
-  @Option(name: .shortAndLong, help: "The only namespace that the user may use. (default: all)")
+  @Option(
+    name: .shortAndLong,
+    help: "The only namespace that the user may use. (default: those that it has; all for a new user)")
   var namespace: String?
   @Argument(help: "The name.") package var name: String
 
@@ -23,9 +25,11 @@ package struct UserRoleArguments: ParsableArguments {
     }
   }
 
-  package var rules: [String] {
-    role.rules + (namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules)
-  }
+  package var rules: [String] { role.rules(in: namespace.map { [$0] }) }
+
+  /// The rules, besides its namespaces, for a user that is confined already and must stay so. It is nil if the arguments say
+  /// which namespaces the user gets.
+  package var rulesIfConfined: [String]? { namespace == nil && role != .admin ? role.rules : nil }
 }
 
 /// A short name for a set of rules.
@@ -51,6 +55,11 @@ enum RolePreset: String, ExpressibleByArgument, CaseIterable {
     case .admin: ["~*", "&*", "+@all"]
     case .monitor: ["+dbsize"] + common
     }
+  }
+
+  /// Returns all rules of a user with this role in some namespaces, or in all.
+  func rules(in namespaces: [String]?) -> [String] {
+    rules + (namespaces.map { ["resetdbs"] + $0.map { "db=" + $0 } } ?? channelRules)
   }
 
   /// The rules for channels. Only owners have their own, so other users of a single namespace get none.

@@ -101,7 +101,7 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
       && !["--trust", "user add"].contains(where: { failure.message.contains($0) }):
       "the cluster requires a login: add --user NAME, and set the password in \(PasswordInput.variable) (login_required, \(failure.outcome))"
     case .refused(let failure) where failure.code == "tls_required":
-      "the cluster accepts only encrypted connections: add --key FILE with its key, or set \(NodeTLSSettings.variable)"
+      "the cluster accepts only encrypted connections: \(NodeTLSSettings.advice)"
     case .refused(let failure): "\(failure.message) (\(failure.code), \(failure.outcome))"
     case .unreadable(let address): "\(address) does not answer in raftnode's protocol"
     case .notInTime(let reason), .senseless(let reason), .placeUnreachable(let reason),

@@ -16,6 +16,11 @@ package struct NodeTLSSettings: Sendable {
   /// The environment variable that names the key file, for commands without `--key`.
   static let variable = "RAFTNODE_KEY"
 
+  /// What a command lacks that has spoken plain text. The key would do too, but it grants everything.
+  package static let advice =
+    "add --authority FILE with its CA certificate, or set RAFTNODE_AUTHORITY. The cluster's operator can print that "
+    + "certificate with raftnode key authority"
+
   /// The encryption in use; nil for plain text.
   private static let current = Mutex<NodeTLSSettings?>(nil)
 
