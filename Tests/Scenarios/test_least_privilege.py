@@ -78,6 +78,7 @@ def test_user_password_changes_only_the_password(single):
     assert "switched off" in shell.run("echo newer | raftnode user password app")
     assert not may(node, "newer", "PING")
     assert "there is no user ap" in shell.run("echo new | raftnode user password ap", 64)
+    assert "--role" in shell.run("echo new | raftnode user password default", 64)
     assert "ap" not in shell.run("raftnode user list").split()
 
 

@@ -11,8 +11,8 @@ struct UserCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "user", abstract: "Show and change the users of the cluster.",
     discussion: """
-      Until there are users, anyone who can reach a node may do everything, as the user default. Redis clients can change users \
-      in more detail with ACL SETUSER.
+      A client without a login is the user default, and is served only from nearby, or from the networks of --trust. Redis clients \
+      can change users in more detail with ACL SETUSER.
       """,
     subcommands: [List.self, Add.self, Password.self, Remove.self], defaultSubcommand: List.self)
 
@@ -64,7 +64,7 @@ struct UserCommand: ParsableCommand {
       let wasOpen = users.contains { $0.name == "default" && $0.isOn && !$0.needsPassword }
       guard wasOpen, name != "default" else { return }
       StandardError.write(
-        "raftnode: anyone can still read and change data without a password, as the user default; to prevent that "
+        "raftnode: local and trusted clients can still use data without a password, as the user default; to prevent that "
           + "once there is an admin, log in with --user and \(PasswordInput.variable), and run: raftnode user remove default"
       )
     }
@@ -99,6 +99,12 @@ struct UserCommand: ParsableCommand {
       let users = try UserRow.list(of: node.ask(UserCommand.listRequest), from: node.ip)
       guard let user = users.first(where: { $0.name.utf8.elementsEqual(name.utf8) }) else {
         throw NodeError.senseless("there is no user \(name); see raftnode user list")
+      }
+      // A password would lift the limits of anonymous clients, and leave its full rules.
+      guard user.needsPassword || name != "default" else {
+        throw NodeError.senseless(
+          "default has no password, and with one it could become an admin. Choose its role: raftnode user add default --role ROLE"
+        )
       }
       let password = try PasswordInput.read(for: name)
       let reply = try node.ask(UserCommand.change(name, ["resetpass", ">" + password]))
