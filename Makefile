@@ -185,7 +185,7 @@ torture: ## Cut the power of nodes with databases while clients write, ROUNDS ti
 	RAFTNODE_TEST_LONG=1 TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
 
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
-	@python3 Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)
+	@Scripts/python.sh Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)
 
 fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address sanitizer; PARSERS="json resp peer tls rdb", SEED
 	@Scripts/prerequisites.sh

@@ -28,6 +28,8 @@ PHASE_OF_SUITE |= {f"{name}Tests": "processes-more" for name in SLOWEST.split()}
 BOTH_STORES = ("FailoverTests", "RealSizeTests")
 # It writes gigabytes, which would stall the syncs of other checks.
 MEMORY_LIMIT = "test_memory_limit"
+# It needs the previous release.
+CONVERSION = "test_conversion"
 IMPORTS = (
     "appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
     "busy full_buffer crash functions high_database dead_leader cut_load planted early_client shards_in_turn "
@@ -153,10 +155,11 @@ def processes(tests: list[Test]) -> list[Check]:
     own = [test for test in tests if test.phase == "processes"]
     # These also run with the code for systems other than Linux.
     shells = [test for test in tests if test.module == "RaftTransportTests" or test.suite == "RestartTests"]
+    names = sorted(path.stem for path in ROOT.glob("Tests/Scenarios/test_*.py"))
     return [
         scenario("history", f"test-history.py {RELEASE} --count 4 --only moments accident damage rotation fewer"),
         scenario("imports", f"test-importing.py {RELEASE} {IMPORTS}"),
-        *(pytest(path.stem) for path in sorted(ROOT.glob("Tests/Scenarios/test_*.py")) if path.stem != MEMORY_LIMIT),
+        *(pytest(name) for name in names if name not in (MEMORY_LIMIT, CONVERSION)),
         *suites((test for test in own if test.has_processes), "database"),
         *suites(test for test in own if test.is_long and not test.has_processes),
         *suites((test for test in shells if not test.is_long), sockets="dispatch"),
@@ -194,7 +197,7 @@ def upgrades(_: list[Test]) -> list[Check]:
     comparison.after = "upgrades"
     trust = scenario("upgrade with trust", "upgrade-with-trust.py .build/debug/raftnode")
     trust.after = "releases"
-    return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000), comparison, trust]
+    return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000), pytest(CONVERSION), comparison, trust]
 
 
 def packages(_: list[Test]) -> list[Check]:

@@ -137,8 +137,6 @@ def injected(bench, name, fault, *, is_prepared=True, may_survive=False, names=(
         if connection is not None:
             before = history.acknowledged
             open(when, "wb").close()
-            if is_moving:
-                node.await_level(connection, 6)
             done, refusal = history.extend(connection, large, history.next_large, 4)
             if done == large:
                 done, refusal = history.extend(connection, WRITES)
@@ -215,7 +213,7 @@ def damaged(bench, name, damage, pattern, *, names=None, is_young=False, pick=vo
     def body(outcome, start):
         volume, history = bench.fresh(is_prepared=not is_young)
         if is_young:
-            node = start(volume)
+            node = start(volume, is_writer=True)
             history.extend(node.connect(), WRITES)
             node.kill()
         path = pick(volume, pattern)
@@ -306,7 +304,7 @@ def torn(bench, name, tear, log="consensus/*.log"):
         volume, history = bench.fresh()
         note, when, shadow = f"{volume}.note", f"{volume}.when", f"{volume}.shadow"
         node = start(
-            volume, shims=[bench.powerless, bench.failing],
+            volume, is_writer=True, shims=[bench.powerless, bench.failing],
             variables={
                 "POWERLESS_ROOT": volume, "POWERLESS_SHADOW": shadow, "FAILING_ROOT": volume,
                 "FAILING_FAULT": f"sync:{log}:9:kill:0", "FAILING_NOTE": note, "FAILING_WHEN": when,

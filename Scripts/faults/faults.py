@@ -19,6 +19,7 @@ import tempfile
 import time
 from concurrent.futures import ProcessPoolExecutor
 
+from harness.releases import PREVIOUS, build_release
 from history import History
 from node import Node
 from table import make_cases
@@ -43,7 +44,7 @@ or has lost only the last writes.
 class Bench:
     """The data that the cases of a process share: the executable, the shims, a folder, and the prepared volume."""
 
-    def __init__(self, executable, folder):
+    def __init__(self, executable, previous, folder):
         os.makedirs(folder)
         self.executable, self.folder = executable, folder
         self.failing = self.build("faults/failing.c")
@@ -52,13 +53,12 @@ class Bench:
         self.prepared = os.path.join(folder, "prepared")
         self.history = History()
         self.numbers = itertools.count(1)
-        self.flags = []
-        # Nodes that hold the level of version 0.3 keep their log in RocksDB.
-        self.held = copy.copy(self)
-        self.held.flags, self.held.prepared, self.held.history = ["--hold-level", "5"], self.path("held"), History()
-        # Nodes that no longer hold it move the log into segments.
-        self.moving = copy.copy(self)
-        self.moving.fresh = self.held.fresh
+        # The executable and the options that write the data before a fault.
+        self.writer = executable, []
+        # The previous release keeps its log in RocksDB while it holds the level of version 0.3.
+        self.old = copy.copy(self)
+        self.old.writer = previous, ["--hold-level", "5"]
+        self.old.prepared, self.old.history = self.path("old"), History()
 
     def build(self, source):
         library = os.path.join(self.folder, os.path.basename(source)[:-2] + ".so")
@@ -74,7 +74,7 @@ class Bench:
     def prepare(self):
         """A volume with entries in several files, and a log whose beginning was compacted and which ends as after a
         kill."""
-        node = self.start(self.prepared)
+        node = self.start(self.prepared, is_writer=True)
         connection = node.connect()
         if connection is None:
             sys.exit("the node does not start: " + " / ".join(node.lines()))
@@ -100,9 +100,10 @@ class Bench:
         shutil.copytree(self.prepared, volume)
         return volume, self.history.copy()
 
-    def start(self, volume, **options):
+    def start(self, volume, is_writer=False, **options):
         errors = self.path(f"volume-stderr-{next(self.numbers)}")
-        return Node(self.executable, options.pop("port", self.port), volume, errors, flags=self.flags, **options)
+        executable, flags = self.writer if is_writer else (self.executable, [])
+        return Node(executable, options.pop("port", self.port), volume, errors, flags=flags, **options)
 
     def sweep(self):
         for name in os.listdir(self.folder):
@@ -132,11 +133,11 @@ bench = None
 cases = []
 
 
-def begin(executable, folder):
+def begin(executable, previous, folder):
     """Gives each process a separate volume, because a volume belongs to an address."""
     global bench, cases
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    bench = Bench(executable, os.path.join(folder, str(os.getpid())))
+    bench = Bench(executable, previous, os.path.join(folder, str(os.getpid())))
     cases = make_cases(bench)
 
 
@@ -154,6 +155,7 @@ def main():
     os.chmod(folder, 0o755)
     # Copies the executable, so that a build in the meantime doesn't affect the test.
     executable = shutil.copy(options.executable, os.path.join(folder, "raftnode"))
+    previous = str(build_release(PREVIOUS))
     names = [case.name for case in make_cases(None)]
     chosen = [number for number, name in enumerate(names) if options.only in name and number + 1 >= options.first]
     begun = time.monotonic()
@@ -167,7 +169,7 @@ def main():
     say("| # | fault | what the node did | what it had acknowledged | verdict |")
     say("|---|---|---|---|---|")
     try:
-        with ProcessPoolExecutor(options.jobs, initializer=begin, initargs=(executable, folder)) as pool:
+        with ProcessPoolExecutor(options.jobs, initializer=begin, initargs=(executable, previous, folder)) as pool:
             outcomes = pool.map(carry_out, chosen, [options.keep] * len(chosen))
             for number, outcome in zip(chosen, outcomes):
                 bad += bool(outcome.faults)

@@ -71,14 +71,6 @@ class Node:
             time.sleep(0.01)
         raise Hang(f"does not lead after {READY_SECONDS} s")
 
-    def await_level(self, connection, level):
-        """Waits until the cluster has a feature level, or the node exits."""
-        deadline = time.monotonic() + READY_SECONDS
-        while (answers := connection.ask_all([{"type": "status"}])) and answers[0].get("level", level) < level:
-            if time.monotonic() > deadline:
-                raise Hang(f"is not at level {level} after {READY_SECONDS} s")
-            time.sleep(0.01)
-
     def status(self, seconds=END_SECONDS):
         """Waits for the exit status, which is negative for a signal. Raises an exception if the node doesn't exit."""
         try:

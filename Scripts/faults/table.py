@@ -17,11 +17,11 @@ SEGMENTS, DRAFTS = "consensus/*.segment", "consensus/*.segment.new"
 
 
 def make_cases(bench):
-    held, moving = (bench.held, bench.moving) if bench else (None, None)
+    old = bench and bench.old
     return [
         *segments_while_running(bench), *segments_at_start(bench), *segment_tails(bench), *segment_damages(bench),
-        *moves(moving), *while_running(held), *at_first_start(bench), *at_later_start(held), *lies(bench),
-        *tails(held), *damages(held), *young(held), *folders(bench), *places.make_cases(bench),
+        *moves(old), *while_running(bench), *at_first_start(bench), *at_later_start(old), *lies(bench),
+        *tails(old), *damages(old), *young(old), *folders(bench), *places.make_cases(bench),
     ]
 
 
@@ -94,25 +94,9 @@ def moves(bench):
 
 def while_running(bench):
     """Calls that fail while a client writes to the node."""
-    log = "consensus/*.log"
-    for error in ["EIO", "ENOSPC", "EDQUOT", "short"]:
-        yield injected(bench, f"consensus: a write to the log fails, {error}", f"write:{log}:9:{error}:0", names=[".log"])
-    yield injected(bench, "consensus: one write to the log fails, EIO", f"write:{log}:9:EIO:1", names=[".log"])
-    for error in ["EIO", "ENOSPC"]:
-        yield injected(bench, f"consensus: a sync of the log fails, {error}", f"sync:{log}:9:{error}:0", names=[".log"])
-    yield injected(bench, "consensus: one sync of the log fails, EIO", f"sync:{log}:9:EIO:1", names=[".log"])
-    yield injected(bench, "consensus: killed before a sync of the log", f"sync:{log}:9:kill:0")
-    yield injected(bench, "consensus: killed before a write to the log", f"write:{log}:9:kill:0")
-    for error in ["EMFILE", "EACCES"]:
-        yield injected(bench, f"consensus: the next log cannot be made, {error}", f"open:{log}:1:{error}:0", names=[".log"])
-    yield injected(
-        bench, "consensus: space for the log cannot be reserved, ENOSPC", f"allocate:{log}:1:ENOSPC:0", may_survive=True)
-    yield from tables_while_running(bench, "consensus")
     yield from tables_while_running(bench, "data-1")
-    for database in ["consensus", "data-1"]:
-        yield injected(
-            bench, f"{database}: a file that is done with cannot be removed, EIO", f"unlink:{database}/*:1:EIO:0",
-            may_survive=True)
+    yield injected(
+        bench, "data-1: a file that is done with cannot be removed, EIO", "unlink:data-1/*:1:EIO:0", may_survive=True)
 
 
 def tables_while_running(bench, database):
@@ -141,8 +125,13 @@ def at_first_start(bench):
         ("the mark is written by half, then ENOSPC", "write:VOLUME.new:1:short:0", "VOLUME"),
         ("the mark cannot be synced, EIO", "sync:VOLUME.new:1:EIO:0", "VOLUME"),
         ("the mark cannot be renamed, EIO", "rename:VOLUME:1:EIO:0", "VOLUME"),
+        ("consensus cannot be made, ENOSPC", "mkdir:consensus:1:ENOSPC:0", "consensus"),
+        ("consensus: write of the first segment fails, ENOSPC", f"write:{DRAFTS}:1:ENOSPC:0", "consensus"),
+        ("consensus: sync of the first segment fails, EIO", f"sync:{DRAFTS}:1:EIO:0", "consensus"),
+        ("consensus: the first segment cannot be renamed, EIO", f"rename:{SEGMENTS}:1:EIO:0", "consensus"),
+        ("consensus: sync of the folder fails, EIO", "sync:consensus:1:EIO:0", "consensus"),
     ]
-    for database in ["consensus", "snapshots", "data-1"]:
+    for database in ["snapshots", "data-1"]:
         faults += [
             (f"{database} cannot be made, ENOSPC", f"mkdir:{database}:1:ENOSPC:0", database),
             (f"{database}: write of the manifest fails, ENOSPC", f"write:{database}/MANIFEST-*:1:ENOSPC:0", database),
@@ -250,7 +239,7 @@ def folders(bench):
             bench, f"{database}: the whole folder emptied",
             lambda volume, database=database: volumes.empty_folder(f"{volume}/{database}"))
     yield changed(
-        bench and bench.held, "consensus: all tables removed",
+        bench and bench.old, "consensus: all tables removed",
         lambda volume: volumes.remove_all(volume, "consensus/*.sst"), names=["consensus"])
     yield changed(
         bench, "data-1: all tables removed", lambda volume: volumes.remove_all(volume, "data-1/*.sst"),

@@ -6,11 +6,17 @@
 /// features proposed. This allows upgrading a cluster one node at a time. A node that is too old for its log
 /// stops before it reaches an entry that it can't read.
 ///
-/// Counter-example to ignoring such entries: an old node skips an operation, and from then on answers from a
+/// A replica applies the entries of every level, but serves requests only from level 11. If its cluster is below that,
+/// the leader raises the level first, for which a majority is enough.
+///
+/// Counter-example to ignoring unreadable entries: an old node skips an operation, and from then on answers from a
 /// different state than the others.
 public enum FeatureLevel {
-  /// The level supported by every version that can take part in a cluster with this one.
+  /// The level of the oldest logs, and of a command that needs no feature.
   public static let lowest: UInt8 = 1
+  /// The lowest level at which a replica serves requests, and the lowest that its peers may announce. Lower levels matter
+  /// only where entries are applied and files are opened.
+  @inlinable package static var lowestServed: UInt8 { 11 }
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
   /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 merged request groups and
   /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, long values in chunks, and
@@ -18,24 +24,20 @@ public enum FeatureLevel {
   public static let highest: UInt8 = 12
 }
 
-// The levels that code outside the key-value machine has to know. `Rules` has those of single commands.
+// The levels that applying an entry or opening a file has to know. `Rules` has those of single commands.
 extension FeatureLevel {
   /// The level from which a command may travel in parts.
   @inlinable package static var ofChains: UInt8 { 6 }
   /// The level from which the outcomes of all sessions together have a limit.
   @inlinable package static var ofBoundedOutcomes: UInt8 { 6 }
-  /// The level from which a configuration may state a version of the state machine. Earlier releases can't read one.
+  /// The level from which a configuration may state a version of the state machine.
   @inlinable package static var ofMachineVersions: UInt8 { 6 }
-  /// The level from which a volume keeps its log in segment files.
-  @inlinable package static var ofSegments: UInt8 { 6 }
   /// The level from which a log may contain reserved calls, such as settings and the marks of transactions.
   @inlinable package static var ofReservedCalls: UInt8 { 6 }
   /// The level from which a transaction notices that an absent key has come and gone.
   @inlinable package static var ofAbsentKeys: UInt8 { 6 }
   /// The level from which a replica keeps a schedule of backups beside any state machine.
   @inlinable package static var ofReplicaBackups: UInt8 { 7 }
-  /// The level of the nodes that keep copies of the counts of their peers.
-  @inlinable package static var ofSharedCounts: UInt8 { 8 }
   /// The level from which a new schedule of backups stores the log.
   @inlinable package static var ofStoredLog: UInt8 { 7 }
   /// The level from which a member reads the backups back.
@@ -46,16 +48,8 @@ extension FeatureLevel {
   @inlinable package static var ofSharedGroups: UInt8 { 8 }
   /// The level from which an operator can correct the cluster's time.
   @inlinable package static var ofTimeOffsets: UInt8 { 8 }
-  /// The level at which a new member accepts a term that counts milliseconds.
-  @inlinable package static var ofDatedTerms: UInt8 { 8 }
-  /// The level from which all members report their deliveries of published messages.
-  @inlinable package static var ofDeliveryReports: UInt8 { 9 }
   /// The level from which a database stores long values in chunks.
   @inlinable package static var ofChunkedValues: UInt8 { 9 }
   /// The level from which a command may have an idempotency key.
   @inlinable package static var ofIdempotencyKeys: UInt8 { 9 }
-  /// The level from which members tell each other how far they have applied heavy work, and how long their tenants wait.
-  @inlinable package static var ofTenantShares: UInt8 { 11 }
-  /// The level from which a member may have another site than the default one.
-  @inlinable package static var ofSites: UInt8 { 11 }
 }

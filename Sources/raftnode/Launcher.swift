@@ -205,6 +205,7 @@ struct Launcher {
     return switch error {
     case let error as TransportError:
       ("\(plan.listen == plan.address ? "--ip" : "--listen"): \(error)", .unavailable)
+    case let error as OutdatedPeerError: ("\(error)", .tooOld)
     case StoreError.tooNew(let reason):
       ("\(volume): \(reason). Install the version that the other nodes run; nothing was changed", .tooOld)
     case let error as StoreError: ("\(volume): \(redisFiles?.refusal ?? "\(error)")", .storeFailed)

@@ -105,8 +105,9 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
   fileprivate mutating func complete() throws(UsageError) {
     replica.version = RaftNodeCommand.versionNumber
     if let level = Environment.value(of: "RAFTNODE_FEATURE_LEVEL").flatMap({ UInt8($0) }) {
-      replica.featureLevel = max(level, FeatureLevel.lowest)
+      replica.featureLevel = max(level, FeatureLevel.lowestServed)
     }
+    if let fault = replica.faultOfHeldLevel(named: "--hold-level") { throw UsageError(fault) }
     replica.flushes.savesWrites = store == .durable
     replica.joiningNeedsPermission = admission == .ask
     // A node that restarts without the option gives up its priority.
@@ -117,7 +118,7 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
     }
     replica.transport.unreadMillisecondsMax = replica.requestMilliseconds
     clients.receiveMillisecondsMax = replica.requestMilliseconds
-    // A limit on requests alone also lowers the default for values, down to that of version 0.3.
+    // A limit on requests alone also lowers the default for values, down to 1 MiB.
     if let requestBytesMax, clients.valueBytesMax == JSONProtocolOptions().valueBytesMax {
       clients.valueBytesMax = min(
         clients.valueBytesMax, max(requestBytesMax - clients.keyBytesMax - 1, 1 << 20))
@@ -129,8 +130,7 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
         "--request-bytes-max \(clients.requestBytesMax) leaves no room for the largest key and value "
           + "(\(key) and \(value) bytes); it must exceed their sum")
     }
-    // A command contains a value with its key and namespace. Up to the largest value of version 0.3, it fits into one
-    // entry, so that it also works below feature level 6.
+    // A command contains a value with its key and namespace. Up to 16 MiB, it fits into one entry.
     if value <= 16 << 20 { replica.makeRoom(forCommandsOf: value + key + clients.namespaceBytesMax + 1024) }
   }
 }
@@ -205,10 +205,6 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
   private mutating func readSite(_ options: NodeCommandOptions) throws(UsageError) {
     let site = options.site.map { TextFile.trimmed($0) } ?? Member.defaultSite
     guard SiteName.isValid(site) else { throw UsageError("--site is '\(site)'; it must be \(SiteName.rule)") }
-    if site != Member.defaultSite, let level = settings.replica.heldLevel, level < FeatureLevel.ofSites {
-      throw UsageError(
-        "--site needs feature level \(FeatureLevel.ofSites), which --hold-level \(level) prevents")
-    }
     settings.replica.site = site
     guard let list = options.join else { return }
     let members = try NodeAddressParser.endpoints(list, of: "--join").filter { $0 != address }

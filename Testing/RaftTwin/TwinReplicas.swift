@@ -117,9 +117,10 @@ struct TwinReplicas {
 
   /// Checks that only the meter reports a limit, because a connection then runs commands again.
   private func checkSignals(in outcome: KeyValueOutcome) throws(FuzzFailure) {
-    guard case .replies(let replies) = outcome, !context.isOfFirstFormat,
+    guard case .replies(let replies) = outcome, context.level >= FeatureLevel.ofReservedCalls,
+      !context.isOfFirstFormat,
       warm.machine.keyspace.meter.refusal == nil,
-      let forged = replies.first(where: { $0.isOverBudget(proposedAt: context.level) })
+      let forged = replies.first(where: { $0.isOverBudget })
     else { return }
     throw FuzzFailure(reason: "no limit was reached, but a reply says so: \(forged)")
   }

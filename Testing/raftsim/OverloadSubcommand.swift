@@ -10,16 +10,13 @@ struct OverloadSubcommand: ParsableCommand {
     discussion: "See Docs/internals/simulation.md.")
 
   @OptionGroup var series: SequentialSeedRunner
-  @Option(help: "The feature level that the nodes hold.")
-  var holdLevel: UInt8?
   @Option(help: "The shortage of all seeds; by default, they take turns.")
   var shortage: OverloadPlan.Shortage?
 
   func run() throws {
-    let options = [holdLevel.map { " --hold-level \($0)" }, shortage.map { " --shortage '\($0.rawValue)'" }]
-    let result = series.run("overload" + options.compactMap { $0 }.joined()) { seed, log in
-      var plan = OverloadPlan(seed: seed, shortage: shortage)
-      plan.heldLevel = holdLevel
+    let options = shortage.map { " --shortage '\($0.rawValue)'" } ?? ""
+    let result = series.run("overload" + options) { seed, log in
+      let plan = OverloadPlan(seed: seed, shortage: shortage)
       return OverloadSimulation.run(plan, log: log).first.map { "\($0)\n  \(plan)" }
     }
     print(result.summary)

@@ -113,15 +113,14 @@ struct DestinationTests {
     #expect(try bucket.rotate([450, 550, 650], restorableFrom: 350) == [450, 550, 650])
   }
 
-  @Test("the mark of version 0.5 goes once nobody needs it, and then hides no loss")
+  @Test("the mark of version 0.5 goes with the next rotation, and then hides no loss")
   func oldMark() throws {
     try bucket.log(101...410)
     bucket.objects["c1/end.log"] = Bytes(ArchiveSegment(folder: "", first: 101, last: 410).description.utf8)
     try bucket.log(411...520)
-    #expect(try bucket.rotate([100, 200, 300, 400]).count == 3 && bucket.objects["c1/end.log"] != nil)
+    #expect(try bucket.rotate([100, 200, 300, 400]).count == 3 && bucket.objects["c1/end.log"] == nil)
     try bucket.log(521...530)
-    var promise = BackupRetention.KeptObjects(keeping: 3, every: 100)
-    promise.isForOldReaders = false
+    let promise = BackupRetention.KeptObjects(keeping: 3, every: 100)
     try BackupRetention(in: bucket, after: bucket.backUp(500)).surplus(under: promise).names.forEach(
       bucket.delete)
     #expect(try LogArchive(in: bucket).entries(after: 530, of: Bucket.cluster).isEmpty)

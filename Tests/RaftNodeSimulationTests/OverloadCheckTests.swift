@@ -4,13 +4,6 @@ import Testing
 
 @Suite("The checks of simulated overload", .long)
 struct OverloadCheckTests {
-  @Test("they find that consumers starve at level 9, which counts a popped job as created data")
-  func starvedConsumers() {
-    var plan = OverloadPlan(seed: 0)
-    plan.heldLevel = 9
-    #expect(OverloadSimulation.run(plan).first?.hasPrefix("consumers don't keep up") == true)
-  }
-
   /// In turn: a large write gets its turn late and then waits for a lagging majority, a light reader hardly waits, and three nodes
   /// overrate the scripts of one tenant.
   @Test("they pass in rare runs", arguments: [720_246, 720_502, 720_672] as [UInt64])

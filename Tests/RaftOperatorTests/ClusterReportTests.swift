@@ -77,12 +77,12 @@ struct ClusterReportTests {
   }
 
   @Test(
-    "the advice to finish an upgrade names the way back, unless it is kept", arguments: [nil, 7] as [UInt8?])
+    "the advice to finish an upgrade names the way back, unless it is kept", arguments: [nil, 11] as [UInt8?])
   func wayBack(held: UInt8?) throws {
     var leader = try Self.view(1, role: "leader", version: "2")
-    (leader.level, leader.levelHeldBackBy, leader.heldLevel) = (7, [Self.address(2)], held)
+    (leader.level, leader.levelHeldBackBy, leader.heldLevel) = (11, [Self.address(2)], held)
     let foundProblems = try Self.report([leader, try Self.view(2), try Self.view(3)]).foundProblems
-    #expect(foundProblems.map { $0.advice.hasSuffix("add --hold-level 7.") } == [held == nil])
+    #expect(foundProblems.map { $0.advice.hasSuffix("add --hold-level 11.") } == [held == nil])
   }
 
   @Test("a stale copy is known to be complete only if it has the whole log of the only voter")
@@ -197,9 +197,8 @@ struct ClusterReportTests {
     let damaged = try finding(true, "Corruption")
     #expect(damaged.code == "store_failed")
     #expect(damaged.advice.contains("raftnode check"))
-    let thrown = try finding(true, "Bank cannot apply a command (revision 7) in data: noAccount")
+    let thrown = try finding(true, FatalFailureCause.machine.label("Bank cannot apply a command: noAccount"))
     #expect(thrown.kind == .machineFailed && !thrown.text.contains("disk") && thrown.commands.isEmpty)
-    #expect(try finding(true, "entry 7 of the log cannot be read: level 9").kind == .tooOld)
     #expect(try finding(true, FatalFailureCause.tooOld.label("format 9")).kind == .tooOld)
     #expect(
       try finding(true, FatalFailureCause.machine.label("this version reads level 2")).kind == .machineFailed)

@@ -5,38 +5,17 @@ import RaftStore
 import RaftTestSupport
 import Testing
 
-@Suite("The format and the cluster name of a replica's directory", .realTime, .timeLimit(.minutes(1)))
+@Suite("The data and the cluster name of a replica's directory", .realTime, .timeLimit(.minutes(1)))
 struct DirectoryTests {
   private func start(
-    in folder: TemporaryDirectory, at address: String, peers: [String] = [], name: String? = nil,
-    heldLevel: UInt8? = nil
+    in folder: TemporaryDirectory, at address: String, peers: [String] = [], name: String? = nil
   ) async throws -> CodableReplica<Ledger> {
     var options = ReplicaOptions.steady
     options.clusterName = name
-    options.heldLevel = heldLevel
     options.snapshotEntries = 2
     options.retainedEntries = 0
     return try await Replica.start(
       Ledger(), at: address, peers: peers, store: .folder(folder.path), options: options)
-  }
-
-  @Test("a held level keeps the format of older versions, and one start without it converts the directory")
-  func conversion() async throws {
-    let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
-    defer { folder.remove() }
-    var words: [String] = []
-    for (level, format) in [(UInt8?(8), 1), (8, 1), (nil, 3), (8, 3)] {
-      let replica = try await start(in: folder, at: address, heldLevel: level)
-      try await replica.ready()
-      #expect(try await replica.read { $0.words } == words)
-      for _ in 0..<5 {
-        words.append("word \(words.count)")
-        try await replica.propose(.add(words[words.count - 1]))
-      }
-      await replica.stop()
-      let mark = try String(contentsOfFile: folder.path + "/VOLUME", encoding: .utf8)
-      #expect(mark == "raftnode volume, format \(format)\n")
-    }
   }
 
   @Test("a fenced replica moves its data aside, and becomes a standby at its next start")

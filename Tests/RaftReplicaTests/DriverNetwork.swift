@@ -25,13 +25,17 @@ struct DriverNetwork {
   /// The number of frames that have arrived.
   private(set) var delivered = 0
 
-  init(_ count: Int, options: ReplicaOptions = ReplicaOptions(), clockError: Int64 = 0) throws {
+  /// - Parameter level: The level of a log that an earlier version has begun; nil for a new cluster.
+  init(_ count: Int, options: ReplicaOptions = ReplicaOptions(), clockError: Int64 = 0, level: UInt8? = nil)
+    throws
+  {
     clockErrors = Array(repeating: clockError, count: count)
     self.options = Array(repeating: options, count: count)
     let members = (1...count).map {
       Member(id: NodeID(UInt64($0)), address: "127.0.0.1:\($0)", store: .memory)
     }
-    let state = RecoveredState<Bytes>.founding(try Configuration(voters: members))
+    let state = RecoveredState<Bytes>.founding(
+      try Configuration(members: members, voters: members.map(\.id), level: level ?? options.announcedLevel))
     for (position, member) in members.enumerated() {
       drivers.append(
         try Driver(

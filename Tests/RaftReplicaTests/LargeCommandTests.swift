@@ -198,7 +198,7 @@ struct LargeCommandTests {
     #expect(network.ending(next, at: origin) == "1" && network.values == [1, 1, 1])
   }
 
-  @Test("they have their own limits, and need level 6")
+  @Test("they have their own limits")
   func limits() throws {
     var (network, _, origin) = try cluster()
     let tickets = [5_001, 5_000, 5_000, 200].map { network.addLarge(1, bytes: $0, at: origin) }
@@ -206,14 +206,7 @@ struct LargeCommandTests {
     let (tooLarge, busy) = ("\(ReplicaError.notExecuted(.tooLarge))", "\(ReplicaError.notExecuted(.busy))")
     #expect(tickets.map { network.ending($0, at: origin) } == [tooLarge, "1", "2", busy])
 
-    var options = DriverNetwork.tinyParts
-    options.featureLevel = 5
-    (network, _, origin) = try cluster(options)
-    let ticket = network.addLarge(1, at: origin)
-    try network.run(ticks: 3)
-    #expect(network.ending(ticket, at: origin) == tooLarge)
-
-    options = ReplicaOptions()
+    var options = ReplicaOptions()
     #expect(options.largeCommandBytesMax > 128 << 20)
     options.commandBytesMax = 1_000
     #expect(options.largeCommandBytesMax == 1_000)

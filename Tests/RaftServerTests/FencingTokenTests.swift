@@ -16,19 +16,17 @@ struct FencingTokenTests {
     return try #require(await tokens.first { _ in true })
   }
 
-  @Test("rise through restores of any snapshot, recoveries and an upgrade, and new members can join")
+  @Test("rise through restores of any snapshot and recoveries, and new members can join")
   func successors() async throws {
     let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
     var tokens: [UInt64] = []
     func path(_ name: String) -> String { "\(folder.path)/\(name)" }
     func run(
-      _ name: String, level: UInt8? = nil, _ body: (CodableReplica<Ledger>) async throws -> Void = { _ in }
+      _ name: String, _ body: (CodableReplica<Ledger>) async throws -> Void = { _ in }
     ) async throws {
-      var options = ReplicaOptions.steady
-      options.heldLevel = level
       let replica = try await Replica.start(
-        Ledger(), at: address, store: .folder(path(name)), options: options)
+        Ledger(), at: address, store: .folder(path(name)), options: .steady)
       tokens.append(try await token(of: replica))
       try await body(replica)
       await replica.stop()
@@ -37,21 +35,18 @@ struct FencingTokenTests {
       try await Replica.restore(Ledger(), from: path(snapshot), into: path(name), at: address)
     }
 
-    try await run("first", level: 7) { try await $0.saveSnapshot(to: path("older")) }
+    try await run("first") { try await $0.saveSnapshot(to: path("older")) }
     try FileManager.default.copyItem(atPath: path("first"), toPath: path("lagging"))
     try await run("first") { try await $0.saveSnapshot(to: path("newer")) }
     try await run("first")
     #expect(tokens == [2, 3, 4])
 
-    try await restore("older", into: "held")
-    try await run("held", level: 7)
-    #expect(tokens[3] < DriverCore.missedTermsMax)
     for (number, snapshot) in ["newer", "older", "older"].enumerated() {
       try await restore(snapshot, into: "\(number)")
       try await run("\(number)")
     }
     try await run("2")
-    #expect(tokens[7] == tokens[6] + 1)
+    #expect(tokens[6] == tokens[5] + 1)
 
     _ = try ForcedQuorumRecovery.form(at: path("lagging"), NodeIdentity(bootstrapAt: address))
     try await run("lagging") { first in

@@ -118,21 +118,6 @@ struct IdempotencyKeyTests {
     }
   }
 
-  @Test("a cluster below level 9 rejects a key, and runs other commands")
-  func level() async throws {
-    var options = ReplicaOptions()
-    options.heldLevel = 8
-    try await TestCluster.run(Ledger(), options: options) { cluster in
-      for index in cluster.indices {
-        await #expect(throws: ReplicaError.notExecuted(.notSupportedYet)) {
-          try await cluster[index].propose(.add("a"), idempotencyKey: "k")
-        }
-      }
-      let count = try await cluster[0].propose(.add("a"), idempotencyKey: nil)
-      #expect(count == 1)
-    }
-  }
-
   @Test("a command runs once at every size around that of an entry, and far above it")
   func largeCommands() async throws {
     var options = ReplicaOptions()

@@ -46,10 +46,10 @@ final class OperationsTests: Sendable {
   deinit { try? FileManager.default.removeItem(atPath: folder) }
 
   private func start<Kind>(
-    _ machine: Tally<Kind>, at address: String, in name: String? = nil, heldLevel: UInt8? = nil
+    _ machine: Tally<Kind>, at address: String, in name: String? = nil
   ) async throws -> Replica<Tally<Kind>> {
     var options = ReplicaOptions()
-    (options.servesOperators, options.snapshotEntries, options.heldLevel) = (true, 1, heldLevel)
+    (options.servesOperators, options.snapshotEntries) = (true, 1)
     options.checks = StateCheckOptions()
     let store: ReplicaStore = name.map { .folder("\(folder)/\($0)") } ?? .memory()
     let replica = try await Replica.start(machine, at: address, store: store, options: options)
@@ -122,13 +122,10 @@ final class OperationsTests: Sendable {
     await replica.stop()
   }
 
-  @Test("a cluster at level 6 refuses a schedule, and the chunks of its held snapshot can be restored")
-  func heldLevel() async throws {
+  @Test("the chunks of a held snapshot can be restored")
+  func heldSnapshot() async throws {
     let (machine, address) = (Tally<Void>(), try reservedAddress())
-    let replica = try await start(machine, at: address, heldLevel: 6)
-    await #expect(throws: ReplicaError.notExecuted(.notSupportedYet)) {
-      try await replica.scheduleBackups(self.schedule)
-    }
+    let replica = try await start(machine, at: address)
     #expect((try? BackupTable.change(in: ByteReader(BackupChange.now.encoded()), at: 6)) == nil)
     _ = try await replica.propose(true)
     let chunk: Bytes? = try await withCheckedThrowingContinuation { done in

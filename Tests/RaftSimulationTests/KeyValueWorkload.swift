@@ -93,7 +93,7 @@ enum KeyValueWorkload {
       .invariant("every command is understood") { step in
         switch (step.command, step.outcome) {
         case (_, .replies(let replies))
-        where replies.count == 1 && replies[0].isOverBudget(proposedAt: FeatureLevel.highest):
+        where replies.count == 1 && replies[0].isOverBudget:
           sightings.note("undone")
         case (.run(let calls, _), .replies(let replies)):
           for (call, reply) in zip(calls.filter { !$0.isReserved }, replies) {

@@ -14,11 +14,16 @@ enum StoreKind: String, CaseIterable, Sendable, CustomTestStringConvertible {
 }
 
 extension VolumeOptions {
-  /// Options with which a new volume gets format 1.
+  /// Options for a directory that, if it is new, is marked as one of format 1, as by version 0.3.
   static func withDatabases(_ path: String) -> Self {
-    var options = Self(path: path)
-    options.beginsWithDatabases = true
-    return options
+    let files = FileManager.default
+    if (try? files.contentsOfDirectory(atPath: path))?.isEmpty ?? true {
+      try? VolumeDirectory.makeDirectory(path)
+      let mark = Data("raftnode volume, format 1\n".utf8)
+      #expect(
+        files.createFile(atPath: path + "/VOLUME", contents: mark, attributes: [.posixPermissions: 0o600]))
+    }
+    return Self(path: path)
   }
 }
 

@@ -14,7 +14,7 @@ struct PlainVolumeTests {
 
   private func open(isMoving: Bool = false) throws -> any LogStore & SnapshotStore {
     var options = VolumeOptions(path: path)
-    options.movesSnapshots = isMoving
+    options.conversionLevel = isMoving ? 9 : nil
     return try Volume.open(options)
   }
 
@@ -61,12 +61,10 @@ struct PlainVolumeTests {
     #expect(try state()?.bytes?.count == 300_000)
   }
 
-  @Test("a volume with a database for its state begins in format 1, and keeps its snapshots in RocksDB")
+  @Test("a new volume with a database for its state has its log in segments at once")
   func keyValue() throws {
-    var options = VolumeOptions(path: path)
-    options.movesSnapshots = true
-    let store = try Volume.open(options, keepsState: true)
-    #expect(try format() == "1" && store.snapshotMove == nil)
+    _ = try Volume.open(VolumeOptions(path: path), keepsState: true)
+    #expect(try format() == "2" && names("consensus") == ["00000001.segment"])
   }
 
   @Test("an interrupted creation is finished, but a lost log or snapshot is never taken for one")
@@ -110,14 +108,13 @@ struct PlainVolumeTests {
     #expect(try names("snapshots") == ["1.chunks"])
   }
 
-  @Test(
-    "an older volume moves once level 9 is committed, with all its data", arguments: [nil, 1] as [UInt8?])
-  func move(_ segmentsLevel: UInt8?) throws {
+  @Test("an older volume moves once the level is committed, with all its data", arguments: ["1", "2"])
+  func move(from older: String) throws {
+    if older == "2" { _ = try Volume.open(VolumeOptions(path: path), keepsState: true) }
     var options = VolumeOptions.withDatabases(path)
-    options.segmentsLevel = segmentsLevel
-    options.movesSnapshots = true
+    options.conversionLevel = 9
     try prepare(options)
-    #expect(try format() == (segmentsLevel == nil ? "1" : "2"))
+    #expect(try format() == older)
     let before = try #require(try state())
     try commitLevel()
     #expect(try names("consensus") == ["00000001.segment"] && names("snapshots") == ["1.chunks"])

@@ -55,7 +55,7 @@ private final class PowerLossVolume: LogVolumeAccess, SyncedWriteCount, @uncheck
     let data = try VolumeSnapshots(in: self, snapshots) { Database(volume: self, live: database) }
     var store = DurableStore(
       consensus: RocksBackend(log), data: RocksBackend(data), states: nil, isSynced: true, synced: self)
-    store.snapshotMove = (data, log)
+    store.conversion = VolumeConversion(of: log, data, at: 9)
     return store
   }
 

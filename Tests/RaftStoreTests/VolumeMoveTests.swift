@@ -14,8 +14,9 @@ struct VolumeMoveTests {
 
   private func open(_ path: String, movingAt level: UInt8? = nil) throws -> any LogStore & SnapshotStore {
     var options = VolumeOptions.withDatabases(path)
-    options.segmentsLevel = level
-    return try Volume.open(options)
+    options.conversionLevel = level
+    // Such a volume keeps its snapshots in their database.
+    return try Volume.open(options, keepsState: level != nil)
   }
 
   private func state() throws -> StoredState? {

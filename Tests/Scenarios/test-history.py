@@ -59,22 +59,15 @@ class DigestingLoad(Load):
 def moments(options: argparse.Namespace) -> None:
     """Across an upgrade and a killed leader, a restore has the digest that the cluster had."""
     with Cluster(options.old or options.executable, arguments=PATIENT, starts=False) as cluster:
-        cluster.start(extra=["--hold-level", "6"])
+        cluster.start(extra=["--hold-level", "11"])
         place = Place(cluster)
-        eventually("the level is 6", lambda: all(node.status()["level"] == 6 for node in cluster.nodes))
-        place.schedule()
+        place.schedule("--log-lag", "1s")
         with DigestingLoad(cluster) as load:
             load.await_writes(max(options.count // 6, 3))
             early = set(load.digests.copy())
             cluster.kill()
             cluster.start(options.executable.resolve())
-            eventually("the level is 7", lambda: all(node.status()["level"] >= 7 for node in cluster.nodes))
-            # The status shows a level before it is committed.
-            load.await_writes()
-            for member in cluster.nodes:
-                member.await_ready()
-            expect(place.state()["log"] is None, "an old schedule stores a log")
-            place.schedule("--log-lag", "1s")
+            eventually("the level rises", lambda: all(node.status()["level"] > 11 for node in cluster.nodes))
             load.await_writes(max(options.count // 6, 3))
             cluster.await_leader().kill()
             load.await_writes(max(options.count // 6, 3))
@@ -287,7 +280,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=list(scenes), default=list(scenes), help="the scenes to run")
     parser.add_argument("--count", type=int, default=100, help="the number of revisions to restore")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--old", type=Path, help="an executable of 0.4.0, for the entries of level 6")
+    parser.add_argument("--old", type=Path, help="the previous release, for the entries before the upgrade")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     for name in options.only:

@@ -1,18 +1,17 @@
 """Collections from before feature level 9 get their trees while clients use them.
 
-CONVERSION_MEMBERS chooses a larger sorted set, and CONVERSION_OLD an older executable that stores the data."""
+CONVERSION_MEMBERS chooses a larger sorted set. The previous release stores the data, at level 8."""
 
 import os
 import random
 import subprocess
 import time
-from pathlib import Path
 
 from harness.cluster import Cluster, eventually
 from harness.redis_server import RedisServer, contents, insist_all
+from harness.releases import PREVIOUS, build_release
 
 MEMBERS = int(os.environ.get("CONVERSION_MEMBERS", 150_000))
-OLD = os.environ.get("CONVERSION_OLD")
 MEMBERS_PER_TICK = 2_000
 SESSIONS = 200
 PATIENCE = 600
@@ -150,25 +149,17 @@ def ranks_are_cheap(node):
 
 
 def start_held(cluster):
-    cluster.start(Path(OLD).resolve() if OLD else None, ["--hold-level", "8"])
+    cluster.start(build_release(PREVIOUS), ["--hold-level", "8"])
     eventually("all vote at level 8", lambda: cluster.is_settled() and cluster.nodes[0].status()["level"] == 8)
 
 
-def lift_hold(cluster, raftnode):
-    """Restarts each node. Returns the leader and its term, from before the level could rise."""
-    last = cluster.await_leader()
+def upgrade(cluster, raftnode):
+    """Stops all nodes, and starts them with this version. Returns the leader and its term."""
     for node in cluster.nodes:
-        if node is not last:
-            assert node.stop() == 0
-            node.start(raftnode)
-            node.await_ready()
-    assert last.stop() == 0
+        assert node.stop() == 0
+    cluster.start(raftnode)
     leader = cluster.await_leader()
-    leader.await_ready()
-    status = leader.status()
-    assert status["level"] == 8
-    last.start(raftnode)
-    return leader, status["term"]
+    return leader, leader.status()["term"]
 
 
 def test_conversion_goes_on_under_load_and_through_a_crash(raftnode):
@@ -182,7 +173,7 @@ def test_conversion_goes_on_under_load_and_through_a_crash(raftnode):
             application = Application(model, Scan(client, "ZSCAN", "scores"))
             fields, tags = Scan(client, "HSCAN", "options"), Scan(client, "SSCAN", "tags")
 
-        leader, term = lift_hold(cluster, raftnode)
+        leader, term = upgrade(cluster, raftnode)
         with leader.redis() as client:
             application.work_until(client, "the set is next", lambda: progress.has_reached(client, BEFORE_SCORES))
 
@@ -216,7 +207,7 @@ def test_conversion_starts_and_ends_without_writes(raftnode):
             load(client, data(10_000))
             assert not ranks_are_cheap(cluster.await_leader())
             progress = Progress(client)
-        leader, _ = lift_hold(cluster, raftnode)
+        leader, _ = upgrade(cluster, raftnode)
 
         def log_rests():
             before = leader.status()["last"]

@@ -1,4 +1,4 @@
-"""The newest feature level runs the large commands that level 9 ran, with the settings for a node with 256 MiB."""
+"""Every served level runs the large commands that version 0.7 ran, with the settings for a node with 256 MiB."""
 
 import random
 import subprocess
@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from harness.clients import RedisClient, Reply, Word
+from harness.clients import RedisClient, Word
 from harness.cluster import Cluster, eventually
 
 SETTINGS = {"proto-max-bulk-len": "4MiB", "reply-limit": "16MiB", "work-memory-limit": "32MiB"}
-LEVELS = pytest.mark.parametrize("level", [9, 10, None], ids=["level 9", "level 10", "newest"])
+LEVELS = pytest.mark.parametrize("level", [11, None], ids=["level 11", "newest"])
 
 
 @contextmanager
@@ -24,19 +24,11 @@ def small_node(raftnode: Path, level: int | None) -> Iterator[RedisClient]:
         yield client
 
 
-def expect(reply: Reply, count: int, level: int | None) -> None:
-    """Level 10 is frozen, so it still rejects these commands."""
-    if level == 10:
-        assert reply.is_error and b"work-memory-limit" in reply.text
-    else:
-        assert reply.text == str(count).encode()
-
-
 @LEVELS
 def test_hset_of_many_fields(raftnode: Path, level: int | None) -> None:
     with small_node(raftnode, level) as client:
         words = [word for number in range(80_000) for word in (f"field:{number}", "v" * 100)]
-        expect(client.call("HSET", "hash", *words), 80_000, level)
+        assert client.call("HSET", "hash", *words).text == b"80000"
         if level is None:
             # The estimate falls once the ticks have moved half of the fields into buckets.
             eventually(
@@ -55,4 +47,4 @@ def test_zadd_to_a_large_set(raftnode: Path, level: int | None) -> None:
     with small_node(raftnode, level) as client:
         for first in range(0, 700_000, 2_000):
             client.insist("ZADD", "scores", *scored(first, 2_000))
-        expect(client.call("ZADD", "scores", *scored(700_000, 50_000)), 50_000, level)
+        assert client.call("ZADD", "scores", *scored(700_000, 50_000)).text == b"50000"

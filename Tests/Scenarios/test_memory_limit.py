@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from harness.clients import framed
 from harness.cluster import Cluster, eventually, with_memory
+from harness.releases import PREVIOUS, build_release
 
 MIB = 1 << 20
 BIT = 400_000_000
@@ -42,7 +43,7 @@ def test_deleting_cold_long_values(raftnode, small, slow_disk, is_whole):
     long, short = chance.randbytes(32 * MIB), chance.randbytes(4_000)
     with Cluster(raftnode, 1, arguments=PATIENT, starts=False) as cluster:
         node = cluster.nodes[0]
-        cluster.start(extra=["--hold-level", "8"] if is_whole else [])
+        cluster.start(*((build_release(PREVIOUS), ["--hold-level", "8"]) if is_whole else ()))
         with node.redis(600) as client:
             for number in range(300):
                 client.insist("SET", f"a{number}", short)
@@ -222,9 +223,8 @@ def test_in_memory_node_reports_a_received_snapshot_that_does_not_fit(raftnode, 
             assert client.insist("DBSIZE").text == b"300"
 
 
-@pytest.mark.parametrize("level", ["8", "9"])
-def test_plain_json_put_beyond_a_limit_is_not_acknowledged(raftnode, level):
-    with Cluster(raftnode, 1, arguments=["--hold-level", level]) as cluster, cluster.nodes[0].json() as client:
+def test_plain_json_put_beyond_a_limit_is_not_acknowledged(raftnode):
+    with Cluster(raftnode, 1) as cluster, cluster.nodes[0].json() as client:
         setting = ["config", "set", "work-memory-limit", "1MiB"]
         subprocess.run([raftnode, *setting, "--ip", cluster.nodes[0].address], check=True)
         client.insist({"type": "put", "key": "k", "value": "old"})

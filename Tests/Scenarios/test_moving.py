@@ -124,19 +124,6 @@ def test_dumps(raftnode: Path) -> None:
             side.insist("RESTORE", "copy", 0, client.insist("DUMP", "json").text)
             assert side.insist("GET", "copy").text == b"[1]"
         assert run(cluster.nodes[0], "get", "copy").strip() == "[1]"
-        with Cluster(raftnode, 1, store="memory", environment={"RAFTNODE_FEATURE_LEVEL": "5"}) as held:
-            old = held.nodes[0].redis()
-            assert b"checksum" in old.call("RESTORE", "hash", 0, redis.insist("DUMP", "hash").text).text
-            old.insist("SET", "count", redis.insist("GET", "count").text)
-            assert old.call("PFADD", "count", "a").text.startswith(b"WRONGTYPE")
-            old.insist("HSET", "hash", "a", "b")
-            for side in (old, client):
-                side.insist("RESTORE", "old", 0, old.insist("DUMP", "hash").text)
-                assert value(side, b"old") == {b"a": b"b"}
-            # The importer falls back from RESTORE to commands.
-            insist_all(redis, [["FLUSHALL"], ["HSET", "old", "c", "d"], ["PEXPIREAT", "old", FAR_FUTURE]])
-            assert json.loads(run(held.nodes[0], "import", server.save(), "--json"))["keys"] == 1
-            assert value(old, b"old") == {b"c": b"d"} and int(old.insist("PEXPIRETIME", "old").text) == FAR_FUTURE
 
 
 def repeated_members(client: RedisClient) -> None:

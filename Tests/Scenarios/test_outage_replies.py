@@ -14,12 +14,7 @@ from harness.redis_server import RedisServer
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-# Those of KeyValueStore up to version 0.8, and since.
-SWIFT_GREETINGS = [
-    [["HELLO", 3], ["SELECT", "default"]],
-    [["HELLO", 3], ["SELECT", 1]],
-    [["HELLO", 3, "SETNAME", "raftnode-store"], ["SELECT", 1]],
-]
+SWIFT_GREETING = [["HELLO", 3, "SETNAME", "raftnode-store"], ["SELECT", 1]]
 
 
 def errors_until_closed(client, commands):
@@ -93,9 +88,8 @@ def test_a_node_without_a_majority(raftnode, style):
             for command in (["SET", "a", 1], ["GET", "a"], ["WATCH", "a"], ["BRPOP", "jobs", 0], ["AUTH", "a", "b"]):
                 with leader.redis() as client:
                     assert client.call(*command).raw.startswith(refusal), command
-            for greeting in SWIFT_GREETINGS:
-                with leader.redis() as client:
-                    assert client.pipeline([*greeting, ["SET", "a", 1]])[-1].raw.startswith(b"-TRYAGAIN")
+            with leader.redis() as client:
+                assert client.pipeline([*SWIFT_GREETING, ["SET", "a", 1]])[-1].raw.startswith(b"-TRYAGAIN")
             if style == "tryagain":
                 # A leader that has stepped down by then hasn't appended the write.
                 assert writer.read().text == b"before" and writer.read().raw.startswith((b"-UNKNOWN", refusal))

@@ -192,20 +192,6 @@ def test_a_ready_node_checks_the_password_of_a_login_first(raftnode: Path) -> No
         eventually("all passwords are compared", lambda: node.log.count("the cluster matches") == 2)
 
 
-def test_a_user_that_needs_a_higher_level_delays_nothing_else(raftnode: Path) -> None:
-    with Cluster(raftnode, 1, starts=False) as cluster, Shell(raftnode, cluster.folder, []) as shell:
-        (node,) = cluster.nodes
-        declare(cluster, f"{SECURE}{readers(1)}acl setuser u0 -command|getkeysandflags\nconfig set maxmemory 1gb")
-        node.start(extra=["--hold-level", "7"])
-        eventually("the node is ready", lambda: probe(node))
-        assert b"1073741824" in call(node, "CONFIG GET maxmemory")
-        output = shell.run(f"RAFTNODE_PASSWORD=secret raftnode status --json --ip {node.address} --user root", 1)
-        assert "the rules of user u0 need feature level 8" in output
-        assert node.stop() == 0
-        start([node])
-        eventually("the user follows the level", lambda: call(node, "PING", "u0") == b"+PONG\r\n")
-
-
 def test_only_the_file_opens_the_cluster_again(raftnode: Path) -> None:
     with Cluster(raftnode, 1, starts=False) as cluster:
         (node,) = cluster.nodes

@@ -34,7 +34,6 @@ def shell(raftnode: Path, single: Cluster, tmp_path: Path) -> Iterator[Shell]:
 @pytest.fixture
 def three(raftnode: Path) -> Iterator[Cluster]:
     with Cluster(raftnode) as cluster:
-        eventually("the feature level is 9", lambda: all(node.status()["level"] >= 9 for node in cluster.nodes))
         yield cluster
 
 

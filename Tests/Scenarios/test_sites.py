@@ -155,17 +155,10 @@ def test_the_only_member_may_take_a_site(raftnode):
     [
         (["--site", "us west"], "--site is 'us west'; it must be"),
         (["--site", ""], "--site is ''"),
-        (["--site", "west", "--hold-level", "10"], "needs feature level 11"),
+        (["--hold-level", "10"], "finalize the upgrade on version 0.9"),
         (["--join", ""], "--join must name"),
     ],
 )
 def test_bad_options_are_refused(raftnode, options, complaint):
     done = subprocess.run([raftnode, "--ip", "127.0.0.1:1", "--check-config", *options], capture_output=True, text=True)
     assert done.returncode == 64 and complaint in done.stderr
-
-
-def test_a_site_cannot_join_below_level_11(raftnode):
-    with Cluster(raftnode, 1, arguments=["--hold-level", "10"]) as cluster:
-        west = add_node(cluster, "-d", "--site", "west", "--join", cluster.nodes[0].address)
-        west.start()
-        eventually("it says why", lambda: "sites need feature level 11" in run(west, "status").stdout)

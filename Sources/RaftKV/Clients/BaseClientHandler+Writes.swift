@@ -7,14 +7,14 @@ import RaftTransport
 extension BaseClientHandler {
   /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and they needn't wait, they may be in
   /// one group with those of other clients.
-  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
+  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard mayShare, let bytes = RequestCoalescer.sharedBytes(of: calls), !dismissesRequest(),
       limiter.admitsAll(in: calls.firstNamespace),
       limiter.costs?.estimate(calls, bytes: bytes).units ?? 0 < Self.lightUnits,
       let start = admission.admitSmallWrite(of: admissionNumber)
-    else { return propose(login.marking(.pipeline(calls, at: level)), for: .group) }
+    else { return propose(login.marking(.pipeline(calls)), for: .group) }
     (isSharingWrite, writeStart, inputWaitTicks) = (true, start, 0)
-    turn.write(calls, bytes: bytes, as: login, at: level, for: self)
+    turn.write(calls, bytes: bytes, as: login, for: self)
   }
 
   /// The number of requests from which a client counts as pipelining.
@@ -130,9 +130,7 @@ extension BaseClientHandler {
       claimOutcome()
       if let grant { admission.release(grant) }
       if case .failure = result { noteFailure() }
-      // Below feature level 6, a full node runs no scripts.
-      let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
-      pass(isTooEarly ? .failure(.notExecuted(.dataFull)) : result, to: recipient)
+      pass(result, to: recipient)
     }
   }
 }

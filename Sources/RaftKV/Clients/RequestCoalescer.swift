@@ -16,8 +16,6 @@ final class RequestCoalescer: @unchecked Sendable {
     var login = Login.anonymous
     var calls: [KeyValueCall] = []
     var bytes = 0
-    /// The feature level that the first writer has seen, so no member has seen a lower one.
-    var level = FeatureLevel.lowest
     /// The clients, each with the position of its first call.
     var members: [(client: BaseClientHandler, start: Int)] = []
 
@@ -60,15 +58,11 @@ final class RequestCoalescer: @unchecked Sendable {
   }
 
   /// Proposes short calls together with those of other clients.
-  func write(
-    _ calls: [KeyValueCall], bytes: Int, as login: Login, at level: UInt8, for client: BaseClientHandler
-  ) {
+  func write(_ calls: [KeyValueCall], bytes: Int, as login: Login, for client: BaseClientHandler) {
     // Submitting can fail at once, and its clients may then fill the next group.
     while !writes.takes(login) || !claimKeys(of: calls) { submitWrites() }
     writes.add(calls, bytes: bytes, of: login, for: client)
-    guard writes.members.count == 1 else { return }
-    writes.level = level
-    replica.didGather()
+    if writes.members.count == 1 { replica.didGather() }
   }
 
   /// Runs short calls that only read together with those of other clients.
@@ -119,7 +113,7 @@ final class RequestCoalescer: @unchecked Sendable {
   private func submitWrites() {
     let group = exchange(&writes, with: newGroup())
     replica.propose(
-      group.login.marking(.pipeline(takeCalls(of: group), at: group.level)), once: .none,
+      group.login.marking(.pipeline(takeCalls(of: group))), once: .none,
       for: group.members.count, within: nil
     ) {
       [self] in end(group, with: $0)

@@ -12,7 +12,7 @@ extension JSONRequestFieldReader {
       _ = try setting(named: document["name"].map(Self.word), among: ClusterSetting.allCases)
       throw refusal(.badConfig, "the request has a 'name', but no 'value'")
     }
-    // Clients of version 0.7 may add their namespace to every request, also for a setting that only the cluster has.
+    // A client may add their namespace to every request, also for a setting that only the cluster has.
     let named = document["name"].flatMap { ClusterSetting(named: Self.word($0).keyword.lowercased()) }
     if let namespace, named.map(NamespaceSettings.supported.contains) ?? true {
       return .write(.configure(try changes(to: value, of: namespace)))
@@ -21,8 +21,7 @@ extension JSONRequestFieldReader {
     return .write(.set([SettingChange(setting, to: try number(in: Self.word(value), of: setting))]))
   }
 
-  /// Reads one change, or an object with several. Nodes of version 0.7 refuse the latter, whereas they would ignore the namespace
-  /// of the former, and change the whole cluster.
+  /// Reads one change, or an object with several.
   private func changes(to value: JSONSlice, of namespace: Bytes) throws(RequestRefusal)
     -> [NamespaceSettingChange]
   {

@@ -6,11 +6,7 @@ extension JSONHandler {
   /// Returns the next operation that can start.
   func nextOperation() -> (number: UInt64, operation: ClientOperation)? {
     client.nextOperation { query, isLogged in
-      if isLogged {
-        guard replica.committedLevel >= FeatureLevel.ofSharedGroups, LoggedReadQuery(query) != nil,
-          !replica.isCutOff
-        else { return false }
-      }
+      if isLogged, LoggedReadQuery(query) == nil || replica.isCutOff { return false }
       // The estimate would read the record on the loop.
       if fetchesFirst, replica.fetch(RecordPrefetchPlan(query).records) { return false }
       return replica.inspectMachine { $0.expectsShortAnswer(to: query) } == true
@@ -83,9 +79,7 @@ extension JSONHandler {
     guard var read = LoggedReadQuery(query) else {
       preconditionFailure("only queries that the log can hold join it")
     }
-    if replica.committedLevel >= FeatureLevel.ofBackpressure {
-      read.rank = UInt8(clamping: client.pipeline.loggedReadCount)
-    }
+    read.rank = UInt8(clamping: client.pipeline.loggedReadCount)
     propose(author.marking(read.command)) { [read] result in
       switch result {
       // If the client tries again, the node knows that the answer is long.

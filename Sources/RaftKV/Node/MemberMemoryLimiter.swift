@@ -36,7 +36,7 @@ final class MemberMemoryLimiter: @unchecked Sendable {
     }
     reportResize(of: budget, at: replica)
     settings[.replyLimit] = max(settings[.replyLimit], summary.namespaces.directory.replyBytesMax)
-    guard !isProposing, replica.isLeader, replica.committedLevel >= FeatureLevel.ofBackpressure,
+    guard !isProposing, replica.isLeader,
       let affordable = replica.affordableCommandBytes,
       let limit = Self.newLimit(affordable, replacing: summary.commandBytesMax, under: settings)
     else { return }

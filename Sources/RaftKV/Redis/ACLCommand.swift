@@ -92,7 +92,7 @@ enum ACLCommand {
     var meter = WorkMeter()
     do throws(PermissionDenial) {
       try entry.userPermissions.check(command, info, in: entry.user.ownedNamespace ?? namespace, &meter)
-      if let denial = entry.userPermissions.denial(ofFunctions: part, at: .max) { throw denial }
+      if let denial = entry.userPermissions.denial(ofFunctions: part) { throw denial }
       return .ok
     } catch {
       return .bulk(error.dryRunText(for: request[2]))

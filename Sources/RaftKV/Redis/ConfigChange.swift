@@ -10,15 +10,12 @@ struct ConfigChange: Hashable, Sendable {
   private(set) var changes: [SettingChange] = []
   /// The request without those settings, which then changes the node's own; nil if there are none.
   private(set) var rest: Words?
-  /// The whole request.
-  let request: Words
 
   /// Returns nil if the request is another one, or invalid.
   init?(_ request: Words, _ server: ServerCommands, _ facts: () -> NodeInfoFields) {
     guard (4..<131).contains(request.count), request.count % 2 == 0, request[0].lowered == "config",
       request[1].lowered == "set"
     else { return nil }
-    self.request = request
     var own: [Bytes] = []
     for place in stride(from: 2, to: request.count, by: 2) {
       let (name, value) = (request[place].lowered, request[place + 1])
@@ -37,9 +34,6 @@ struct ConfigChange: Hashable, Sendable {
     guard !changes.isEmpty else { return nil }
     if !own.isEmpty { rest = Words([request[0], request[1]] + own) }
   }
-
-  /// The lowest feature level at which the log takes it.
-  var level: UInt8 { changes.reduce(0) { max($0, $1.level) } }
 
   /// Returns its call, for a client that has selected a namespace.
   func call(selecting namespace: Bytes) -> KeyValueCall { .set(changes, selecting: namespace) }

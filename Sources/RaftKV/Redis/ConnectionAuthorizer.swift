@@ -14,10 +14,6 @@ final class ConnectionAuthorizer {
   /// Whether the connection isn't served without a login. `RESET` ends a login in the middle of a pipeline, before the shell can
   /// replace ``users``.
   var refusesAnonymous = false
-  /// The feature level that is committed.
-  var level = FeatureLevel.highest {
-    didSet { userPermissions = currentPermissions }
-  }
   /// The ``ClientAuthenticator/edition`` of ``users``; nil if they weren't set for this login.
   var edition: Int?
   /// The permissions of the login, if requests need checks.
@@ -29,12 +25,8 @@ final class ConnectionAuthorizer {
 
   init(statistics: ClientStatistics) { self.statistics = statistics }
 
-  /// Counter-example to the latest verdicts at every level: the node queues a command that the log still denies, and
-  /// the rest of its transaction runs.
   private var currentPermissions: UserPermissions? {
-    if refusesAnonymous, login.isAnonymous { return .beforeLogin }
-    let userPermissions = users?.userPermissions(of: login)
-    return level < FeatureLevel.ofKeyEffects ? userPermissions?.former ?? userPermissions : userPermissions
+    refusesAnonymous && login.isAnonymous ? .beforeLogin : users?.userPermissions(of: login)
   }
 
   /// Whether the client belongs to a user, as far as this node knows.
@@ -56,7 +48,7 @@ final class ConnectionAuthorizer {
     else { return nil }
     let denial = userPermissions.denial(of: request, info, in: namespace)
     if denial == nil, info.touchedState == .functions, !info.subcommands.isEmpty {
-      return userPermissions.denial(ofFunctions: info.part(for: request), at: level)
+      return userPermissions.denial(ofFunctions: info.part(for: request))
     }
     guard case .channel? = denial, info.name == "subscribe" || info.name == "psubscribe", request.count <= 32
     else { return denial }

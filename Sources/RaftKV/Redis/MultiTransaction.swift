@@ -45,7 +45,7 @@ final class MultiTransaction {
   private var detachedCount = 0
   /// The commands after those calls.
   private var packer = PackedCallBatch.Packer()
-  /// Whether the cluster can run bundles.
+  /// Whether short commands go into bundles by now.
   private var usesBundles = false
   private(set) var work = RESPPipeline.CallProperties()
   /// Whether the answer is a short list of the state machine's replies.
@@ -80,12 +80,8 @@ final class MultiTransaction {
   }
 
   /// Queues a command.
-  ///
-  /// - Parameter level: The cluster's feature level.
-  func append(
-    _ request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, in namespace: Bytes, at level: UInt8
-  ) {
-    if count == Self.looseCount { usesBundles = level >= FeatureLevel.ofReservedCalls }
+  func append(_ request: Words, _ info: CommandInfo, _ role: CommandDispatchKind, in namespace: Bytes) {
+    if count == Self.looseCount { usesBundles = true }
     count = (count ?? 0) + 1
     if count == Self.looseCount { (isPlain, work.isAlone) = (false, true) }
     if role != .data { (isPlain, isLight) = (false, isLight && role.isLight) }
@@ -137,10 +133,4 @@ final class MultiTransaction {
 
   /// Makes EXEC fail, if the client has sent MULTI.
   func abort() { if isOpen { isAborted = true } }
-}
-
-extension CommandInfo {
-  /// Whether the name says all that a node needs to know before it proposes the command. It doesn't look for
-  /// subcommands, or for later feature levels, in a bundle.
-  fileprivate var mayBeBundled: Bool { subcommands.isEmpty && level <= FeatureLevel.ofReservedCalls }
 }

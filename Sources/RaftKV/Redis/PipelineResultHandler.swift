@@ -26,20 +26,20 @@ final class PipelineResultHandler {
 
   /// Handles the result of ``group``.
   func answer(
-    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?,
     _ tally: inout CompletedRequestCounts
   ) {
     guard !pipeline.hasOtherNamespaces else {
-      return answerAcrossNamespaces(result, sharedFrom: start, level, &tally)
+      return answerAcrossNamespaces(result, sharedFrom: start, &tally)
     }
-    take(result, sharedFrom: start, level, &tally)
+    take(result, sharedFrom: start, &tally)
     state.traffic.add(tally)
   }
 
   /// Does the same, and counts each request that it answers in its own namespace.
   @inline(never)
   private func answerAcrossNamespaces(
-    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?,
     _ tally: inout CompletedRequestCounts
   ) {
     var requests: [(call: KeyValueCall, work: RESPPipeline.CallProperties, offset: Int)] = []
@@ -48,7 +48,7 @@ final class PipelineResultHandler {
       offset += work.callCount
       requests.append((pipeline.calls[pipeline.firstCall + offset - 1], work, offset - 1))
     }
-    take(result, sharedFrom: start, level, &tally)
+    take(result, sharedFrom: start, &tally)
     for (call, work, offset) in requests.prefix(tally.reads + tally.writes) {
       var own = CompletedRequestCounts(outcome: tally.outcome, nanoseconds: 0)
       own.note(isWrite: work.isWrite)
@@ -62,13 +62,13 @@ final class PipelineResultHandler {
   }
 
   private func take(
-    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, _ level: UInt8,
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?,
     _ tally: inout CompletedRequestCounts
   ) {
     switch result {
     case .success(.replies(let replies)) where !group.work.isAlone:
-      answerSlots(replies, sharedFrom: start, level, &tally)
-    case .success(let outcome) where group.work.isAlone: answerTransaction(outcome, level, &tally)
+      answerSlots(replies, sharedFrom: start, &tally)
+    case .success(let outcome) where group.work.isAlone: answerTransaction(outcome, &tally)
     case .success: fail(.unknown(.unreadable), isShared: false, &tally)
     case .failure(let error): fail(error, isShared: start != nil, &tally)
     }
@@ -94,19 +94,14 @@ final class PipelineResultHandler {
 
   /// Answers the slots whose calls have ended. The others run again.
   private func answerSlots(
-    _ replies: [Reply], sharedFrom start: Int?, _ level: UInt8, _ tally: inout CompletedRequestCounts
+    _ replies: [Reply], sharedFrom start: Int?, _ tally: inout CompletedRequestCounts
   ) {
     let first = min(start ?? 0, replies.count)
     let end = min(first + group.work.callCount, replies.count)
-    // Unless the group may stop early, writes without a reply may have run, and must not run again.
-    let mayStop = group.stopsAtWait || level >= FeatureLevel.ofBackpressure
-    guard end - first == group.work.callCount || !group.work.isWrite || mayStop else {
-      return fail(.unknown(.unreadable), isShared: false, &tally)
-    }
     // From the first rejection on, no command has run. A rejection is final only for a request that had the whole
     // budget. Counter-example: a client's SET is rejected because another client has popped a million elements.
     var done = first
-    while done < end, !replies[done].isOverBudget(proposedAt: level) { done += 1 }
+    while done < end, !replies[done].isOverBudget { done += 1 }
     if done == first, start == nil {
       let work = pipeline.slots[pipeline.firstSlot].work
       // A read that didn't fit into an entry gets another try as a query.
@@ -207,7 +202,7 @@ final class PipelineResultHandler {
 
   /// Answers a transaction that had a group of its own.
   private func answerTransaction(
-    _ outcome: KeyValueOutcome, _ level: UInt8, _ tally: inout CompletedRequestCounts
+    _ outcome: KeyValueOutcome, _ tally: inout CompletedRequestCounts
   ) {
     guard case .transaction(let work, let details) = pipeline.slots[pipeline.firstSlot] else { return }
     tally.note(isWrite: work.isWrite)
@@ -217,9 +212,9 @@ final class PipelineResultHandler {
       counts.note(
         pipeline.calls, in: first..<first + min(replies.count, work.callCount - 1), replies,
         nanoseconds: tally.nanoseconds)
-      // Only a transaction with its mark is undone. In a full namespace, the mark has a reply too.
-      if level >= FeatureLevel.ofReservedCalls, case .error(let text)? = replies.first,
-        replies[0].isOverBudget(proposedAt: level) || replies.count == work.callCount
+      // In a full namespace, the mark has a reply too.
+      if case .error(let text)? = replies.first,
+        replies[0].isOverBudget || replies.count == work.callCount
           || CommandError(text).isAboutSplit
       {
         discard(because: text)

@@ -209,7 +209,7 @@ package final class RESPConnection {
       return nil
     }
     hasMore = false
-    if let group = pipeline.nextGroup(at: state.level, isLate: isLate && !state.isDataFull) {
+    if let group = pipeline.nextGroup(isLate: isLate && !state.isDataFull) {
       return begin(group)
     }
     underway = .watch
@@ -326,11 +326,10 @@ package final class RESPConnection {
   /// Handles the result of a request group.
   ///
   /// - Parameters:
-  ///   - level: The feature level that was committed when a write was proposed.
   ///   - start: The position of the client's first reply, if the group also had the calls of other clients.
   ///   - nanoseconds: The time since the requests arrived.
   package func answer(
-    _ result: Result<KeyValueOutcome, ReplicaError>, proposedAt level: UInt8 = FeatureLevel.highest,
+    _ result: Result<KeyValueOutcome, ReplicaError>,
     sharedFrom start: Int? = nil, nanoseconds: UInt64 = 0
   ) {
     var tally = CompletedRequestCounts(outcome: RequestOutcomeMetricLabel(result), nanoseconds: nanoseconds)
@@ -338,7 +337,7 @@ package final class RESPConnection {
     case nil: return
     case .slots?:
       replies.waitStart = max(arrival, answerTime)
-      replies.answer(result, sharedFrom: start, level, &tally)
+      replies.answer(result, sharedFrom: start, &tally)
     case .config(let change)?:
       tally.note(isWrite: true)
       state.take(result, of: change)

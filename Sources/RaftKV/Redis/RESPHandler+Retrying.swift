@@ -12,19 +12,12 @@ extension RESPHandler {
     }
   }
 
-  /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
+  /// Proposes a transaction.
   func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
-    groupLevel = FeatureLevel.ofReservedCalls
-    let isResumable = client.state.level >= FeatureLevel.ofBackpressure && !calls.isEmpty
-    let marks: CallListFlags = isResumable ? [.transaction, .resumable] : .transaction
+    let marks: CallListFlags = calls.isEmpty ? .transaction : [.transaction, .resumable]
     propose(login.marking(.run(calls, watched: watched, marks: marks))) { [self] result in
-      if isResumable, Self.isPostponed(result) { return retry(calls, watched: watched, marks) }
-      // A pipeline would run only the calls outside of bundles.
-      guard result == .failure(.notExecuted(.notSupportedYet)), !calls.contains(where: \.isBundle) else {
-        return answered(result)
-      }
-      groupLevel = FeatureLevel.lowest
-      propose(login.marking(.run(calls, watched: watched)), for: .group)
+      if !calls.isEmpty, Self.isPostponed(result) { return retry(calls, watched: watched, marks) }
+      answered(result)
     }
   }
 

@@ -21,8 +21,6 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   private var laterArrival: UInt64?
   /// The time of the event that ``pump()`` is about to handle, if that has read the clock anyway; otherwise 0.
   private var eventTime: UInt64 = 0
-  /// The feature level by which the replies of the group in progress are read.
-  var groupLevel = FeatureLevel.highest
   /// Whether the connection closes instead of running another command; see ``SiteSwitchDisconnector``.
   var isRetired = false
   private var isPumping = false
@@ -332,9 +330,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
 
   /// Tells the connection what it needs to know about the node to check requests.
   private func updateConditions() {
-    (state.isDataFull, state.isCutOff, state.level) = (
-      limiter.staysFull, outage.isOn, replica.committedLevel
-    )
+    (state.isDataFull, state.isCutOff) = (limiter.staysFull, outage.isOn)
     if state.isDataFull { state.areDisksFull = limiter.isLimitedByDisks }
     let edition = access.edition
     guard state.gate.edition != edition else { return }
@@ -380,21 +376,16 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
         clients.follow(replica)
         isAsking = true
       }
-      groupLevel = state.level
       if isAsking, let pop = ReturnablePop(calls, as: login, of: self) { return pop.propose() }
       // NOLOOP recognizes the client's changes by their revision, which all members of a group share.
-      write(calls, as: login, mayShare: client.group.work.mayShare && !tracking.isNoLoop, at: groupLevel)
+      write(calls, as: login, mayShare: client.group.work.mayShare && !tracking.isNoLoop)
     case .read(let calls):
-      groupLevel = FeatureLevel.highest
       read(calls, as: login, mayShare: client.group.work.mayShare)
     case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)
     case .readTransaction(let calls, let watched):
-      groupLevel = FeatureLevel.highest
       read(login.marking(.transaction(calls, watched: watched))) { [self] in answered($0.outcome) }
     case .watch(var keys):
-      if replica.currentStatus.level >= FeatureLevel.ofAbsentKeys {
-        for index in keys.indices { keys[index].version = WatchedKey.absence }
-      }
+      for index in keys.indices { keys[index].version = WatchedKey.absence }
       read(login.marking(.versions(keys))) { [self] answer in
         guard !isOver else { return }
         client.answer(versions: answer.map { if case .versions(let keys) = $0 { keys } else { [] } })
@@ -464,7 +455,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     }
     endAsking()
     if client.group.work.callCount > 4 { state.writer.borrow(&clients.spareOutput) }
-    client.answer(result, proposedAt: groupLevel, sharedFrom: start, nanoseconds: nanoseconds)
+    client.answer(result, sharedFrom: start, nanoseconds: nanoseconds)
     if isAwaitingDeliveries { releaseMessages() }
     eventTime = now
     guard tracking.isOn || state.session.tracking.isOn else { return pump() }

@@ -95,7 +95,7 @@ final class RESPPipeline {
     slots.append(.call(work))
   }
 
-  /// Lets the latest call wait for a later entry if it runs alone. That needs feature level 9.
+  /// Lets the latest call wait for a later entry if it runs alone.
   func makeLastCallResumable() { calls[calls.count - 1].isResumableAlone = true }
 
   private func reserve() {
@@ -148,15 +148,12 @@ final class RESPPipeline {
 
   /// Returns the next group, or nil if the first slot is a WATCH that needs its versions.
   ///
-  /// - Parameters:
-  ///   - level: The cluster's feature level.
-  ///   - isLate: Whether requests have waited for the previous group. Their first reads then join the entry.
-  ///     Counter-example: a pipeline arrives in two packets, and each half takes a query and an entry.
-  func nextGroup(at level: UInt8, isLate: Bool) -> PipelinedRequestGroup? {
+  /// - Parameter isLate: Whether requests have waited for the previous group. Their first reads then join the entry.
+  ///   Counter-example: a pipeline arrives in two packets, and each half takes a query and an entry.
+  func nextGroup(isLate: Bool) -> PipelinedRequestGroup? {
     checkInvariants()
     var (group, throughWrite, trailingReads) = (PipelinedRequestGroup(), PipelinedRequestGroup(), 0)
     var isWatching = watched.count > 0
-    let hasMarks = level >= FeatureLevel.ofSharedGroups
     group.work.mayShare = portion == nil
     planning: for place in firstSlot..<slots.count {
       var next = CallProperties()
@@ -164,7 +161,7 @@ final class RESPPipeline {
       case .call(let work): next = work
       case .transaction(let work, _):
         next = work
-        guard work.isAlone || isWatching || !hasMarks && group.work.isWrite else { break }
+        guard work.isAlone || isWatching else { break }
         guard place == firstSlot else { break planning }
         (next.isAlone, next.mayShare) = (true, false)
         return PipelinedRequestGroup(end: place + 1, work: next)
@@ -182,14 +179,14 @@ final class RESPPipeline {
       } else if next.readsNodeState, group.work.isWrite {
         break
       } else if next.isWrite, !group.work.isWrite {
-        guard isLate, hasMarks, !group.work.readsNodeState, portion == nil,
+        guard isLate, !group.work.readsNodeState, portion == nil,
           trailingReads <= Self.trailingReadsMax.later
         else { break }
         group.work.isWrite = true
       }
       group.add(next, at: place)
       if next.isWrite { (throughWrite, trailingReads) = (group, 0) } else { trailingReads += 1 }
-      if group.work.isWrite, group.work.callCount >= portion ?? .max || next.mayWait && !hasMarks { break }
+      if group.work.isWrite, group.work.callCount >= portion ?? .max { break }
     }
     let readsMax = firstSlot == 0 && !isLate ? Self.trailingReadsMax.first : Self.trailingReadsMax.later
     return group.end == 0 ? nil : group.work.isWrite && trailingReads > readsMax ? throughWrite : group

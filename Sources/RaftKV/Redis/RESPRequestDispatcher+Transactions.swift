@@ -21,7 +21,7 @@ extension RESPRequestDispatcher {
     {
       return refuse("ERR \(info.name.uppercased()) is not allowed in transactions")
     }
-    transaction.append(request, info, CommandDispatchKind(part), in: session.namespace, at: level)
+    transaction.append(request, info, CommandDispatchKind(part), in: session.namespace)
     respond(.status("QUEUED"))
   }
 
@@ -42,7 +42,6 @@ extension RESPRequestDispatcher {
     var (calls, work) = (transaction.calls, transaction.work)
     let details = transaction.isPlain ? nil : answerLocally(&calls, &work, facts)
     (work.callCount, work.isCached) = (calls.count + 1, useCachingMark())
-    if work.isWrite, level < FeatureLevel.ofSharedGroups { work.isAlone = true }
     pipeline.append(transaction: consume calls, work, details)
     transaction.close()
   }
@@ -68,7 +67,7 @@ extension RESPRequestDispatcher {
             ? .bundle(count: bundleCounts.removeFirst()) : .call(channel: call.publishedChannel))
         continue
       }
-      if let change = ConfigChange(call.arguments, server, facts), level >= change.level {
+      if let change = ConfigChange(call.arguments, server, facts) {
         if let rest = change.rest { _ = server.reply(to: rest, info.name, facts) }
         calls.append(change.call(selecting: session.namespace))
         items.append(.call(channel: nil))

@@ -38,10 +38,7 @@ final class RESPRequestDispatcher {
   let gate: ConnectionAuthorizer
   /// The latest command, for CLIENT LIST.
   var lastCommand: CommandInfo?
-  /// The feature level that is committed. The shell keeps this and the next three conditions current.
-  var level = FeatureLevel.highest {
-    didSet { if level != oldValue { gate.level = level } }
-  }
+  // The shell keeps the next three conditions current.
   /// Whether the data has reached its limit, so that commands that may make it grow are rejected.
   var isDataFull = false
   /// Whether the disks are the reason for that.
@@ -169,7 +166,7 @@ final class RESPRequestDispatcher {
       publishes: !info.mayShareGroup && CommandDispatchKind(info) == .publishing,
       readsNodeState: info.readsNodeState ? info.part(for: request).readsNodeState : false)
     pipeline.append(request, info, in: session.namespace, work)
-    if info.mayAmplify, level >= FeatureLevel.ofBackpressure { pipeline.makeLastCallResumable() }
+    if info.mayAmplify { pipeline.makeLastCallResumable() }
   }
 
   /// Whether a request has the same reply and effect now as after the requests in the pipeline.
@@ -359,9 +356,6 @@ final class RESPRequestDispatcher {
       writer.write(change.rest.map { server.reply(to: $0, "config") { NodeInfoFields() } } ?? .ok)
     case .success(.replies(let replies)) where replies.count == 1: writer.write(replies[0])
     case .success: writer.write(.unreadable)
-    // The node then does what it did before there were settings of the cluster.
-    case .failure(.notExecuted(.notSupportedYet)):
-      writer.write(server.reply(to: change.request, "config") { NodeInfoFields() })
     case .failure(let error): write(RequestFailure(error))
     }
   }

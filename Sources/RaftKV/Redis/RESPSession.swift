@@ -13,8 +13,6 @@ struct RESPSession: Hashable, Sendable {
   var namespace = NumberedDatabases.first
   /// The database number of the namespace.
   var database = 0
-  /// Whether the client has sent SELECT.
-  var hasSelected = false
   var name: Bytes = []
   var library: Bytes = []
   var libraryVersion: Bytes = []
@@ -29,10 +27,8 @@ struct RESPSession: Hashable, Sendable {
   /// The start of the name, for lists and logs, which would otherwise hold a megabyte in each entry.
   var shortName: Bytes { Bytes(name.prefix(1_024)) }
 
-  /// Whether the client is a `KeyValueStore`. Up to version 0.8, it gave no name, and only its handshake tells.
-  var isOfKeyValueStore: Bool {
-    name.elementsEqual(KeyValueStore.clientName.utf8) || version == 3 && hasSelected && library.isEmpty
-  }
+  /// Whether the client is a `KeyValueStore`.
+  var isOfKeyValueStore: Bool { name.elementsEqual(KeyValueStore.clientName.utf8) }
 
   /// The memory use of these settings in bytes.
   var bytes: Int {
@@ -59,7 +55,7 @@ extension RESPSession {
     } catch {
       return .error(error.text)
     }
-    (database, hasSelected) = (Int(NumberText.integer(word) ?? 0), true)
+    database = Int(NumberText.integer(word) ?? 0)
     return .ok
   }
 

@@ -9,7 +9,7 @@ extension Reply {
     "OOM command not allowed when the data has reached its share of the disks; see raftnode status"
   static let tooLargeText =
     "ERR not executed: the write is too large for the log (the limit is 128 MiB, or half of raft_command_memory_limit "
-    + "in INFO memory if that is less, or 2 MiB while the cluster is below feature level 6); send it in smaller parts"
+    + "in INFO memory if that is less); send it in smaller parts"
 
   static var unreadable: Reply { .error("ERR the answer cannot be read") }
 

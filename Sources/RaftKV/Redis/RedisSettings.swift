@@ -25,8 +25,6 @@ package final class RedisSettings: @unchecked Sendable {
   var cluster: () -> ClusterSettings = { ClusterSettings() }
   /// Returns whether the node has begun to shut down.
   var isStopping: () -> Bool = { false }
-  /// The changes to publish until the cluster has that setting, which needs feature level 6.
-  private var ownNotices = NotifyKeyspaceEventsFlags()
   private var clusterNotices = (bits: 0, notices: NotifyKeyspaceEventsFlags())
   /// The running time from which commands are added to the slow log, in microseconds. A negative value turns the
   /// log off.
@@ -44,7 +42,6 @@ package final class RedisSettings: @unchecked Sendable {
   /// The changes that are published. See ``NotifyKeyspaceEventsFlags``.
   var notices: NotifyKeyspaceEventsFlags {
     let cluster = cluster()
-    guard cluster.isSet(.notices) else { return ownNotices }
     if clusterNotices.bits != cluster[.notices] {
       let letters = Bytes(ClusterSetting.notices.text(of: cluster[.notices]).utf8)
       clusterNotices = (cluster[.notices], NotifyKeyspaceEventsFlags(letters) ?? NotifyKeyspaceEventsFlags())
@@ -64,7 +61,7 @@ package final class RedisSettings: @unchecked Sendable {
   ///
   /// - Returns: The error; nil if the settings were changed.
   func set(_ pairs: [(name: String, value: Bytes)]) -> String? {
-    // A valid setting of the cluster is here because another one is invalid, or because of the feature level.
+    // A valid setting of the cluster is here because another one is invalid.
     let isValid = { (name: String, value: Bytes) in
       (try? ClusterSetting(named: name)?.number(of: value)) != nil
     }
@@ -76,7 +73,6 @@ package final class RedisSettings: @unchecked Sendable {
     for (name, value) in pairs {
       let text = String(decoding: value, as: UTF8.self)
       switch name {
-      case "notify-keyspace-events": ownNotices = NotifyKeyspaceEventsFlags(value) ?? ownNotices
       case "slowlog-log-slower-than": slowMicroseconds = Int64(text) ?? slowMicroseconds
       case "slowlog-max-len": slowCountMax = Int(text) ?? slowCountMax
       case "timeout": idleSeconds = Int(text) ?? idleSeconds
@@ -91,8 +87,8 @@ package final class RedisSettings: @unchecked Sendable {
     if let setting = ClusterSetting(named: name) {
       guard setting.isOfRedis else { return "it is changed with: raftnode config set \(setting.name) VALUE" }
       do throws(CommandError) {
-        let level = SettingChange(setting, to: try setting.number(of: value)).level
-        return setting == .notices ? nil : "it can be changed once the cluster is at feature level \(level)"
+        _ = try setting.number(of: value)
+        return "it can be changed only through the cluster's log"
       } catch {
         return error.text
       }

@@ -49,7 +49,7 @@ final class ReturnablePop: @unchecked Sendable {
 
   func propose() {
     timer = handler.connection.loop.schedule(after: handler.timeout) { [self] in abandon() }
-    let command = login.marking(.pipeline([call], at: handler.groupLevel))
+    let command = login.marking(.pipeline([call]))
     handler.replica.propose(command, within: Self.patienceMilliseconds) { [self] in end(with: $0) }
   }
 

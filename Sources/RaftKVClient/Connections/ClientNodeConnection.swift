@@ -69,15 +69,9 @@ final class ClientNodeConnection: StreamHandler, @unchecked Sendable {
   /// Checks a learned node before the login. A member's address may lead to another server from here, which must not get the
   /// password.
   private func checkCluster(then proceed: @escaping () -> Void) {
-    let cluster = pool.nodes.cluster
-    let conclude: (Bool) -> Void = { [self] isMember in
-      if isMember { return proceed() }
+    send(EncodedClientRequest("ping", on: lane).with("member_of", pool.nodes.cluster)) { [self] result in
+      if (try? result.get())?["is_member"]?.bool == true { return proceed() }
       fail(KeyValueError(.unreachable, "it doesn't confirm that it is a member of the same cluster"))
-    }
-    send(EncodedClientRequest("ping", on: lane).with("member_of", cluster)) { [self] result in
-      if let isMember = (try? result.get())?["is_member"]?.bool { return conclude(isMember) }
-      // Version 0.6 names its cluster only in its status.
-      send(.status) { conclude((try? $0.get())?["cluster"]?.string == cluster) }
     }
   }
 

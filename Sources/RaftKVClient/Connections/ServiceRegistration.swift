@@ -48,15 +48,7 @@ package struct ServiceRegistration: Sendable {
   private mutating func write(_ request: EncodedClientRequest, until deadline: Deadline)
     async throws(KeyValueError)
   {
-    do { try await send(request.with("renewable", true), until: deadline) } catch {
-      guard error.code == .notSupportedYet else { throw error }
-      try await send(request, until: deadline)
-    }
-  }
-
-  private mutating func send(_ request: EncodedClientRequest, until deadline: Deadline)
-    async throws(KeyValueError)
-  {
+    let request = request.with("renewable", true)
     do { version = try await store.perform(request, about: key, until: deadline)["version"]?.integer() } catch
     {
       if error.mayHaveBeenApplied, !isDisplaced { (version, mayBeSet) = (nil, true) }

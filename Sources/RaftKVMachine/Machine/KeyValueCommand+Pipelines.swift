@@ -1,5 +1,4 @@
 import RaftCore
-import RaftStateMachine
 
 extension KeyValueCommand {
   private static let stoppingMark = InternalOperationCall.marks(.resumable).call
@@ -9,11 +8,9 @@ extension KeyValueCommand {
   /// The command stops once its replies are long. Otherwise, 200 short requests could produce more replies at once than the
   /// node may hold, and their client would lose the replies to committed writes. It also stops once its entry has created
   /// much data.
-  ///
-  /// - Parameter level: The committed feature level.
   @inline(__always)
-  package static func pipeline(_ calls: consuming [KeyValueCall], at level: UInt8) -> Self {
-    if calls.count > 1, level >= FeatureLevel.ofBackpressure { markIfNeeded(&calls) }
+  package static func pipeline(_ calls: consuming [KeyValueCall]) -> Self {
+    if calls.count > 1 { markIfNeeded(&calls) }
     return .run(calls)
   }
 

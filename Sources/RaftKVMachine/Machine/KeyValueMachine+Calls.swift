@@ -56,7 +56,7 @@ extension KeyValueMachine {
     keyspace.meter.beginTrial()
     let outcome = perform(calls, from: first, watched: watched, marks, with: userPermissions)
     guard case .replies(let replies) = outcome else { return outcome }
-    let fitting = replies.prefix { !$0.isOverBudget(proposedAt: FeatureLevel.ofBackpressure) }
+    let fitting = replies.prefix { !$0.isOverBudget }
     return keyspace.meter.hasRefused ? .replies(Array(fitting)) : outcome
   }
 

@@ -142,7 +142,7 @@ extension PermissionDenial {
     switch self {
     case .loginRequired: .loginRequired
     case .tooMuchWork: .tooMuchWork
-    case .command, .key, .channel, .database, .sharedFunctions, .functionsBeforeLevel: .forbidden
+    case .command, .key, .channel, .database, .sharedFunctions: .forbidden
     }
   }
 }

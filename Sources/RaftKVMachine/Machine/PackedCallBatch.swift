@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStateMachine
 
 import struct RaftSystem.ByteArrayBuilder
 
@@ -158,4 +159,10 @@ extension [KeyValueCall] {
 @inline(__always)
 private func memberCountMax(words: Int, initial: UInt8) -> Int {
   initial | 0x20 == UInt8(ascii: "s") ? words - 2 : (words - 1) / 2
+}
+
+extension CommandInfo {
+  /// Whether the name says all that a node needs to know before it proposes the command. It doesn't look for
+  /// subcommands, or for later feature levels, in a bundle.
+  package var mayBeBundled: Bool { subcommands.isEmpty && level <= FeatureLevel.ofReservedCalls }
 }

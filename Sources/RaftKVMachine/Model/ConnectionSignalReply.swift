@@ -8,7 +8,7 @@ import RaftStateMachine
 /// and inspects signals through this type, and can reword its errors freely.
 ///
 /// A script can return any error, so a connection only acts on a signal that no script can have written. Only commands
-/// that wait are checked for these cases. ``Reply/isOverBudget(proposedAt:)`` finds the signal of a limit.
+/// that wait are checked for these cases. ``Reply/isOverBudget`` finds the signal of a limit.
 package enum ConnectionSignalReply: Hashable, Sendable {
   /// A stream has no entries yet. The client waits for those after these IDs, and never sees this reply.
   case waiting(after: [Bytes])
@@ -101,19 +101,9 @@ extension Reply {
 
   /// Whether the command did not run because of a limit, and neither did those after it. It may succeed if it runs on
   /// its own.
-  ///
-  /// Counter-example to accepting both spellings at every level: at level 5, a script returns the one of level 6. The
-  /// connection runs the commands after it a second time.
-  ///
-  /// - Parameter level: The level that was committed when the command was proposed, or the highest one for a read. If
-  ///   the entry has run at a higher one, the client merely gets the errors of all commands that did not run.
-  @inlinable package func isOverBudget(proposedAt level: UInt8) -> Bool {
-    if case .error = self { namesLimit(of: level) } else { false }
-  }
+  @inlinable package var isOverBudget: Bool { if case .error = self { namesLimit } else { false } }
 
-  @usableFromInline func namesLimit(of level: UInt8) -> Bool {
-    isOverFixedLimit || level >= FeatureLevel.ofReservedCalls && isOverSetting
-  }
+  @usableFromInline var namesLimit: Bool { isOverFixedLimit || isOverSetting }
 
   /// Whether it has the spelling of a limit from feature level 6 on.
   var isOverSetting: Bool {

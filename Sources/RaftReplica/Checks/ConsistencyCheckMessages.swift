@@ -1,7 +1,6 @@
 import RaftCore
 import RaftTransport
 
-// Version 0.3 ignores frames of these kinds.
 extension FrameKind {
   /// A ``ConsistencyCheckMessage``.
   static let check = FrameKind(rawValue: 28)

@@ -39,9 +39,7 @@ extension ClusterMembership {
           leaseTimeoutTicks: options.foundsWithLeaseReads
             ? UInt32(clamping: options.raft.electionTimeoutTicksMin) : nil,
           level: founding.level(reading: identity.level))
-        let version =
-          configuration.level < FeatureLevel.ofMachineVersions
-          ? 1 : founding.version(running: identity.machineVersion)
+        let version = founding.version(running: identity.machineVersion)
         begin(
           BootstrapPeerMessage(
             cluster: drawCluster(), configuration: configuration.raisingMachineVersion(to: version)))

@@ -23,20 +23,9 @@ extension ClusterMembership {
     let target = members.first { $0.address == leader } ?? members[around.attempts % members.count]
     // If the leader doesn't respond, ask other members as well.
     if around.attempts % 10 == 0 { around.leaderAddress = nil }
-    // An older version can't read the request, so it couldn't give the reason.
-    guard options.site == Member.defaultSite || target.identity.level >= FeatureLevel.ofSites else {
-      let reason = Self.lackOfSites(at: target.identity.level)
-      around.joinObstacle = reason
-      return report(.joinRefused(reason: reason))
-    }
     var request = JoinRequest(member: options.member(identity.node, at: address, identity.store))
     request.predecessor = options.predecessor
     send(request, .join, to: target.node)
-  }
-
-  private static func lackOfSites(at level: UInt8) -> String {
-    "sites need feature level \(FeatureLevel.ofSites), and the cluster is at level \(level) or below: "
-      + "upgrade all its nodes to version 0.9, without --hold-level"
   }
 
   mutating func receiveJoinReply(_ frame: Frame) throws(MalformedBytes) {
@@ -156,9 +145,6 @@ extension ClusterMembership {
         newcomer,
         "\(newcomer.address) \(reason): install the version there that the other nodes run, without --hold-level"
       )
-    }
-    guard newcomer.site == Member.defaultSite || configuration.level >= FeatureLevel.ofSites else {
-      return refuse(newcomer, Self.lackOfSites(at: configuration.level))
     }
     guard !hasUnrecordedSite else { return .wait(reason: "the leader is recording its site") }
     let admission = JoinDecision(

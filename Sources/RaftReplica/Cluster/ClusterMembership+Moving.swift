@@ -152,7 +152,6 @@ extension ClusterMembership {
   var hasUnrecordedSite: Bool {
     guard let configuration = standing?.configuration else { return false }
     return configuration.members.map(\.id) == [identity.node] && configuration.activeSite != options.site
-      && configuration.level >= FeatureLevel.ofSites
   }
 
   /// Whether this node is connected to a member at an address that can be recorded instead of the known one.

@@ -418,7 +418,7 @@ extension ReplicaOptions {
 
   /// Adds what a node with these options tells its peers.
   func describe(_ identity: inout LocalIdentity) {
-    identity.machineVersion = announcedVersion
+    (identity.machineVersion, identity.peerLevelMin) = (announcedVersion, FeatureLevel.lowestServed)
     identity.machineOutline = machineOutline
     identity.commandSchema = commandSchema
     identity.clusterName = clusterName

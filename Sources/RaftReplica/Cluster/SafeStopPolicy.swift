@@ -28,7 +28,7 @@ enum SafeStopPhase: UInt8, ByteCodable, Sendable {
 /// The decision when a node that was told to stop may do so, as a value. Times are in milliseconds.
 ///
 /// Each node decides for itself, by the rule of `status --can-stop`. Permissions from the leader would be lost in the
-/// election that its own stop causes, and a leader of version 0.6 would grant none.
+/// election that its own stop causes.
 struct SafeStopPolicy: Sendable {
   /// The interval at which a stopping node decides, and announces its phase.
   static let intervalMilliseconds: UInt64 = 100
@@ -68,7 +68,7 @@ struct SafeStopPolicy: Sendable {
     guard phase == .waiting || phase == .resigning else { return }
     let voters = status.members.filter(\.isVoter)
     let isVoter = voters.contains { $0.id == status.id }
-    // A leader of version 0.6 never takes the vote, so the node eventually stops like a permanent member.
+    // If no leader takes its vote, the node eventually stops like a permanent member.
     let mayLeave =
       options.automation.isExtra(status.address) && now < (resignedAt ?? now) + options.leaveMilliseconds
     let mayResign = mayLeave && voters.count > 1

@@ -100,13 +100,17 @@ extension DriverCore {
     }
   }
 
-  var hasReadActions: Bool { mutating get { readQueue.hasFailures || readQueue.canStart && !machine.isBusy } }
+  var hasReadActions: Bool {
+    mutating get { readQueue.hasFailures || readQueue.canStart && !machine.isBusy && isLevelServed }
+  }
 
   /// Counter-example to starting reads until none is left: 24 clients each ask for 30 MB. For seconds, the node
   /// acknowledges no write.
   mutating func takeReadAction(after milliseconds: UInt64) -> ReadAction? {
     if let failure = readQueue.takeFailure() { return failure }
-    guard !machine.isBusy, milliseconds < StateMachineActivity.sliceMilliseconds else { return nil }
+    guard !machine.isBusy, isLevelServed, milliseconds < StateMachineActivity.sliceMilliseconds else {
+      return nil
+    }
     return readQueue.start(at: now.ticks, isWithdrawn: isWithdrawn)
   }
 }

@@ -109,7 +109,7 @@ extension DriverCore {
     guard source != id else { throw RepairError("a node cannot be repaired from itself") }
     guard node.configuration.member(source) != nil, checks.note(of: source, in: situation) != nil else {
       throw RepairError(
-        "\(name(of: source)) is not a connected member, runs version 0.3, or has verification turned off")
+        "\(name(of: source)) is not a connected member, or has verification turned off")
     }
     guard node.status.receivedSnapshotBytes == nil, !node.isInstallDue else {
       throw RepairError("this node is receiving a snapshot from the leader; try again after that")

@@ -128,7 +128,7 @@ extension DriverCore {
 
   /// Handles a snapshot that has replaced the state machine.
   mutating func didInstall(_ snapshot: Snapshot, time: UInt64) {
-    lastApplied = snapshot.last
+    (lastApplied, appliedLevel) = (snapshot.last, snapshot.configuration.configuration.level)
     self.time.didApply(at: time)
     disk.didInstall(through: snapshot.last.index, dataBytes: machine.dataBytes)
     compactor.didReplaceLog()

@@ -10,6 +10,9 @@ extension DriverCore {
     node.configuration(at: node.commitIndex)?.configuration.level ?? FeatureLevel.lowest
   }
 
+  /// Whether the applied state has reached the level from which requests are served. Until then, they wait.
+  var isLevelServed: Bool { mutating get { appliedLevel >= FeatureLevel.lowestServed } }
+
   /// The version of the state machine that all members are known to run.
   var committedVersion: UInt32 { node.configuration(at: node.commitIndex)?.configuration.machineVersion ?? 1 }
 
@@ -27,6 +30,7 @@ extension DriverCore {
   mutating func raiseLevel() {
     let level = node.configuration.level
     guard node.isLeader else { return }
+    guard level >= FeatureLevel.lowestServed else { return raiseToServedLevel() }
     raiseVersion()
     guard options.announcedLevel > level else { return }
     let common = node.configuration.members.reduce(options.announcedLevel) { lowest, member in
@@ -38,11 +42,22 @@ extension DriverCore {
     }
   }
 
+  /// Raises the level of a cluster from an earlier version. This waits for no absent member and for no check, because the
+  /// cluster serves nothing until then, and may have lost a member for good.
+  ///
+  /// Nodes that announce a lower level fail the handshake, so every node that stores the entry can read it. A member that
+  /// returns with an old version gets no link, and can't win an election without a vote from the majority that has the entry.
+  private mutating func raiseToServedLevel() {
+    // A program's own transport may skip the handshake's rules.
+    let levels = node.configuration.members.compactMap { links.level(of: $0.id) }
+    guard levels.allSatisfy({ $0 >= FeatureLevel.lowestServed }) else { return }
+    _ = try? node.changeConfiguration([.raiseLevel(FeatureLevel.lowestServed)], into: &outputs)
+  }
+
   /// Raises the version of the cluster's state machine if all members run a higher one, like the level.
   private mutating func raiseVersion() {
     let current = node.configuration.machineVersion
-    guard options.announcedVersion > current, node.configuration.level >= FeatureLevel.ofMachineVersions
-    else { return }
+    guard options.announcedVersion > current else { return }
     let common = node.configuration.members.reduce(options.announcedVersion) { lowest, member in
       member.id == id ? lowest : min(lowest, links.version(of: member.id))
     }
@@ -87,5 +102,17 @@ extension DriverCore {
   ) {
     guard let configuration, canFollow(configuration) else { return }
     applier.version = configuration.configuration.machineVersion
+  }
+}
+
+extension Driver {
+  /// Whether the applied state has reached the level from which requests are served.
+  var isLevelServed: Bool { mutating get { core.isLevelServed } }
+
+  /// Whether nothing in the log shows that the cluster has reached that level. A node that has joined replays older
+  /// configurations, but starts from the one that admitted it.
+  var precedesServedLevel: Bool {
+    let admitted = node.configuration(at: .zero)?.configuration
+    return max(node.configuration.level, admitted?.level ?? 0) < FeatureLevel.lowestServed
   }
 }

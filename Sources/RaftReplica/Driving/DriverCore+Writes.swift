@@ -53,7 +53,7 @@ extension DriverCore {
     let reason: ReplicaError.Reason
     if isWithdrawn {
       reason = .notReady
-    } else if level > FeatureLevel.lowest && level > committedLevel
+    } else if level > FeatureLevel.lowestServed && level > committedLevel
       || version > 1 && version > committedVersion
     {
       reason = .notSupportedYet
@@ -69,9 +69,7 @@ extension DriverCore {
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
   private mutating func submit(_ write: LargeWriteSplitter.Write, on terms: RequestClientAndStartTime?) {
-    if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
-      || committedLevel < FeatureLevel.ofChains
-    {
+    if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max {
       endings.append((write.ticket, .notExecuted(.tooLarge)))
     } else {
       requestTurn(for: write, on: terms)
@@ -104,7 +102,7 @@ extension DriverCore {
     if !largeWrites.isEmpty { feedLargeWrite() }
     suspectLoss()
     guard writes.hasWaiting || resend.due != nil, let leader = node.leader, lastApplied.term == node.term,
-      leader == id || links.isUp(leader, .bulk), let configuration = ownConfiguration
+      leader == id || links.isUp(leader, .bulk), isLevelServed, let configuration = ownConfiguration
     else { return }
     writes.begin(node.term, since: configuration.index)
     if leader == id { return appendWrites() }
@@ -193,26 +191,25 @@ extension DriverCore {
 
   private func isReadable(_ batch: WriteBatchReader) -> Bool {
     var batch = batch
+    let level = max(node.configuration.level, FeatureLevel.lowestServed)
     do {
       while let operation = try batch.next() {
         if operation.kind == .command {
           guard isReadable(operation.command) else { return false }
           continue
         }
-        if operation.kind.isKeyed, node.configuration.level < FeatureLevel.ofIdempotencyKeys { return false }
         if operation.kind == .keyedCommand {
           var command = operation.command
           _ = try IdempotentCommandPrefix(from: &command)
           guard isReadable(command) else { return false }
         }
         if operation.kind == .backup {
-          _ = try BackupTable.change(in: operation.command, at: node.configuration.level)
+          _ = try BackupTable.change(in: operation.command, at: level)
         }
         if operation.kind == .timeOffset {
-          _ = try LogToWallClockOffset(body: operation.command, at: node.configuration.level)
+          _ = try LogToWallClockOffset(body: operation.command, at: level)
         }
         guard operation.kind == .part || operation.kind == .keyedPart else { continue }
-        guard node.configuration.level >= FeatureLevel.ofChains else { return false }
         _ = try LargeCommandPart(operation.command)
       }
       return true
@@ -237,7 +234,8 @@ extension DriverCore {
     }
     noteMembers()
     guard !intake.held.isEmpty else { return }
-    var hasRoom = true
+    // A node of 0.9 forwards writes at any level.
+    var hasRoom = node.configuration.level >= FeatureLevel.lowestServed
     for (source, payload) in intake.takeHeld() {
       var payload = payload
       let time = time.proposalTime
@@ -268,7 +266,9 @@ extension DriverCore {
     isApplyingOwn = false
     switch entry.content {
     case .empty: break
-    case .configuration(let configuration): if configuration.member(id) == nil { wasRemoved() }
+    case .configuration(let configuration):
+      appliedLevel = configuration.level
+      if configuration.member(id) == nil { wasRemoved() }
     case .payload(let batch):
       var lost: [UInt64] = []
       isApplyingOwn = writes.isFirst(batch, in: entry.id.term, lost: &lost)

@@ -45,6 +45,8 @@ struct DriverCore: Sendable {
   var time: ClusterTimeTracker
   /// The last applied entry.
   var lastApplied: EntryID
+  /// The feature level at that entry.
+  var appliedLevel = FeatureLevel.lowest
   /// Whether the entry being applied is the first of the sent batches, and how many of its operations have
   /// run.
   var isApplyingOwn = false
@@ -117,6 +119,7 @@ struct DriverCore: Sendable {
     pacing = SnapshotSendRateLimiter(
       bytesPerSecond: options.snapshotBytesPerSecond, tickMilliseconds: options.tickMilliseconds)
     node = try RaftNode(id: id, recovered: recovered, options: options.raft, seed: seed, now: now.ticks)
+    appliedLevel = (node.configuration(at: applied.index)?.configuration ?? node.configuration).level
     node.advance(to: now.ticks, into: &outputs)
   }
 

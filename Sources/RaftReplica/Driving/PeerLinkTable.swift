@@ -5,7 +5,7 @@ import RaftTransport
 ///
 /// An open connection proves little. The operating system keeps it open and acknowledges incoming data even
 /// while the process is suspended. Nodes therefore send each other a beat several times a second, and a peer
-/// without beats counts as silent. Earlier versions don't send beats, so for them only the connection counts.
+/// without beats counts as silent.
 struct PeerLinkTable: Sendable {
   private struct Link: Sendable {
     let peer: NodeID

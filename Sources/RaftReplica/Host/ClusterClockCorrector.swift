@@ -28,14 +28,11 @@ final class ClusterClockCorrector {
       machine.hasShortcuts
       ? "keys keep their remaining lifetimes"
       : "that moves ApplyContext.timeOfDay, and never ApplyContext.time"
-    let canCorrect = context.running?.driver.configuration.level ?? 0 >= FeatureLevel.ofTimeOffsets
     return Problem(
       .clusterTime, at: nil,
       "The cluster's time is \(TextFormatting.time(error.magnitude)) \(distance) the clocks of its members, "
         + "so whatever expires at a given date does so too \(harm).",
-      advice: "If the clocks are wrong, set them. If they are right, "
-        + (canCorrect ? "" : "finish the upgrade to feature level \(FeatureLevel.ofTimeOffsets), and ")
-        + "correct the cluster's time; \(effect):",
+      advice: "If the clocks are wrong, set them. If they are right, correct the cluster's time; \(effect):",
       commands: [TextFormatting.command("raftnode", "clock", "correct", "--ip", status.address)])
   }
 

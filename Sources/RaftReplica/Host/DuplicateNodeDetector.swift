@@ -52,6 +52,12 @@ final class DuplicateNodeDetector {
   func refused(byAddress address: String, _ refusal: Refusal) {
     defer { didDial(address) }
     if refusal.code == .sameNode { return didDialOwnID(at: address, refusal) }
+    // Once the level has risen, only the link is refused. Otherwise, a lost member that returns would stop the cluster.
+    if refusal.isPeerOutdated, context.running?.driver.precedesServedLevel ?? true {
+      context.report(.tooOld(reason: refusal.message))
+      context.inputs?.stop(isFailing: true)
+      return
+    }
     note(refusal, at: address)
     if refusal.code == .wrongCluster { context.withCluster { $0.isElsewhere(address) } }
   }

@@ -80,7 +80,7 @@ final class PeerCommandSchemas: Sendable {
     update { ($0.peers, $0.save) = (peers, save) }
   }
 
-  /// Notes the handshake of a peer. One that announces no schema, like all before version 0.8, keeps its last one.
+  /// Notes the handshake of a peer. One that announces no schema keeps its last one.
   func note(_ identity: LocalIdentity) {
     guard let schema = identity.commandSchema.flatMap({ CommandSchema($0) }) else {
       // A peer with this code can't announce it either. Its last schema would reject the new fields for good.

@@ -78,6 +78,9 @@ final class ReadinessTracker {
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
     if lifecycle.isReplaying { return "the node is replaying its log after a restart" }
     if let reason = leaderlessReason { return reason }
+    if !running.driver.isLevelServed {
+      return "the node waits for its leader to raise the feature level to \(FeatureLevel.lowestServed)"
+    }
     if lifecycle.isOutnumbered { return "the node is alone in its cluster, and its peers are in another one" }
     if let hold = context.options.readinessHolds.first(where: { !releasedHolds.contains($0) }) {
       return hold
@@ -134,7 +137,7 @@ final class ReadinessTracker {
     if lifecycle.isStopping || lifecycle.isRemoved { return .failure(.notExecuted(.stopping)) }
     if isFenced { return .failure(.notExecuted(.notReady)) }
     guard let running = context.running, running.driver.hasLeader, !lifecycle.isReplaying,
-      !lifecycle.isJoining
+      !lifecycle.isJoining, running.driver.isLevelServed
     else { return nil }
     return running.driver.isWithdrawn ? nil : .success(())
   }

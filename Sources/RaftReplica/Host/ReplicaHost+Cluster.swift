@@ -13,7 +13,7 @@ extension ReplicaHost {
   func withCluster<Value>(_ input: (inout ClusterMembership) -> Value) -> Value {
     let standing = running?.driver.standing
     running?.settledMark = nil
-    committedLevel = standing?.committed?.configuration.level ?? FeatureLevel.lowest
+    committedLevel = max(standing?.committed?.configuration.level ?? 0, FeatureLevel.lowestServed)
     let peers = standing?.isLeader == true ? running?.driver.node.status.peers ?? [] : []
     cluster.around.rivals = running?.driver.rivals ?? []
     cluster.advance(to: loop.milliseconds, standing, peers: peers)

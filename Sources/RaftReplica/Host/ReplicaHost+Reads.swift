@@ -34,7 +34,9 @@ extension ReplicaHost {
   > {
     loop.preconditionOnLoop()
     guard let running, replay == nil else { return .failure(.notExecuted(reasonNotRunning)) }
-    guard !running.driver.isWithdrawn else { return .failure(.notExecuted(.notReady)) }
+    // The summary has the users, so an operator can log in while the level is too low for data.
+    guard !running.driver.isWithdrawn, running.driver.isLevelServed || machine.shortcuts?.recall(query) != nil
+    else { return .failure(.notExecuted(.notReady)) }
     let isLent = running.driver.isMachineBusy
     if isLent {
       if let answer = machine.shortcuts?.recall(query) { return .success(answer) }

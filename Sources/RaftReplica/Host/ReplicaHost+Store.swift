@@ -28,8 +28,7 @@ extension ReplicaHost {
   func resume<Machine>(_ opened: OpenedStore<Machine>, since start: UInt64) {
     loop.preconditionOnLoop()
     let recovered = opened.recovered.map {
-      FirstTermAfterRecovery.raising(
-        $0, of: identity.node, announcing: options.announcedLevel, at: loop.wallMilliseconds)
+      FirstTermAfterRecovery.raising($0, of: identity.node, at: loop.wallMilliseconds)
     }
     guard let recovered, let cluster = opened.identity.cluster,
       beginDriver(

@@ -49,8 +49,8 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let shutdown = ReplicaShutdown()
   let space: DiskSpaceMonitor
   let memory: ReplicaMemoryAccount
-  /// The committed ``FeatureLevel`` as of the last flush.
-  var committedLevel = FeatureLevel.lowest
+  /// The lowest ``FeatureLevel`` at which a command can run that is proposed now.
+  var committedLevel = FeatureLevel.lowestServed
   var dataPolicy = ReportedMaxmemorySettings()
   var isTestingBackups = false
 

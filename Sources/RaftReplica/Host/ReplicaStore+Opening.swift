@@ -24,7 +24,7 @@ extension ReplicaStore {
     _ options: VolumeOptions, for blank: Applier<Machine>
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     var options = options
-    options.hasMachineFiles = Machine.hasOwnFiles
+    (options.hasMachineFiles, options.conversionLevel) = (Machine.hasOwnFiles, FeatureLevel.lowestServed)
     var store = try Volume.open(options, keepsState: Machine.self is any StoredStateMachine.Type)
     try store.unpack { snapshot, store throws(StoreError) in
       guard Machine.knownBackups == nil else {
@@ -85,7 +85,7 @@ extension ReplicaStore {
       let store: any LogStore & SnapshotStore =
         switch self {
         case .memory: MemoryLogStore()
-        case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: blank)
+        case .durable(let options): try Self.openVolume(options, for: blank)
         case .custom(_, let open): try open()
         }
       var opened = try OpenedStore(
@@ -123,17 +123,5 @@ extension ReplicaStore {
     }
     guard let result = box.open() else { preconditionFailure("only this call opens the box") }
     return try result.get()
-  }
-}
-
-extension VolumeOptions {
-  /// Returns options that let the volume change its format, unless the operator wants to keep a way back.
-  fileprivate func adapted(to replica: ReplicaOptions) -> VolumeOptions {
-    var options = self
-    let mayMove = replica.heldLevel == nil && replica.featureLevel >= FeatureLevel.ofSegments
-    options.segmentsLevel = mayMove ? FeatureLevel.ofSegments : nil
-    options.movesSnapshots = replica.announcedLevel >= Volume.filesLevel
-    options.beginsWithDatabases = !options.movesSnapshots
-    return options
   }
 }

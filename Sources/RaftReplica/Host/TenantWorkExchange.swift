@@ -2,9 +2,9 @@ import RaftCore
 import RaftTransport
 
 extension FrameKind {
-  /// The position of a node that has done a step of the ``MemberPacer``. It needs feature level 11.
+  /// The position of a node that has done a step of the ``MemberPacer``.
   static let workStep = FrameKind(rawValue: 57)
-  /// A server's figures about its tenants, once a second. It needs feature level 11.
+  /// A server's figures about its tenants, once a second.
   static let tenantFigures = FrameKind(rawValue: 58)
 }
 
@@ -25,10 +25,6 @@ package final class TenantWorkExchange {
     pacer = MemberPacer(unitsPerMillisecond: context.options.workUnitsPerMillisecond)
   }
 
-  private var isUnderstood: Bool {
-    context.running?.driver.configuration.level ?? 0 >= FeatureLevel.ofTenantShares
-  }
-
   /// Call this after the machine has applied entries.
   @inline(__always)
   func didApply(_ running: DriverBox, in milliseconds: UInt64) {
@@ -41,8 +37,7 @@ package final class TenantWorkExchange {
     running.driver.charge(charges)
     let (units, index) = (charges.reduce(0) { $0 + $1.units }, running.driver.appliedIndex)
     guard
-      let position = pacer.didApply(units, in: milliseconds, through: index, at: context.loop.milliseconds),
-      isUnderstood
+      let position = pacer.didApply(units, in: milliseconds, through: index, at: context.loop.milliseconds)
     else { return }
     context.broadcast(.workStep) {
       $0.write(position.index.rawValue)
@@ -78,7 +73,7 @@ package final class TenantWorkExchange {
 
   /// Sends a server's figures to the other members.
   package func share(figures bytes: Bytes) {
-    guard isUnderstood, bytes.count <= Self.figureBytesMax else { return }
+    guard bytes.count <= Self.figureBytesMax else { return }
     context.broadcast(.tenantFigures) { $0.write(bytes) }
     context.scheduleFlush()
   }

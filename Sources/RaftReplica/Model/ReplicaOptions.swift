@@ -134,7 +134,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The highest ``FeatureLevel`` that this replica reads and proposes. Any value other than the default
   /// makes it behave like another version, which is meant for upgrade tests.
   public var featureLevel = FeatureLevel.highest
-  /// The ``FeatureLevel`` above which this node keeps its cluster from rising, 1 or more. While the level stays, the
+  /// The ``FeatureLevel`` above which this node keeps its cluster from rising, 11 or more. While the level stays, the
   /// nodes can go back to the release that had it as its highest. The default, nil, holds nothing.
   ///
   /// The node only announces less; it still reads its own highest level. Counter-example to a hold in the log: the
@@ -232,7 +232,7 @@ public struct ReplicaOptions: Hashable, Sendable {
       ("logBytesMax", Int(clamping: logBytesMax)), ("logEntriesMax", logEntriesMax),
       ("snapshotEntries", snapshotEntries), ("snapshotBytes", snapshotBytes), ("stateBytes", stateBytes),
       ("sessionsMax", sessionsMax), ("votersMin", votersMin),
-      ("sessionOutcomesMax", sessionOutcomesMax), ("heldLevel", Int(heldLevel ?? 1)),
+      ("sessionOutcomesMax", sessionOutcomesMax),
       ("heldMachineVersion", heldMachineVersion ?? 1), ("idempotencyKeyBytesMax", idempotencyKeyBytesMax),
     ] where value < 1 {
       faults.append("\(name) is \(value) and must be at least 1")
@@ -273,7 +273,7 @@ public struct ReplicaOptions: Hashable, Sendable {
     if let clusterName, !ClusterName.isValid(clusterName) {
       faults.append("clusterName is '\(clusterName)' and must be \(ClusterName.rule)")
     }
-    faults += faultsOfSite + faultsOfTrust + (checks?.faults ?? [])
+    faults += faultsOfLevels + faultsOfSite + faultsOfTrust + (checks?.faults ?? [])
     do { _ = try raft.validated() } catch { faults += error.faults }
     do { _ = try transport.validated() } catch { faults += error.faults }
     guard faults.isEmpty else { throw ReplicaOptionsError(faults: faults) }
@@ -290,10 +290,6 @@ public struct ReplicaOptions: Hashable, Sendable {
   private var faultsOfSite: [String] {
     var faults: [String] = []
     if !SiteName.isValid(site) { faults.append("site is '\(site)' and must be \(SiteName.rule)") }
-    if site != Member.defaultSite, announcedLevel < FeatureLevel.ofSites {
-      faults.append(
-        "a site needs feature level \(FeatureLevel.ofSites), but the level is held at \(announcedLevel)")
-    }
     if joinAddresses.count > Configuration.memberLimit {
       faults.append("joinAddresses has more than \(Configuration.memberLimit) addresses")
     }

@@ -11,7 +11,6 @@ extension Replica {
   ///     ``ReplicaOptions/idempotencyKeyRetention``. With nil, each call runs the command.
   ///   - timeout: The timeout; defaults to the one in the options.
   /// - Throws: ``IdempotencyKeyError``, or ``ReplicaError``, after which it is safe to call again with the same key.
-  ///   Until all members run version 0.7, a key is rejected as ``ReplicaError/Reason/notSupportedYet``.
   @_disfavoredOverload
   public func propose(_ command: Machine.Command, idempotencyKey: String?, timeout: Duration? = nil)
     async throws
@@ -21,9 +20,9 @@ extension Replica {
     guard let idempotencyKey else { return try await propose(command, stamp: .none, within: milliseconds) }
     guard rejection(of: command) == nil else { throw ReplicaError.notExecuted(.notSupportedYet) }
     let operation = try stamp(command.encoded(), with: idempotencyKey)
-    let level = max(Machine.level(of: command), FeatureLevel.ofIdempotencyKeys)
     return try await write(
-      keyed: operation, level: level, version: Machine.version(of: command), within: milliseconds)
+      keyed: operation, level: Machine.level(of: command), version: Machine.version(of: command),
+      within: milliseconds)
   }
 
   private func write(
@@ -36,7 +35,11 @@ extension Replica {
       result = try await LoopCall.run(
         on: loop, ifCancelled: WriteFailure.notExecuted(.deadline), orElse: .unknown(.deadline)
       ) { [host] done in
-        host.write(keyed: operation, level: level, version: version, within: milliseconds, then: done)
+        let ticket = host.write(
+          .keyedCommand, session: .none, level: level, version: version, within: milliseconds,
+          encoded: operation,
+          command: { $0.writeRaw(operation) }, then: done)
+        return { host.cancel(ticket) }
       }
     } catch {
       var rest = milliseconds
@@ -73,33 +76,5 @@ extension Replica {
       retention: retention.lowerBound.wholeMilliseconds...retention.upperBound.wholeMilliseconds,
       bytesMax: host.options.idempotencyKeyBytesMax)
     return stamp.encoded() + command
-  }
-}
-
-extension ReplicaHost {
-  /// Accepts a command with its stamp. Returns a function that withdraws it.
-  fileprivate func write(
-    keyed operation: Bytes, level: UInt8, version: Int, within milliseconds: UInt64?,
-    then handler: @escaping WriteHandler
-  ) -> () -> Void {
-    var ticket: UInt64?
-    let submit = { [self] (milliseconds: UInt64?) in
-      ticket = write(
-        .keyedCommand, session: .none, level: level, version: version, within: milliseconds,
-        encoded: operation,
-        command: { $0.writeRaw(operation) }, then: handler)
-    }
-    if committedLevel >= level {
-      submit(milliseconds)
-    } else {
-      // A node that has just started doesn't know yet which level is committed. After a read, it does.
-      let start = loop.milliseconds
-      let waiter = ReadBarrierWaiter(result: .success(())) { [loop] result in
-        if case .failure(let error) = result { return handler(.failure(.replica(error))) }
-        submit(milliseconds.map { $0 - min($0, loop.milliseconds - start) })
-      }
-      ticket = read(waiter, within: milliseconds)
-    }
-    return { [self] in cancel(ticket) }
   }
 }

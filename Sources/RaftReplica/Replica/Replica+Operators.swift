@@ -59,7 +59,7 @@ extension Replica: OperatorReplicaAccess {
       return propose(own.command(change), within: milliseconds) { finish($0.map { _ in }) }
     }
     host.write(
-      .backup, session: .none, level: max(FeatureLevel.ofReplicaBackups, change.level), within: milliseconds,
+      .backup, session: .none, level: change.level, within: milliseconds,
       command: { change.encode(into: &$0) }, then: { finish($0.map { _ in }.mapError(\.withoutKey)) })
   }
 
@@ -84,7 +84,7 @@ extension Replica: OperatorReplicaAccess {
       case .success(nil): handler(.success(false))
       case .success(let offset?):
         host.write(
-          .timeOffset, session: .none, level: FeatureLevel.ofTimeOffsets, within: nil,
+          .timeOffset, session: .none, within: nil,
           command: { offset.encode(into: &$0) },
           then: { handler($0.map { _ in true }.mapError(\.withoutKey)) })
       }

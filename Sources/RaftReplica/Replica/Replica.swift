@@ -111,6 +111,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
     if case .memory(let path?) = store {
       memberFile = try DisklessNodeMembershipFile(at: path, for: endpoint.description)
     }
+    if transport == nil {
+      try await OutdatedPeerProbe.check(
+        store, at: endpoint.description, peers: peers, options, security, on: loop)
+    }
     let opened = try await fitted.open(
       blank: blank, address: endpoint.description, newNode: NodeID(.random(in: 1 ... .max)), options: options)
     opened.addRejoin(to: &options)

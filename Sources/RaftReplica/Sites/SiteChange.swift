@@ -170,9 +170,6 @@ extension Configuration {
   func obstacleOfSites(to changes: [ConfigurationChange]) -> String? {
     guard let next = try? applying(changes) else { return nil }
     if disturbsSplit(by: next) { return sites.split?.obstacleToChanges }
-    if level < FeatureLevel.ofSites, next.members.contains(where: { $0.site != Member.defaultSite }) {
-      return "sites need feature level \(FeatureLevel.ofSites), and the cluster is at level \(level)"
-    }
     if next.activeSite != activeSite, members.count > 1, next.voters.allSatisfy(learners.contains),
       !sites.permitsFailover(to: next.activeSite)
     {

@@ -31,7 +31,7 @@ struct MemberHealthMessage: ByteCodable, Hashable, Sendable {
   var space: VolumeSpace?
   /// The members' lags; empty unless the sender leads.
   var lags: [Lag]
-  /// The members that have caught up; nil unless the sender leads, and from version 0.3.
+  /// The members that have caught up; nil unless the sender leads.
   var caughtUp: [NodeID]?
 
   func encode(into writer: inout ByteWriter) {

@@ -63,7 +63,7 @@ public struct NodeStatus: Hashable, Sendable {
   /// Whether the log may lack entries that the node has acknowledged. Until it has caught up, its vote
   /// doesn't count on its own.
   public var isRegaining = false
-  /// The checks that compare the members' states; nil if they are off, or the node's version has none.
+  /// The checks that compare the members' states; nil if they are off.
   public var checks: StateCheckStatus?
   /// The reason why a cluster didn't let the node join or vote when it last asked; nil if it isn't asking.
   public var joinObstacle: String?
@@ -71,20 +71,20 @@ public struct NodeStatus: Hashable, Sendable {
   public var awaited: [String] = []
   /// The addresses that the node was started with, including its own, while it isn't in a cluster.
   public var founders: [String] = []
-  /// Whether the node syncs entries before it acknowledges them; nil with the memory store, and before version 0.6.
+  /// Whether the node syncs entries before it acknowledges them; nil with the memory store.
   package var isSynced: Bool?
-  /// Whether the node has a key or a certificate; nil before version 0.6.
+  /// Whether the node has a key or a certificate.
   package var isEncrypted: Bool?
-  /// Whether clients must log in; nil if the node knows no users, and before version 0.6.
+  /// Whether clients must log in; nil if the node knows no users.
   package var needsLogin: Bool?
   /// The networks that the node trusts, and the other addresses that it has lately refused to serve without a login.
   package var trustedNetworks: [String] = []
   package var refusedAddresses: [String] = []
   /// True if the node was started without peers, and has other members now; nil otherwise.
   package var lacksPeers: Bool?
-  /// The options on which all nodes should agree, each as `name=value`; empty before version 0.8, and for an embedded replica.
+  /// The options on which all nodes should agree, each as `name=value`; empty for an embedded replica.
   package var sharedOptions: [String] = []
-  /// The memory with which the node has planned at its start, in bytes; nil before version 0.9, and for an embedded replica.
+  /// The memory with which the node has planned at its start, in bytes; nil for an embedded replica.
   package var memoryLimit: Int?
   /// The origin of that limit, as the raw value of a `MemoryLimit.Source`.
   package var memoryLimitSource: String?

@@ -13,7 +13,7 @@ struct ProcessLoad: Hashable, Sendable {
   var thousandths: UInt64
   /// The resident memory in bytes; 0 if the system doesn't tell.
   var residentBytes: UInt64
-  /// The most that one command may take on the node; nil before version 0.7.
+  /// The most that one command may take on the node.
   var commandBytesMax: UInt64?
 }
 

@@ -38,10 +38,9 @@ final class ArchiveUploadQueue: @unchecked Sendable {
     let repeated = last?.span == span.id && last?.after == after ? last?.through : nil
     let through = repeated ?? replica.appliedLog.endOfSegment(after: after).last
     (last, uploadingSince, self.handler) = ((span.id, after, through, false), loop.milliseconds, handler)
-    let isForOldReaders = replica.currentStatus.level < FeatureLevel.ofBackupChecks
     replica.appliedLog.readEntries(after: after, through: through) { [self] entries in
       worker.async { [self] in
-        let result = put(entries, of: span, isForOldReaders: isForOldReaders)
+        let result = put(entries, of: span)
         loop.async { [self] in
           if case .success = result { last?.isStored = true }
           uploadingSince = nil
@@ -51,9 +50,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
     }
   }
 
-  private func put(
-    _ entries: [Entry<Bytes>], of span: ArchiveAndRetentionState.ArchivedLogRange, isForOldReaders: Bool
-  )
+  private func put(_ entries: [Entry<Bytes>], of span: ArchiveAndRetentionState.ArchivedLogRange)
     -> Result<LogArchiveStateChange, BackupError>
   {
     guard let end = entries.last?.id.index else {
@@ -62,8 +59,7 @@ final class ArchiveUploadQueue: @unchecked Sendable {
     do throws(BackupError) {
       // After a failure, the settings are read again.
       let store = if let open = self.store.take() { open } else { try worker.open(place) }
-      try ArchiveSegment.put(
-        entries, of: ClusterID(span.cluster), in: store, isForOldReaders: isForOldReaders)
+      try ArchiveSegment.put(entries, of: ClusterID(span.cluster), in: store)
       self.store = store
     } catch {
       return .failure(error)

@@ -121,7 +121,6 @@ final class BackupAttempt: @unchecked Sendable {
     var promise = BackupRetention.KeptObjects(keeping: Int(schedule.keep), every: schedule.seconds)
     promise.restorableFrom = state.storedSpan.map { max($0.from, state.history?.audit?.check?.from ?? 0) }
     promise.spared = state.history?.spared(at: run.begin) ?? []
-    promise.isForOldReaders = state.history?.audit == nil
     return promise
   }
 

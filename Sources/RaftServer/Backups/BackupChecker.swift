@@ -43,7 +43,7 @@ final class BackupChecker: @unchecked Sendable {
 
   /// Begins a check, if one is due and this member is the one to make it.
   func look(at state: BackupState, _ status: NodeStatus) {
-    guard let replica, status.level >= FeatureLevel.ofBackupChecks, let cluster = status.clusterID,
+    guard let replica, let cluster = status.clusterID,
       let history = state.history, let claim = state.claim(at: replica.proposalTime)
     else { return }
     let (now, former) = (replica.proposalTime, history.audit?.check)

@@ -8,15 +8,12 @@ package struct BackupReport: Hashable, Sendable {
   let time: UInt64
   /// The address of the node that is working on a backup.
   let runner: String?
-  /// Whether the feature level lets a member read the backups back.
-  let isChecked: Bool
   /// The time of the oldest change that is not stored yet.
   let waiting: UInt64?
 
   /// The times between which every moment can be restored; nil if there are none.
   var restorable: (from: UInt64, through: UInt64)? {
     guard let span = state.storedSpan, span.from > 0 else { return nil }
-    guard isChecked else { return (span.from, span.through) }
     guard let check = state.history?.audit?.check, check.from > 0, time < check.expiry else { return nil }
     return (max(span.from, check.from), check.through)
   }
@@ -28,7 +25,7 @@ package struct BackupReport: Hashable, Sendable {
     func time(_ value: UInt64?) -> JSONValue { value == 0 ? .null : value.json }
     return JSONValue(inOrder: [
       "lag": UInt64(schedule.logSeconds), "index": span.stored, "from": time(restorable?.from),
-      "through": time(isChecked ? restorable?.through : span.through), "dropped": time(history.droppedAt),
+      "through": time(restorable?.through), "dropped": time(history.droppedAt),
       "failure": history.failure.isEmpty ? JSONValue.null : history.failure.json, "waiting": time(waiting),
     ])
   }
@@ -55,7 +52,7 @@ extension BackupSource {
     }
     return BackupReport(
       state: state.dated(by: timeOffset), time: timeOffset.date(of: proposalTime), runner: runner,
-      isChecked: status.level >= FeatureLevel.ofBackupChecks, waiting: waiting.map(timeOffset.date))
+      waiting: waiting.map(timeOffset.date))
   }
 
   /// The verdict on the cluster and its backups.

@@ -16,8 +16,7 @@ extension Replica {
   /// Replaces the cluster's schedule of backups, and starts one at once. Nil turns backups off. For the result, watch
   /// ``backups()``. All members need ``ReplicaOptions/servesOperators``.
   ///
-  /// - Throws: ``ReplicaOptionsError`` if the schedule is invalid, or ``ReplicaError``. Below ``FeatureLevel`` 7, its
-  ///   reason is ``ReplicaError/Reason/notSupportedYet``.
+  /// - Throws: ``ReplicaOptionsError`` if the schedule is invalid, or ``ReplicaError``.
   public func scheduleBackups(_ schedule: BackupState.Schedule?) async throws {
     guard hasOperatorService else {
       throw ReplicaOptionsError(faults: ["scheduling backups needs the option servesOperators"])

@@ -43,10 +43,8 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   let synced: (any SyncedWriteCount)?
   /// The mark that detects the loss of unsynced writes, or nil if there is none.
   let unsynced: UnsyncedWritesMarkerFile?
-  /// The log of a volume, and the feature level at which it moves into segments; nil if no move is due.
-  package var move: (log: VolumeLog, level: UInt8)?
-  /// The stores of a volume whose snapshots are to move into files; nil if no move is due.
-  package var snapshotMove: (snapshots: VolumeSnapshots, log: VolumeLog)?
+  /// The move of a volume into its final format; nil if none is due.
+  package var conversion: VolumeConversion?
   /// The number of writes of term, vote and entries so far.
   var writes: UInt64 = 0
   /// The newest generation of a state.
@@ -104,7 +102,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     try commitBatch()
     synced?.note(writes)
     isBootstrapped = true
-    try moveIfDue()
+    try convertIfDue()
   }
 
   /// Makes a write durable with one batch and one sync.
@@ -132,8 +130,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
       try commitBatch(isEssential: isEssential)
       if isEssential { synced?.note(writes) }
       if snapshot != nil { try states?.removeAll(but: base.state) }
-      try moveIfDue()
-      if snapshotMove != nil { try moveSnapshotsIfDue() }
+      try convertIfDue()
     } catch {
       write.abandon()
       throw error
@@ -200,17 +197,15 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     return entries.count == after.distance(to: through) ? entries[...] : nil
   }
 
-  /// Moves the log into segments once the level is committed, because no older version can run from then on.
+  /// Converts the volume once the level is committed, because no version that lacks the format can run from then on.
   /// Counter-example to moving when the entry arrives: the next leader drops it, and the operator goes back.
-  private mutating func moveIfDue() throws(StoreError) {
-    guard let (log, level) = move, let committed = committedConfiguration, committed.level >= level else {
-      return
-    }
-    try change { _ throws(StoreError) in try log.moveToSegments() }
-    move = nil
+  private mutating func convertIfDue() throws(StoreError) {
+    guard let due = conversion, committedConfiguration?.level ?? 0 >= due.level else { return }
+    try change { _ throws(StoreError) in try due.run() }
+    conversion = nil
   }
 
-  var committedConfiguration: Configuration? {
+  private var committedConfiguration: Configuration? {
     (configurations.last { $0.index <= commitIndex } ?? base.baseConfiguration)?.configuration
   }
 

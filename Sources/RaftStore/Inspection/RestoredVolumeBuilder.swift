@@ -15,8 +15,7 @@ package enum RestoredVolumeBuilder {
   ///   - identity: The node's identity in the new cluster.
   ///   - version: The version of the state machine.
   ///   - open: Opens the directory, if the machine needs that done in its own way.
-  ///   - fill: Writes the state, and returns its feature level. Counter-example to starting at level 1: the level
-  ///     rises only after a check of all data, and until then the node refuses most commands.
+  ///   - fill: Writes the state, and returns its feature level. The cluster starts at that level.
   /// - Throws: ``StoppedNodeDirectoryError``.
   package static func make(
     at path: String, last: @autoclosure () -> EntryID, _ identity: NodeIdentity,
@@ -50,10 +49,7 @@ package enum RestoredVolumeBuilder {
     _ write: (SnapshotDraft, IndexedConfiguration) throws(StoreError) -> Snapshot
   ) throws(StoppedNodeDirectoryError) {
     try inEmptyDirectory(path) { () throws(StoreError) in
-      var options = VolumeOptions(path: path)
-      // The program that wrote the snapshot may be older than the tool that restores it.
-      options.beginsWithDatabases = level < Volume.filesLevel
-      var store = try Volume.open(options)
+      var store = try Volume.open(VolumeOptions(path: path))
       guard try store.recover() == nil else { throw .notEmpty }
       let configuration = try configuration(of: identity, at: last, level: level, version: version)
       if isPacked { store.lastState = LogBaseRecord.packedState }

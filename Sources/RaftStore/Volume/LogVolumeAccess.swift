@@ -54,10 +54,10 @@ struct SystemVolume: LogVolumeAccess {
     RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
   }
 
-  /// Gives a new volume of format 3 its empty log. The directory `snapshots` is made afterwards, so a volume that has it
+  /// Gives a new volume its empty log. The directory `snapshots` is made afterwards, so a volume that has it
   /// and no log has lost the log.
   func beginLog(_ synced: any SyncedWriteCount) throws(StoreError) {
-    guard format == .files, synced.value == 0, !VolumeDirectory.isDirectory(snapshotsPath) else { return }
+    guard format != .database, synced.value == 0, !VolumeDirectory.isDirectory(snapshotsPath) else { return }
     try VolumeDirectory.makePrivateDirectory(logPath)
     guard try logDirectory.names().allSatisfy({ SegmentName.number(in: $0) == nil }) else { return }
     _ = try SegmentLog(copying: MemoryBackend(), to: logDirectory)

@@ -12,13 +12,9 @@ public struct VolumeOptions: Hashable, Sendable {
   /// Whether writes are on the device before they are proved durable. Default true. Use false only for
   /// disposable data. Terms and votes are synced in either case.
   public var isSynced = true
-  /// The feature level from which the log is kept in segment files, which older versions can't read. If it is
-  /// nil, the volume keeps its format.
-  package var segmentsLevel: UInt8?
-  /// Whether a new volume gets format 1, which older versions read, if this build has RocksDB.
-  package var beginsWithDatabases = false
-  /// Whether the snapshots move from a database into files at ``Volume/filesLevel``.
-  package var movesSnapshots = false
+  /// The feature level at which a volume of an earlier version gets its final format. If it is nil, the volume keeps
+  /// its format.
+  package var conversionLevel: UInt8?
   /// Whether a state consists of the machine's own files, instead of a database.
   package var hasMachineFiles = false
   /// The size that flushes of the state may reach, if that exceeds ``writeBufferBytes``.
@@ -40,9 +36,6 @@ public enum Volume {
     #endif
   }
 
-  /// The first feature level of the versions that read format 3.
-  package static let filesLevel: UInt8 = 9
-
   /// The error thrown by a build without RocksDB when it needs a database.
   static let unsupported = StoreError.failed(
     "this build has no disk-backed store: build it with the package trait RocksDB, or use the memory store")
@@ -52,8 +45,8 @@ public enum Volume {
     guard !isSupported, folder.format != .files else { return }
     throw .failed(
       "\(folder.path) is of format \(folder.format.rawValue), which needs the package trait RocksDB: build with that trait. "
-        + "Such a build converts the directory of an ordinary state machine once all members are upgraded, unless "
-        + "heldLevel is below \(filesLevel); its file VOLUME then says format 3, which needs no trait")
+        + "Such a build converts the directory of an ordinary state machine as soon as the replica is ready; "
+        + "its file VOLUME then says format 3, which needs no trait")
   }
 
   /// Opens a node's stores.
@@ -70,7 +63,7 @@ public enum Volume {
     guard isSupported || !needsDatabase else { throw unsupported }
     let folder = try VolumeDirectory(
       at: options.path, needsLinks: needsDatabase,
-      newFormat: needsDatabase || options.beginsWithDatabases && isSupported ? .database : .files)
+      newFormat: needsDatabase ? .segments : .files)
     try expectReadable(folder)
     let synced = try SyncedWriteCountFile(in: options.path)
     let volume = SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes)
@@ -89,8 +82,7 @@ public enum Volume {
       consensus: RocksBackend(log), data: data,
       states: states, isSynced: options.isSynced,
       synced: synced, unsynced: try UnsyncedWritesMarkerFile(in: options.path, isSynced: options.isSynced))
-    store.move = options.segmentsLevel.map { (log, $0) }
-    if options.movesSnapshots { store.snapshotMove = snapshots.map { ($0, log) } }
+    store.conversion = options.conversionLevel.map { VolumeConversion(of: log, snapshots, at: $0) }
     return store
   }
 }

@@ -6,11 +6,11 @@ import RaftSystem
 package final class VolumeDirectory: @unchecked Sendable {
   /// The formats, which differ in the files of the consensus store and the data store.
   package enum Format: Int, Sendable {
-    /// Both are RocksDB databases. This is the only format that versions 0.2 and 0.3 read.
+    /// Both are RocksDB databases. Only earlier versions create this format.
     case database = 1
     /// The log is in segments.
     case segments = 2
-    /// The snapshots are in plain files too. Versions before 0.7 don't read this.
+    /// The snapshots are in plain files too.
     case files = 3
   }
 
@@ -36,7 +36,7 @@ package final class VolumeDirectory: @unchecked Sendable {
   ///   - makeLink: Makes a hard link, and returns 0 or the error number.
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the directory, the problem and a remedy.
   init(
-    at path: String, needsLinks: Bool, newFormat: Format = .database,
+    at path: String, needsLinks: Bool, newFormat: Format = .segments,
     makeLink: (String, String) -> Int32 = { link($0, $1) == 0 ? 0 : errno }
   ) throws(StoreError) {
     self.path = path

@@ -67,15 +67,20 @@ package final class VolumeSnapshots: Sendable {
   }
 }
 
-extension DurableStore {
-  /// Moves the snapshots into files once the operator can't downgrade anyway. That is when the level is committed, or at
-  /// once for the only member, which waits for nobody before it raises the level.
-  mutating func moveSnapshotsIfDue() throws(StoreError) {
-    guard let (snapshots, log) = snapshotMove, let committed = committedConfiguration else { return }
-    if committed.level < Volume.filesLevel {
-      guard committed.members.count == 1, try committed.members[0].id == identity()?.node else { return }
-    }
-    try change { _ throws(StoreError) in try snapshots.moveToFiles(after: log) }
-    snapshotMove = nil
+/// The move of a volume from an earlier version into its final format.
+package struct VolumeConversion: Sendable {
+  private let log: VolumeLog
+  private let snapshots: VolumeSnapshots?
+  /// The feature level that must be committed first.
+  let level: UInt8
+
+  /// - Parameter snapshots: The snapshots; nil if they stay in their database.
+  package init(of log: VolumeLog, _ snapshots: VolumeSnapshots? = nil, at level: UInt8) {
+    (self.log, self.snapshots, self.level) = (log, snapshots, level)
+  }
+
+  /// Moves what isn't in its final format. If the disk has no room for a copy, that part stays as it is.
+  func run() throws(StoreError) {
+    if let snapshots { try snapshots.moveToFiles(after: log) } else { try log.moveToSegments() }
   }
 }

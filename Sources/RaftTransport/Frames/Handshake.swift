@@ -80,6 +80,12 @@ public struct Refusal: Error, Hashable, Sendable, CustomStringConvertible {
   public var message: String
   /// What the other node has said about its cluster, if that is the reason; nil if its version says nothing.
   package var peer: PeerCluster?
+  /// Whether this node has refused the other for its feature level. It isn't sent.
+  package var isPeerOutdated = false
+
+  /// What to do about a feature level that is too low.
+  package static let adviceOnOldLevel =
+    "finalize the upgrade on version 0.9 (all nodes run it without --hold-level), or stop all nodes first"
 
   /// A refusal is all that passes between the two sides of a failover, and this is how each learns of the other.
   package struct PeerCluster: Hashable, Sendable {

@@ -42,6 +42,8 @@ public struct LocalIdentity: Hashable, Sendable {
   public var store: StoreKind
   /// The highest log level that the node can read (see `Configuration.level`).
   public var level: UInt8
+  /// The lowest ``level`` that the node accepts in its peers. It isn't sent.
+  package var peerLevelMin: UInt8 = 0
   /// The highest version of the state machine that the node runs.
   package var machineVersion: UInt32 = 1
   /// The names in that machine; nil if it, or the version of the node, doesn't reveal them.
@@ -163,7 +165,17 @@ extension LocalIdentity {
       return Refusal(
         .wrongNode, "node \(target) was expected at \(asked.address), but node \(asked.node) runs there")
     }
-    return nil
+    return refusalByLevel(of: other)
+  }
+
+  private func refusalByLevel(of other: LocalIdentity) -> Refusal? {
+    guard other.level < peerLevelMin else { return nil }
+    var refusal = Refusal(
+      .incompatibleVersion,
+      "\(other.address) announces feature level \(other.level), but \(address) needs level \(peerLevelMin) or higher: "
+        + "\(Refusal.adviceOnOldLevel). If the others are upgraded already, upgrade \(other.address) too")
+    refusal.isPeerOutdated = true
+    return refusal
   }
 
   private func refusalByCluster(of other: LocalIdentity) -> Refusal? {

@@ -14,8 +14,6 @@ package struct BackupRetention {
     package var restorableFrom: UInt64?
     /// The backups that outlast the rotation, each with the entries that stay with it.
     package var spared: [(name: String, after: UInt64, through: UInt64)] = []
-    /// Whether version 0.5 must be able to restore the log.
-    package var isForOldReaders = true
 
     package init(keeping count: Int, every seconds: UInt64) {
       (self.count, self.seconds) = (max(count, BackupName.keptMin), seconds)
@@ -63,7 +61,7 @@ package struct BackupRetention {
       names.append(piece.description)
     }
     // That mark no longer moves, so it would hide the loss of the newest segment together with its own mark.
-    if listing.hasOldEnd, listing.end != nil, !promise.isForOldReaders {
+    if listing.hasOldEnd, listing.end != nil {
       names.append(listing.folder + ArchiveEndMarker.oldName)
     }
     return (names + listing.ends.filter { $0.last < end }.map(\.description), oldest.logTime)

@@ -76,7 +76,7 @@ final class ImportTarget: ImportSourceOrTarget {
   private var (strings, refusedStrings) = ([Pair](), [Pair]())
   /// Whether the node has taken every MSET so far.
   private var joinsStrings = true
-  /// Whether the node has taken every RESTORE so far. It needs feature level 6, and a right of its own.
+  /// Whether the node has taken every RESTORE so far. It needs a right of its own.
   private(set) var takesDumps = true
   private var refusedDumps: [Dump] = []
   /// The answers to SELECT and DBSIZE, for each database so far.
@@ -87,7 +87,7 @@ final class ImportTarget: ImportSourceOrTarget {
     lanes = try finder.connect(count: Self.laneCount).map {
       PipelinedConnection($0, in: into == nil && database == nil ? 0 : nil)
     }
-    // A node of version 0.3 has no settings, and so answers with an error.
+    // A user who may not read the settings gets an error.
     let settings = try repeating { try ask(json: [NodeRequest("config")]) }
     if let count = settings.first?["data"]?["databases"]?.string.flatMap({ Int($0) }) {
       databaseCount = count

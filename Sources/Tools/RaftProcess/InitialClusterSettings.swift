@@ -22,7 +22,7 @@ package struct InitialClusterSettings: Hashable, Sendable {
   /// task is cancelled, because a cluster of memory nodes can start over while this process runs.
   package func follow(_ replica: KeyValueReplica, _ logger: Logger) async {
     if let warning { logger.warning("\(warning)") }
-    var (told, hasWarned) = (ClusterSettings(), false)
+    var told = ClusterSettings()
     while !changes.isEmpty, !Task.isCancelled {
       do throws(ReplicaError) {
         try await replica.ready()
@@ -34,12 +34,7 @@ package struct InitialClusterSettings: Hashable, Sendable {
         report(current, since: told, logger)
         told = current
       } catch {
-        if error.reason == .notSupportedYet, !exchange(&hasWarned, with: true) {
-          let names = changes.map { "--\($0.setting.name)" }.joined(separator: ", ")
-          let level = changes.reduce(FeatureLevel.ofFirstSettings) { max($0, $1.level) }
-          logger.warning(
-            "\(names) can take effect only at feature level \(level); until then, use raftnode config set")
-        }
+        // The next round tries again.
       }
       try? await Task.sleep(for: .seconds(1))
     }

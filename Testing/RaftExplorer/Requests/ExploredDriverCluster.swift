@@ -51,7 +51,8 @@ struct ExploredDriverCluster {
 
   /// Creates an idle cluster that has a leader.
   init(_ plan: RequestPlan) throws {
-    founding = .founding(try Configuration(voters: Self.members))
+    founding = .founding(
+      try Configuration(members: Self.members, voters: Self.members.map(\.id), level: FeatureLevel.highest))
     if plan.events.contains(.flood) {
       precondition(!plan.events.contains(.restart), "a memory store can't restart from a compacted log")
       options.logEntriesMax = 2

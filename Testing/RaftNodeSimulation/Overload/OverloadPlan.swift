@@ -31,8 +31,6 @@ package struct OverloadPlan: Sendable {
   package let isAtLeader: Bool
   /// A number from 0 to 100 that scales the sizes and the numbers of clients.
   package let intensity: Int
-  /// The feature level that the nodes hold; nil for none.
-  package var heldLevel: UInt8?
 
   package init(seed: UInt64, shortage chosen: Shortage? = nil) {
     var random = RandomSource(seed: RandomSource.mix(seed))

@@ -66,7 +66,7 @@ package final class OverloadSimulation {
       (options.stateBytes, options.requestBytesMax) = (2 << 20, 8 << 20)
       (options.logBytesMax, options.retainedBytesMax) = (16 << 20, 2 << 20)
       (options.raft.unappliedBytesMax, options.raft.uncommittedBytesMax) = (8 << 20, 8 << 20)
-      (options.checks, options.heldLevel) = (StateCheckOptions(), plan.heldLevel)
+      options.checks = StateCheckOptions()
       if plan.shortage == .slowCommands { options.workUnitsPerMillisecond = Self.workUnitsPerMillisecond }
     }
   }

@@ -64,7 +64,7 @@ final class SimulatedProcess: @unchecked Sendable {
     system.machine.configure(&options)
     disk = system.machine.disk
     let store: any LogStore & SnapshotStore =
-      try disk?.open(segmentsLevel: 6) ?? MemoryLogStore(within: memory?.budget ?? .shared)
+      try disk?.open() ?? MemoryLogStore(within: memory?.budget ?? .shared)
     let replica = try KeyValueReplica.start(
       KeyValueMachine(), at: Endpoint(SocketNetwork.address(of: system.host)),
       peers: system.machine.peers.map(SocketNetwork.address), store: store,

@@ -26,8 +26,8 @@ package final class SimulatedDisk {
   }
 
   /// Opens the shipped store, with a log that is synced.
-  package func open(segmentsLevel: UInt8) throws(StoreError) -> any LogStore & SnapshotStore {
-    try device.openStore(isSynced: true, segmentsLevel: segmentsLevel)
+  package func open() throws(StoreError) -> any LogStore & SnapshotStore {
+    try device.openStore(isSynced: true, segmentsLevel: 1)
   }
 
   /// Lets all further operations fail, until ``recover(_:)``.

@@ -18,7 +18,7 @@ extension SimulatedDevice {
     var store = DurableStore(
       consensus: consensus, data: SimulatedStore(self), states: folders ?? databases,
       isSynced: isSynced, synced: volume)
-    store.move = segmentsLevel.map { (log, $0) }
+    store.conversion = segmentsLevel.map { VolumeConversion(of: log, at: $0) }
     return store
   }
 }

@@ -27,7 +27,8 @@ package struct RegisterSimulation {
   /// The program, in which upgrades raise the feature level and every third client has no session.
   static var program: SimulatedProgram<RegisterBank> {
     SimulatedProgram(
-      machine: RegisterBank(), levels: (1, 2), flaw: HiddenDivergence(value: \.unused) { $0.unused = $1 },
+      machine: RegisterBank(), levels: (FeatureLevel.lowestServed, FeatureLevel.lowestServed + 1),
+      flaw: HiddenDivergence(value: \.unused) { $0.unused = $1 },
       isSessionless: { $0 % 3 == 2 }, next: next)
   }
 

@@ -63,7 +63,7 @@ final class SimulatedNode<Machine: StateMachine> {
   let device: SimulatedDevice
   /// The store that the last process opened.
   var store: DurableStore<SimulatedStore>
-  /// The feature level at which the log moves into segments; nil while the operator holds the format.
+  /// The feature level at which the log moves into segments; nil while it is in the database of an earlier version.
   var segmentsLevel: UInt8?
   /// The id of the current incarnation. A new disk means a new incarnation.
   var id: NodeID

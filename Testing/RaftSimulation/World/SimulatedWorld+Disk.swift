@@ -210,7 +210,7 @@ extension SimulatedWorld {
     node.file?.isDamaged == true ? nodes.map(\.address) : node.peers
   }
 
-  /// Lets the operator release the format of a host's log at every other start. The log then moves into segments at
+  /// Begins to convert a host's log at every other start, so that faults meet both formats. The log then moves into segments at
   /// once, or when the upgraded cluster reaches its new level.
   private func chooseFormat(for node: SimulatedNode<Machine>) {
     guard node.kind == .durable, node.segmentsLevel == nil, Bool.random(using: &diskRandom) else { return }

@@ -74,7 +74,7 @@ package struct TestProcessLocation: @unchecked Sendable {
     return try loop.run {
       let replica = try Replica<Machine>.start(
         machine, at: Endpoint(SocketNetwork.address(of: system.host)),
-        peers: system.machine.peers.map(SocketNetwork.address), store: disk.open(segmentsLevel: 6),
+        peers: system.machine.peers.map(SocketNetwork.address), store: disk.open(),
         kind: .durable, options: options, seed: system.random.next(), on: loop,
         outcomeFiles: system.machine.outcomeFiles, clients: clients)
       replica.observeEvents { event in

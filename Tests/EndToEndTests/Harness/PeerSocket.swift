@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftServer
 import RaftTransport
 
 @testable import RaftSmokeTests
@@ -14,7 +15,7 @@ final class PeerSocket {
     client = try node.connect()
     identity = LocalIdentity(
       node: NodeID(number), boot: 1, cluster: cluster.map { ClusterID($0) }, address: "127.0.0.1:9",
-      founders: [], store: .memory)
+      founders: [], store: .memory, level: FeatureLevel.highest)
   }
 
   /// The bytes of a hello to `target`.

@@ -60,21 +60,6 @@ extension EndToEnd {
       }
     }
 
-    @Test("a cluster that is held at level 5 works as before, and says why it has no settings")
-    func heldBack() async throws {
-      try await withNode(["--hold-level", "5"]) { node in
-        let client = try RedisSocket(to: node.port.number)
-        #expect(try client.transact(["SET a 1", "INCR a"]) == "*2\r\n+OK\r\n:2\r\n")
-        #expect(try client.transact(Array(repeating: "INCR a", count: 3_000)).hasSuffix(":3001\r\n:3002\r\n"))
-        #expect(try client.ask("CONFIG", "SET", "notify-keyspace-events", "KEA") == "+OK\r\n")
-        #expect(try client.ask("CONFIG", "GET", "notify-keyspace-events").hasSuffix("AKE\r\n"))
-        #expect(try client.ask("CONFIG", "SET", "maxmemory", "1gb").contains("feature level 6"))
-        #expect(
-          try client.ask("SET", "k", String(repeating: "v", count: 3 << 20)).contains("below feature level 6")
-        )
-      }
-    }
-
     @Test(
       "a cache takes twice its limit, and keeps a key that is only read at a follower; without a policy, it is full"
     )

@@ -89,9 +89,6 @@ struct MachineLog {
 }
 
 extension Reply {
-  /// Whether it's the error for any limit.
-  var isOverBudget: Bool { isOverBudget(proposedAt: FeatureLevel.highest) }
-
   /// Whether it's the error for a setting's limit.
   func isOver(_ setting: ClusterSetting) -> Bool {
     if case .error(let text) = self { isOverSetting && text.hasSuffix(" \(setting.name))") } else { false }

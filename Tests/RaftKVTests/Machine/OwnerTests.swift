@@ -89,24 +89,12 @@ struct OwnerTests {
     #expect((log.run(["FUNCTION", "LIST"], as: "shop") == .array([])) == (role == "owner"))
   }
 
-  @Test("below level 11, the log runs a confined user's change as before, so its node refuses it")
+  @Test("below level 11, the log runs a confined user's change as before")
   func formerLevel() throws {
     var log = MachineLog(level: 10)
     try log.setUser("shop", "~* +@all db=shop")
     log.run(loading("shop"), as: "shop")
     #expect(log.run(calling, as: "default") == .bulk("shop"))
-
-    let gate = ConnectionAuthorizer(statistics: ClientStatistics())
-    (gate.users, gate.login) = (log.machine.users, Login(user: Bytes("shop".utf8), generation: 1))
-    for line in ["FUNCTION LOAD x", "FUNCTION DELETE lib", "function flush", "FUNCTION LIST", "FCALL who 0"] {
-      let call = MachineLog.call("@shop " + line)
-      let (info, isChange) = (try #require(call.info), !line.hasSuffix("LIST") && !line.hasPrefix("FCALL"))
-      gate.level = 10
-      #expect(
-        gate.denial(of: call.arguments, info, in: call.namespace) == (isChange ? .functionsBeforeLevel : nil))
-      gate.level = 11
-      #expect(gate.denial(of: call.arguments, info, in: call.namespace) == nil)
-    }
   }
 
   @Test("functions count toward their namespace's size, through flushes, failures and snapshots")

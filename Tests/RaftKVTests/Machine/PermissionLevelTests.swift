@@ -17,7 +17,7 @@ struct PermissionLevelTests {
   }
 
   @Test(
-    "a stored user gets a new verdict only at level 8, both from the log and from its connection",
+    "a stored user gets a new verdict from the log only at level 8, and its connection agrees with that",
     arguments: [
       ("+@all %W~q", "LPUSH q a", PermissionDenial.key([0x71])),
       ("+@all %R~q", "BITFIELD q GET u8 0", .key([0x71])),
@@ -28,11 +28,10 @@ struct PermissionLevelTests {
     log.apply(try adding(rules))
     let (call, gate) = (MachineLog.call(line), ConnectionAuthorizer(statistics: ClientStatistics()))
     let info = try #require(call.info)
-    (gate.users, gate.login, gate.level) = (log.machine.users, login, 7)
+    (gate.users, gate.login) = (log.machine.users, login)
     #expect(log.apply(.by(login, .run([call]))) == .replies([.error(former.text)]))
-    #expect(gate.denial(of: call.arguments, info, in: call.namespace) == former)
 
-    (log.level, gate.level) = (8, 8)
+    log.level = 8
     var unrestricted = MachineLog()
     #expect(log.apply(.by(login, .run([call]))) == .replies(unrestricted.run([line])))
     #expect(gate.denial(of: call.arguments, info, in: call.namespace) == nil)

@@ -8,10 +8,10 @@ struct ReplySignalTests {
   @Test("their spellings are those that earlier versions have stored")
   func spellings() {
     let start = "ERR not executed: this command and those sent together with it "
-    #expect(Reply.error(start + "take too much work at once").isOverBudget(proposedAt: 5))
-    #expect(Reply.error(start + "answer more than 8388608 bytes").isOverBudget(proposedAt: 5))
+    #expect(Reply.error(start + "take too much work at once").isOverBudget)
+    #expect(Reply.error(start + "answer more than 8388608 bytes").isOverBudget)
     let later = Reply.error("ERR not executed, over a limit: x")
-    #expect(later.isOverBudget(proposedAt: 6) && !later.isOverBudget(proposedAt: 5))
+    #expect(later.isOverBudget)
     #expect(Reply.waiting(from: ["1-0", ">"]) == .error("WAITING 1-0 >"))
     #expect(Reply.error("WAITING 1-0 >").signal == .waiting(after: [Bytes("1-0".utf8), Bytes(">".utf8)]))
     for other in [Reply.error(start), .error("WAITING"), .status("WAITING 1-0"), .bulk("NOGROUP x"), .null] {

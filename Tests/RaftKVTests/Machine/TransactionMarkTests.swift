@@ -66,11 +66,9 @@ struct TransactionMarkTests {
     #expect(run(lines, marks: .resumable, on: &log).count == 5)
     #expect(log.run("GET n") == .bulk("1"))
     #expect(run(lines, on: &log).count == 6)
-    for level in [8, 9] as [UInt8] {
-      #expect(KeyValueMachine.level(of: .pipeline(Self.calls(lines), at: level)) == level)
-    }
+    #expect(KeyValueMachine.level(of: .pipeline(Self.calls(lines))) == 9)
     let short = Self.calls(["SET k v EX 9", "1", "INCR n", "GET k"])
-    #expect(KeyValueCommand.pipeline(short, at: 9) == .run(short))
+    #expect(KeyValueCommand.pipeline(short) == .run(short))
   }
 
   @Test("from level 9, marked steps wait for a later entry once theirs has created much data")
@@ -101,7 +99,7 @@ struct TransactionMarkTests {
     #expect(count(["COPY a c", "INCR n"], continuesEntry: false) == 2)
     for line in ["COPY a c", "SETBIT k 400000000 1", "EXPIRE a 9", Self.endless] {
       let calls = Self.calls(["INCR n", line])
-      #expect(KeyValueCommand.pipeline(calls, at: 9) == .run(calls, marks: .resumable))
+      #expect(KeyValueCommand.pipeline(calls) == .run(calls, marks: .resumable))
     }
   }
 

@@ -45,8 +45,8 @@ struct PipelineTests {
     #expect(connection.next(facts) == nil && readingCount > 0)
   }
 
-  @Test("any pipeline has the replies of its requests one by one", arguments: [7, 8] as [UInt8], 1...4)
-  func sameAsOneByOne(level: UInt8, seed: Int) {
+  @Test("any pipeline has the replies of its requests one by one", arguments: 1...8)
+  func sameAsOneByOne(seed: Int) {
     let pieces =
       Self.reads + Self.writes + [
         "MULTI\n", "EXEC\n", "EXEC\n", "DISCARD\n", "WATCH n\n", "UNWATCH\n", "SELECT 1\n", "SELECT 0\n",
@@ -54,7 +54,6 @@ struct PipelineTests {
         "HELLO 2\n", "GET k\n", "GETEX k\n", "MULTI\nINCR n\nGET k\nGET k\nGET k\nEXEC\n",
       ]
     var (random, together, single) = (RandomSource(seed: UInt64(seed)), Client(), Client())
-    together.connection.state.level = level
     // Two replies with the value fit into a step, so steps end at all kinds of places.
     (together.machine.settings[.replyLimit], single.machine.settings[.replyLimit]) = (1_024, 1_024)
     var text = "SET k \(String(repeating: "v", count: 400))\n"
@@ -90,10 +89,9 @@ struct PipelineTests {
     #expect(counts == [62, 4, 8, 16, 32])
   }
 
-  @Test("commands after one that waits run once, when it has its element", arguments: [7, 8] as [UInt8])
-  func waiting(level: UInt8) {
+  @Test("commands after one that waits run once, when it has its element")
+  func waiting() {
     var (client, other) = (Client(), Client())
-    client.connection.state.level = level
     #expect(client.send("INCR n\nBLPOP q 0\nPING\nINCR n\n") == ":1|")
     (other.machine, other.index) = (client.machine, client.index)
     #expect(other.send("GET n\nRPUSH q e\n") == "$1|1|:1|")

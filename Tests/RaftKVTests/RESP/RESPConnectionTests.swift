@@ -64,7 +64,7 @@ struct RESPConnectionTests {
       let login = connection.state.session.login
       switch step {
       case .write(let calls):
-        var outcome = machine.apply(login.marking(.pipeline(calls, at: connection.state.level)), at: context)
+        var outcome = machine.apply(login.marking(.pipeline(calls)), at: context)
         // The handler retries a step that was postponed.
         if outcome == .replies([]) {
           outcome = machine.apply(login.marking(.run(calls, marks: [.resumable, .retry])), at: context)
@@ -199,7 +199,7 @@ struct RESPConnectionTests {
   }
 
   @Test(
-    "a long transaction waits in bundles, unless the cluster is too old, and has the same replies and statistics"
+    "a long transaction waits in bundles, and each command has its reply and statistics"
   )
   func bundles() {
     let mixed = (0..<1_500).map {
@@ -207,32 +207,24 @@ struct RESPConnectionTests {
     }
     let unusual = "SELECT 1\nPUBLISH news 1\nOBJECT ENCODING n\nHELLO 3\nGET none\n"
     let text = "MULTI\n" + mixed.joined() + unusual + String(repeating: "SET n 1\n", count: 3_000)
-    let results = [5, 6].map { (level: UInt8) in
-      var client = Client()
-      (client.connection.state.level, client.machine.settings) = (level, ClusterSettings())
-      _ = client.send(text)
-      let heldBytes = client.connection.heldBytes
-      let replies = client.send("EXEC\nDBSIZE\nSELECT 0\nDBSIZE\n")
-      guard case .transaction(let calls, _) = client.steps[0] else {
-        return (replies, heldBytes, false, [String]())
-      }
-      var machine = KeyValueMachine()
-      let counts = CommandCounts()
-      if case .replies(let replies) = machine.apply(
-        .run(calls, marks: .transaction), at: ApplyContext(revision: 1, time: 1))
-      {
-        counts.note(calls, in: calls.indices, replies, nanoseconds: 1)
-      }
-      return (
-        replies, heldBytes, calls.contains(where: \.isBundle),
-        counts.commands.map { "\($0.name) \($0.calls) \($0.failed)" }
-      )
+    var client = Client()
+    client.machine.settings = ClusterSettings()
+    _ = client.send(text)
+    #expect(client.connection.heldBytes < 3 * text.utf8.count)
+    let replies = client.send("EXEC\nDBSIZE\nSELECT 0\nDBSIZE\n")
+    let wrongType = "-WRONGTYPE Operation against a key holding the wrong kind of value"
+    let isComplete = replies.hasPrefix("*9005|" + (1...1_500).map { ":\($0)|\(wrongType)|*-1|+OK|" }.joined())
+    #expect(isComplete && replies.hasSuffix("+OK|:1|+OK|:1501|"))
+    let calls: [KeyValueCall] = if case .transaction(let calls, _) = client.steps[0] { calls } else { [] }
+    #expect(calls.contains { $0.isBundle })
+    var machine = KeyValueMachine()
+    let counts = CommandCounts()
+    if case .replies(let replies) = machine.apply(
+      .run(calls, marks: .transaction), at: ApplyContext(revision: 1, time: 1))
+    {
+      counts.note(calls, in: calls.indices, replies, nanoseconds: 1)
     }
-    let isSame = results[0].0 == results[1].0
-    #expect(isSame && results[1].0.hasPrefix("*9005|:1|") && results[1].0.hasSuffix("+OK|:1|+OK|:1501|"))
-    #expect(2 * results[1].1 < results[0].1)
-    #expect(results.map(\.2) == [false, true])
-    #expect(results[0].3 == results[1].3 && results[1].3.contains("lpush 1500 1500"))
+    #expect(counts.commands.map { "\($0.name) \($0.calls) \($0.failed)" }.contains("lpush 1500 1500"))
   }
 
   @Test("an error that quotes the client's input is one reply")
@@ -282,20 +274,17 @@ struct RESPConnectionTests {
   }
 
   @Test(
-    "a pipeline of writes with large replies or much work runs in steps, and loses nothing", .long,
-    arguments: [8, 9] as [UInt8])
-  func largePipelines(level: UInt8) {
+    "a pipeline of writes with large replies or much work runs in steps, and loses nothing", .long)
+  func largePipelines() {
     var client = Client()
-    client.connection.state.level = level
     let value = String(repeating: "v", count: 1 << 20)
     let keys = (10..<40).map { "k\($0)" }
     for key in keys { _ = client.send("*3\n$3\nSET\n$3\n\(key)\n$\(value.count)\n\(value)\n") }
     client.steps = []
     let answer = client.send(keys.map { "GETDEL \($0)\n" }.joined() + "SET k10 1\nGETDEL k10\n")
     #expect(answer == String(repeating: "$\(value.count)|\(value)|", count: keys.count) + "+OK|$1|1|")
-    // From level 9, each MiB of replies ends a step. Before, only the reply limit did.
-    let expected = level == 8 ? 1...7 : 31...31
-    #expect(expected.contains(client.steps.count))
+    // Each MiB of replies ends a step.
+    #expect(client.steps.count == 31)
     #expect(client.send("DBSIZE\n") == ":0|")
     // Repeated copies of a long value, of which an entry fits only a few.
     for _ in 0..<16 { _ = client.send("*3\n$6\nAPPEND\n$1\na\n$\(value.count)\n\(value)\n") }

@@ -19,12 +19,10 @@ final class Stage: @unchecked Sendable {
   private let takesTurns: Bool
 
   init(
-    clients: Int, isDurable: Bool = false, takesTurns: Bool = false, hasMajority: Bool = true,
-    heldLevel: UInt8? = nil
+    clients: Int, isDurable: Bool = false, takesTurns: Bool = false, hasMajority: Bool = true
   ) async throws {
     self.takesTurns = takesTurns
     var options = ReplicaOptions()
-    options.heldLevel = heldLevel
     options.requestMilliseconds = hasMajority ? 60_000 : 100
     let peers = try ports.prefix(hasMajority ? 1 : 2).map { try #require($0).address }
     replica = try await Replica.start(
@@ -122,35 +120,16 @@ struct SharedStepTests {
     await stage.stop()
   }
 
-  @Test("short transactions share a step from level 8 on, and scripts never", arguments: [7, 8] as [UInt8])
-  func transactions(level: UInt8) async throws {
-    let stage = try await Stage(clients: 3, heldLevel: level)
+  @Test("short transactions share a step, and scripts never")
+  func transactions() async throws {
+    let stage = try await Stage(clients: 3)
     let replies = stage.ask([
       0: ["MULTI", "INCR a", "EXEC"], 1: ["MULTI", "INCRBY b 2", "EXEC"],
       2: ["EVAL return(redis.call('incr',KEYS[1])) 1 c"],
     ])
     let queued = "+OK\r\n+QUEUED\r\n*1\r\n"
     #expect(replies == [0: queued + ":1\r\n", 1: queued + ":2\r\n", 2: ":1\r\n"])
-    #expect(Set(try await stage.revisions()).count == (level == 8 ? 2 : 3))
-    await stage.stop()
-  }
-
-  @Test(
-    "a script can't make a connection repeat commands, or call a transaction discarded",
-    arguments: [false, true])
-  func forgedRefusal(takesTurns: Bool) async throws {
-    let stage = try await Stage(clients: 2, takesTurns: takesTurns, heldLevel: 5)
-    // The script has no spaces, and counts its runs.
-    let forgery =
-      #"EVAL redis.call('incr','runs')return{err='ERR\32not\32executed,\32over\32a\32limit:\32x'} 0"#
-    let error = "-ERR not executed, over a limit: x\r\n"
-    #expect(stage.ask([0: [forgery, "INCR n"]])[0] == error + ":1\r\n")
-    #expect(stage.ask([0: ["INCR n"], 1: [forgery]]) == [0: ":2\r\n", 1: error])
-    #expect(stage.ask([0: ["INCR n", forgery]])[0] == ":3\r\n" + error)
-    let queued = "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
-    #expect(stage.ask([0: ["MULTI", forgery, "INCR n", "EXEC"]])[0] == queued + "*2\r\n" + error + ":4\r\n")
-    #expect(stage.ask(0, "MGET n runs") == "*2\r\n$1\r\n4\r\n$1\r\n4\r\n")
-    #expect(stage.ask(0, "INFO commandstats").contains("cmdstat_incr:calls=4,"))
+    #expect(Set(try await stage.revisions()).count == 2)
     await stage.stop()
   }
 

@@ -38,10 +38,7 @@ final class PubSubExchange: PeerFrameHook, @unchecked Sendable {
     peerDeliveries.drop(peer)
   }
 
-  func linkUp(to peer: RemotePeer) {
-    // An older node would ignore the updates, and clients would wait for its receipts.
-    if peer.identity.level >= FeatureLevel.ofSharedCounts { ownCounts.connect(peer.node) }
-  }
+  func linkUp(to peer: RemotePeer) { ownCounts.connect(peer.node) }
 
   func linkDown() { ownCounts.scheduleFlush() }
 

@@ -9,7 +9,7 @@ extension RESPHandler {
     guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
     let pubSub = replica.pubSub
     var audience = PubSubDeliveringNodes()
-    if client.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
+    if client.channels.hasSubscribers {
       var published: [PubSubChannelName] = []
       for call in client.calls ?? [] {
         if let channel = call.publishedChannel, channel != published.last { published.append(channel) }

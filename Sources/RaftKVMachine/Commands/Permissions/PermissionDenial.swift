@@ -14,8 +14,6 @@ package enum PermissionDenial: Error, Hashable, Sendable {
   case database
   /// A user who is confined to namespaces would change the functions that all of them share.
   case sharedFunctions
-  /// The same, because the feature level is too low for its namespace to have its own.
-  case functionsBeforeLevel
   /// Comparing the keys with the user's patterns takes too much work.
   case tooMuchWork
 
@@ -30,9 +28,6 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .sharedFunctions:
       "NOPERM a user who is confined with db= can't change the functions that all namespaces share; an admin can, and a "
         + "user with a single namespace can load its own"
-    case .functionsBeforeLevel:
-      "NOPERM a user who is confined with db= can't change the functions that all namespaces share; from feature level 11, "
-        + "a user with a single namespace loads its own, so finish the upgrade, or load them as an admin"
     case .tooMuchWork: CommandError.tooMuchWork.text
     }
   }
@@ -43,7 +38,7 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .command: "NOPERM " + dryRunText(for: user)
     case .key: "NOPERM No permissions to access a key"
     case .channel: "NOPERM No permissions to access a channel"
-    case .loginRequired, .database, .sharedFunctions, .functionsBeforeLevel, .tooMuchWork: text
+    case .loginRequired, .database, .sharedFunctions, .tooMuchWork: text
     }
   }
 
@@ -55,7 +50,7 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .key(let name), .channel(let name):
       "\(start) access the '\(String(decoding: name, as: UTF8.self))' \(reason)"
     case .database: "\(start) access the database"
-    case .loginRequired, .sharedFunctions, .functionsBeforeLevel, .tooMuchWork: text
+    case .loginRequired, .sharedFunctions, .tooMuchWork: text
     }
   }
 
@@ -66,7 +61,7 @@ package enum PermissionDenial: Error, Hashable, Sendable {
     case .command: "command"
     case .key, .tooMuchWork: "key"
     case .channel: "channel"
-    case .database, .sharedFunctions, .functionsBeforeLevel: "database"
+    case .database, .sharedFunctions: "database"
     }
   }
 

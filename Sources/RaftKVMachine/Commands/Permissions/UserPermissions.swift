@@ -101,14 +101,12 @@ package final class UserPermissions: Sendable {
   /// Whether the user may use only some namespaces.
   package var isConfined: Bool { databases != nil }
 
-  /// Returns the reason why a node must not propose a command that the rules allow; nil if it may. Below feature level 11, the
-  /// log would let a confined user replace the code that other users run.
-  package func denial(ofFunctions part: CommandInfo, at level: UInt8) -> PermissionDenial? {
+  /// Returns the reason why a node must not propose a command that the rules allow; nil if it may.
+  package func denial(ofFunctions part: CommandInfo) -> PermissionDenial? {
     guard isConfined, ["function|load", "function|delete", "function|flush"].contains(part.name) else {
       return nil
     }
-    guard soleNamespace != nil else { return .sharedFunctions }
-    return level < FeatureLevel.ofOwners ? .functionsBeforeLevel : nil
+    return soleNamespace == nil ? .sharedFunctions : nil
   }
 
   /// Whether the user may run a command, or one subcommand.

@@ -24,10 +24,8 @@ package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
   package var description: String { folder + fileName }
 
   /// Stores entries as a segment, and marks it as the end of the log.
-  ///
-  /// - Parameter isForOldReaders: Whether version 0.5 must be able to restore it.
   package static func put(
-    _ entries: [Entry<Bytes>], of cluster: ClusterID, in store: any BackupStore, isForOldReaders: Bool = false
+    _ entries: [Entry<Bytes>], of cluster: ClusterID, in store: any BackupStore
   ) throws(BackupError) {
     guard let first = entries.first?.id.index, let last = entries.last?.id.index else { return }
     let piece = ArchiveSegment(folder: "\(cluster)/", first: first.rawValue, last: last.rawValue)
@@ -38,9 +36,6 @@ package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
     writer.write(FastChecksum.crc32c(writer.bytes))
     try store.putOnce(writer.bytes, as: piece.description)
     try store.putOnce(mark, as: ArchiveEndMarker(folder: piece.folder, last: piece.last).description)
-    if isForOldReaders, try !store.alreadyHas(piece.folder + ArchiveEndMarker.oldName) {
-      try store.putOnce(Bytes(piece.fileName.utf8), as: piece.folder + ArchiveEndMarker.oldName)
-    }
     // If this is refused, the rotation tries again, and reports it.
     try? store.delete(ArchiveEndMarker(folder: piece.folder, last: piece.first - 1).description)
   }

@@ -50,7 +50,7 @@ struct KeyDigestReader {
     return try keys.enumerated().map { index, key in
       let (time, dump) = (answers[2 * index], answers[2 * index + 1])
       let value = dump.content.flatMap(DumpedValue.init)
-      // DUMP may be forbidden, and below feature level 6, nodes have a format of their own.
+      // DUMP may be forbidden.
       guard time.failure == nil, value != nil || dump == .null else {
         return try paged(key, withEntries: withEntries)
       }

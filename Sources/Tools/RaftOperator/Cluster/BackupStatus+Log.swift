@@ -24,16 +24,14 @@ extension BackupStatus {
       lines.append("log        \(state ?? "stored at most \(Words.time(lag * 1_000)) after a change")")
       if let dropped = time(log["dropped"]) { lines.append("           it has a gap before \(dropped)") }
     } else {
-      lines.append(
-        "log        not stored; to store it, set the schedule again with --log-lag 1m, at feature level 7")
+      lines.append("log        not stored; to store it, set the schedule again with --log-lag 1m")
     }
     if let failure = checked["failure"]?.string {
       lines.append("read back  FAILED: \(failure)")
     } else if let node = checked["node"]?.string, let time = checked["time"]?.integer(UInt64.self) {
       lines.append("read back  \(Words.ago(now - min(now, time))), by \(node)")
     } else {
-      // Only below level 8 does a cluster report a span that no member has checked.
-      lines.append("read back  \(time(log["from"]) == nil ? "not yet" : "never; that needs feature level 8")")
+      lines.append("read back  not yet")
     }
     return lines + keptBackups.map { "kept       \($0)" }
   }

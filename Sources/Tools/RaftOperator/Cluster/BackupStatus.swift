@@ -55,8 +55,7 @@ struct BackupStatus: Sendable, Hashable {
     log = reply.fields["data"]?["log"] ?? .null
     kept = reply.fields["data"]?["kept"]?.elements ?? []
     checked = reply.fields["data"]?["checked"] ?? .null
-    // A node of version 0.5 has only those of a current schedule.
-    options = reply.fields["data"]?["options"] ?? reply.fields["data"] ?? .null
+    options = reply.fields["data"]?["options"] ?? .null
     interval = (data["every"]?.integer() ?? 0) * 1_000
     copies = data["copies"]?.integer() ?? 0
     next = data["next"]?.integer()

@@ -1,10 +1,8 @@
 import RaftServer
 
 extension ClusterReport {
-  /// The oldest release that reads each level, for the levels that a release had as its highest.
-  private static let releases: [(level: UInt8, version: String)] = [
-    (5, "0.3"), (6, "0.4"), (7, "0.5"), (8, "0.6"), (9, "0.7"), (10, "0.8"), (11, "0.9"), (12, "0.10"),
-  ]
+  /// The oldest release that reads each level.
+  private static let releases: [(level: UInt8, version: String)] = [(11, "0.9"), (12, "0.10")]
 
   /// The warning before the last step of an upgrade; empty if a node holds the level, or the level can't rise.
   var adviceOnLevel: String {
@@ -19,7 +17,7 @@ extension ClusterReport {
   /// Whether the nodes can still go back to the previous release.
   var notesOfLevel: [String] {
     let level = views.map(\.level).max() ?? newest.level
-    guard let oldest = Self.releases.first(where: { $0.level >= level })?.version else { return [] }
+    guard let oldest = Self.releases.first(where: { $0.level == level })?.version else { return [] }
     let holding = views.filter { $0.heldLevel == level }.map(\.address)
     if !holding.isEmpty {
       return [
@@ -27,7 +25,6 @@ extension ClusterReport {
           + "downgraded to version \(oldest). To finalize the upgrade irreversibly, restart without --hold-level."
       ]
     }
-    guard oldest != Self.releases.first?.version else { return [] }
     let late = views.filter { $0.heldLevel ?? level < level }.map(\.address)
     return [
       "The feature level is \(level), so no node can be downgraded to a version before \(oldest)."

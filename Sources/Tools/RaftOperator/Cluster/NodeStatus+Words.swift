@@ -80,17 +80,7 @@ extension NodeStatus {
 }
 
 extension NodeStatus.LastWords {
-  /// The phrases by which versions before 0.6, which send no label, show a cause.
-  private static let unlabelled: [(phrase: String, cause: FatalFailureCause)] = [
-    (" cannot apply a command (", .machine), (" cannot restore a snapshot in ", .machine),
-    (" of the log cannot be read: ", .tooOld), ("this version reads level", .tooOld),
-  ]
-
-  var cause: FatalFailureCause {
-    let labelled = FatalFailureCause(of: reason)
-    return labelled != .store
-      ? labelled : Self.unlabelled.first { reason.contains($0.phrase) }?.cause ?? .store
-  }
+  var cause: FatalFailureCause { FatalFailureCause(of: reason) }
 }
 
 typealias Words = TextFormatting

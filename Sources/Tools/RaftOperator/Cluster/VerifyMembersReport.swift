@@ -64,7 +64,7 @@ struct VerifyMembersReport {
       lines.append(
         "? The verification at entry \(check.index) is incomplete: no digest from \(Words.list(missing)).")
       lines.append(
-        "  A member takes no part while it is down or far behind, or runs version 0.3 or with --verify off.")
+        "  A member takes no part while it is down or far behind, or runs with --verify off.")
     }
     return lines.joined(separator: "\n")
   }

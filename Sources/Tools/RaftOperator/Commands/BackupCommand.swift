@@ -160,7 +160,6 @@ struct BackupCommand: ParsableCommand {
       let findings = addresses.map { address -> (address: String, problem: String?) in
         do throws(NodeError) {
           let reply = try NodeRequestClient.askOnce(request, at: address, seconds: max(node.patience, 120))
-          // A node of version 0.5 ignores the token.
           guard let writer = reply["writer"]?.string else { return (address, nil) }
           if !writers.contains(writer) { writers.append(writer) }
           guard writer != writers[0] else { return (address, nil) }

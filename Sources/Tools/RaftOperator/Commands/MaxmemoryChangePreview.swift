@@ -23,7 +23,7 @@ struct MaxmemoryChangePreview {
   private var policy: String
   private var parts: [NamespaceSizeAndSettings]
 
-  /// Reads the settings and sizes. Nodes of version 0.7 report no namespaces.
+  /// Reads the settings and sizes.
   private init(asking node: NodeConnectionOptions) throws {
     let settings = try node.ask(NodeRequest("config")).fields["data"]
     limit = settings?[ClusterSetting.dataLimit.name]?.string.flatMap { Int($0) } ?? 0

@@ -60,14 +60,10 @@ package struct NamespaceOption: ParsableArguments {
 
   /// Returns the settings as they apply here.
   func read(from node: NodeConnectionOptions) throws -> NodeReply {
-    let reply = try node.ask(NodeRequest("config", [("namespace", name)]))
-    guard namespace == nil || reply["own"] != nil else {
-      throw NodeError.senseless("the settings of a namespace need version 0.8 on all nodes")
-    }
-    return reply
+    try node.ask(NodeRequest("config", [("namespace", name)]))
   }
 
-  /// Changes settings of the namespace, in a form that older nodes refuse.
+  /// Changes settings of the namespace.
   func write(_ values: [(ClusterSetting, String?)], to node: NodeConnectionOptions) throws -> NodeReply {
     var request = NodeRequest("config", [("namespace", name)])
     request.add("value", JSONValue.object(values.map { JSONValue.Member($0.name, $1.json) }))

@@ -32,9 +32,7 @@ struct NamespacesCommand: ParsableCommand {
         address throws(NodeError) in
         (address, try NodeRequestClient.askOnce(.usage, at: address, seconds: node.patience))
       }
-      guard var uses = NamespaceUsageRow.list(in: reply) else {
-        throw NodeError.senseless("\(address) is older than version 0.8, and can't report its namespaces")
-      }
+      var uses = NamespaceUsageRow.list(in: reply) ?? []
       let silent = addOtherMembers(of: address, to: &uses)
       let isIncomplete = reply["data"]?["more"]?.bool == true
       let claims = NamespaceOwners(reply)
@@ -105,7 +103,7 @@ struct NamespaceUsageRow {
     "evicted", "rejected", "work_us_per_second", "wait_us_per_second", "longest_wait_us",
   ]
 
-  /// Reads an answer. Returns nil if it is that of an older node, which lists only names.
+  /// Reads an answer. Returns nil if it lists no namespaces.
   static func list(in reply: NodeReply) -> [NamespaceUsageRow]? {
     reply["data"]?["namespaces"]?.elements?.compactMap { slice in
       NodeReply(slice.copiedText).map(NamespaceUsageRow.init)

@@ -45,8 +45,6 @@ struct VerifyCommand: OperatorCommand {
         switch error {
         // A node answers, but it may name a leader that has just died.
         case .unreachable, .nobody: return error.description
-        case .refused(let failure) where failure.code == "unknown_type":
-          throw .notInTime("the leader, or the node in --ip, runs version 0.3, which cannot compare data")
         default: throw error
         }
       }
@@ -90,7 +88,7 @@ extension MemberWaitOptions {
       let status = try view()
       guard let checks = status.checks else {
         throw .senseless(
-          "\(status.address) runs version 0.3, or with --verify off; name another node in --ip. A custom state machine needs ReplicaOptions.checks"
+          "\(status.address) runs with --verify off; name another node in --ip. A custom state machine needs ReplicaOptions.checks"
         )
       }
       result = checks
