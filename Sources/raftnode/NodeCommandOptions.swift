@@ -138,8 +138,8 @@ struct NodeCommandOptions: ParsableArguments {
   var plainPeers = false
 
   @Option(
-    \.admission, default: "ask with a key and without --elastic, otherwise open",
-    "New nodes that may join a running cluster: any node if open, or only those named by raftnode member add if ask. Use the same value on all nodes."
+    \.admission, default: "ask; open with --elastic",
+    "New nodes that may join a running cluster: any node if open, or only those named by raftnode member add if ask. Without this option and without a key, a node on a member's machine joins by itself. Use the same value on all nodes."
   )
   var admission: Setting?
 

@@ -29,7 +29,7 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
   var plainClients = TransportSecurity.PlainClients.none
   var sentinelPlainClients = TransportSecurity.PlainClients.none
   var allowsPlainPeers = false
-  var admission = JoinApprovalPolicy.open
+  var admission = JoinApprovalPolicy.ask
   var store = StoreKind.memory
   var volume = VolumeOptions(path: "./data")
   var replica = ReplicaOptions()
@@ -109,7 +109,6 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
     }
     if let fault = replica.faultOfHeldLevel(named: "--hold-level") { throw UsageError(fault) }
     replica.flushes.savesWrites = store == .durable
-    replica.joiningNeedsPermission = admission == .ask
     // A node that restarts without the option gives up its priority.
     replica.priority = replica.priority ?? 0
     replica.checks = verification == .on ? checks : nil
@@ -163,7 +162,7 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     settings.security = try SecurityFiles.ofNode(
       key: options.key, certificate: options.certificate, certificateKey: options.certificateKey,
       authority: options.authority, revoked: options.revoked)
-    settings.admission = settings.security == nil || options.elastic ? .open : .ask
+    if options.elastic { settings.admission = .open }
     settings.store = try Self.store(options)
     if let volume = options.volume { settings.volume.path = try ArgumentParsing.path(volume) }
     if settings.volume.path.isEmpty { throw UsageError("--volume is empty; it must name a directory") }
@@ -187,6 +186,9 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     settings.fit(into: memory, disk: disk?.total)
     try automate(options)
     try options.set(&settings)
+    if options.admission != nil || options.elastic {
+      settings.replica.joiningNeedsPermission = settings.admission == .ask
+    }
     if let disk, options.writeBufferBytes == nil {
       settings.growWriteBuffer(memory: memory, freeDisk: disk.free)
     }

@@ -1,4 +1,5 @@
 import RaftNodeSimulation
+import RaftServer
 import RaftTestSupport
 import Testing
 
@@ -42,6 +43,19 @@ struct MemberAutomationTests {
     var plan = MembershipIncidentPlan(seed: seed)
     plan.incidents = [incident]
     #expect(MembershipSimulation.run(plan).violations == [])
+  }
+
+  @Test(
+    "nodes that don't belong to a cluster stay out of it", arguments: StrangerIncident.allCases,
+    1...3 as ClosedRange<UInt64>)
+  func outsiders(_ incident: StrangerIncident, _ seed: UInt64) {
+    #expect(StrangerSimulation.run(incident, seed: seed) == [])
+  }
+
+  @Test("strangers get in if the admission is open")
+  func openAdmission() {
+    let violations = StrangerSimulation.run(.strangers, seed: 1, admission: .open)
+    #expect(violations.first?.hasPrefix("an outsider has joined") == true)
   }
 
   @Test("one initial member that a survivor reaches keeps the others from bootstrapping")

@@ -109,8 +109,12 @@ struct OriginalCommandLineTests {
     #expect(
       try !RaftNodeTests.plan("--ip", "h:1", "--key", "k", "--admission", "open").settings.replica
         .joiningNeedsPermission)
-    #expect(try !RaftNodeTests.plan("--ip", "h:1").settings.replica.joiningNeedsPermission)
-    #expect(try RaftNodeTests.plan("--ip", "h:1", "--admission=ask").settings.replica.joiningNeedsPermission)
+    #expect(try RaftNodeTests.plan("--ip", "h:1").settings.replica.joinAdmission == .ask)
+    #expect(
+      try RaftNodeTests.plan("--ip", "h:1", "--admission=ask").settings.replica.joinAdmission == .askAlways)
+    #expect(
+      try RaftNodeTests.plan("--ip", "h:1", "--peers", "h:2", "-d", "--elastic").settings.replica
+        .joinAdmission == .open)
     for options in [
       ["--key", "k", "--authority", "a"], ["--certificate", "c"], ["--authority", "a"], ["--revoked", "r"],
       ["--plain-clients", "all"], ["--plain-peers", "--timeout=1"],

@@ -16,9 +16,11 @@ private struct Host {
   private(set) var replies: [JoinReply] = []
 
   init(_ number: UInt64, peers: [String] = [], file: ClusterMembership.MemberFileState? = nil) {
+    var options = ReplicaOptions()
+    options.joiningNeedsPermission = false
     cluster = ClusterMembership(
       NodeIdentity(node: NodeID(number), cluster: nil, address: "h\(number):1"), boot: 1, store: .memory,
-      isMember: false, peers: peers, file: file, options: ReplicaOptions(), seed: number)
+      isMember: false, peers: peers, file: file, options: options, seed: number)
     input { $0.start() }
   }
 

@@ -98,27 +98,13 @@ struct JoinDecisionTests {
       around.lastWords(of: NodeID(2), now: 9) == nil, "strangers must not have a node remember without end")
   }
 
-  @Test(
-    "a new address needs permission if required; a learner, or a member's replacement, does not")
-  func permission() throws {
+  @Test("an objection keeps a new node out, but no learner from its vote")
+  func objection() throws {
     let new = member(5, "d:1")
     let three = [member(1, "a:1"), member(2, "b:1"), member(3, "c:1", .durable)]
-    guard
-      case .refused(let reason) = JoinDecision(of: new, in: try configuration(three), isPermitted: false)
-    else {
-      Issue.record("it is let in")
-      return
-    }
-    #expect(reason.contains("raftnode member add d:1"))
-    let promotion = JoinDecision(of: new, in: try configuration(three, learners: [new]), isPermitted: false)
+    #expect(JoinDecision(of: new, in: try configuration(three), objection: "no") == .refused("no"))
+    let promotion = JoinDecision(of: new, in: try configuration(three, learners: [new]), objection: "no")
     #expect(promotion == .change([.promote(new.id)]))
-    let back = member(6, "b:1")
-    #expect(
-      JoinDecision(of: back, in: try configuration(three), isPermitted: false) == .change([.addLearner(back)])
-    )
-    let replacing = JoinDecision(
-      of: new, in: try configuration(three), replacing: [NodeID(3)], isPermitted: false)
-    #expect(replacing == .change([.addLearner(new)]))
   }
 
   @Test(

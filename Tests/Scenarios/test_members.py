@@ -121,7 +121,13 @@ def test_empty_initial_members_wait_for_the_recovery_of_survivors(pods: Pods) ->
     pods.await_problem(empty[0], "not_founded", "raftnode recover")
     pods.run(kept, f"recover --force-new-cluster --volume {kept.volume} --yes", check=True)
     shutil.rmtree(other.volume)
-    pods.start(kept, other)
+    pods.start(kept)
+    kept.await_ready()
+    assert [node.status()["cluster"] for node in empty] == [None] * 3
+    pods.delete(*empty)
+    for node in [*empty, other]:
+        node.arguments += ["--other-peers", kept.address]
+    pods.start(*empty, other)
     pods.await_healthy(5)
     pods.expect_data(*pods.nodes)
 

@@ -38,14 +38,18 @@ struct ClusterBootstrap: Sendable {
   let isFresh: Bool
   /// The addresses of possible initial members, and of possible members of a running cluster.
   let peerAddresses: [String]
+  /// Those among them that the node's options name.
+  let contacts: [String]
   private var peers: [Peer] = []
   /// Whether the node isn't a permanent member of its elastic cluster, and so only joins.
   private let isExtra: Bool
   /// The members that the node was told to join; empty if it may bootstrap a cluster.
   private let joinAddresses: [String]
-  /// The disk-backed members of a cluster that were seen outside the list of initial members. They are never forgotten, because
-  /// the operator stops them to recover the cluster.
+  /// The disk-backed members of a cluster that were seen outside the list of initial members. They still count when they
+  /// are gone, because the operator stops them to recover the cluster. The node doesn't dial them, unless its options name them.
   private(set) var survivors: [String] = []
+  /// The callers that have turned out to be no survivors.
+  private var dismissed: [NodeID] = []
 
   private struct Peer: Sendable {
     let identity: LocalIdentity
@@ -76,10 +80,8 @@ struct ClusterBootstrap: Sendable {
     founders = mustJoin || !joining.isEmpty ? [] : note?.former.members ?? initial
     former = mustJoin ? nil : note?.former
     isFresh = !mustJoin && note.map { $0.isFresh && $0.former.members == given } ?? true
-    peerAddresses = Self.sorted(given + joining + automation.otherPeers + (note?.former.members ?? [])).filter
-    {
-      $0 != own.address
-    }
+    contacts = Self.sorted(given + joining + automation.otherPeers).filter { $0 != own.address }
+    peerAddresses = Self.sorted(contacts + (note?.former.members ?? [])).filter { $0 != own.address }
   }
 
   private static func sorted(_ addresses: [String]) -> [String] {
@@ -103,14 +105,21 @@ struct ClusterBootstrap: Sendable {
   @discardableResult
   mutating func noteSurvivor(_ identity: LocalIdentity) -> Bool {
     guard own.store == .durable, identity.store == .durable, identity.cluster != nil,
-      !(founders + survivors).contains(identity.address), survivors.count < Configuration.memberLimit
+      !(founders + survivors).contains(identity.address), survivors.count < Configuration.memberLimit,
+      !dismissed.contains(identity.node)
     else { return false }
     survivors = Self.sorted(survivors + [identity.address])
     return true
   }
 
-  /// Whether there are survivors, and the initial members that were met are all empty. Only then does the node turn to the
-  /// survivors. Otherwise, a cluster that once had this address could capture a node that is meant for another one.
+  /// Forgets a survivor whose cluster has freed this node's address, unless the node's options lead to it.
+  mutating func dismiss(_ identity: LocalIdentity) {
+    guard survivors.contains(identity.address), !contacts.contains(identity.address) else { return }
+    survivors.removeAll { $0 == identity.address }
+    dismissed = dismissed.suffix(KnownPeers.triedMax) + [identity.node]
+  }
+
+  /// Whether there are survivors, and the initial members that were met are all empty.
   var isSuperseded: Bool {
     let met = peers.filter { founders.contains($0.address) }
     return !survivors.isEmpty && (!met.isEmpty || founders == [own.address])
@@ -223,7 +232,8 @@ struct ClusterBootstrap: Sendable {
     guard survivors.isEmpty else {
       return
         "a cluster already has data on \(TextFormatting.list(survivors)), so this empty node bootstraps no other. "
-        + "If that cluster has lost its majority for good, see raftnode recover --help. "
+        + "To join that cluster, restart this node with one of those addresses in --peers. "
+        + "If it has lost its majority for good, see raftnode recover --help. "
         + "To bootstrap a separate cluster, restart the empty nodes with another --cluster-name"
     }
     guard !isExtra else {

@@ -60,14 +60,22 @@ extension ClusterMembership {
     proceedWithBootstrap()
   }
 
-  /// Dials the survivors, and withdraws this node's offer to bootstrap. Otherwise, an initial member that the survivors
-  /// haven't reached would bootstrap a cluster with it.
+  /// Withdraws this node's offer to bootstrap. Otherwise, an initial member that the survivors haven't reached would
+  /// bootstrap a cluster with it.
   private mutating func renounce(_ founding: ClusterBootstrap) {
-    if !identity.founders.isEmpty {
+    guard !identity.founders.isEmpty else { return }
+    identify(as: identity.node, in: nil, founding)
+    if let obstacle = founding.obstacle { report(.joinRefused(reason: obstacle)) }
+  }
+
+  /// Handles a caller's notice that its cluster lacks no member at this address, and renews the offer to bootstrap.
+  mutating func receiveDisclaimer(from node: NodeID) {
+    guard beginning == nil, let caller = around.callers.first(where: { $0.node == node }) else { return }
+    founding?.dismiss(caller.identity)
+    if let founding, identity.founders.isEmpty, !founding.announced.isEmpty {
       identify(as: identity.node, in: nil, founding)
-      if let obstacle = founding.obstacle { report(.joinRefused(reason: obstacle)) }
     }
-    refreshPeers()
+    proceedWithBootstrap()
   }
 
   /// Becomes an initial member.
@@ -105,6 +113,8 @@ extension ClusterMembership {
   /// Completes the entry into the cluster, now that it is durable.
   package mutating func entered() {
     guard let beginning else { return }
+    // If an in-memory cluster was lost, its standbys are among the founders, but join afterwards.
+    if !around.isJoining, let founding, !founding.isFresh { around.expected = founding.founders }
     (founding, self.beginning) = (nil, nil)
     let cluster = beginning.identity.cluster
     let members = standing?.configuration.members.map(\.address) ?? []
@@ -115,6 +125,7 @@ extension ClusterMembership {
     }
     identify(as: identity.node, in: cluster, nil)
     around.forgetCallers()
+    around.refusals = RefusedHandshakes()
     if !around.isJoining { nextAsk = nil }
     notice()
   }
@@ -125,6 +136,7 @@ extension ClusterMembership {
       founders: founding?.announced ?? [],
       store: identity.store, former: founding?.former, level: identity.level)
     options.describe(&identity)
+    identity.setContacts(founding?.contacts ?? [])
     act(.identify(identity))
   }
 

@@ -17,12 +17,15 @@ extension ClusterMembership {
     nextAsk = now + KnownPeers.askMilliseconds
     // A removed node hears of no election, so a member's hint is newer than the leader that it knows.
     let leader = (rejoins ? around.leaderAddress : nil) ?? standing?.leaderAddress ?? around.leaderAddress
-    let members = around.linked.filter { $0.cluster != nil }
+    let all = around.linked.filter { $0.cluster != nil }
+    // After a split, the options lead to two clusters, and the wrong one must not keep the node from asking its own.
+    let others = all.filter { $0.cluster != around.refusingCluster }
+    let members = others.isEmpty ? all : others
     guard !members.isEmpty else { return }
     around.attempts += 1
     let target = members.first { $0.address == leader } ?? members[around.attempts % members.count]
     // If the leader doesn't respond, ask other members as well.
-    if around.attempts % 10 == 0 { around.leaderAddress = nil }
+    if around.attempts % 10 == 0 { (around.leaderAddress, around.refusingCluster) = (nil, nil) }
     var request = JoinRequest(member: options.member(identity.node, at: address, identity.store))
     request.predecessor = options.predecessor
     send(request, .join, to: target.node)
@@ -42,6 +45,7 @@ extension ClusterMembership {
       around.joinObstacle = reason
       report(.joinWaits(reason: reason))
     case .refused(let reason):
+      around.refusingCluster = around.linked.first { $0.node == frame.header.sender }?.cluster
       around.joinObstacle = reason
       report(.joinRefused(reason: reason))
     }
@@ -147,9 +151,7 @@ extension ClusterMembership {
       )
     }
     guard !hasUnrecordedSite else { return .wait(reason: "the leader is recording its site") }
-    let admission = JoinDecision(
-      of: newcomer, in: configuration, replacing: replaced(by: newcomer, in: configuration),
-      isPermitted: !options.joiningNeedsPermission || around.permissions.contains(newcomer.address, now: now))
+    let admission = decision(on: newcomer, in: cluster, configuration)
     switch admission {
     case .refused(let reason): return refuse(newcomer, reason)
     case .votes, .standsBy: break
@@ -171,6 +173,21 @@ extension ClusterMembership {
     }
     return standing.isCommitted
       ? .admitted(cluster, configuration) : .wait(reason: "the leader is adding this node")
+  }
+
+  private mutating func decision(on newcomer: Member, in cluster: ClusterID, _ configuration: Configuration)
+    -> JoinDecision
+  {
+    let replaced = replaced(by: newcomer, in: configuration)
+    let isPermitted =
+      !replaced.isEmpty || around.permissions.contains(newcomer.address, now: now)
+      || around.expected.contains(newcomer.address)
+    let rule = JoinRule(
+      admission: options.joinAdmission, hasKey: hasKey, cluster: cluster, configuration: configuration,
+      links: around.linked)
+    return JoinDecision(
+      of: newcomer, in: configuration, replacing: replaced,
+      objection: rule.objection(to: newcomer, isPermitted: isPermitted))
   }
 
   private mutating func refuse(_ newcomer: Member, _ reason: String) -> JoinReply {

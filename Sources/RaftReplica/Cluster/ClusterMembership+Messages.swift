@@ -18,6 +18,7 @@ extension ClusterMembership {
     let isExpected =
       switch frame.header.kind {
       case .founded, .join: true
+      case .removed where founding != nil: true
       // From the node that received the request. The link that carried the request may have broken since.
       case .joinReply: around.linked.contains { $0.node == peer } || isFellow(peer)
       default: isFellow(peer)
@@ -29,6 +30,7 @@ extension ClusterMembership {
       case .join: try receiveJoin(frame)
       case .joinReply: try receiveJoinReply(frame)
       case .leave: receiveLeave(frame)
+      case .removed where founding != nil: receiveDisclaimer(from: peer)
       case .removed: try receiveRemoved(frame)
       case .lastWords: try receiveLastWords(frame)
       case .joinPermission: try receiveJoinPermission(frame)
@@ -84,7 +86,7 @@ extension ClusterMembership {
   // MARK: - Permissions to join. The leader shares them, so that the next leader has them as well.
 
   /// Permits a new node at `address` to join within the next hour.
-  mutating func permitJoining(at address: String) {
+  package mutating func permitJoining(at address: String) {
     guard let configuration = standing?.configuration,
       // A member needs no permission, and must not find one if it is removed later.
       !configuration.members.contains(where: { $0.address == address })

@@ -7,7 +7,6 @@ extension ClusterMembership {
   /// Connects to exactly the nodes that this node must be able to reach.
   mutating func refreshPeers() {
     var addresses = founding?.peerAddresses ?? []
-    if let founding, founding.isSuperseded { addresses += founding.survivors }
     addresses += standing?.configuration.members.map(\.address) ?? []
     addresses += around.probed
     // Only they can tell that a site which was given up has split off after all.
@@ -48,6 +47,7 @@ extension ClusterMembership {
       return proceedWithBootstrap()
     }
     tellBootstrapped(peer)
+    disclaim(peer)
     if reconsiderBootstrap() { return }
     answerJoiningNodes()
     meet(peer)
@@ -65,6 +65,7 @@ extension ClusterMembership {
   /// configuration, this node must dial it before it can respond.
   package mutating func called(by peer: RemotePeer) {
     around.called(peer)
+    around.refusals.forget(peer.address)
     if founding?.noteSurvivor(peer.identity) == true { proceedWithBootstrap() }
     guard let standing, peer.cluster == identity.cluster, peer.node != identity.node else { return }
     if let member = standing.configuration.member(peer.node) {
@@ -77,6 +78,24 @@ extension ClusterMembership {
 
   /// Handles the loss of an incoming connection.
   package mutating func hungUp(_ node: NodeID) { around.hungUp(node) }
+
+  /// Handles a refused handshake with the node at an address, whichever side has dialed.
+  mutating func noteRefusal(_ refusal: Refusal, at address: String) {
+    guard founding?.peerAddresses.contains(address) ?? around.permissions.contains(address, now: now) else {
+      return
+    }
+    around.refusals.note(refusal.message, at: address, now: now)
+  }
+
+  /// Returns a problem for each new node that this member turns away.
+  func problemsOfNewcomers(now: UInt64) -> [Problem] {
+    guard let members = standing?.configuration.members.map(\.address) else { return [] }
+    var problems = around.joiningNodes.problems(besides: members, now: now)
+    for (address, reason) in around.refusals.current(now: now) where !members.contains(address) {
+      problems.merge([.notAdmitted(address, reason: reason)])
+    }
+    return problems
+  }
 
   /// Records that the node at an address belongs to another cluster.
   package mutating func isElsewhere(_ address: String) {

@@ -18,11 +18,45 @@ extension ClusterMembership {
         !before.contains(where: { next.contains($0.id) })
       {
         around.probed += before.map(\.address)
+        around.missed += before.map(\.address)
         // A recovery that runs twice in a row must not forget the cluster that the first run left.
         if voters.count > 1 { formerVoters = before.filter { voters.contains($0.id) }.map(\.address) }
       }
+      around.missed.removeAll { address in next.members.contains { $0.address == address } }
       (before, voters) = (next.members, next.voters)
     }
+  }
+
+  /// Lets the peers of an only member join without a permission. They are the other initial members of a restored or recovered
+  /// cluster. After a split, they may be nodes of the other side.
+  mutating func expectPeers() {
+    guard let configuration = standing?.configuration, configuration.members.map(\.id) == [identity.node],
+      configuration.sites.split == nil
+    else { return }
+    around.expected = around.given
+  }
+
+  /// Handles the addresses of the members in a new configuration.
+  mutating func stopLooking(for members: [String]) {
+    around.probed.removeAll(where: members.contains)
+    around.missed.removeAll(where: members.contains)
+    around.expected.removeAll(where: members.contains)
+    // Once there is a second member, that one may lead when the others ask.
+    guard standing?.isLeader == true else { return }
+    for address in around.expected { permitJoining(at: address) }
+  }
+
+  /// Tells an empty node that this cluster lacks no member at its address. Otherwise, it would take this node for a survivor of
+  /// its own cluster, and never bootstrap.
+  mutating func disclaim(_ peer: RemotePeer) {
+    guard let standing, let committed = standing.committed, peer.cluster == nil, !around.isJoining else {
+      return
+    }
+    let members = (standing.configuration.members + committed.configuration.members).map(\.address)
+    guard !(members + around.missed).contains(where: [peer.address, peer.identity.address].contains),
+      !around.joiningNodes.all.contains(where: { $0.member.id == peer.node })
+    else { return }
+    send(RemovedNotice(index: committed.index), .removed, to: peer.node)
   }
 
   mutating func stopProbing(_ address: String) {

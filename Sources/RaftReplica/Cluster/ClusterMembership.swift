@@ -110,6 +110,8 @@ package struct ClusterMembership: Sendable {
   var formerVoters: [String] = []
   /// The state of this node's departure; nil if it isn't leaving.
   var departure: LeaveState?
+  /// Whether the node's links need a key or certificates.
+  var hasKey = false
   /// Whether the node is being stopped.
   package var isStopping = false
   /// The addresses in the last report about missing initial members.
@@ -159,6 +161,7 @@ package struct ClusterMembership: Sendable {
     around.joinAddresses = options.joinEndpoints.filter { $0 != known.address }
     formerVoters = around.given + [known.address]
     around.isJoining = isMember && known.isJoining
+    identity.setContacts(founding?.contacts ?? [])
   }
 
   // MARK: - State
@@ -174,6 +177,11 @@ package struct ClusterMembership: Sendable {
   }
   /// The reason why the node isn't a member yet.
   package var joinObstacle: String? {
+    if founding != nil, around.linked.allSatisfy({ $0.cluster == nil }),
+      let refusal = around.refusals.current(now: now).first
+    {
+      return refusal.reason
+    }
     if let founding, founding.isSuperseded, around.joinObstacle == JoinReply.noLeader {
       return founding.obstacle
     }
@@ -203,6 +211,7 @@ package struct ClusterMembership: Sendable {
       proceedWithBootstrap()
     }
     if let nextAsk, nextAsk <= now { askToJoin() }
+    if let endOfDialing, endOfDialing <= now { refreshPeers() }
     if let departure, departure.nextAsk <= now { askToLeave() }
     if isMoveDue, nextMove <= now {
       nextMove = now + KnownPeers.askMilliseconds
@@ -212,6 +221,11 @@ package struct ClusterMembership: Sendable {
       nextAbsence = now + 1_000
       removeAbsent()
     }
+  }
+
+  /// The time at which this node next stops dialing an address that is no member's. Another cluster may soon use it.
+  private var endOfDialing: UInt64? {
+    (around.leaving.map(\.until) + around.joiningNodes.all.map(\.expiresAt)).min()
   }
 
   private var isMoveDue: Bool {
@@ -226,7 +240,7 @@ package struct ClusterMembership: Sendable {
   /// The latest time at which the shell must call ``advance(to:_:peers:)`` again; nil if it doesn't have to.
   package var nextDeadline: UInt64? {
     let looks = [isMoveDue ? nextMove : nil, isWatching ? nextAbsence : nil]
-    return ([nextAsk, departure?.nextAsk, bootstrapAt] + looks).compactMap { $0 }.min()
+    return ([nextAsk, departure?.nextAsk, bootstrapAt, endOfDialing] + looks).compactMap { $0 }.min()
   }
 
   /// Handles a new configuration in the log or a change of leader.
@@ -246,7 +260,7 @@ package struct ClusterMembership: Sendable {
       }
       endPermissions(of: gone)
       around.seen = configuration
-      around.probed.removeAll { address in configuration.members.contains { $0.address == address } }
+      stopLooking(for: configuration.members.map(\.address))
       around.isMoving = configuration.member(identity.node).map { $0.address != address } ?? false
       refreshPeers()
       report(.configurationChanged(configuration))
@@ -284,6 +298,7 @@ package struct ClusterMembership: Sendable {
       founded = BootstrapPeerMessage(cluster: cluster, configuration: configuration)
     }
     probeFormerMembers(in: recovered)
+    expectPeers()
     // It remains to be seen whether the node is still a member.
     around.wasMember = true
     notice()

@@ -23,11 +23,10 @@ enum JoinDecision: Hashable {
   /// - Parameters:
   ///   - replaced: Members that an operator has replaced with the node at this address. The change that gives
   ///     the node its vote also removes them.
-  ///   - isPermitted: Whether a node may join at an address that has no member. A node that replaces a member
-  ///     needs no permission, because a memory node must be able to return after a restart.
+  ///   - objection: The verdict of ``JoinRule``. It no longer counts once the node is a learner.
   init(
     of newcomer: Member, in configuration: Configuration, replacing replaced: [NodeID] = [],
-    isPermitted: Bool = true
+    objection: String? = nil
   ) {
     let others = configuration.members.filter { $0.address == newcomer.address && $0.id != newcomer.id }
     let voters = configuration.members.filter { configuration.isVoter($0.id) }
@@ -39,7 +38,7 @@ enum JoinDecision: Hashable {
     } else if configuration.standbys.contains(newcomer.id) {
       self = .standsBy
     } else if let split = configuration.sites.split, split.site == newcomer.site,
-      let obstacle = split.obstacleToJoining
+      let obstacle = split.obstacleToChanges
     {
       self = .refused(obstacle)
     } else if let other = predecessors.first(where: { $0.site != newcomer.site }) {
@@ -70,9 +69,8 @@ enum JoinDecision: Hashable {
       self = .change([.promote(newcomer.id)] + gone.map { .remove($0) })
     } else if configuration.members.count >= Configuration.memberLimit {
       self = .refused("the cluster has \(Configuration.memberLimit) members, which is the maximum")
-    } else if !isPermitted, others.isEmpty, replaced.isEmpty {
-      let place = newcomer.site == configuration.activeSite ? "" : " the standby '\(newcomer.site)'"
-      self = .refused("it needs permission to join\(place): raftnode member add \(newcomer.address)")
+    } else if let objection {
+      self = .refused(objection)
     } else {
       let stale = predecessors.filter {
         configuration.standbys.contains($0.id)
@@ -190,12 +188,5 @@ extension Split {
     guard isOpen else { return nil }
     return "the split of the site '\(site)' has not finished; wait for it, or give it up: "
       + TextFormatting.command("raftnode", "site", "split", site, "--abandon")
-  }
-
-  /// The reason why no node may join under the site's name. One that has lost its disk would otherwise return to the parent.
-  var obstacleToJoining: String? {
-    guard isCommitted, phase != .taken else { return obstacleToChanges }
-    return
-      "the site '\(site)' has split off: give --join the addresses of its nodes, or choose another name with --site"
   }
 }

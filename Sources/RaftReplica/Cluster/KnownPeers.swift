@@ -13,6 +13,14 @@ struct KnownPeers: Sendable {
   var learners = HealthyLearners()
   /// The addresses at which new nodes may join.
   var permissions = JoinPermissions()
+  /// The initial members that join after the cluster's start, as around a restored node, until they have joined.
+  var expected: [String] = []
+  /// The members that `recover` has left out, until they have joined again.
+  var missed: [String] = []
+  /// The refusals of this node while it is empty, and later, those of the nodes with a permission.
+  var refusals = RefusedHandshakes()
+  /// The cluster that has just refused this node's request to join.
+  var refusingCluster: ClusterID?
   /// The reported address of the leader, while this node isn't in a cluster.
   var leaderAddress: String?
   /// Other possible addresses of members, recorded before the last stop.
@@ -171,6 +179,7 @@ struct KnownPeers: Sendable {
   mutating func up(_ peer: RemotePeer) {
     down(peer.address)
     elsewhere.removeAll { $0 == peer.address }
+    refusals.forget(peer.address)
     words.removeAll { $0.node == peer.node }
     let place = linked.firstIndex { $0.address > peer.address } ?? linked.count
     linked.insert(peer, at: place)

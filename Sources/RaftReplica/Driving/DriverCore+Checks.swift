@@ -123,6 +123,8 @@ extension DriverCore {
     guard checks.isOn else { return }
     switch message.body {
     case .ask(let lowest, let offset):
+      // A removed node keeps its links for a while, and must not get the later data.
+      guard node.configuration.contains(peer) else { return }
       carryOut(
         lender.lend(
           to: peer, message.id, lowest: lowest, offset: offset, isRepairing: repair.isRunning, in: situation))

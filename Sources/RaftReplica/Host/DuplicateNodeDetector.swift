@@ -97,6 +97,9 @@ final class DuplicateNodeDetector {
   }
 
   private func note(_ refusal: Refusal, at other: String) {
+    if refusal.code == .incompatibleVersion || refusal.code == .notProven {
+      context.withCluster { $0.noteRefusal(refusal, at: other) }
+    }
     guard refusal.code == .wrongCluster else {
       return context.report(.refused(address: other, reason: refusal.message))
     }

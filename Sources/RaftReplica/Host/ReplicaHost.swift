@@ -207,6 +207,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     // The interrupted flush has not sent its frames or set its timer yet.
     loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
     if let security { certificates.protect(by: security) }
+    cluster.hasKey = security != nil
     transport.setIdentity(cluster.identity)
     try transport.listen(on: endpoint)
     if let memberFile, memberFile.isDamaged {

@@ -71,8 +71,7 @@ final class StatusReporter {
         of: status.members[position].id, now: context.loop.milliseconds)
     }
     status.problems = ownProblems(status)
-    status.problems += cluster.around.joiningNodes.problems(
-      besides: status.members.map(\.address), now: context.loop.milliseconds)
+    status.problems += cluster.problemsOfNewcomers(now: context.loop.milliseconds)
     status.notes = measurements.board.notes
     return status
   }

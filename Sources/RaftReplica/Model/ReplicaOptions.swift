@@ -105,9 +105,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The memory limit and its origin, for the status.
   package var memoryLimit: Int?
   package var memoryLimitSource: String?
-  /// Whether this node, as leader, lets new nodes join only after ``Replica/permitJoining(at:)``. Must be the
-  /// same on all nodes. Default false.
-  public var joiningNeedsPermission = false
+  package var joinAdmission = JoinAdmission.ask
   /// The time for which a joining node must have kept up with the log before it gets a vote, in milliseconds;
   /// 0 means no wait. A node that replaces a member doesn't wait, and neither do the first three voters.
   /// Default 10,000.

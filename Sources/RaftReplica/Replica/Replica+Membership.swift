@@ -43,8 +43,8 @@ extension Replica {
     }
   }
 
-  /// Permits a new node at an address to join within the next hour. Call this on the leader. It is needed
-  /// only with ``ReplicaOptions/joiningNeedsPermission``. Returning members need no permission.
+  /// Permits a new node at an address to join within the next hour. Call this on the leader.
+  /// ``ReplicaOptions/joiningNeedsPermission`` says which nodes need it.
   ///
   /// - Throws: ``MembershipError``.
   public func permitJoining(at address: String) async throws(MembershipError) {

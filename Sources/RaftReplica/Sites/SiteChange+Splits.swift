@@ -14,7 +14,7 @@ extension SiteChange {
     var policy = configuration.sites
     let members = configuration.members.filter { $0.site == site }
     if let split = policy.split, split.site == site, split.namespaces == namespaces,
-      split.isOpen || split.phase == .moved || split.phase == .taken
+      split.isOpen || split.phase == .moved && members.isEmpty || split.phase == .taken
     {
       return nil
     }

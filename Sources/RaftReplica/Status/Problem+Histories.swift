@@ -49,7 +49,7 @@ extension Problem {
   static let wayToOneCluster =
     "Choose the cluster whose data you keep, and save what you need of the others with raftnode snapshot save --stale. Stop "
     + "all nodes of the others, and move their directories aside. Then start them again with a node of the kept cluster in "
-    + "--peers. If it has a key, admit each with raftnode member add. If the clusters are meant to be separate, correct --peers instead."
+    + "--peers. Admit each with raftnode member add. If the clusters are meant to be separate, correct --peers instead."
 
   /// - Parameter members: Those of the addresses at which this cluster has a durable member.
   static func secondCluster(at others: [String], besides address: String, members: [String]) -> Problem {

@@ -3,11 +3,17 @@ import RaftCore
 /// The connection below an ``OutboundLinkDriver``: a socket, or a stream of a ``PeerNetwork``.
 protocol OutboundLinkCarrier: AnyObject {
   var delegate: (any TransportDelegate)? { get }
+  /// The machine at the other end; nil if the network doesn't tell.
+  var machine: IPAddress? { get }
   /// Begins to connect, and passes the connection's events to the driver.
   func dial()
   func write(_ bytes: Bytes)
   /// Closes the connection without an event.
   func hangUp()
+}
+
+extension OutboundLinkCarrier {
+  var machine: IPAddress? { nil }
 }
 
 /// Carries out the effects of an ``OutboundLink``, and keeps its timer. Use it on the loop.
@@ -70,9 +76,10 @@ final class OutboundLinkDriver {
     case .connect: carrier.dial()
     case .send(let bytes): carrier.write(bytes)
     case .established(let welcome):
-      let peer = RemotePeer(
+      var peer = RemotePeer(
         address: address, identity: welcome.identity, version: welcome.chosenVersion,
         features: welcome.chosenFeatures)
+      peer.machine = carrier.machine
       delegate?.linkUp(peer, class: trafficClass)
     case .lost(let reason):
       delegate?.linkDown(address: address, node: previous, class: trafficClass, reason: reason)

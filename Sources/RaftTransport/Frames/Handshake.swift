@@ -235,10 +235,10 @@ extension LocalIdentity {
     Self.write(former?.members ?? [], into: &writer)
     writer.write(level)
     // Beside long lists of addresses, a schema could exceed the frame's limit. The other fields take less than 4 KiB.
-    let taken = writer.count - start + (fork?.encoded().count ?? 0)
+    let taken = writer.count - start + (fork?.encoded().count ?? 0) + 8 * contacts.count
     let room = min(Self.commandSchemaBytesMax, HandshakeLimits.frameBytesMax - 4_096 - taken)
     let schema = commandSchema.flatMap { $0.count <= room ? $0 : nil }
-    let hasSite = site != Member.defaultSite || onlyJoins || fork != nil
+    let hasSite = site != Member.defaultSite || onlyJoins || fork != nil || !contacts.isEmpty
     let hasListeners = !listeners.isEmpty || hasSite
     let hasAddress = clientAddress != nil || schema != nil || hasListeners
     let hasTexts = machineOutline != nil || clusterName != nil || hasAddress
@@ -253,6 +253,9 @@ extension LocalIdentity {
     writer.write(site)
     writer.write(onlyJoins)
     fork.encode(into: &writer)
+    guard !contacts.isEmpty else { return }
+    writer.write(UInt32(contacts.count))
+    for contact in contacts { writer.write(contact) }
   }
 
   private static func write(_ addresses: [String], into writer: inout ByteWriter) {
@@ -292,6 +295,12 @@ extension LocalIdentity {
       throw MalformedBytes("the name of a site must be \(SiteName.rule)", offset: reader.offset)
     }
     fork = try ForkStanding?(from: &reader)
+    guard reader.remaining >= 4 else { return }
+    let count = try reader.readCount(elementBytes: 8)
+    guard count <= Self.contactsMax else {
+      throw MalformedBytes("\(count) contacts are too many", offset: reader.offset)
+    }
+    for _ in 0..<count { contacts.append(try reader.readUInt64()) }
   }
 
   /// Reads a trailing field, which is empty if only further fields are set.

@@ -62,6 +62,12 @@ public struct LocalIdentity: Hashable, Sendable {
   package var onlyJoins = false
   /// The node's part in a failover of sites; nil if it knows of none.
   package var fork: ForkStanding?
+  /// The digests of the addresses at which an empty node's options tell it to look for a cluster. The addresses themselves might
+  /// not fit into a handshake.
+  package internal(set) var contacts: [UInt64] = []
+
+  /// The maximum number of ``contacts``: the peers, the further peers, and the members to join.
+  static let contactsMax = 3 * Configuration.memberLimit
 
   /// The maximum size of ``commandSchema`` in bytes. A larger one isn't sent.
   package static let commandSchemaBytesMax = 32_768
@@ -83,6 +89,14 @@ public struct LocalIdentity: Hashable, Sendable {
     self.store = store
     self.level = level
   }
+
+  package mutating func setContacts(_ addresses: [String]) {
+    contacts = addresses.prefix(Self.contactsMax).map(Self.digest)
+  }
+
+  package func hasContact(_ address: String) -> Bool { contacts.contains(Self.digest(of: address)) }
+
+  private static func digest(of address: String) -> UInt64 { RandomSource.mix(address.utf8, into: 0) }
 
   /// Returns the addresses sorted and without duplicates.
   fileprivate static func sorted(_ addresses: [String]) -> [String] {
@@ -218,6 +232,8 @@ public struct RemotePeer: Hashable, Sendable {
   public var version: UInt8
   /// The negotiated features.
   public var features: UInt64
+  /// The machine that this node has reached; a loopback address if that is its own. Nil unless this node dialed a socket.
+  package var machine: IPAddress?
 
   /// Creates a description of the node at the other end of a link.
   public init(address: String, identity: LocalIdentity, version: UInt8, features: UInt64) {

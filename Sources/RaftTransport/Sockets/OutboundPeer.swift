@@ -75,6 +75,7 @@ final class OutboundPeer: OutboundLinkCarrier, StreamHandler, @unchecked Sendabl
   // MARK: - OutboundLinkCarrier
 
   var delegate: (any TransportDelegate)? { owner?.delegate }
+  var machine: IPAddress? { connection?.dialedMachine }
 
   func write(_ bytes: Bytes) { connection?.write(bytes) }
 

@@ -32,6 +32,8 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// The maximum time for which the other side may accept none of the waiting data, in milliseconds, or nil
   /// for no limit. After that, the connection is closed.
   var unreadMillisecondsMax: UInt64?
+  /// The machine that this side has dialed; a loopback address if that is its own.
+  var dialedMachine: IPAddress?
   /// Whether the other side is known to be a client.
   var isClient = false
   /// Its entry among the clients that a transport has accepted; nil for any other connection.

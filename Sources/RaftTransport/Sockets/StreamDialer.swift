@@ -52,7 +52,11 @@ final class StreamDialer: @unchecked Sendable {
       RaftSystem.close(descriptor)
       return .failure(.system(operation: "connect", address: "\(endpoint)", errorNumber: errorNumber))
     }
-    return .success(
-      StreamConnection(descriptor: descriptor, remoteAddress: "\(endpoint)", loop: loop, isConnecting: true))
+    let connection = StreamConnection(
+      descriptor: descriptor, remoteAddress: "\(endpoint)", loop: loop, isConnecting: true)
+    // A connection to one of the machine's own addresses also comes from that address.
+    let source = SocketAddress.filled { getsockname(descriptor, $0, $1) }.address.ipAddress
+    connection.dialedMachine = source == address.ipAddress ? IPAddress("::1") : address.ipAddress
+    return .success(connection)
   }
 }

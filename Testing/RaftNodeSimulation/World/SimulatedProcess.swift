@@ -46,6 +46,8 @@ final class SimulatedProcess: @unchecked Sendable {
     var options = ReplicaOptions()
     options.trustedNetworks = [SocketNetwork.allHosts]
     options.foundsWithLeaseReads = plan.usesLeases
+    // Most runs have no operator who could admit a node. ``StrangerSimulation`` has the default.
+    options.joiningNeedsPermission = false
     if plan.isUncongested { return options }
     (options.commandBytesMax, options.largeCommandBytesMax) = (commandBytesMax, 1 << 20)
     (options.retainedEntries, options.logEntriesMax, options.snapshotEntries) = (20, 100, 150)

@@ -77,6 +77,9 @@ extension SimulatedWorld {
     case .joined: coverage.count(.memberJoined)
     case .moved: coverage.count(.memberMoved)
     case .left: coverage.count(.memberLeft)
+    // The operator follows the advice, as for a node that only its member file has led here.
+    case .newcomerRefused(let address, let reason) where reason.hasSuffix("member add \(address)"):
+      tell(slot) { $0.permitJoining(at: address) }
     default: break
     }
   }

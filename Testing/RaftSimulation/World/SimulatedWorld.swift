@@ -119,6 +119,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   /// Draws small limits, so that runs often reach them. Each run has different ones.
   private static func drawOptions(_ random: inout RandomSource, for plan: SimulationPlan) -> ReplicaOptions {
     var options = ReplicaOptions()
+    options.joiningNeedsPermission = false
     options.retainedEntries = Int.random(in: 0...30, using: &random)
     options.logEntriesMax = Int.random(in: 20...200, using: &random)
     options.snapshotEntries = Int.random(in: 10...120, using: &random)

@@ -24,6 +24,8 @@ public struct TestSites: Sendable {
       network.machines[host].peers = first
       network.machines[host].configure = { options in
         options.site = name
+        // The standbys run on other machines, and a test has no operator who could admit them.
+        options.joiningNeedsPermission = false
         options.joinAddresses = first.contains(host) ? [] : first.map(SocketNetwork.address)
       }
       for other in names.indices where names[other] != name {

@@ -9,7 +9,7 @@ struct MemberCommand: ParsableCommand {
     commandName: "member", abstract: "Show and change the members of the cluster.",
     discussion: """
       To add a node, start it with --ip, and with any member in --peers, and run member add. The node becomes a learner, \
-      catches up, and becomes a voter. Without a key, or with --admission open, it joins without member add. A disk-backed node \
+      catches up, and becomes a voter. On a member's machine without a key, or with --admission open, it joins by itself. A disk-backed node \
       that has lost its data keeps its vote until you replace or remove it.
       """,
     subcommands: [List.self, Add.self, Replace.self, Repair.self, Remove.self, Promote.self, Demote.self],

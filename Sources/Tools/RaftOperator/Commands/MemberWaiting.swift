@@ -100,48 +100,72 @@ struct MemberWaitOptions: ParsableArguments {
 extension MemberCommand {
   struct Add: OperatorCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Let a new node join, and wait until it is a voter, or has caught up as a standby.",
+      abstract: "Let new nodes join, and wait until each is a voter, or has caught up as a standby.",
       discussion: """
-        Start the node at that address, with an empty directory and any member in --peers, before or after this command. \
-        The command reports its progress. The node may join within an hour, even if the command exits earlier. Clusters \
-        with --admission open do not need this command.
+        Start a node at each address, with an empty directory and any member in --peers, before or after this command. \
+        The command reports their progress, and why a node is refused. The nodes may join within an hour, even if the command \
+        exits earlier.
         """)
 
     @OptionGroup var node: MemberWaitOptions
-    @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var address: String
+    @Argument(help: ArgumentHelp("The addresses of the new nodes.", valueName: "host:port")) var address:
+      [String]
 
     func perform() throws {
-      let address = try ArgumentParsing.endpoint(self.address).description
+      var pending: [String] = []
+      for text in address.flatMap(NodeAddressParser.list) {
+        let endpoint = try ArgumentParsing.endpoint(text).description
+        if !pending.contains(endpoint) { pending.append(endpoint) }
+      }
+      guard !pending.isEmpty else { throw ValidationError("Missing the address of a new node") }
       let node = try node.reachingMembers()
-      var joined = NodeStatus.MemberStatus()
-      try node.wait(for: "\(address) does not vote") { () throws(NodeError) in
+      let goal = pending.count == 1 ? "\(pending[0]) does not vote" : "not all nodes have joined"
+      try node.wait(for: goal) { () throws(NodeError) in
         let view = try node.view()
         guard view.clusterID != nil else {
           throw .senseless(
             "\(view.address) is not in a cluster itself: see \(Words.command("raftnode", "status", "--ip", node.ip))"
           )
         }
-        let newcomer = Result { () throws(NodeError) in try ClusterProbe.view(of: address, seconds: 2) }
-        if case .success(let newcomer) = newcomer, let cluster = newcomer.clusterID, cluster != view.clusterID
-        {
-          throw .senseless(
-            "\(address) is a node of another cluster, \(cluster): start it with an empty directory, and --peers \(view.address)"
-          )
+        var obstacles: [String] = []
+        for address in pending {
+          if let obstacle = try Self.admit(address, to: view, through: node) {
+            obstacles.append(obstacle)
+          } else {
+            pending.removeAll { $0 == address }
+          }
         }
-        let members = view.members.filter { $0.address == address }
-        if let member = members.first(where: view.hasJoined), Self.isRunning(member, newcomer) {
-          joined = member
-          return nil
-        }
-        if members.isEmpty {
-          let permission = NodeRequest("member", [("action", "add"), ("addr", address)])
-          _ = try NodeRequestClient.ask(permission, anyOf: node.addresses, seconds: min(node.patience, 5))
-        }
-        return Self.obstacle(newcomer, at: address, members, view)
+        return obstacles.isEmpty ? nil : obstacles.joined(separator: "; ")
       }
-      node.show(
-        joined.isVoter ? "\(address) votes" : "\(address) is up to date in the standby \(joined.site)",
-        ["addr": address, "id": joined.id, "role": joined.isVoter ? "voter" : "learner"])
+    }
+
+    /// Permits a node to join, and returns what it waits for. If it has joined, prints that, and returns nil.
+    private static func admit(_ address: String, to view: NodeStatus, through node: MemberWaitOptions)
+      throws(NodeError) -> String?
+    {
+      let newcomer = Result { () throws(NodeError) in try ClusterProbe.view(of: address, seconds: 2) }
+      if case .success(let newcomer) = newcomer, let cluster = newcomer.clusterID, cluster != view.clusterID {
+        throw .senseless(
+          "\(address) is a node of another cluster, \(cluster): start it with an empty directory, and --peers \(view.address)"
+        )
+      }
+      let members = view.members.filter { $0.address == address }
+      if let joined = members.first(where: view.hasJoined), isRunning(joined, newcomer) {
+        node.show(
+          joined.isVoter ? "\(address) votes" : "\(address) is up to date in the standby \(joined.site)",
+          ["addr": address, "id": joined.id, "role": joined.isVoter ? "voter" : "learner"])
+        return nil
+      }
+      guard members.isEmpty else { return obstacle(newcomer, at: address, members, view) }
+      let permission = NodeRequest("member", [("action", "add"), ("addr", address)])
+      _ = try NodeRequestClient.ask(permission, anyOf: node.addresses, seconds: min(node.patience, 5))
+      if case .success(let newcomer) = newcomer, newcomer.awaited.isEmpty {
+        return obstacle(.success(newcomer), at: address, members, view)
+      }
+      // The members know the reason even if the new node doesn't answer this command.
+      let problems = view.problems + view.members.flatMap { $0.problems ?? [] }
+      return problems.first { $0.kind == .notAdmitted && $0.node == address }?.what
+        ?? obstacle(newcomer, at: address, members, view)
     }
 
     /// Returns whether the node at a member's address is that member. If this machine can't reach it, the cluster decides.
@@ -151,6 +175,8 @@ extension MemberCommand {
       switch answer {
       case .success(let view): view.id == member.id
       case .failure(.unreachable(_, let obstacle)): obstacle.isOfNetwork && member.isReachable
+      // The node may serve fewer clients than the others.
+      case .failure(.refused): member.isReachable
       case .failure: false
       }
     }

@@ -30,7 +30,7 @@ enum StartupInstructions {
     let lines = """
       start it:         \(start)\(options)
       start others:     each with an empty directory, and \(Words.command(hasSite ? "--join" : "--peers", address))\(options)
-      admit them:       if the cluster has a key, run raftnode member add ADDRESS for each
+      admit them:       raftnode member add ADDRESS...
       """
     guard key == nil else { return lines }
     return lines
