@@ -97,7 +97,7 @@ backup:
 # Starts a new cluster from a backup. It has no effect on a cluster that exists, and applies again if all volumes are lost.
 restore:
   from: ""
-  # latest or a time, which need the log archive. "" takes a snapshot file, or the newest backup without the later log.
+  # latest or a time, which need the log archive. "" also takes a snapshot file, one backup, or a destination without an archive.
   at: latest
   # Empty pods wait beside their own backups. To go on without restoring those, give the cluster ID that the pods name.
   ignoreBackupsOf: ""

@@ -359,7 +359,7 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "With --restore-from: the point in time, or latest for the end of the log archive. (default: the newest backup)",
+      "With --restore-from: the point in time, or latest for the end of the log archive. (default: a destination's latest moment)",
       valueName: "time"))
   var restoreAt: String?
 

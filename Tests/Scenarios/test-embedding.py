@@ -220,7 +220,7 @@ def check_operations(servers: list[Server], texts: list[str], backups: Path) -> 
         server.lose_disk()
         # Only the leaders of the new cluster count.
         server.log.write_text("")
-    restored = operate("snapshot", "restore", backups.as_uri(), "--volume", first.volume, *ip)
+    restored = operate("snapshot", "restore", max(backups.glob("*/*.snapshot")).as_uri(), "--volume", first.volume, *ip)
     expect("your own program" in restored.stdout and "are paused" in restored.stderr, f"wrong advice: {restored}")
     for server in servers:
         server.start()

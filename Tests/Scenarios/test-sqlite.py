@@ -217,7 +217,7 @@ def lost_disks(stack: ExitStack, executable: Path, root: Path) -> None:
     for node in nodes:
         node.kill()
         shutil.rmtree(node.folder)
-    operate("snapshot", "restore", backups.as_uri(), "--volume", first.folder, *first.ip)
+    operate("snapshot", "restore", max(backups.glob("*/*.snapshot")).as_uri(), "--volume", first.folder, *first.ip)
     for node in nodes:
         node.start()
     compare(nodes, acknowledged)

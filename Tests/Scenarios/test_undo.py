@@ -347,11 +347,12 @@ def test_only_a_terminal_is_asked(place: Place, client: RedisClient) -> None:
     client.insist("SET", "a", bytes(100_000))
     place.run("backup", "now")
     client.insist("APPEND", "a", "x")
-    status, shown = at_terminal(place, b"\n", "import", place.address)
+    backup = max(place.folder.glob("*/*.snapshot")).as_uri()
+    status, shown = at_terminal(place, b"\n", "import", backup)
     assert (status, client.insist("STRLEN", "a").text) == (1, b"100001")
     assert " ago." in shown
     assert "replaces 1 key" in shown
-    assert at_terminal(place, b"y\n", "import", place.address)[0] == 0
+    assert at_terminal(place, b"y\n", "import", backup)[0] == 0
     assert client.insist("STRLEN", "a").text == b"100000"
     limit, policy = ["config", "set", "maxmemory", "1kb"], ["config", "set", "maxmemory-policy", "allkeys-lru"]
     for harmless, evicting in ((limit, policy), (policy, limit)):
@@ -417,11 +418,9 @@ def test_times_and_what_a_restore_leaves_out(place: Place, client: RedisClient) 
     client.insist("SET", "a", 1)
     # The import waits until that change is stored.
     assert result(place, "import", place.address, "--at", "now")["unchanged"] == 1
-    plain, latest = restore(), restore("--at", "latest")
-    assert "1 revision" in plain["left_out"]
-    assert (latest["left_out"], latest["keys"] > plain["keys"]) == (None, True)
     [backup] = place.folder.glob("*/*.snapshot")
-    assert restore("--at", backup.name.split("-")[0])["index"] == plain["index"]
+    named, latest = restore("--at", backup.name.split("-")[0]), restore("--at", "latest")
+    assert (latest["left_out"], latest["keys"] > named["keys"]) == (None, True)
     place.cluster.kill()
     idle = restore("--at", time.time_ns() // 1_000_000)
     assert (idle["keys"], "idle" in idle["left_out"]) == (latest["keys"], True)
@@ -471,7 +470,7 @@ def test_clock_skew_is_corrected_or_named(raftnode: Path, tmp_path: Path) -> Non
         assert "clock skew: the cluster's time is 60 min behind" in place.run(*restore, *moment).stderr
         assert "before the oldest backup" in place.run(*restore, "--at", "30m ago", status=64).stderr
         assert "brief" in place.run("history", "--since", "30m ago").stdout
-        assert result(place, *restore)["keys"] == 1
+        assert result(place, "import", min(place.folder.glob("*/*.snapshot")).as_uri(), *restore[2:])["keys"] == 1
         client.close()
 
         def is_corrected() -> bool:

@@ -113,6 +113,7 @@ struct BackupImport: ParsableArguments {
       }
       return found
     }
+    if !moment.isGiven, namespace == nil { try PointInTimeRestoreSource.checkIsForeign(source, to: node) }
     let past = try PointInTimeRestoreSource(source, at: moment, beside: nil, awaiting: node, skew: clock)
     defer { past.copy.remove() }
     try past.examine(observe: nil) { machine in

@@ -12,7 +12,7 @@ struct BackupCommand: ParsableCommand {
     commandName: "backup", abstract: "Back up all data to a bucket or a directory, on a schedule.",
     discussion: """
       The cluster stores the schedule. A member that is not the leader makes each backup. If it fails, another one takes over. \
-      To start a new cluster from a backup, use raftnode snapshot restore DESTINATION --at latest.
+      To start a new cluster from a backup, use raftnode snapshot restore DESTINATION.
 
       The nodes read credentials for buckets from their environment: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_PROFILE, \
       AWS_REGION. To use a server other than Amazon's, set AWS_ENDPOINT_URL_S3.

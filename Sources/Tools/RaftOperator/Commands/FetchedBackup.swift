@@ -9,8 +9,6 @@ package struct FetchedBackup {
   /// The path of the file.
   let file: String
   private let isFetched: Bool
-  /// The name of the backup, if it was chosen as the newest of its place.
-  private(set) var newestName: String?
 
   /// Downloads a backup, if `source` is the address of one.
   ///
@@ -30,7 +28,6 @@ package struct FetchedBackup {
       let address = try BackupLocation(source)
       let (place, name) =
         if let single = address.splitName { single } else { (address, try Self.newest(in: address)) }
-      if address.splitName == nil { newestName = name }
       let store = try place.open()
       StandardError.write("raftnode: \(volume == nil ? "reading" : "restoring") \(place)/\(name)")
       try Self.fetch(name, from: store, as: file)

@@ -17,7 +17,7 @@ struct SnapshotCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Verify and describe a snapshot file.")
 
     @Argument(
-      help: "The file, or a backup as for snapshot restore.", completion: .file(),
+      help: "The file, a backup, or a destination for its newest backup.", completion: .file(),
       transform: ArgumentParsing.path)
     var file: String
 
@@ -38,8 +38,8 @@ struct SnapshotCommand: ParsableCommand {
 
     @Argument(
       help: ArgumentHelp(
-        "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for the newest one. "
-          + "To also get the writes since then, add --at latest."),
+        "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for its latest moment, "
+          + "with all archived writes."),
       completion: .file(), transform: ArgumentParsing.path)
     var source: String
 
@@ -59,13 +59,14 @@ struct SnapshotCommand: ParsableCommand {
 
     func perform() throws {
       let address = try NodeAddressParser.endpoint(ip, of: "--ip").description
-      let past = try PointInTimeRestoreSource(source, at: moment, beside: volume)
+      var past = try PointInTimeRestoreSource(source, at: moment, beside: volume)
       defer { past.copy.remove() }
       let file = past.copy.file
       let identity = NodeIdentity(bootstrapAt: address)
       // This detects a damaged file before there is a directory.
       let head = try SnapshotCommand.verified(file)
       let saved = try SavedSnapshot(file: file)
+      if saved.label != nil { try past.forgoReplay() }
       let paused = try past.withSnapshotToRestore { try fill(from: $0, identity) }
       let leftOut = past.tellMoment()
       let index = past.replay?.reached.index
@@ -102,11 +103,6 @@ struct SnapshotCommand: ParsableCommand {
       defer { TemporaryFileCleanup.keep(volume) }
       guard saved.label != nil else {
         return try saved.restore(KeyValueMachine(), into: volume, as: identity)?.place
-      }
-      guard saved.replay == nil else {
-        throw .unfit(
-          "\(source) belongs to a custom state machine, so only its program can replay its log; "
-            + "let it call Replica.restore with the destination and the point in time")
       }
       return try saved.restore(SnapshotPassthroughMachine(), into: volume, as: identity)?.place
     }

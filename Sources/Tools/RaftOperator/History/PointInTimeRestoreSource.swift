@@ -16,8 +16,11 @@ package struct PointInTimeRestoreSource {
   private var unconfirmedTime: UInt64?
   /// The time that was asked for, in the cluster's time; nil for any other kind of moment.
   private var wantedTime: UInt64?
+  /// Whether no option has named the moment.
+  private var isMomentImplied = false
 
-  /// Downloads the backup that a moment needs. Remove ``copy`` afterwards.
+  /// Downloads the backup that a moment needs. Without a moment, a destination means its latest one. Remove ``copy``
+  /// afterwards.
   ///
   /// - Parameters:
   ///   - node: The cluster that may still have to store the changes up to the moment.
@@ -31,18 +34,57 @@ package struct PointInTimeRestoreSource {
       if let time = try moment.time() {
         return try Self.state(of: source, at: time, beside: volume, awaiting: node, skew: skew)
       }
-      if moment.isGiven, var scheduled = node.flatMap({ ClusterBackupDestination(source, of: $0) }),
+      guard moment.isGiven || Self.isDestination(source) else {
+        return try Self(source, replay: nil, beside: volume)
+      }
+      if var scheduled = node.flatMap({ ClusterBackupDestination(source, of: $0) }),
         scheduled.awaitChanges(through: moment.before.map { Revision($0).time } ?? .max) == true,
         moment.before == nil
       {
-        StandardError.write(
-          "raftnode: warning: the cluster's latest changes are not archived, so the data lacks them")
+        throw NodeError.notInTime(
+          "the cluster's latest changes are not archived; see raftnode backup, or choose an earlier moment with --at"
+        )
       }
-      let point = moment.before.map { RestorePoint.before(revision: $0) } ?? .latest
-      return try Self(
-        source, replay: moment.isGiven ? PointInTimeReplay(Self.log(at: source), to: point) : nil,
-        beside: volume)
+      let (log, point) = (try Self.log(at: source), moment.before.map { RestorePoint.before(revision: $0) })
+      // A schedule without a log archive has no later moment than its newest backup.
+      let replay = moment.isGiven || log.hasSegments ? try PointInTimeReplay(log, to: point ?? .latest) : nil
+      return try Self(source, replay: replay, beside: volume)
     }
+    isMomentImplied = !moment.isGiven
+  }
+
+  private static func isDestination(_ source: String) -> Bool {
+    (try? BackupLocation(source)).map { $0.splitName == nil } ?? false
+  }
+
+  /// Throws if a cluster archives its log to a destination. The latest moment there includes any accident, so importing it
+  /// would bring nothing back.
+  package static func checkIsForeign(_ source: String, to node: NodeConnectionOptions) throws {
+    guard isDestination(source), let own = ClusterBackupDestination(source, of: node) else { return }
+    let newest = try reading(source) { try BackupLocation(own.address).backups().last }
+    throw UsageError(
+      "\(source) means its latest moment, which this cluster has already. Choose an earlier one with --before or --at"
+        + (newest.map { ", or name the newest backup: \(own.address)/\($0.name)" } ?? ""))
+  }
+
+  /// Takes the backup as it is, for a state machine whose commands only its own program can apply.
+  ///
+  /// - Throws: `StoppedNodeDirectoryError` if the log archive has later commands.
+  mutating func forgoReplay() throws {
+    guard let base = replay?.base else { return }
+    let log = try Self.reading(source) { try Self.log(at: source) }
+    let later = ChangesAfterBackup(in: log, after: base, isKeyValue: false)
+    guard later.count == 0, later.failure == nil else {
+      throw StoppedNodeDirectoryError.unfit(
+        "\(source) belongs to a custom state machine, so only its program can replay the commands since its backup; "
+          + "let it call Replica.restore with the destination and the point in time. To do without them, name the backup: "
+          + address(of: base))
+    }
+    replay = nil
+  }
+
+  private func address(of backup: BackupPosition) -> String {
+    "\((try? BackupLocation(source))?.description ?? source)/\(backup.name)"
   }
 
   private static func state(
@@ -116,7 +158,9 @@ package struct PointInTimeRestoreSource {
       }
       guard let error = error as? StoreError else { throw error }
       if case .failed = error { throw StoppedNodeDirectoryError.failed("\(error)") }
-      throw StoppedNodeDirectoryError.unfit("\(error)")
+      guard isMomentImplied, let replay else { throw StoppedNodeDirectoryError.unfit("\(error)") }
+      throw StoppedNodeDirectoryError.unfit(
+        "\(error). To do without the log archive, name the backup: \(address(of: replay.base))")
     }
   }
 
@@ -213,31 +257,11 @@ package struct PointInTimeRestoreSource {
     {
       skew.warnOfCorrection(after: wantedTime, of: "--at")
     }
-    let omission: String?
-    do { omission = try self.omission() } catch {
-      omission = "the log archive, which cannot be read: \(error)"
-    }
-    if let omission { StandardError.write("raftnode: left out: \(omission)") }
+    guard replay?.isAtEndOfLog == true, let unconfirmedTime, unconfirmedTime > time else { return nil }
+    let omission =
+      "any change in the following \(TextFormatting.time(unconfirmedTime - time)), for which the log archive has none; "
+      + "the cluster was idle, or had not archived it yet"
+    StandardError.write("raftnode: left out: \(omission)")
     return omission
-  }
-
-  private func omission() throws -> String? {
-    if let replay {
-      guard replay.isAtEndOfLog, let unconfirmedTime, unconfirmedTime > time else { return nil }
-      return
-        "any change in the following \(TextFormatting.time(unconfirmedTime - time)), for which the log archive has none; "
-        + "the cluster was idle, or had not archived it yet"
-    }
-    guard let name = copy.newestName else { return nil }
-    let (log, isKeyValue) = (try Self.log(at: source), try SavedSnapshot(file: copy.file).label == nil)
-    let later = ChangesAfterBackup(
-      in: log, after: try BackupPosition(of: name, in: log.store), isKeyValue: isKeyValue)
-    let changes =
-      "the writes of \(TextFormatting.count(later.count, "revision")) in the log "
-      + "archive, up to \(CalendarTime.text(milliseconds: later.time))"
-    if let failure = later.failure { return "\(changes), after which the archive is unreadable: \(failure)" }
-    let advice =
-      isKeyValue ? "add --at latest" : "let the program call Replica.restore with the destination and .latest"
-    return later.count == 0 ? nil : "\(changes); to get them, \(advice)"
   }
 }

@@ -1,0 +1,65 @@
+"""A destination means its latest moment, and the address of a backup means that backup."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from harness.cluster import Cluster, Node
+from harness.place import Place
+
+
+@pytest.fixture
+def place(raftnode: Path) -> Iterator[Place]:
+    """The key `stage` is "backed up" in the only backup, and "archived" in the log after it."""
+    with Cluster(raftnode, 1, store="memory") as cluster:
+        place = Place(cluster)
+        place.run("put", "stage", "backed up")
+        place.start_archive()
+        place.run("put", "stage", "archived")
+        place.await_stored()
+        yield place
+
+
+def backup(place: Place) -> str:
+    (path,) = place.folder.glob("*/*.snapshot")
+    return path.as_uri()
+
+
+def stage(node: Node) -> bytes:
+    with node.redis() as client:
+        return client.insist("GET", "stage").text
+
+
+def test_a_node_restores_the_archived_writes(raftnode: Path, place: Place) -> None:
+    for source, expected in [(place.address, b"archived"), (backup(place), b"backed up")]:
+        with Cluster(raftnode, 1, arguments=["--restore-from", source]) as restored:
+            assert stage(restored.nodes[0]) == expected
+
+
+def test_the_command_restores_the_archived_writes(place: Place) -> None:
+    with place.restored() as node:
+        assert stage(node) == b"archived"
+
+
+def test_an_import_takes_the_archived_writes(raftnode: Path, place: Place) -> None:
+    with Cluster(raftnode, 1, store="memory") as other:
+        for source, expected in [(place.address, b"archived"), (backup(place), b"backed up")]:
+            place.run("import", source, "--ip", other.nodes[0].address)
+            assert stage(other.nodes[0]) == expected
+
+
+def test_an_import_of_the_own_archive_needs_a_moment(place: Place) -> None:
+    assert backup(place) in place.run("import", place.address, status=64).stderr
+    place.run("import", place.address, "--namespace", "default", "--into", "copy")
+    assert place.run("get", "stage", "--namespace", "copy").stdout == '"archived"\n'
+
+
+def test_a_gap_fails_the_restore_and_no_archive_does_not(place: Place) -> None:
+    place.cluster.kill()
+    place.pieces()[-1].unlink()
+    words = ["snapshot", "restore", place.address, "--volume", place.cluster.folder / "new", "--ip", "127.0.0.1:1"]
+    assert backup(place) in place.run(*words, status=1).stderr
+    for path in place.folder.glob("*/*.log"):
+        path.unlink()
+    with place.restored() as node:
+        assert stage(node) == b"backed up"
