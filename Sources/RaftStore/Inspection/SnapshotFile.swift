@@ -40,6 +40,9 @@ package enum SnapshotFile {
   static let headBytes = 8 + 1 + 16 + 4 * 8 + 4
   static let chunkBytesMax = 1 << 20
 
+  /// Returns whether the first bytes of a file, at least eight, are those of a snapshot file.
+  package static func begins(_ start: Bytes) -> Bool { start.starts(with: mark) }
+
   /// Reads a whole file and checks everything in it.
   ///
   /// - Throws: ``StoppedNodeDirectoryError`` if it cannot be read or is incomplete.

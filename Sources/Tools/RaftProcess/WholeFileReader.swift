@@ -26,8 +26,23 @@ package enum Environment {
 
 /// Reads whole files.
 package enum WholeFileReader {
-  /// Returns the bytes of a file of options, keys or certificates.
+  package static let bytesMax = 64 << 20
+
+  /// Files of options, keys and certificates are read again to detect changes, so this keeps the bytes.
+  private static let standardInput = Result { () throws(UsageError) in try smallInput() }
+
+  /// Takes standard input as a small file.
+  package static func smallInput() throws(UsageError) -> Bytes {
+    let bytes = try StandardInput.contents(upTo: bytesMax + 1)
+    guard bytes.count <= bytesMax else {
+      throw UsageError("standard input has more than \(bytesMax >> 20) MiB")
+    }
+    return bytes
+  }
+
+  /// Returns the bytes of a file of options, keys or certificates; `-` is standard input.
   package static func smallFile(at path: String) throws(UsageError) -> Bytes {
+    guard path != "-" else { return try standardInput.get() }
     guard let bytes = bytes(of: path) else {
       throw UsageError("\(path) cannot be read: \(systemReason())")
     }
@@ -35,7 +50,8 @@ package enum WholeFileReader {
   }
 
   /// Returns the bytes of a file; nil if it can't be read or exceeds the limit, with the reason in `errno`.
-  package static func bytes(of path: String, upTo limit: Int = 64 << 20) -> Bytes? {
+  package static func bytes(of path: String, upTo limit: Int = bytesMax) -> Bytes? {
+    guard path != "-" else { return try? standardInput.get() }
     guard let bytes = FileSystemCalls.contents(of: path, upTo: limit + 1) else { return nil }
     guard bytes.count > limit else { return bytes }
     errno = EFBIG

@@ -4,6 +4,7 @@ import RaftKVClient
 import RaftOperator
 import RaftProcess
 import RaftReplica
+import RaftStore
 import RaftSystem
 import RaftText
 
@@ -51,12 +52,13 @@ struct BackupImport: ParsableArguments {
     return Set(kinds)
   }
 
-  /// Returns whether a source is raftnode's own. A pipe stays unread.
+  /// Returns whether a source is raftnode's own. A named pipe stays unread.
   static func takes(_ source: String) -> Bool {
     if source.hasPrefix("s3://") || source.hasPrefix("file://") { return true }
+    if source == "-" { return SnapshotFile.begins(StandardInput.start) }
     var facts = stat()
     guard stat(source, &facts) == 0, facts.st_mode & S_IFMT == S_IFREG else { return false }
-    return FileSystemCalls.contents(of: source, upTo: 8) == Bytes("RAFTSNAP".utf8)
+    return SnapshotFile.begins(FileSystemCalls.contents(of: source, upTo: 8) ?? [])
   }
 
   /// Checks that the options fit a source, and returns whether it is raftnode's own.

@@ -2,6 +2,7 @@ import RaftCore
 import RaftKVClient
 import RaftKVSupport
 import RaftOperator
+import RaftProcess
 import RaftStore
 import RaftSystem
 
@@ -16,6 +17,7 @@ struct InputFile {
   /// Opens a file, or standard input for `-`.
   static func open(_ path: String) throws -> InputFile {
     let descriptor = path == "-" ? STDIN_FILENO : RaftSystem.open(path, O_RDONLY | O_CLOEXEC)
+    let start = path == "-" ? try StandardInput.take() : []
     func piece(at offset: UInt64?) throws(StoppedNodeDirectoryError) -> Bytes {
       if descriptor >= 0, let bytes = FileSystemCalls.read(chunkBytes, at: offset, from: descriptor) {
         return bytes
@@ -25,9 +27,11 @@ struct InputFile {
     var file = InputFile(name: path == "-" ? "standard input" : path) { try piece(at: $0) }
     if descriptor >= 0, lseek(descriptor, 0, SEEK_CUR) < 0 {
       let copy = try ScratchFile()
+      try copy.append(start[...])
       var hasEnded = false
       file = InputFile(name: file.name) { offset in
-        while !hasEnded, copy.bytes <= offset {
+        // Readers expect a whole chunk at the beginning, not only the bytes that have told the format.
+        while !hasEnded, copy.bytes <= max(offset, UInt64(start.count)) {
           let next = try piece(at: nil)
           try copy.append(next[...])
           hasEnded = next.count < chunkBytes

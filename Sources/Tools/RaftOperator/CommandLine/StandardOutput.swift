@@ -5,6 +5,13 @@ import RaftSystem
 
 /// The process's standard output, without a buffer.
 enum StandardOutput {
+  /// Throws unless the output may get binary data.
+  static func checkIsRedirected() throws(UsageError) {
+    guard isatty(STDOUT_FILENO) != 1 else {
+      throw UsageError("standard output is a terminal; redirect it, or name a file")
+    }
+  }
+
   /// Writes all bytes, or ends the command. Unlike `print`, it doesn't let a full disk pass for success.
   static func write(_ bytes: Bytes) throws {
     guard !FileSystemCalls.write(bytes[...], to: STDOUT_FILENO) else { return }

@@ -18,9 +18,12 @@ struct ClusterKeyCommand: ParsableCommand {
   struct New: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Create a key in a new file.")
 
-    @Argument(help: "The file.", completion: .file(), transform: ArgumentParsing.path) var file: String
+    @Argument(
+      help: "The file, or - for standard output.", completion: .file(), transform: ArgumentParsing.path)
+    var file: String
 
     func perform() throws {
+      guard file != "-" else { return try StandardOutput.write(try ClusterKey().text) }
       try PrivateFile.create(file, with: String(decoding: try ClusterKey().text, as: UTF8.self))
       print("\(file) is the key of a new cluster. Copy it to every node, and start the nodes with --key")
     }
@@ -33,10 +36,13 @@ struct ClusterKeyCommand: ParsableCommand {
         Copy the file to all nodes, in any order. They read it within ten seconds. Once all of them have it, retire the old key.
         """)
 
-    @Argument(help: "The file.", completion: .file(), transform: ArgumentParsing.path) var file: String
+    @Argument(
+      help: "The file, or - to read standard input and write standard output.", completion: .file(),
+      transform: ArgumentParsing.path) var file: String
 
     func perform() throws {
       try ClusterKey(file: file).renewed().replace(file)
+      guard file != "-" else { return }
       print(
         "\(file) is renewed. Copy it to every node, give clients its new CA certificate, then run: \(Words.command("raftnode", "key", "retire", file))"
       )
@@ -51,13 +57,16 @@ struct ClusterKeyCommand: ParsableCommand {
 
     @OptionGroup var node: NodeConnectionOptions
     @Flag(help: "Do not check the cluster. Nodes with the old key will be locked out.") var unchecked = false
-    @Argument(help: "The file.", completion: .file(), transform: ArgumentParsing.path) var file: String
+    @Argument(
+      help: "The file, or - to read standard input and write standard output.", completion: .file(),
+      transform: ArgumentParsing.path) var file: String
 
     func perform() throws {
       let key = try ClusterKey(file: file)
       let retired = try key.retired()
       if !unchecked { try check(key) }
       try retired.replace(file)
+      guard file != "-" else { return }
       print("\(file) no longer trusts the old key. Copy it to every node")
     }
 
@@ -144,6 +153,7 @@ extension ClusterKey {
   }
 
   fileprivate func replace(_ file: String) throws {
+    guard file != "-" else { return try StandardOutput.write(try text) }
     try PrivateFile.replace(file, with: String(decoding: try text, as: UTF8.self), isOperators: true)
   }
 }

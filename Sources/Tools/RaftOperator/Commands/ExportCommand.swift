@@ -38,9 +38,7 @@ struct ExportCommand: OperatorCommand {
     guard isPiped || access(file, F_OK) != 0 else {
       throw StoppedNodeDirectoryError.noVolume("\(file) already exists; choose another name")
     }
-    guard !isPiped || isatty(STDOUT_FILENO) != 1 else {
-      throw UsageError("standard output is a terminal; redirect it, or name a file")
-    }
+    if isPiped { try StandardOutput.checkIsRedirected() }
     let line = ProgressLine()
     let draft = isPiped ? nil : try Self.onDisk { try SequentialFileWriter(draft: "\(file).partial") }
     defer {

@@ -4,7 +4,7 @@ import RaftProcess
 import RaftStore
 import RaftSystem
 
-/// A snapshot file for a command to read. It is either a local file, or a backup that is downloaded first.
+/// A snapshot file for a command to read. It is a local file, or else a copy of a backup or of standard input.
 package struct FetchedBackup {
   /// The path of the file.
   let file: String
@@ -13,17 +13,21 @@ package struct FetchedBackup {
   /// Downloads a backup, if `source` is the address of one.
   ///
   /// - Parameters:
-  ///   - source: A file, the address of a backup, or a bucket or directory, for its newest backup.
+  ///   - source: A file, `-`, the address of a backup, or a bucket or directory, for its newest backup.
   ///   - volume: The directory that the command will create. The download is next to it in the meantime,
   ///     or inside it if only that is writable, as at a mount point. Without one, it is a temporary file.
   /// - Throws: ``NodeError`` if the backup doesn't exist or can't be read, and `StoppedNodeDirectoryError` if it can't be
   ///   stored.
   init(_ source: String, beside volume: String?) throws {
-    guard source.contains("://") else {
+    guard source.contains("://") || source == "-" else {
       (file, isFetched) = (source, false)
       return
     }
     (file, isFetched) = (Self.path(beside: volume), true)
+    guard source != "-" else {
+      try Self.copyStandardInput(to: file)
+      return
+    }
     do throws(BackupError) {
       let address = try BackupLocation(source)
       let (place, name) =
@@ -52,6 +56,28 @@ package struct FetchedBackup {
   /// Removes the downloaded file.
   package func remove() {
     if isFetched { TemporaryFileCleanup.remove(file) }
+  }
+
+  /// A snapshot is read several times, which a pipe doesn't allow.
+  private static func copyStandardInput(to file: String) throws {
+    var piece = try StandardInput.take()
+    guard SnapshotFile.begins(piece) else {
+      throw StoppedNodeDirectoryError.unfit("standard input is not a snapshot file")
+    }
+    TemporaryFileCleanup.add(file)
+    do throws(StoreError) {
+      let copy = try SequentialFileWriter(draft: file)
+      while !piece.isEmpty {
+        try copy.append(piece[...])
+        guard let next = FileSystemCalls.read(1 << 20, from: STDIN_FILENO) else {
+          throw .failed("standard input cannot be read: \(systemReason())")
+        }
+        piece = next
+      }
+    } catch {
+      TemporaryFileCleanup.remove(file)
+      throw StoppedNodeDirectoryError.failed("\(error)")
+    }
   }
 
   private static func newest(in place: BackupLocation) throws(BackupError) -> String {

@@ -180,7 +180,7 @@ extension NamespacesCommand {
     var file: String
 
     func perform() throws {
-      let code = try WholeFileReader.smallFile(at: file == "-" ? "/dev/stdin" : file)
+      let code = try file == "-" ? WholeFileReader.smallInput() : WholeFileReader.smallFile(at: file)
       node.show(
         try node.ask(.load(library: code, into: scope.name)), "the library was loaded into the \(scope.title)"
       )

@@ -17,7 +17,8 @@ struct SnapshotCommand: ParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Verify and describe a snapshot file.")
 
     @Argument(
-      help: "The file, a backup, or a destination for its newest backup.", completion: .file(),
+      help: "The file, - for standard input, a backup, or a destination for its newest backup.",
+      completion: .file(),
       transform: ArgumentParsing.path)
     var file: String
 
@@ -38,7 +39,7 @@ struct SnapshotCommand: ParsableCommand {
 
     @Argument(
       help: ArgumentHelp(
-        "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for its latest moment, "
+        "The file, - for standard input, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for its latest moment, "
           + "with all archived writes."),
       completion: .file(), transform: ArgumentParsing.path)
     var source: String

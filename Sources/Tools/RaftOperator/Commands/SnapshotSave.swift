@@ -14,7 +14,9 @@ extension SnapshotCommand {
       discussion:
         "The file contains everything written before the command started. The cluster keeps running.")
 
-    @Argument(help: "The file. It must not exist yet.", transform: ArgumentParsing.path) var file: String
+    @Argument(
+      help: "The file, which must not exist yet, or - for standard output.", transform: ArgumentParsing.path)
+    var file: String
 
     @Option(
       name: .customLong("ip"),
@@ -40,6 +42,8 @@ extension SnapshotCommand {
     @Flag(help: "Print the result as a JSON object.")
     var json = false
 
+    private var isPiped: Bool { file == "-" }
+
     func validate() throws {
       guard NodeAddressParser.list(givenIP ?? "").count <= 1 else {
         throw ValidationError("--ip must name one node, which makes the copy")
@@ -48,7 +52,8 @@ extension SnapshotCommand {
     }
 
     func perform() throws {
-      guard access(file, F_OK) != 0 else {
+      if isPiped { try StandardOutput.checkIsRedirected() }
+      guard isPiped || access(file, F_OK) != 0 else {
         throw StoppedNodeDirectoryError.noVolume("\(file) already exists; choose another name")
       }
       let line = ProgressLine()
@@ -59,14 +64,26 @@ extension SnapshotCommand {
         try NodeRequestClient.takeCopy(at: ip, seconds: patience, isStale: stale).fields["data"] ?? .null
       let head = try head(taken)
       guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
-      let writer = try SnapshotFileWriter(file, head)
-      while writer.bytes < head.bytes {
-        let piece = try NodeRequestClient.piece(ofCopy: id, from: writer.bytes, at: ip, seconds: patience)
-        guard UInt64(piece.count) <= head.bytes - writer.bytes else { throw NodeError.unreadable(ip) }
-        try writer.add(piece)
-        line.tell("\(writer.bytes) of \(head.bytes) bytes")
+      func download(_ add: (Bytes) throws -> Void) throws {
+        var offset: UInt64 = 0
+        while offset < head.bytes {
+          let piece = try NodeRequestClient.piece(ofCopy: id, from: offset, at: ip, seconds: patience)
+          guard UInt64(piece.count) <= head.bytes - offset else { throw NodeError.unreadable(ip) }
+          try add(piece)
+          offset += UInt64(piece.count)
+          line.tell("\(offset) of \(head.bytes) bytes")
+        }
       }
-      try writer.finish()
+      if isPiped {
+        var encoder = SnapshotFileEncoder(head)
+        try StandardOutput.write(encoder.begin())
+        try download { try StandardOutput.write(encoder.add($0)) }
+        try StandardOutput.write(try encoder.finish())
+      } else {
+        let writer = try SnapshotFileWriter(file, head)
+        try download { try writer.add($0) }
+        try writer.finish()
+      }
       line.end()
       if stale, before?.provesComplete(upTo: head.last.index) != true {
         StandardError.write(
@@ -74,9 +91,11 @@ extension SnapshotCommand {
             + "If other nodes still run, save theirs too, and keep the file with the highest entry. "
             + "To load its keys into a running cluster: \(Words.command("raftnode", "import", file))")
       }
-      print(
+      let summary =
         json
-          ? head.json(file: file) : "\(file): all data up to entry \(head.last), \(head.bytes) bytes")
+        ? head.json(file: file)
+        : "\(isPiped ? "saved" : file): all data up to entry \(head.last), \(head.bytes) bytes"
+      if isPiped { StandardError.write(summary) } else { print(summary) }
     }
 
     private func head(_ fields: JSONValue) throws -> SnapshotFile.Head {

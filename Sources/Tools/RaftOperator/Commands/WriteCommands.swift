@@ -98,9 +98,9 @@ struct PutCommand: OperatorCommand {
   }
 
   private static func contents(of file: String) throws -> Bytes {
-    let bytes =
-      file == "-"
-      ? FileSystemCalls.contents(from: STDIN_FILENO, upTo: fileBytesMax + 1)
+    let bytes: Bytes? =
+      try file == "-"
+      ? StandardInput.contents(upTo: fileBytesMax + 1)
       : FileSystemCalls.contents(of: file, upTo: fileBytesMax + 1)
     guard let bytes else { throw UsageError("--file \(file) cannot be read: \(systemReason())") }
     guard bytes.count <= fileBytesMax else {

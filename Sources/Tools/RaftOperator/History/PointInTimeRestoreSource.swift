@@ -185,7 +185,7 @@ package struct PointInTimeRestoreSource {
     var file: BackupLocation?
     if !source.contains("://") {
       // A file in a destination is in its cluster's directory.
-      guard let resolved = realpath(source, nil) else { return [] }
+      guard source != "-", let resolved = realpath(source, nil) else { return [] }
       defer { free(resolved) }
       let parents = String(cString: resolved).split(separator: "/").dropLast()
       guard parents.last == "\(cluster)" else { return [] }
