@@ -89,7 +89,13 @@ final class RDBTransfer: @unchecked Sendable {
     do {
       let records = try download(copy, from: replica)
       nonisolated(unsafe) let file = try ScratchFile()
-      _ = try RDBExport(records) { try file.append($0[...]) }
+      let export = try RDBExport(records) { try file.append($0[...]) }
+      // The client can't learn what a file lacks, and would keep it as a backup.
+      guard export.omissions == 0 else {
+        throw StoppedNodeDirectoryError.unfit(
+          "an RDB file can't hold \(export.omittedKinds); raftnode snapshot save copies all data, "
+            + "and raftnode export all that Redis can load")
+      }
       loop.async { [self] in
         guard let client, !client.isOver else { return }
         client.connection.write(Bytes("$\(file.bytes)\r\n".utf8))

@@ -3,6 +3,7 @@ import RaftKVMachine
 import RaftRDB
 import RaftReplica
 import RaftStore
+import RaftText
 
 /// Turns a snapshot into a file that Redis loads.
 package struct RDBExport {
@@ -83,6 +84,22 @@ package struct RDBExport {
     if omissions > 0 { writer.write(note: "%left-out", "\(omissionText); raftnode export names them") }
     writer.finishFile()
     if let failure { throw failure }
+  }
+
+  /// The kinds of data that the file lacks, in words.
+  package var omittedKinds: String {
+    let names = otherNamespaces.prefix(3).map { $0.name.quotedName }.joined(separator: ", ")
+    let named = otherNamespaces.count
+    let kinds: [(count: Int, text: String)] = [
+      (named, "\(TextFormatting.count(named, "named namespace")) (\(names)\(named > 3 ? ", ..." : ""))"),
+      (filters, TextFormatting.count(filters, "Bloom filter")),
+      (expiringHashes, "the expiries of fields in \(TextFormatting.count(expiringHashes, "hash", "hashes"))"),
+      (
+        functions.omissions,
+        "\(TextFormatting.count(functions.omissions, "library", "libraries")) of namespaces"
+      ),
+    ]
+    return TextFormatting.list(kinds.filter { $0.count > 0 }.map(\.text))
   }
 
   private var omissionText: String {
