@@ -21,8 +21,8 @@ class Place:
         self.address = self.folder.as_uri()
         self.environment = {"TMPDIR": str(cluster.folder), "AWS_EC2_METADATA_DISABLED": "true"}
 
-    def run(self, *words: object, status: int = 0) -> subprocess.CompletedProcess[str]:
-        """Runs a command, which must end with `status`."""
+    def run(self, *words: object, status: int | tuple[int, ...] = 0) -> subprocess.CompletedProcess[str]:
+        """Runs a command, which must end with `status`, or with one of several."""
         addresses = ",".join(node.address for node in self.cluster.nodes if node.is_running)
         done = subprocess.run(
             [self.cluster.nodes[0].executable, *map(str, words)],
@@ -31,7 +31,7 @@ class Place:
             text=True,
             check=False,
         )
-        if done.returncode != status:
+        if done.returncode not in (status if isinstance(status, tuple) else (status,)):
             raise Violation(f"{words} has ended with {done.returncode}: {done.stdout[-2000:]}{done.stderr}")
         return done
 

@@ -225,7 +225,7 @@ def test_imported_keys_keep_their_lifetimes_across_a_correction(
             await_status(node, "raftnode clock correct")
             place.run("clock", "correct")
             words = {
-                "--undo": [place.address, "--undo", f"{revision}-latest", "--strict"],
+                "--undo": [place.address, "--undo", f"{revision}-latest"],
                 "--before": [place.address, "--before", revision],
                 "backup": [backup.as_uri()],
             }

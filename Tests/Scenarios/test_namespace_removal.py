@@ -147,7 +147,8 @@ def test_an_import_brings_a_removed_namespace_back(teams: Teams, way: str) -> No
     ]
 
     choice = f"{way} {revision} --namespace shop"
-    assert "left out: 1 setting, 1 library and 2 users of the namespace shop" in teams.restore(choice).stderr
+    keys_only = teams.restore(choice, status=int(way == "--undo"))
+    assert "left out: 1 setting, 1 library and 2 users of the namespace shop" in keys_only.stderr
     only_keys = {**before, "users": [], "libraries": [], "settings": {}}
     assert teams.show("shop") == only_keys
     assert "would restore: the user shop of shop" in teams.restore(f"{choice} --include all --dry-run").stdout
@@ -191,7 +192,7 @@ def test_an_import_leaves_alone_what_others_have_made_since(teams: Teams, tmp_pa
     (tmp_path / "who.lua").write_text(library("who", "newer"))
     teams.run("namespaces load-library shop", tmp_path / "who.lua")
     revision = teams.revision("--command delnamespace")
-    done = teams.restore(f"--undo {revision} --include all --strict", status=1)
+    done = teams.restore(f"--undo {revision} --include all", status=1)
     assert "incomplete for 1 library and 1 user" in done.stderr
     assert "newer" in teams.run("namespaces print-library shop who").stdout
     done = teams.restore(f"--before {revision} --namespace shop --include users", status=1)
@@ -224,10 +225,10 @@ def test_history_and_undo_keep_an_owner_within_its_namespace(teams: Teams) -> No
     assert listed("--by blog --all-writes") == [("publish", "blog"), ("copy", "blog"), ("move", "blog")]
     assert listed("--by root --command function") == [("function-load", None)]
 
-    teams.restore(f"--undo {first}-latest --by shop --include functions --strict")
+    teams.restore(f"--undo {first}-latest --by shop --include functions")
     assert (teams.shop.get("name"), call(teams.shop, "FCALL who 0")) == (b"key-of-shop", b"code-of-shop")
     assert (teams.libraries("shop"), teams.admin.get("copy")) == (["who"], None)
-    done = teams.restore(f"--undo {first}-latest --by root --command del,function --strict")
+    done = teams.restore(f"--undo {first}-latest --by root --command del,function", status=1)
     assert "not undone: 1 change of the cluster's" in done.stderr
     assert (teams.admin.get("copy"), teams.blog.get("copy")) == (b"first", b"key-of-blog")
 

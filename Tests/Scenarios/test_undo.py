@@ -136,7 +136,7 @@ def test_ten_keys_come_back_while_clients_write_and_the_leader_dies(raftnode: Pa
             good |= contents(client, "user:m*")
             undo = undoing(place, "--by", "deploy")
             with intercepting(leader, b"RPUSH", leader.kill) as proxy:
-                done = result(place, *undo, "--ip", f"{proxy},{follower.address}")
+                done = result(place, *undo, "--ip", f"{proxy},{follower.address}", status=1)
             assert (done["keys"], done["removed"], names(done["left_alone"])) == (11, 1, ["user:mended"])
             assert contents(client, "user:*") == good
             assert not contents(client, "made")
@@ -180,7 +180,7 @@ def test_no_write_of_another_client_is_lost(place: Place, client: RedisClient) -
     shutil.copytree(place.folder, copy := place.cluster.folder / "copy")
     send(client, "SET unstored 0")
     with intercepting(node, b"EXEC", lambda: send(client, "MSET racing 0 absent 2")) as proxy:
-        done = result(place, "import", copy.as_uri(), *undo[2:], "--ip", proxy)
+        done = result(place, "import", copy.as_uri(), *undo[2:], "--ip", proxy, status=1)
     assert names(done["left_alone"]) == ["absent", "gone", "racing", "s", "same", "unstored"]
     assert names(done["partly_undone"]) == ["between"]
     values = client.insist("MGET", "free", "same", "racing", "unstored", "absent", "gone").items
@@ -198,7 +198,7 @@ def test_a_later_write_counts_even_if_it_changed_nothing(place: Place, client: R
     place.run("delete", "json")
     client.insist("EVAL", release, 1, "lock", "token")
     client.insist("EVAL", "redis.call('del', 'hidden')", 0)
-    done = result(place, *undoing(place, "--by", "deploy"))
+    done = result(place, *undoing(place, "--by", "deploy"), status=1)
     assert names(done["left_alone"]) == ["admins", "hidden", "json", "lock", "session", "wrong"]
     assert all(key["revision"] for key in done["left_alone"])
     assert sorted(contents(client)) == [b"free", b"newer", b"read", b"wrong"]
@@ -218,11 +218,11 @@ def test_history_can_list_writes_that_changed_nothing(place: Place, client: Redi
     assert place.run("history", "admins", "--all-writes").stdout.endswith("admins  (no change)\n")
 
 
-def test_an_incomplete_undo_warns_and_can_fail(place: Place, client: RedisClient) -> None:
+def test_an_incomplete_undo_fails(place: Place, client: RedisClient) -> None:
     send(client, "SADD admins ada bob; SET free 1; FLUSHALL; SREM admins bob")
     undo = undoing(place, "--command", "flushall")
-    assert "incomplete for 1 key" in place.run(*undo, "-n", "default", "--json").stderr
-    place.run(*undo, "--strict", "--match", "admins", status=1)
+    assert "incomplete for 1 key" in place.run(*undo, "-n", "default", "--json", status=1).stderr
+    assert "undone: 0 keys" in place.run(*undo, "--match", "admins", status=1).stdout
     assert "incomplete" not in place.run(*undo, "--strict", "--match", "free").stderr
 
 
@@ -232,7 +232,7 @@ def test_a_script_that_takes_names_from_a_flushed_key_is_reported(place: Place, 
         send(script, "FLUSHALL")
     log_out = "for _, name in ipairs(redis.call('smembers', KEYS[1])) do redis.call('del', name) end"
     client.insist("EVAL", log_out, 1, "sessions:bob")
-    done = place.run(*undoing(place, "--by", "deploy"))
+    done = place.run(*undoing(place, "--by", "deploy"), status=1)
     assert "used a key that the accident changed" in done.stderr
     assert "with EVAL" in done.stdout and "may still be missing" in done.stdout
 
@@ -245,8 +245,8 @@ def test_writes_that_depend_on_the_accident_are_reported(place: Place, client: R
         send(script, "FLUSHDB")
     client.insist("EVAL", "return redis.call('keys', '*')", 0)
     undo = undoing(place, "--by", "deploy")
-    assert "a script has searched for keys" in place.run(*undo, "--dry-run").stderr
-    done = result(place, *undo)
+    assert "a script has searched for keys" in place.run(*undo, "--dry-run", status=1).stderr
+    done = result(place, *undo, status=1)
     sources = {key["key"]: key["depends_on"] for key in done["left_alone"]}
     assert sources == {"all": "team", "copy": "team", "counter": None}
     assert names(done["partly_undone"]) == ["flushed"]
@@ -269,7 +269,7 @@ def test_consumer_groups_are_part_of_the_key(place: Place, client: RedisClient) 
     undo = undoing(place, "--by", "deploy")
     listed = place.run("history", "taken", "--by", "deploy", "--json").stdout.splitlines()
     assert [json.loads(line)["command"] for line in listed] == ["xreadgroup", "xack", "xdel"]
-    done = result(place, *undo)
+    done = result(place, *undo, status=1)
     assert (done["left_alone"], names(done["partly_undone"])) == ([], ["added"])
     assert (deliveries("taken"), deliveries("added")) == ([b"1-0"], [])
 
@@ -293,9 +293,9 @@ def test_moved_data_stays_unless_it_returns(place: Place, client: RedisClient) -
         send(client, "MSET a 0 right 0 draft 0 db 0; RPUSH list 3; SADD set 3")
         send(script, "RPUSH list 4")
     undo = undoing(place, "--by", "deploy")
-    assert "free:to in default, has data moved from free" in place.run(*undo, "--match", "free:to").stdout
+    assert "free:to in default, has data moved from free" in place.run(*undo, "--match", "free:to", status=1).stdout
     with intercepting(node, b"EXEC", lambda: send(client, "SET racing 0")) as proxy:
-        done = result(place, *undo, "--ip", proxy)
+        done = result(place, *undo, "--ip", proxy, status=1)
     kept = {key["key"]: key["moved_from"] for key in done["left_alone"] if key["moved_from"]}
     assert kept == {"left": "right", "db": "db"} | {f"{key}:to": key for key in ("a", "racing", "list", "set")}
     values = client.insist("MGET", "a:to", "left", "racing:to", "free", "live").items
@@ -314,7 +314,8 @@ def test_only_its_own_change_stops_a_large_absent_key(place: Place, client: Redi
     client.insist("DEL", "long")
     undo = undoing(place, "--command", "del")
     with intercepting(place.cluster.nodes[0], b"RPUSH", meanwhile) as proxy:
-        assert names(result(place, *undo, "--ip", proxy)["left_alone"]) == ["long"] * is_taken
+        done = result(place, *undo, "--ip", proxy, status=int(is_taken))
+    assert names(done["left_alone"]) == ["long"] * is_taken
     assert client.insist("GET", "long").text == b"1" if is_taken else contents(client) == good
 
 

@@ -53,7 +53,7 @@ package struct ImportCommand: OperatorCommand {
   )
   var privateFunctions = false
 
-  @Flag(help: "Make a single copy of only the given shard of a Redis Cluster.")
+  @Flag(help: "Make a single copy of only the given shard of a Redis Cluster, from its server or its file.")
   var oneShard = false
 
   @Option(
@@ -94,8 +94,8 @@ package struct ImportCommand: OperatorCommand {
   }
 
   package func validate() throws {
-    guard try !oneShard || RedisSourceURL(source) != nil else {
-      throw UsageError("--one-shard needs a server: redis://HOST:PORT")
+    guard !oneShard || !BackupImport.takes(source) else {
+      throw UsageError("--one-shard needs a file or a server of Redis")
     }
     guard !oneShard || !follow && !compare else {
       throw UsageError("--one-shard makes a single copy; --follow and --compare must reach all shards")

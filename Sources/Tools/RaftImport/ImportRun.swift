@@ -26,8 +26,22 @@ struct ImportRun {
   func take(_ data: RedisDataFiles) throws -> Bool {
     defer { for warning in data.warnings { line.warn(warning) } }
     if command.compare { return try compare { try $0.compare(data) } && !data.isPartial }
-    return try load([data], databases: nil, isCluster: data.notes.isShard, isOneShard: data.notes.isShard)
-      && !data.isPartial
+    let isShard = data.notes.isShard
+    let gap = try permitted(
+      isShard && !command.oneShard ? "the file is from one shard of a Redis Cluster" : nil)
+    let isLoaded = try load([data], databases: nil, isCluster: isShard, isOneShard: isShard)
+    if let gap { line.warn(gap) }
+    return isLoaded && gap == nil && !data.isPartial
+  }
+
+  /// Returns the warning for a source that may be only one shard.
+  ///
+  /// Counter-example to going on with --flush: one shard replaces a complete copy.
+  private func permitted(_ gap: String?) throws(UsageError) -> String? {
+    guard let gap else { return nil }
+    let text = "\(gap). To import each shard by itself, add --one-shard"
+    guard !command.flush else { throw UsageError("\(text). Nothing was written") }
+    return text
   }
 
   func take(_ server: RedisSourceURL) throws -> Bool {
@@ -67,26 +81,23 @@ struct ImportRun {
     let isLoaded = try load(
       try files.map(check), databases: nil, isCluster: source.isCluster,
       isOneShard: gap != nil || command.oneShard)
-    if let gap { line.warn(gap.warning) }
-    return isLoaded && gap?.isCertain != true
+    if let gap { line.warn(gap) }
+    return isLoaded && gap == nil
   }
 
-  /// Returns why only the given server is copied, and whether other shards are known to exist.
-  private func addOtherShards(to source: ImportSourceShards) throws -> (warning: String, isCertain: Bool)? {
+  /// Returns why only the given server is copied, although it may have other shards.
+  private func addOtherShards(to source: ImportSourceShards) throws -> String? {
     guard source.probes[0].mode != nil else {
-      return (
-        "the source refuses INFO and HELLO. If it's part of a Redis Cluster, only this shard is imported",
-        false
-      )
+      return try permitted(
+        "the source refuses INFO and HELLO, so it may be only one shard of a Redis Cluster")
     }
-    let start = "only one shard of the Redis Cluster is imported"
-    // Scripts for version 0.4 import each primary in turn, as a user without these permissions.
     guard try !source.isCluster || source.mayListShards() else {
-      return ("\(start). Import each other primary too, or allow INFO and CLUSTER NODES", false)
+      return try permitted(
+        "the source is one shard of a Redis Cluster, and the others need INFO and CLUSTER NODES")
     }
     // Counter-example to going on with --flush: one shard is down, and another one replaces a complete copy.
     do { try source.addOtherShards() } catch let error as NodeError where !command.flush {
-      return ("\(start): \(error)", true)
+      return "only one shard of the Redis Cluster is imported: \(error)"
     }
     return nil
   }

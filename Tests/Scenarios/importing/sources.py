@@ -112,7 +112,9 @@ def shards_in_turn(stage: Stage) -> None:
     for rights in ("+psync +replconf", FEW_RIGHTS):
         node.insist("FLUSHALL")
         for server in (first, second):
-            assert "one shard" in stage.run("import", as_user(server, rights))
+            assert "one shard" in stage.run("import", as_user(server, rights), status=1)
+        assert "--one-shard" in stage.run("import", as_user(first, rights), "--flush", status=64)
+        stage.run("import", as_user(first, rights), "--one-shard")
         assert strings(node) == own | rest
     assert "CLUSTER NODES" in stage.run("import", as_user(first, FEW_RIGHTS), "--follow", "--flush", status=75)
     second.process.kill()

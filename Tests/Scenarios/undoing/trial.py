@@ -134,7 +134,10 @@ class Trial:
         # A few seeds might have no change to undo, which the command refuses.
         self.real.run([Step("harness", is_deploy=True, commands=[["UNLINK", "mark"]])])
         words = ["import", self.place.address, "--undo", f"{first}-latest", *choice, "--json"]
-        report = json.loads(self.place.run(*words).stdout)
+        done = self.place.run(*words, status=(0, 1))
+        report = json.loads(done.stdout)
+        if report["not_imported"] or done.returncode != bool(report["left_alone"] or report["partly_undone"]):
+            yield f"the undo has ended with {done.returncode}: {done.stdout}{done.stderr}"
         self.real.reclaim()
         after, wanted = self.real.views(self.namespaces), self.model.views(self.namespaces)
         alone, partly = listed(report["left_alone"]), listed(report["partly_undone"])
@@ -153,7 +156,7 @@ class Trial:
             if not is_right:
                 values = f"before the undo {before.get(key)}\nafter it {after.get(key)}\nmodel {wanted.get(key)}"
                 yield f"seed {story.seed}, {choice[0]}: {key} is {outcome}\n{values}\n{story}\nevents {self.events}"
-        self.place.run(*words)
+        self.place.run(*words, status=(0, 1))
         self.real.reclaim()
         again = self.real.views(self.namespaces)
         if changed := [key for key in sorted({*again, *after}) if again.get(key) != after.get(key)]:

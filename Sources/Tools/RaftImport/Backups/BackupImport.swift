@@ -14,11 +14,11 @@ struct BackupImport: ParsableArguments {
   @Option(
     help: ArgumentHelp(
       "Undo only the changes of these revisions: FIRST, FIRST-LAST or FIRST-latest; see raftnode history. "
-        + "Keys that others have written since are listed, and left alone.", valueName: "revisions"),
+        + "Keys that others have written since are listed and left alone, and the exit status is then 1.",
+      valueName: "revisions"),
     transform: BackupImport.revisions)
   var undo: ClosedRange<UInt64>?
-  @Flag(help: "With --undo: exit with status 1 if a key is left alone, or only partly undone.") var strict =
-    false
+  @Flag(help: "Has no effect, because an incomplete undo always exits with status 1.") var strict = false
   @OptionGroup var authors: ChangeAuthorFilter
   @OptionGroup var keys: KeyFilterOptions
   @Option(
@@ -64,7 +64,6 @@ struct BackupImport: ParsableArguments {
   /// Checks that the options fit a source, and returns whether it is raftnode's own.
   func check(_ source: String, hasRedisOptions: Bool) throws(UsageError) -> Bool {
     guard undo != nil || !authors.isGiven else { throw UsageError("--by and --command need --undo") }
-    guard undo != nil || !strict else { throw UsageError("--strict needs --undo") }
     guard undo == nil || !moment.isGiven else {
       throw UsageError("give only one of --undo, --at and --before")
     }
@@ -104,9 +103,14 @@ struct BackupImport: ParsableArguments {
       let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
       let intent =
         "This undoes \(TextFormatting.count(plan.count, "change")), the first of \(Self.age(plan.time, by: clock))."
-      return try write(into: target, clock, json: node.json, intent, items: included(plan.namespaceItems)) {
+      try write(into: target, clock, json: node.json, intent, items: included(plan.namespaceItems)) {
         try plan.visitKeys($0.add, settle: $0.settleAll)
       }
+      // Any --include is the user's own choice of what to undo.
+      guard !plan.leavesSharedChanges, include != nil || plan.namespaceItems.isEmpty else {
+        throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
+      }
+      return
     }
     let destination = try namespace.map { name in
       guard let found = NumberedDatabases.namespace(named: Bytes(name.utf8), among: target.databaseCount)
@@ -194,9 +198,9 @@ struct BackupImport: ParsableArguments {
     if !conflicts.isEmpty, !dryRun {
       fflush(nil)
       StandardError.write(
-        "raftnode: warning: the undo is incomplete for \(conflicts.joined(separator: ", "))")
+        "raftnode: the undo is incomplete for \(conflicts.joined(separator: ", "))")
     }
-    guard tally.refusedCount == 0, !strict || conflicts.isEmpty else {
+    guard tally.refusedCount == 0, conflicts.isEmpty else {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
   }

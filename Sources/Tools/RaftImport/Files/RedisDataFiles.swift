@@ -42,9 +42,6 @@ final class RedisDataFiles {
           + "missing; import the whole directory with --flush"
       )
     }
-    if notes.isShard {
-      warnings.append("\(path) is from one shard of a Redis Cluster; import the others too")
-    }
   }
 
   /// - Parameter files: A base or commands, and then further commands.

@@ -71,7 +71,7 @@ struct ScanCommand: OperatorCommand {
   @Option(
     name: .shortAndLong, "The maximum number of keys to print; 0 for all.", valueName: "count",
     read: QuantityParser.count)
-  var limit = 1_000
+  var limit = 0
   @Argument(help: "The prefix. (default: all keys)") var prefix = ""
 
   /// The maximum number of keys per request.

@@ -51,6 +51,26 @@ struct ClusterBackupDestination {
   /// The longest time until a change is stored, in milliseconds.
   var lag: UInt64 { UInt64(view.log["lag"]?.integer(UInt32.self) ?? 0) * 1_000 }
 
+  /// The reason why changes aren't stored.
+  var reasonForLag: String {
+    guard view.log != .null else { return "the schedule keeps no log archive" }
+    return view.log["failure"]?.string ?? "that takes up to \(TextFormatting.time(lag))"
+  }
+
+  /// Returns the addresses of the clusters that this one continues, unless its own backups reach back to a time.
+  func predecessors(withChangesSince time: UInt64) throws -> [String] {
+    let oldest = try LogArchive(at: try BackupLocation(address)).oldestBackup()
+    guard time < oldest.time, let place = view.place else { return [] }
+    let destination = try BackupLocation(place)
+    let clusters = BackedUpCluster.listed(in: try destination.open().names(below: ""))
+    guard let position = clusters.firstIndex(where: { $0.id == "\(oldest.cluster)" }) else { return [] }
+    let own = clusters[position]
+    let isRestored = oldest.term.isOfSuccessor
+    return clusters.indices.filter {
+      clusters[$0].successor == own.id || isRestored && $0 < position && clusters[$0].name == own.name
+    }.map { "\(destination)/\(clusters[$0].id)" }
+  }
+
   /// The last entry that is stored; nil if the schedule stores no log.
   var storedIndex: UInt64? { view.log["index"]?.integer(UInt64.self) }
 

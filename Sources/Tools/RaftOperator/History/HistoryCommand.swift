@@ -12,9 +12,9 @@ struct HistoryCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "history", abstract: "List the changes in the log archive.",
     discussion: """
-      With a backup destination, it works without the cluster. It replays the log, so --since makes it faster. \
-      If a segment of the log is missing or \
-      damaged, also at its end, the command names it, and exits with status 1.
+      Without a destination, it first waits until the cluster has archived its latest changes. With one, it works without the \
+      cluster. It replays the log, so --since makes it faster. If the list may lack changes, as when a segment of the log is \
+      missing, the command says why, and exits with status 1.
       """)
 
   @Argument(help: "s3://BUCKET/PREFIX, or file:///DIRECTORY. (default: that of the schedule at --ip)")
@@ -54,22 +54,28 @@ struct HistoryCommand: OperatorCommand {
       StandardError.write(
         "raftnode: \(place.shellWord) is read as a key; a destination begins with s3:// or file://")
     }
-    let scheduled = hasPlace ? nil : try ClusterBackupDestination(of: node)
+    var scheduled = hasPlace ? nil : try ClusterBackupDestination(of: node)
     let place = scheduled?.address ?? place ?? ""
     let skew = hasPlace || since == nil && until == nil ? nil : ClusterTimeOffset(of: node)
     let start = first.map { skew?.convert($0, of: "--since") ?? $0.milliseconds } ?? 0
     let end = last.map { skew?.convert($0, of: "--until") ?? $0.milliseconds }
     let point = end.map { RestorePoint.at(milliseconds: $0) } ?? .latest
-    var isWhole = try PointInTimeRestoreSource.reading(place) {
-      try list(place, from: start, to: point, expecting: scheduled?.storedIndex)
+    let lacksChanges = scheduled?.awaitChanges(through: end ?? .max)
+    let (hasNoGap, formers) = try PointInTimeRestoreSource.reading(place) {
+      (
+        try list(place, from: start, to: point, expecting: scheduled?.storedIndex),
+        try scheduled?.predecessors(withChangesSince: start) ?? []
+      )
     }
-    if let scheduled, scheduled.lacksChanges(through: end ?? .max) == true {
-      let failure = scheduled.view.log["failure"]?.string
-      let reason = failure ?? "that takes up to \(TextFormatting.time(scheduled.lag))"
-      StandardError.write("raftnode: later changes are not archived yet: \(reason)")
-      if failure != nil { isWhole = false }
+    var omissions = formers.map {
+      "a failover or a restore has made this cluster, so earlier changes are in another log archive: "
+        + TextFormatting.command("raftnode", "history", $0)
     }
-    guard isWhole else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+    if let scheduled, lacksChanges ?? (end == nil) {
+      omissions.append("later changes are not archived: \(scheduled.reasonForLag)")
+    }
+    for text in omissions { StandardError.write("raftnode: \(text)") }
+    guard hasNoGap, omissions.isEmpty else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 
   /// Prints the changes. After a gap, it continues from the next backup. Returns whether there was no gap.

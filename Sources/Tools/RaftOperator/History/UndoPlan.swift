@@ -41,6 +41,9 @@ package final class UndoPlan {
     choice.match == nil ? Array(belongings.changed.values) : []
   }
 
+  /// Whether the chosen changes include some of the whole cluster, which an undo never reverts.
+  package var leavesSharedChanges: Bool { belongings.sharedCount > 0 && !choice.isGiven }
+
   /// - Parameter node: The cluster that should first store its latest changes. A write that has found nothing to change
   ///   leaves no mark on its key, so only the log tells of it.
   package init(
@@ -172,7 +175,7 @@ package final class UndoPlan {
         "no change up to \(replay.reachedText) matches the options; see raftnode history")
     }
     line.warn("changes to undo: \(count); searched to \(replay.reachedText)")
-    if belongings.sharedCount > 0, !choice.isGiven {
+    if leavesSharedChanges {
       let changes = TextFormatting.count(belongings.sharedCount, "change")
       line.warn("not undone: \(changes) of the cluster's users, settings or shared functions")
     }
