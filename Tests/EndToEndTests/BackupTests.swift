@@ -36,7 +36,9 @@ extension EndToEnd {
         #expect(try operate(["backup", "now"] + ip).errors.contains("there is no schedule"))
         let place = kind == .moto ? "s3://default" : "s3://default/some/where"
         let test = try operate(["backup", "test", place] + ip)
-        #expect(test.end == .exited(0) && test.output.matches(of: /work/).count == 3, "\(test)")
+        // pys3local has no multipart uploads, so it takes only small backups.
+        let (end, verdict): (Int32, String) = kind == .moto ? (0, "work") : (1, "uploaded in parts")
+        #expect(test.end == .exited(end) && test.output.ranges(of: verdict).count == 3, "\(test)")
         #expect(try store.objects().isEmpty)
 
         let schedule = try operate(["backup", "schedule", place, "--every", "1h", "--keep", "3"] + ip)

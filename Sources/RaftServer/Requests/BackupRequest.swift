@@ -9,7 +9,7 @@ package enum BackupRequest: Hashable, Sendable {
   case show(isStale: Bool)
   /// Changes the schedule or starts a backup.
   case change(BackupChange)
-  /// Tests a place by writing, reading, and deleting a small object from this node; nil for the place in the
+  /// Tests a place by doing there what a backup does, from this node; nil for the place in the
   /// schedule. Nodes that get the same token find out whether they share the place, until one `clears` it.
   case test(place: String?, token: UInt64? = nil, clears: Bool = false)
 }

@@ -11,8 +11,8 @@ final class S3Client {
     var method: String
     var key = ""
     var query: [(name: String, value: String)] = []
-    /// The root element expected in the response, or nil if anything is allowed. A truncated response does
-    /// not count.
+    /// The beginning of the name of the response's root element, or nil if anything is allowed. A truncated
+    /// response does not count.
     var answer: String?
     /// Further header fields, with names in lower case.
     var fields: [(String, String)] = []
@@ -70,7 +70,7 @@ final class S3Client {
       if let error = BackupError.ofAnswer(head, content, to: "\(endpoint)") { throw note(error, head) }
       if let expected = request.answer {
         let answer = S3ResponseXML(content)
-        guard answer.root == expected, answer.isWhole else {
+        guard answer.root.hasPrefix(expected), answer.isWhole else {
           throw BackupError(
             "\(endpoint) does not answer \(request.method) with a complete \(expected)", isPassing: true)
         }

@@ -124,8 +124,9 @@ final class MultipartUpload: BackupObjectWriter {
     }
     let body = Bytes("<CompleteMultipartUpload>\(parts.joined())</CompleteMultipartUpload>".utf8)
     do throws(BackupError) {
+      // Amazon ends that name with `Result`, and some other servers with `Response`.
       _ = try client.send(
-        .init("POST", key, [("uploadId", upload)], answering: "CompleteMultipartUploadResult"), body)
+        .init("POST", key, [("uploadId", upload)], answering: "CompleteMultipartUpload"), body)
     } catch {
       // An earlier attempt may have succeeded although its response was lost. The size of the object shows
       // whether it did.

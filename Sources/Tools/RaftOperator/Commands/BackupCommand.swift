@@ -130,8 +130,10 @@ struct BackupCommand: ParsableCommand {
   struct Test: OperatorCommand {
     static let configuration = CommandConfiguration(
       abstract:
-        "Check that every node can write, read and delete a small object, and that all share the destination.",
-      discussion: "Exits with status 1 if one of them cannot.")
+        "Check that every node can do what a backup does, and that all share the destination.",
+      discussion:
+        "Each node writes, reads, lists and deletes an object, and uploads 16 MiB in parts. Exits with status 1 if one of them cannot."
+    )
 
     @OptionGroup var node: NodeConnectionOptions
     @Argument(help: "The bucket or directory. (default: that of the schedule)") var place: String?
