@@ -180,7 +180,7 @@ def test_no_write_of_another_client_is_lost(place: Place, client: RedisClient) -
     shutil.copytree(place.folder, copy := place.cluster.folder / "copy")
     send(client, "SET unstored 0")
     with intercepting(node, b"EXEC", lambda: send(client, "MSET racing 0 absent 2")) as proxy:
-        done = result(place, "import", copy.as_uri(), *undo[2:], "--ip", proxy, status=1)
+        done = result(place, "import", copy.as_uri(), *undo[2:], "--force", "--ip", proxy, status=1)
     assert names(done["left_alone"]) == ["absent", "gone", "racing", "s", "same", "unstored"]
     assert names(done["partly_undone"]) == ["between"]
     values = client.insist("MGET", "free", "same", "racing", "unstored", "absent", "gone").items

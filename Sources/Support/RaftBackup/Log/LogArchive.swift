@@ -37,6 +37,9 @@ package struct LogArchive {
     (self.store, self.folder) = (store, folder)
   }
 
+  /// The last entry that is known to have been stored; 0 if there is none.
+  package var lastIndex: UInt64 { end ?? 0 }
+
   package var hasSegments: Bool { end != nil || !pieces.isEmpty }
 
   /// Returns the newest backup whose last command satisfies a condition, which must also hold for all earlier ones.

@@ -19,6 +19,11 @@ struct BackupImport: ParsableArguments {
     transform: BackupImport.revisions)
   var undo: ClosedRange<UInt64>?
   @Flag(help: "Has no effect, because an incomplete undo always exits with status 1.") var strict = false
+  @Flag(
+    help:
+      "With --undo: take the log archive as it is, even without the latest writes. Keys that others have removed since may come back."
+  )
+  var force = false
   @OptionGroup var authors: ChangeAuthorFilter
   @OptionGroup var keys: KeyFilterOptions
   @Option(
@@ -64,6 +69,7 @@ struct BackupImport: ParsableArguments {
   /// Checks that the options fit a source, and returns whether it is raftnode's own.
   func check(_ source: String, hasRedisOptions: Bool) throws(UsageError) -> Bool {
     guard undo != nil || !authors.isGiven else { throw UsageError("--by and --command need --undo") }
+    guard undo != nil || !force else { throw UsageError("--force needs --undo") }
     guard undo == nil || !moment.isGiven else {
       throw UsageError("give only one of --undo, --at and --before")
     }
@@ -100,7 +106,8 @@ struct BackupImport: ParsableArguments {
     let target = try ImportTarget(node)
     let clock = ClusterTimeOffset(of: node)
     if let undo {
-      let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
+      let plan = try UndoPlan(
+        undo, at: source, keys: keys, authors: authors, awaiting: dryRun || force ? nil : node)
       let intent =
         "This undoes \(TextFormatting.count(plan.count, "change")), the first of \(Self.age(plan.time, by: clock))."
       try write(into: target, clock, json: node.json, intent, items: included(plan.namespaceItems)) {

@@ -44,8 +44,7 @@ package final class UndoPlan {
   /// Whether the chosen changes include some of the whole cluster, which an undo never reverts.
   package var leavesSharedChanges: Bool { belongings.sharedCount > 0 && !choice.isGiven }
 
-  /// - Parameter node: The cluster that should first store its latest changes. A write that has found nothing to change
-  ///   leaves no mark on its key, so only the log tells of it.
+  /// - Parameter node: The cluster whose latest writes the log archive must have; nil to take the archive as it is.
   package init(
     _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyFilterOptions, authors: ChangeAuthorFilter,
     awaiting node: NodeConnectionOptions?
@@ -54,16 +53,9 @@ package final class UndoPlan {
       keys, try ScratchFile(), UndoKeyChangeTracker(revisions, keys: keys, authors: authors)
     )
     belongings = UndoNamespaceItemTracker(revisions, keys: keys, authors: authors)
-    var scheduled = node.flatMap { ClusterBackupDestination(place, of: $0) }
-    let lacksChanges = scheduled?.awaitChanges(through: .max)
-    if lacksChanges == true {
-      StandardError.write(
-        "raftnode: warning: the cluster's latest changes are not archived, so they are not undone, "
-          + "and what others have removed since may come back")
-    } else if lacksChanges == nil, node != nil {
-      StandardError.write(
-        "raftnode: warning: the cluster doesn't archive its log to this destination, "
-          + "so what others have removed after the archive's end may come back")
+    if let node, let obstacle = try ArchiveCatchUp(place: place, node: node, namespace: keys.only).obstacle()
+    {
+      throw NodeError.notInTime(Self.refusal(obstacle))
     }
     let log = try PointInTimeRestoreSource.reading(place) { try PointInTimeRestoreSource.log(at: place) }
     let base = try PointInTimeRestoreSource.reading(place) {
@@ -72,8 +64,8 @@ package final class UndoPlan {
     let search = try PointInTimeReplay(log, from: base, to: .latest)
     var past = try PointInTimeRestoreSource(place, replay: search, beside: nil)
     defer { past.copy.remove() }
-    try findKeys(in: past, search, isWhole: lacksChanges == false)
-    if lacksChanges == nil, let newest = try log.backup(beyond: search) {
+    try findKeys(in: past, search, isWhole: node != nil)
+    if node == nil, let newest = try log.backup(beyond: search) {
       StandardError.write(
         "raftnode: warning: the log archive ends before \(newest.name), so later writes may be overlooked")
     }
@@ -87,6 +79,10 @@ package final class UndoPlan {
     accident.influence.resolve(existing: existing)
     uncertain = Set(
       accident.influence.affectedKeys.filter { accident.course(of: $0).map { $0.later != nil } ?? true })
+  }
+
+  private static func refusal(_ reason: String) -> String {
+    "\(reason). An undo could bring back what others have removed since, so nothing was written. To undo anyway, add --force"
   }
 
   /// Visits the keys that the accident has changed.
@@ -162,6 +158,7 @@ package final class UndoPlan {
       guard replay.reached.revision >= revisions.upperBound else {
         throw StoppedNodeDirectoryError.unfit("\(text); only changes up to there can be undone")
       }
+      guard !isWhole else { throw StoppedNodeDirectoryError.unfit(Self.refusal(text)) }
       line.warn("warning: \(text); a key that others have removed since then may come back")
     }
     guard isWhole || revisions.upperBound == .max || replay.reached.revision >= revisions.upperBound else {
