@@ -45,10 +45,9 @@ extension EndToEnd {
       try await withNode { node in
         #expect(try node.ask("\u{FEFF}" + Request.put("a", "1")).isSuccess)
         for (fields, warning) in [
-          (#""type":"put","key":"a","value":2,"TTL":60"#, "'TTL' is ignored; did you mean 'ttl'?"),
-          (#""type":"put","key":"a","value":2,"ifAbsent":true"#, "did you mean 'if_absent'?"),
+          (#""type":"put","key":"a","value":2,"ttl":60,"TTL":6"#, "'TTL' is ignored; did you mean 'ttl'?"),
           (#""type":"get","key":"a","namspace":"n""#, "did you mean 'namespace'?"),
-          (#""type":"batch","ops":[{"type":"put","key":"a","value":{"ex":1},"nx":true}]"#, "'nx'"),
+          (#""type":"batch","ops":[{"type":"put","key":"a","value":{"ex":1},"amount":1}]"#, "'amount'"),
         ] {
           let answer = try node.ask("{\(fields)}")
           #expect(answer.isSuccess && answer.text.contains(warning), "\(answer.text)")

@@ -121,6 +121,9 @@ struct JSONRequest: Hashable, Sendable {
     let bytes =
       document.text.count + document.members.count * JSONDocument.memberBytes + operation.overheadBytes
     template = JSONReplyContext(kind: kind, document: document, bytes: bytes)
+    if let text = MisspelledFieldDetector.refusal(of: document, kind, hasWarning: template.warning != nil) {
+      throw fields.refusal(.misspelledField, text)
+    }
   }
 
   /// Returns the request, or the reason why the document isn't one.

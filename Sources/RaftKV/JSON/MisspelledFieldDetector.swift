@@ -1,13 +1,14 @@
 import RaftCore
 
 /// Notices fields that a request ignores although their sender clearly meant a known one, such as `TTL` or
-/// `ifAbsent`. Clients may send fields of their own, so the request still runs.
+/// `ifAbsent`. A write would then do something else than its sender wants, so it is refused. Clients may send
+/// fields of their own, so any other request still runs, with a warning.
 enum MisspelledFieldDetector {
   /// The fields that change what a request does, the most frequent first.
   private static let fields: [StaticString] = [
     "type", "key", "value", "namespace", "keep", "ttl", "session", "seq", "acked", "version", "if_absent",
     "if_value", "if_version", "by", "ops", "consistency", "prefix", "from", "to", "limit", "cursor", "values",
-    "progress", "auth",
+    "progress", "auth", "renewable",
   ]
   private static let spellings = fields.map { (name: "\($0)", letters: letters(ArraySlice("\($0)".utf8))) }
 
@@ -43,6 +44,66 @@ enum MisspelledFieldDetector {
     return meant.map {
       "the field '\(String(decoding: name, as: UTF8.self))' is ignored; did you mean '\($0)'?"
     }
+  }
+
+  // MARK: - Writes
+
+  /// Returns why a write is refused: it has a misspelled form of one of its fields, and lacks the real one.
+  ///
+  /// - Parameter hasWarning: Whether ``text(for:_:)`` has found anything. Without that, a write of keys needs no second look.
+  static func refusal(of document: JSONDocument, _ kind: JSONRequest.Kind, hasWarning: Bool) -> String? {
+    switch kind {
+    case .put, .delete, .incr, .batch: guard hasWarning else { return nil }
+    case .config, .session, .lease, .transfer, .member, .site, .user, .backup: break
+    default: return nil
+    }
+    let names = document.members.map { document.text[$0.name].dropFirst().dropLast() }
+    var own = writeFields(of: kind)
+    if kind == .config, document["value"] == nil { own = ["value"] }
+    if [.put, .delete, .incr, .batch].contains(kind) {
+      own += ["session", "version", "keep", "auth"] + (document["session"] == nil ? [] : ["seq", "acked"])
+    }
+    if let text = mistake(among: names, for: own) { return text }
+    guard kind == .batch else { return nil }
+    for (number, operation) in (document["ops"]?.elements ?? []).enumerated() {
+      let own = operation["type"]?.string.flatMap(JSONRequest.Kind.init).map(writeFields) ?? []
+      if let text = mistake(among: operation.names ?? [], for: own) { return "operation \(number): \(text)" }
+    }
+    return nil
+  }
+
+  /// Returns the optional fields that decide what a request changes, or whether it changes anything.
+  private static func writeFields(of kind: JSONRequest.Kind) -> [String] {
+    let ofKeys = ["namespace", "if_absent", "if_value", "if_version"]
+    return switch kind {
+    case .put: ofKeys + ["ttl", "renewable"]
+    case .delete: ofKeys
+    case .incr: ofKeys + ["by"]
+    case .batch: ["namespace"]
+    case .config: ["namespace", "name"]
+    case .session: ["close"]
+    case .lease: ["on"]
+    case .transfer: ["addr"]
+    case .member: ["with"]
+    case .site: ["force"]
+    case .user: ["action", "rules"]
+    case .backup: ["action", "to", "lag"]
+    default: []
+    }
+  }
+
+  private static func mistake(among names: [ArraySlice<UInt8>], for fields: [String]) -> String? {
+    let absent = fields.filter { field in !names.contains { $0.elementsEqual(field.utf8) } }
+    let spelled = absent.map { (name: $0, letters: letters(ArraySlice($0.utf8))) }
+    for name in names where name.count <= 16 {
+      let typed = letters(name)
+      let synonym = synonyms[String(decoding: typed, as: UTF8.self)]
+      guard let meant = spelled.first(where: { $0.name == synonym || isSlip(typed, of: $0.letters) }) else {
+        continue
+      }
+      return "there is no field '\(String(decoding: name, as: UTF8.self))'; did you mean '\(meant.name)'?"
+    }
+    return nil
   }
 
   private static func letters(_ name: ArraySlice<UInt8>) -> Bytes {
