@@ -92,12 +92,13 @@ def test_a_node_without_a_majority(raftnode, style):
                 assert client.pipeline([*SWIFT_GREETING, ["SET", "a", 1]])[-1].raw.startswith(b"-TRYAGAIN")
             if style == "tryagain":
                 # A leader that has stepped down by then hasn't appended the write.
-                assert writer.read().text == b"before" and writer.read().raw.startswith((b"-UNKNOWN", refusal))
-                return
-            assert writer.read().text == b"before"
-            assert {client.input.readline()[: len(refusal)] for client in (writer, taker)} <= {b"", refusal}
-            with pytest.raises(redis.BusyLoadingError):
-                redis.Redis(port=leader.port, retry=Retry(NoBackoff(), 0)).set("a", 1)
+                assert writer.read().text == b"before"
+                assert all(client.read().raw.startswith((b"-UNKNOWN", refusal)) for client in (writer, taker))
+            else:
+                assert writer.read().text == b"before"
+                assert {client.input.readline()[: len(refusal)] for client in (writer, taker)} <= {b"", refusal}
+                with pytest.raises(redis.BusyLoadingError):
+                    redis.Redis(port=leader.port, retry=Retry(NoBackoff(), 0)).set("a", 1)
         # This write follows the two pops, so they have run.
         eventually("a write succeeds", lambda: not witness.call("SET", "a", 1).is_error)
         jobs = ["LRANGE", "jobs", 0, -1]

@@ -125,6 +125,14 @@ extension BaseClientHandler {
       if let grant { admission.release(grant) }
       return pass(.failure(.notExecuted(isOver ? .stopping : .dataFull)), to: recipient)
     }
+    if let reclaimer {
+      let write = FollowedWrite(of: self, reclaimer) { [self] result in
+        if let grant { admission.release(grant) }
+        if case .failure = result { noteFailure() } else { claimOutcome() }
+        pass(result, to: recipient)
+      }
+      return write.submit(command)
+    }
     replica.submit(command, once: stamp, for: 1, within: nil, on: terms) { [self] in
       let result = KeyValueReplica.outcome(in: $0)
       claimOutcome()

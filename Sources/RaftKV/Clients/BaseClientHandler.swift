@@ -40,6 +40,10 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
   final var admittedBytes = 0
   /// The time at which its latest write began, by the clock of ``admission``.
   final var writeStart = Ticks.zero
+  /// Set while its write takes elements that must not get lost; see ``FollowedWrite``.
+  final var reclaimer: FollowedWrite.Reclaimer?
+  /// The time at which its input ended, in milliseconds.
+  private(set) var inputEnd: UInt64?
   /// Whether its calls are in a shared group of writes.
   final var isSharingWrite = false
   /// The time at which reading was last resumed, in milliseconds.
@@ -106,7 +110,10 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
   /// Handles bytes from the client.
   func received(_ bytes: Bytes, on connection: StreamConnection) {}
   /// Handles the end of the client's input. The client may still read.
-  func inputEnded(on connection: StreamConnection) { forsakeRead() }
+  func inputEnded(on connection: StreamConnection) {
+    inputEnd = connection.loop.milliseconds
+    forsakeRead()
+  }
   /// Starts all operations that can start, and sends the answers that are ready.
   func pump() {}
   /// Handles the result of ``write(_:as:mayShare:at:)`` or ``read(_:as:mayShare:)``. It may have fewer replies than calls.

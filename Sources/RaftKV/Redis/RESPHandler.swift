@@ -235,8 +235,9 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   }
 
   private func endAsking() {
-    if isAsking { clients.waiting.askingCount -= 1 }
-    isAsking = false
+    guard isAsking else { return }
+    clients.waiting.askingCount -= 1
+    (isAsking, reclaimer) = (false, nil)
   }
 
   private func wake() {
@@ -374,11 +375,10 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
       if client.group.work.mayWait {
         clients.waiting.askingCount += 1
         clients.follow(replica)
-        isAsking = true
+        (isAsking, reclaimer) = (true, ReturnedElements.reclaimer(for: self))
       }
-      if isAsking, let pop = ReturnablePop(calls, as: login, of: self) { return pop.propose() }
       // NOLOOP recognizes the client's changes by their revision, which all members of a group share.
-      write(calls, as: login, mayShare: client.group.work.mayShare && !tracking.isNoLoop)
+      write(calls, as: login, mayShare: client.group.work.mayShare && !tracking.isNoLoop && reclaimer == nil)
     case .read(let calls):
       read(calls, as: login, mayShare: client.group.work.mayShare)
     case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)

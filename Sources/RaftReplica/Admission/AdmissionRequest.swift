@@ -22,6 +22,8 @@ package struct RequestClientAndStartTime: Sendable {
   package let source: AdmissionClientID
   /// The time at which it began, by a clock that stops while default deadlines pause.
   package let start: Ticks
+  /// Whether a write that has been sent to a leader outlives its deadline, until its outcome is known.
+  package var awaitsOutcome = false
 
   package init(_ source: AdmissionClientID, since start: Ticks) {
     (self.source, self.start) = (source, start)

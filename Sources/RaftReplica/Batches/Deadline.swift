@@ -5,6 +5,8 @@ struct Deadline: Sendable {
   var ticks: Ticks
   /// Whether it moves while the request only waits for this node's own work. A caller's own timeout never does.
   var pauses = false
+  /// Whether it spares a write that a leader may have, whose caller then learns the outcome however late it is.
+  var sparesSent = false
 
   /// Moves the deadline if it pauses.
   mutating func pause(for count: Int) { if pauses { ticks = ticks + count } }

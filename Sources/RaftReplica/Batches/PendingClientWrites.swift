@@ -62,6 +62,8 @@ struct PendingClientWrites: Sendable {
   private(set) var sentBytes = 0
   private var lastNumber: UInt64 = 0
   private var lastSent = Ticks.zero
+  /// Whether batches have returned to the queue since the last ``expireSpared(at:)``.
+  private(set) var hasTakenBack = false
   /// The number of pending writes.
   private(set) var count = 0
   /// The total size of all batches in bytes.
@@ -241,6 +243,7 @@ struct PendingClientWrites: Sendable {
   mutating func takeBack() {
     sentCount = 0
     sentBytes = 0
+    hasTakenBack = true
   }
 
   /// Switches to a new source, because batches of the current one may still reach a leader.
@@ -305,7 +308,14 @@ struct PendingClientWrites: Sendable {
   /// Ends the writes whose deadline has passed.
   mutating func expire(at now: Ticks) -> [AbandonedWrite] {
     guard batches.contains(where: { $0.firstDeadline <= now }) else { return [] }
-    return end(in: batches.indices) { $0.deadline.ticks <= now }
+    let sent = end(in: 0..<sentCount) { $0.deadline.ticks <= now && !$0.deadline.sparesSent }
+    return sent + end(in: sentCount..<batches.count) { $0.deadline.ticks <= now }
+  }
+
+  /// Ends the writes that have outlived their deadline only because a former leader had them. They must not go to the next one.
+  mutating func expireSpared(at now: Ticks) -> [AbandonedWrite] {
+    hasTakenBack = false
+    return end(in: sentCount..<batches.count) { $0.deadline.ticks <= now && $0.deadline.sparesSent }
   }
 
   /// Moves the deadlines that pause.

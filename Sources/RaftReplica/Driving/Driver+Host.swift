@@ -39,7 +39,9 @@ extension Driver {
   @inline(__always)
   private mutating func deadline(in milliseconds: UInt64?, on terms: RequestClientAndStartTime?) -> Deadline {
     guard let terms else { return core.requestDeadline(in: milliseconds) }
-    return core.requestDeadline(since: terms.start)
+    var deadline = core.requestDeadline(since: terms.start)
+    deadline.sparesSent = terms.awaitsOutcome
+    return deadline
   }
 
   /// Accepts a read, and returns its ticket. It is inlined for the same reason as a write.

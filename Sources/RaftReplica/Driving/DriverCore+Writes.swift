@@ -104,6 +104,7 @@ extension DriverCore {
     guard writes.hasWaiting || resend.due != nil, let leader = node.leader, lastApplied.term == node.term,
       leader == id || links.isUp(leader, .bulk), isLevelServed, let configuration = ownConfiguration
     else { return }
+    if writes.hasTakenBack { end(writes.expireSpared(at: now.ticks), with: .deadline) }
     writes.begin(node.term, since: configuration.index)
     if leader == id { return appendWrites() }
     if let due = resend.due, now.ticks >= due {

@@ -44,6 +44,11 @@ package final class AdmissionGate {
   /// The progress of the large write that has its turn; nil if none has.
   package var largeWriteProgress: LargeWriteProgress? { running?.driver.largeWriteProgress }
 
+  /// Returns the milliseconds by which the ``clock`` has advanced since a time.
+  package func milliseconds(since start: Ticks) -> UInt64 {
+    (max(clock, start).rawValue - start.rawValue) * UInt64(context.options.tickMilliseconds)
+  }
+
   /// Returns the ``clock`` if a small write that needs no room for data may be submitted now, without a grant.
   package func admitSmallWrite(of client: UInt64) -> Ticks? {
     guard let running else { return .zero }

@@ -60,6 +60,8 @@ final class ClientHistory {
   var feeds: [ReceivedNotifications] = []
   /// The number of requests that may have taken an element from the queue, without a reply.
   var unknownPops = 0
+  /// The number of those that block. A node pushes their elements back, and others may overtake them meanwhile.
+  var unknownBlockingPops = 0
   private(set) var values: [SentValue] = []
   private let timeline: SimulationTimeline
 
@@ -107,12 +109,14 @@ final class ClientHistory {
     let elements = values.filter { $0.key == WorkloadKeys.queue }
     let lost = elements.filter { $0.acknowledgedAt != nil && $0.taken == nil }
     if lost.count > unknownPops { timeline.fail("the queue has lost elements: \(lost.map(\.text))") }
-    for element in elements {
-      guard let taken = element.taken else { continue }
-      if element.isRejected { timeline.fail("a rejected write has run: \(element.text)") }
-      if elements.contains(where: { $0.precedes(element) && $0.taken?.from ?? 0 > taken.until }) {
-        timeline.fail("an element has overtaken another in the queue: \(element.text)")
-      }
+    for element in elements where element.taken != nil && element.isRejected {
+      timeline.fail("a rejected write has run: \(element.text)")
+    }
+    let overtaken = elements.filter { earlier in
+      elements.contains { earlier.precedes($0) && earlier.taken?.from ?? 0 > $0.taken?.until ?? .max }
+    }
+    if overtaken.count > unknownBlockingPops {
+      timeline.fail("an element has overtaken another in the queue: \(overtaken.map(\.text))")
     }
   }
 

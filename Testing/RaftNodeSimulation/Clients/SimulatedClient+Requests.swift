@@ -211,7 +211,10 @@ extension SimulatedClient {
       timeline.now, wait.map { ["BLPOP", key, "\(Double($0) / 1_000)"] } ?? ["LPOP", key]
     )
     return SimulatedRequest(form: .redis(words)) { [self] answer in
-      if answer == .unknown, key == WorkloadKeys.queue { history.unknownPops += 1 }
+      if answer == .unknown, key == WorkloadKeys.queue {
+        history.unknownPops += 1
+        if wait != nil { history.unknownBlockingPops += 1 }
+      }
       guard case .reply(var reply) = answer else { return true }
       guard reply != .null else {
         ifEmpty()
