@@ -4,6 +4,7 @@ import RaftProcess
 import RaftServer
 import RaftStore
 import RaftSystem
+import RaftText
 import RaftTransport
 
 /// The options of all commands that query a node.
@@ -227,7 +228,7 @@ package struct TextTable {
 struct TransferLeadershipCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "transfer", abstract: "Transfer leadership to another member.",
-    discussion: "Without --json, the command waits up to five seconds, and names the new leader.")
+    discussion: "Waits for the new leader, and exits with status 75 if there is none within --patience.")
 
   @OptionGroup var node: NodeConnectionOptions
   @Argument(
@@ -237,30 +238,34 @@ struct TransferLeadershipCommand: OperatorCommand {
 
   func perform() throws {
     let request = NodeRequest("transfer", [("addr", member)])
-    let former = node.json ? nil : leader()
+    let status = try NodeStatus(try node.ask(.status), of: node.ip)
     // Without a member, a second copy would move the leadership again.
     let reply = try node.ask(request, isRepeatable: member != nil)
-    let status = Words.command("raftnode", "status", "--ip", node.ip)
-    node.show(reply, awaitOutcome(after: former) ?? "leadership is being transferred; see \(status)")
+    let wanted = member.map { name in status.members.first { "\($0.id)" == name }?.address ?? name }
+    guard let words = awaitOutcome(after: status.leaderAddress ?? "", wanted: wanted) else {
+      throw NodeError.notInTime(
+        "leadership has not moved\(wanted.map { " to \($0)" } ?? "") within \(node.patience) s; see "
+          + TextFormatting.command("raftnode", "status", "--ip", node.ip))
+    }
+    node.show(reply, words)
   }
 
-  /// Returns the words for a finished transfer; nil until another node leads, or the one that was asked for.
+  /// Returns the words for a finished transfer; nil until the node that was asked for leads, or else another one.
   static func outcome(former: String, leader: String?, wanted: String?) -> String? {
-    guard let leader, leader != former || leader == wanted else { return nil }
+    guard let leader, wanted.map({ $0 == leader }) ?? (leader != former) else { return nil }
     return "\(leader) is the leader now"
   }
 
-  private func awaitOutcome(after former: String?) -> String? {
-    guard let former else { return nil }
-    let deadline = SystemClock.milliseconds + min(node.patience, 5) * 1_000
+  private func awaitOutcome(after former: String, wanted: String?) -> String? {
+    let deadline = SystemClock.milliseconds + node.patience * 1_000
     while SystemClock.milliseconds < deadline {
-      if let words = Self.outcome(former: former, leader: leader(), wanted: member) { return words }
+      if let words = Self.outcome(former: former, leader: leader(), wanted: wanted) { return words }
       usleep(50_000)
     }
     return nil
   }
 
-  /// Returns the address of the leader; nil if it is unknown, which is no reason for a transfer to fail.
+  /// Returns the address of the leader; nil while it is unknown.
   private func leader() -> String? {
     guard let reply = try? NodeRequestClient.ask(.status, anyOf: node.addresses, seconds: 1) else {
       return nil

@@ -71,7 +71,10 @@ package enum ParsedCommandLine {
   package func perform() {
     switch self {
     case .run(var command):
-      do { try command.run() } catch { type(of: command).exit(withError: error) }
+      do {
+        try command.run()
+        try StandardOutput.finish()
+      } catch { type(of: command).exit(withError: error) }
     case .print(let text): Swift.print(text)
     case .refuse(let line):
       StandardError.write(line)

@@ -3,7 +3,7 @@ import RaftCore
 import RaftProcess
 import RaftSystem
 
-/// The process's standard output, without a buffer.
+/// The process's standard output.
 enum StandardOutput {
   /// Throws unless the output may get binary data.
   static func checkIsRedirected() throws(UsageError) {
@@ -14,8 +14,16 @@ enum StandardOutput {
 
   /// Writes all bytes, or ends the command. Unlike `print`, it doesn't let a full disk pass for success.
   static func write(_ bytes: Bytes) throws {
-    guard !FileSystemCalls.write(bytes[...], to: STDOUT_FILENO) else { return }
+    guard FileSystemCalls.write(bytes[...], to: STDOUT_FILENO) else { throw failure() }
+  }
+
+  /// Sends what `print` has buffered, and ends the command if any of its output was lost.
+  static func finish() throws {
+    guard BufferedOutput.flush() else { throw failure() }
+  }
+
+  private static func failure() -> ExitCode {
     StandardError.write("raftnode: the output cannot be written: \(systemReason())")
-    throw ExitCode(ExitStatus.storeFailed.rawValue)
+    return ExitCode(ExitStatus.storeFailed.rawValue)
   }
 }

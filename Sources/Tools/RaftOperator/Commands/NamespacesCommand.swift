@@ -35,7 +35,13 @@ struct NamespacesCommand: ParsableCommand {
       var uses = NamespaceUsageRow.list(in: reply) ?? []
       let silent = addOtherMembers(of: address, to: &uses)
       let isIncomplete = reply["data"]?["more"]?.bool == true
-      let claims = NamespaceOwners(reply)
+      show(uses, NamespaceOwners(reply), silent: silent, isIncomplete: isIncomplete)
+      if isIncomplete { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+    }
+
+    private func show(
+      _ uses: [NamespaceUsageRow], _ claims: NamespaceOwners, silent: [String], isIncomplete: Bool
+    ) {
       guard !node.json else {
         let split = claims.json.map { [JSONValue.Member("split", $0)] } ?? []
         let fields: [JSONValue.Member] = [

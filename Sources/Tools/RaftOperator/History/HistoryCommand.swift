@@ -44,8 +44,6 @@ struct HistoryCommand: OperatorCommand {
     guard first?.milliseconds ?? 0 <= last?.milliseconds ?? .max else {
       throw UsageError("--since is later than --until")
     }
-    // The temporary directory must be removed, also after `| head`.
-    signal(SIGPIPE, SIG_IGN)
     if let user = node.login.user, hasPlace, authors.by == nil {
       StandardError.write(
         "raftnode: --user is a login; to see only that user's changes, use --by \(user.shellWord)")

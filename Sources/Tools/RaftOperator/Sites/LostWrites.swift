@@ -68,7 +68,11 @@ struct LostWrites {
     defer { if name != "-" { unlink("\(free).new") } }
     while let last = page.entries.last {
       for line in page.entries.compactMap(TruncatedCommandsFile.line(ofWritesIn:)) {
-        if let file { try file.append(ArraySlice((line + "\n").utf8)) } else { print(line) }
+        if let file {
+          try file.append(ArraySlice((line + "\n").utf8))
+        } else {
+          try StandardOutput.write(Bytes((line + "\n").utf8))
+        }
         saved.count += 1
       }
       page = try Page(at: first.address, after: last.id.index.rawValue, seconds: seconds)
