@@ -9,7 +9,8 @@ from threading import Thread
 import pytest
 from harness.cluster import Cluster
 from harness.place import Place
-from moto.server import DomainDispatcherApplication, create_backend_app
+from moto.s3.models import s3_backends
+from moto.server import create_backend_app
 from werkzeug import Request, Response
 from werkzeug.serving import make_server
 
@@ -38,16 +39,16 @@ def limits_requests(request: Request, serve: Callable[[], Response]) -> Response
 @contextmanager
 def cluster_with_bucket(raftnode: Path, quirk: Quirk) -> Iterator[tuple[Place, Callable[[], str]]]:
     """Yields the operator of a node whose bucket is s3://vault, and a function that lists that."""
-    moto = DomainDispatcherApplication(create_backend_app, "s3")
+    moto = create_backend_app("s3")
 
-    def ask(method: str, path: str = "/vault") -> str:
-        request = Request.from_values(path, "http://127.0.0.1", method=method)
+    def ask(method: str) -> str:
+        request = Request.from_values("/vault", "http://127.0.0.1", method=method)
         return Response.from_app(moto, request.environ).get_data(as_text=True)
 
     def application(request: Request) -> Response:
         return quirk(request, lambda: Response.from_app(moto, request.environ, buffered=True))
 
-    ask("POST", "/moto-api/reset")
+    s3_backends.reset()
     ask("PUT")
     server = make_server("127.0.0.1", 0, Request.application(application), threaded=True)
     Thread(target=server.serve_forever, daemon=True).start()
