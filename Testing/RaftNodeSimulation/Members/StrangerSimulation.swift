@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftServer
 
 /// A way in which nodes come near a cluster that they don't belong to.
