@@ -85,6 +85,14 @@ struct ClusterReportTests {
     #expect(foundProblems.map { $0.advice.hasSuffix("add --hold-level 11.") } == [held == nil])
   }
 
+  @Test("the advice to finish an upgrade names no level that a node refuses to hold")
+  func noWayBack() throws {
+    var leader = try Self.view(1, role: "leader", version: "2")
+    (leader.level, leader.levelHeldBackBy) = (10, [Self.address(2)])
+    let foundProblems = try Self.report([leader, try Self.view(2), try Self.view(3)]).foundProblems
+    #expect(foundProblems.map { $0.advice.contains("--hold-level") } == [false])
+  }
+
   @Test("a stale copy is known to be complete only if it has the whole log of the only voter")
   func soleVoter() throws {
     let alone = try Self.view(1, role: "leader", members: [1])

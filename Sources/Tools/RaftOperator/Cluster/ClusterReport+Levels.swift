@@ -4,9 +4,11 @@ extension ClusterReport {
   /// The oldest release that reads each level.
   private static let releases: [(level: UInt8, version: String)] = [(11, "0.9"), (12, "0.10")]
 
-  /// The warning before the last step of an upgrade; empty if a node holds the level, or the level can't rise.
+  /// The warning before the last step of an upgrade; empty if a node holds the level, or the level can't rise, or can't
+  /// be held.
   var adviceOnLevel: String {
-    guard views.contains(where: { !$0.levelHeldBackBy.isEmpty }),
+    guard Self.releases.contains(where: { $0.level == newest.level }),
+      views.contains(where: { !$0.levelHeldBackBy.isEmpty }),
       !views.contains(where: { $0.heldLevel == newest.level })
     else { return "" }
     return
