@@ -15,7 +15,7 @@ package enum ExitStatus: Int32, CaseIterable {
   case storeFailed = 74
   /// A node rejected the request of a command, or stopped without leaving its cluster.
   case refused = 75
-  /// This version can't read the entries that the node's cluster has committed.
+  /// This version can't read the entries that the node's cluster has committed, or a peer is too old for this version.
   case tooOld = 76
   /// The node was removed from its cluster.
   case removed = 77
@@ -33,7 +33,7 @@ package enum ExitStatus: Int32, CaseIterable {
     case .refused:
       "a node rejected the request, or stopped without leaving its cluster; lock: the lock was lost"
     case .tooOld:
-      "this version is too old for the node's data, or for its cluster: install the version that the other nodes run"
+      "this version is too old for the node's data, or for its cluster: install the version that the other nodes run; or a peer runs below feature level 11"
     case .removed: "the node was removed from its cluster"
     }
   }
