@@ -45,7 +45,7 @@ public enum Volume {
     guard !isSupported, folder.format != .files else { return }
     throw .failed(
       "\(folder.path) is of format \(folder.format.rawValue), which needs the package trait RocksDB: build with that trait. "
-        + "Such a build converts the directory of an ordinary state machine as soon as the replica is ready; "
+        + "Such a build converts the directory of an ordinary state machine with its first write after the replica is ready; "
         + "its file VOLUME then says format 3, which needs no trait")
   }
 
