@@ -174,6 +174,25 @@ def test_a_second_split_does_not_end_the_separation_but_member_add_does(raftnode
         assert "standby shop" in insist(old, "member", "add", first.address)
 
 
+@needs_machines
+@pytest.mark.parametrize("begins_at_site", [False, True])
+def test_without_a_key_a_machine_of_the_site_confirms_a_split(network: Network, begins_at_site: bool) -> None:
+    """Afterwards, each cluster serves only its own machines."""
+    home, away = network.machine(A), network.machine("10.1.0.1")
+    main = home.start_node("-d")
+    main.await_ready()
+    west = away.start_node("-d", "--site", "west", "--join", main.address)
+    home.insist(f"member add {west.address} --ip {main.address}")
+    home.insist(f"put --namespace shop owner west --ip {main.address}")
+    split = "site split west --namespace shop --ip"
+    eventually("the site can split off", lambda: home.run(f"{split} {main.address} --dry-run").returncode == 0)
+    if not begins_at_site:
+        done = home.run(f"{split} {main.address}")
+        assert done.returncode == 75
+        assert f"on a machine of the site, with --ip {west.address}" in done.stderr
+    assert "gone from its disks" in away.insist(f"{split} {(main if begins_at_site else west).address}")
+
+
 @pytest.mark.parametrize("option", ["--peers", "--join"])
 def test_member_add_says_why_a_node_is_refused(raftnode: Path, option: str) -> None:
     with Cluster(raftnode, 1, arguments=["--cluster-name", "shop"]) as cluster:

@@ -117,6 +117,15 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
     return error.description
   }
 
+  /// Whether a node has refused the client because it hasn't logged in, and its address isn't trusted.
+  var needsLogin: Bool {
+    switch self {
+    case .refused(let failure): failure.code == "login_required"
+    case .nobody(let errors): errors.contains { $0.needsLogin }
+    default: false
+    }
+  }
+
   var status: ExitStatus {
     switch self {
     case .nobody(let errors): errors.contains { $0.status == .refused } ? .refused : .unavailable

@@ -66,13 +66,14 @@ extension SiteCommand {
       let view = try SiteCommand.view(node)
       let parents = view.members.filter { $0.site != site }.map(\.address)
       if abandon { return try giveUp(in: view, at: parents) }
+      let leaving = view.members.filter { $0.site == site }.map(\.address)
       if let split = view.split, split.site == site, split.namespaces == names,
         ![.abandoned, .forced].contains(split.state)
       {
         guard !dryRun else {
           return print("the split of the site \(site) has \(split.isOpen ? "begun" : "finished") already")
         }
-        return try report(split.isOpen ? try awaitEnd(at: parents) : split)
+        return try report(split.isOpen ? try awaitEnd(at: parents, or: leaving) : split)
       }
       guard view.sites.contains(where: { $0.name == site }) else {
         throw NodeError.senseless(view.description(ofUnknownSite: site))
@@ -83,7 +84,7 @@ extension SiteCommand {
       request.add("namespaces", names)
       StandardError.write("raftnode: splitting; once that has begun, it goes on without this command")
       try insist(on: request, at: parents)
-      try report(try awaitEnd(at: parents, after: view.split?.id))
+      try report(try awaitEnd(at: parents, or: leaving, after: view.split?.id))
     }
 
     private func check(_ view: NodeStatus) throws {
@@ -135,14 +136,26 @@ extension SiteCommand {
       }
     }
 
+    /// Returns the status of one of several nodes, and whether they serve this client only with a login or with trust.
+    private static func status(at addresses: [String]) -> (view: NodeStatus?, needsLogin: Bool) {
+      do throws(NodeError) {
+        let reply = try NodeRequestClient.ask(.status, anyOf: addresses, seconds: 2)
+        return (try NodeStatus(reply, of: addresses.first ?? ""), false)
+      } catch {
+        return (nil, error.needsLogin)
+      }
+    }
+
     /// Waits until the old cluster knows how the split has ended.
-    private func awaitEnd(at addresses: [String], after former: UInt64? = nil) throws(NodeError)
-      -> SplitStatus
+    ///
+    /// - Parameter leaving: The site's nodes. Without a key or users, only they go on serving a command on their machines.
+    private func awaitEnd(at addresses: [String], or leaving: [String], after former: UInt64? = nil)
+      throws(NodeError) -> SplitStatus
     {
       let deadline = SystemClock.milliseconds + node.patience * 1_000
       while true {
-        let reply = try? NodeRequestClient.ask(.status, anyOf: addresses, seconds: 2)
-        let view = reply.flatMap { try? NodeStatus($0, of: node.ip) }
+        let old = Self.status(at: addresses)
+        let view = old.needsLogin ? Self.status(at: leaving).view : old.view
         if let split = view?.split, split.id != former, !split.isOpen { return split }
         guard SystemClock.milliseconds < deadline else {
           throw .notInTime(
@@ -157,25 +170,31 @@ extension SiteCommand {
       guard ![.abandoned, .forced].contains(split.state) else {
         throw .notInTime("the split was abandoned, and the old cluster serves the \(split.title) again")
       }
-      let remaining = awaitErasure(after: split)
+      let (remaining, refusing) = awaitErasure(after: split)
       show(split, isErased: remaining.isEmpty)
       guard !remaining.isEmpty else { return }
       fflush(nil)
+      let place = refusing.map { " on a machine of the site, with --ip \($0)" } ?? ""
       throw .notInTime(
         "the other namespaces may still be on the disks of the site \(site): \(remaining.joined(separator: "; ")). "
-          + "Each node erases them by itself once it follows its cluster. To confirm that, run the command again"
+          + "Each node erases them by itself once it follows its cluster. To confirm that, run the command again\(place)"
       )
     }
 
     /// Waits for each node of the site as long as it follows a leader, because the time grows with the data. Returns why the
-    /// others haven't finished.
-    private func awaitErasure(after split: SplitStatus) -> [String] {
+    /// others haven't finished, and a node that doesn't serve this machine, which is no longer a member's there.
+    private func awaitErasure(after split: SplitStatus) -> (remaining: [String], refusing: String?) {
+      var refusing: String?
       var (remaining, lastHeard) = ([String](), SystemClock.milliseconds)
       var noticeTime = lastHeard + 5_000
       for address in split.addresses {
         while true {
-          let reply = try? NodeRequestClient.ask(.status, anyOf: [address], seconds: 2)
-          let view = reply.flatMap { try? NodeStatus($0, of: address) }
+          let (view, needsLogin) = Self.status(at: [address])
+          guard !needsLogin else {
+            remaining.append("\(address) does not serve this machine without a login")
+            refusing = refusing ?? address
+            break
+          }
           let own = view?.split.flatMap { $0.id == split.id && $0.state == .taken ? $0 : nil }
           if own?.isErased == true { break }
           let now = SystemClock.milliseconds
@@ -196,7 +215,7 @@ extension SiteCommand {
           usleep(50_000)
         }
       }
-      return remaining
+      return (remaining, refusing)
     }
 
     private func show(_ split: SplitStatus, isErased: Bool) {
