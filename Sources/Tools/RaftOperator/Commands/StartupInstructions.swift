@@ -34,6 +34,6 @@ enum StartupInstructions {
       """
     guard key == nil else { return lines }
     return lines
-      + "\nwith a key:       add --key FILE to all of them, or they accept anyone without encryption"
+      + "\nwith a key:       add --key FILE to all of them, or their connections are not encrypted"
   }
 }
