@@ -22,9 +22,9 @@ struct CustomMachineRestoreTests {
   func laterCommands() async throws {
     let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }
-    func restore(_ source: String, into name: String) throws {
-      try SnapshotCommand.Restore.parse([source, "--volume", "\(folder.path)/\(name)", "--ip", address])
-        .perform()
+    func restore(_ source: String, into name: String, _ moment: [String] = []) throws {
+      let words: [String] = [source, "--volume", "\(folder.path)/\(name)", "--ip", address]
+      try SnapshotCommand.Restore.parse(words + moment).perform()
     }
     var options = ReplicaOptions()
     options.servesOperators = true
@@ -38,6 +38,9 @@ struct CustomMachineRestoreTests {
       try await Task.sleep(for: .milliseconds(20))
     }
     try restore(schedule.place, into: "whole")
+    #expect(throws: StoppedNodeDirectoryError.self) {
+      try restore(schedule.place, into: "unreached", ["--at", "2999-01-01T00:00:00Z"])
+    }
 
     _ = try await replica.propose(1)
     // A replica that stops archives the rest of its log.

@@ -69,12 +69,13 @@ package struct PointInTimeRestoreSource {
 
   /// Takes the backup as it is, for a state machine whose commands only its own program can apply.
   ///
-  /// - Throws: `StoppedNodeDirectoryError` if the log archive has later commands.
+  /// - Throws: `StoppedNodeDirectoryError` if the log archive has later commands, or an option has named a moment. Only a
+  ///   replay tells whether the archive reaches that moment.
   mutating func forgoReplay() throws {
     guard let base = replay?.base else { return }
     let log = try Self.reading(source) { try Self.log(at: source) }
     let later = ChangesAfterBackup(in: log, after: base, isKeyValue: false)
-    guard later.count == 0, later.failure == nil else {
+    guard isMomentImplied, later.count == 0, later.failure == nil else {
       throw StoppedNodeDirectoryError.unfit(
         "\(source) belongs to a custom state machine, so only its program can replay the commands since its backup; "
           + "let it call Replica.restore with the destination and the point in time. To do without them, name the backup: "
