@@ -80,9 +80,14 @@ struct ClusterBackupDestination {
     return view.log["waiting"].map { $0.integer(UInt64.self).map { $0 <= time } ?? false }
   }
 
-  /// Waits about a minute at most for the changes up to a time, and returns ``lacksChanges(through:)``.
+  /// Returns the longest wait for changes, in milliseconds: about a minute, unless the lag and `--patience` are both longer.
+  static func longestWait(lag: UInt64, patienceSeconds: Int) -> UInt64 {
+    min(lag, UInt64(max(patienceSeconds, 60)) * 1_000) + 5_000
+  }
+
+  /// Waits for the changes up to a time, and returns ``lacksChanges(through:)``.
   mutating func awaitChanges(through time: UInt64) -> Bool? {
-    let (time, patience) = (min(time, view.now), min(lag, 60_000) + 5_000)
+    let (time, patience) = (min(time, view.now), Self.longestWait(lag: lag, patienceSeconds: node.patience))
     let deadline = SystemClock.milliseconds + Int(patience)
     var isDue: Bool { lacksChanges(through: time) == true && view.log["failure"]?.string == nil }
     if isDue {
