@@ -16,6 +16,9 @@ def test_scan_prints_all_keys(raftnode: Path) -> None:
         assert len(place.run("scan").stdout.splitlines()) == 1_500
         assert len(json.loads(place.run("scan", "--json").stdout)["data"]) == 1_500
         assert len(place.run("scan", "--limit", 7).stdout.splitlines()) == 7
+        first = json.loads(place.run("scan", "--limit", 1_001, "--json").stdout)
+        assert len(first["data"]) == 1_001 and first["cursor"]
+        assert json.loads(place.run("scan", "none", "--json").stdout) == {"type": "scan", "data": [], "cursor": None}
 
 
 def test_history_waits_for_the_latest_changes(raftnode: Path) -> None:

@@ -78,26 +78,28 @@ struct ScanCommand: OperatorCommand {
   static let portion = 1_000
 
   func perform() throws {
-    var entries: [Bytes] = []
     var count = 0
     var cursor: Bytes?
     repeat {
       let page = try ScanPage(try node.ask(request(after: cursor, count)), of: node.ip)
-      count += page.entries.count
-      if node.json { entries += page.entries.map(\.text) }
-      for entry in page.entries where !node.json { print(entry.line) }
+      // All keys together may not fit into memory, so even the JSON object leaves in pieces.
+      if node.json, cursor == nil { print(#"{"type":"scan","data":["#, terminator: "") }
+      for entry in page.entries {
+        if node.json {
+          print(
+            count == 0 ? "" : ",", String(decoding: entry.text, as: UTF8.self), separator: "", terminator: "")
+        } else {
+          print(entry.line)
+        }
+        count += 1
+      }
       // A cursor that doesn't advance would never end.
       guard page.cursor == nil || page.cursor != cursor else { throw NodeError.unreadable(node.ip) }
       cursor = page.cursor
     } while cursor != nil && (limit == 0 || count < limit)
     if node.json {
-      var writer = JSONWriter()
-      writer.object(type: "scan") {
-        $0.name("data")
-        $0.array(entries) { $0.write(raw: $1) }
-        $0.field("cursor", json: cursor)
-      }
-      print(String(decoding: writer.bytes, as: UTF8.self))
+      let rest = cursor.map { String(decoding: $0, as: UTF8.self) } ?? "null"
+      print(#"],"cursor":\#(rest)}"#)
     } else if cursor != nil {
       StandardError.write("raftnode: there are more keys; --limit 0 prints all")
     }
