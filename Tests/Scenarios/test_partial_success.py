@@ -14,7 +14,8 @@ def test_output_that_cannot_be_written(raftnode: Path, tmp_path: Path) -> None:
         place.start_archive()
         shell.run("raftnode put a 1; raftnode key new cluster.key")
         place.await_stored()
-        for command in ("scan", "get a", "history", "key client --key cluster.key app", "user list", "manual"):
+        commands = ["scan", "get a", "history", "key client --key cluster.key app", "user list", "manual", "--version"]
+        for command in commands:
             assert "the output cannot be written" in shell.run(f"raftnode {command} >/dev/full", 74), command
 
 

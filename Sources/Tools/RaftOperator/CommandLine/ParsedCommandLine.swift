@@ -75,7 +75,9 @@ package enum ParsedCommandLine {
         try command.run()
         try StandardOutput.finish()
       } catch { type(of: command).exit(withError: error) }
-    case .print(let text): Swift.print(text)
+    case .print(let text):
+      Swift.print(text)
+      do { try StandardOutput.finish() } catch { exit(ExitStatus.storeFailed.rawValue) }
     case .refuse(let line):
       StandardError.write(line)
       exit(ExitStatus.usage.rawValue)
