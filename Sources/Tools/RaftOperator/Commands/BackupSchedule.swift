@@ -30,12 +30,13 @@ extension BackupCommand {
       guard let view = BackupStatus(try node.ask(NodeRequest("backup"))) else {
         throw NodeError.unreadable(node.ip)
       }
-      warnOfUnusableDirectory()
       let seconds =
         timetable.every.flatMap(BackupScheduleArguments.seconds) ?? view.options["every"]?.integer(
           UInt64.self)
         ?? 3_600
       let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
+      // This comes second, because a node that still tests a slow directory refuses to count the backups there.
+      warnOfUnusableDirectory()
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", seconds)
       request.add("copies", count)
