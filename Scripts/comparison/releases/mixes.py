@@ -120,7 +120,8 @@ def json_request(source: Random) -> Request:
         {"type": "scan"} | some_of(source, scan),
         {"type": source.choice(["namespaces", "namespaces", "ping", "lease", "get", "put", "junk"])},
     ]
-    return Request(source.choices(kinds, [6, 6, 1, 1, 1, 1])[0] | some_of(source, {"namespace": "n", "TTL": 1}, 0.1))
+    # No write has a field `limit`, so its misspelled form only causes a warning.
+    return Request(source.choices(kinds, [6, 6, 1, 1, 1, 1])[0] | some_of(source, {"namespace": "n", "Limit": 1}, 0.1))
 
 
 def json_turn(source: Random, client: int, count: int) -> Turn:
