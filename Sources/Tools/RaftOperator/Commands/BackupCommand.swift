@@ -44,17 +44,30 @@ struct BackupCommand: ParsableCommand {
     @Flag(help: "Do not wait for the backup to finish.") var noWait = false
 
     func perform() throws {
-      let before = BackupStatus(try node.ask(NodeRequest("backup")))
+      var before = BackupStatus(try node.ask(NodeRequest("backup")))
+      // A cluster makes one backup at a time, and one that has begun lacks the latest writes.
+      if before?.running != nil {
+        guard !noWait else {
+          throw NodeError.notInTime(
+            "an earlier backup is still running; without --no-wait, a new one follows it")
+        }
+        StandardError.write("raftnode: waiting for an earlier backup, which is still running")
+        before = BackupStatus(try awaitBackup(after: before).reply)
+      }
       let reply = try node.ask(NodeRequest("backup", [("action", "now")]))
       guard !noWait else { return node.show(reply, "the backup is starting; see raftnode backup") }
+      let made = try awaitBackup(after: before)
+      node.show(made.reply, made.words)
+    }
+
+    private func awaitBackup(after before: BackupStatus?) throws -> (reply: NodeReply, words: String) {
       let line = ProgressLine()
       defer { line.end() }
       while true {
         let reply = try node.ask(NodeRequest("backup"))
         guard let view = BackupStatus(reply) else { throw NodeError.unreadable(node.ip) }
         if let last = view.last, last.name != before?.last?.name {
-          line.end()
-          return node.show(reply, "\(last.name) is complete, with \(last.bytes) bytes")
+          return (reply, "\(last.name) is complete, with \(last.bytes) bytes")
         }
         if let failure = view.failure, view.failures > before?.failures ?? 0 {
           throw NodeError.notInTime("the backup failed at \(failure.node): \(failure.reason)")
