@@ -2,10 +2,10 @@ import Foundation
 import RaftCore
 import RaftDigest
 import RaftKV
-import RaftKVMachine
 import RaftServer
 import Synchronization
 
+@testable import RaftKVMachine
 @testable import RaftOperator
 @testable import RaftProvisioning
 
@@ -41,22 +41,30 @@ final class ProvisionBench {
   private struct Node: ProvisioningReplicaAccess {
     let address: String
     let shared: Shared
-    var level: UInt8?
+    /// Another cluster that takes the history, so that this one gets only the changes.
+    var history: Shared?
 
     func provisionedNode() -> ProvisioningNodeInfo {
       shared.state.withLock {
         ProvisioningNodeInfo(
-          address: address, cluster: $0.cluster, members: $0.members, level: level ?? $0.level)
+          address: address, cluster: $0.cluster, members: $0.members, level: $0.level)
       }
     }
 
     func answer(_ query: KeyValueQuery, _ consistency: ReadConsistency) -> KeyValueAnswer {
-      shared.state.withLock { $0.machine.read(query) }
+      let isOfHistory = query == .by(.keyHolder, .run([InternalOperationCall.provision.call]))
+      return (isOfHistory ? history ?? shared : shared).state.withLock { $0.machine.read(query) }
     }
 
     func outcome(of command: KeyValueCommand) throws -> KeyValueOutcome {
       let decoded = try KeyValueCommand(decoding: command.encoded())
-      return shared.state.withLock {
+      var target = shared
+      if case .by(_, .run(let calls, _)) = command,
+        case .storeProvision? = calls.first.flatMap({ InternalOperationCall($0) })
+      {
+        target = history ?? shared
+      }
+      return target.state.withLock {
         $0.revision += 1
         return $0.machine.apply(
           decoded, at: ApplyContext(revision: $0.revision, time: 1_000, level: $0.level))
@@ -150,7 +158,7 @@ final class ProvisionBench {
 
   /// Makes changes as commands do, which leave no trace in the history.
   func command(_ text: String) async throws {
-    let node = Node(address: "", shared: shared, level: 9)
+    let node = Node(address: "", shared: shared, history: Shared())
     let reconciler = ProvisionReconciler(try provisionFile(text), node, hasher: hasher)
     repeat { _ = try await reconciler.run() } while try await reconciler.checkPasswords(first: [])
     try await settle()

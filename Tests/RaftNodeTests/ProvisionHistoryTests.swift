@@ -169,9 +169,8 @@ private struct Walk {
 
 @Suite("Copies of a provision file that are stale, differ, or are rolled back")
 struct ProvisionHistoryTests {
-  private func cluster(_ text: String, level: UInt8 = FeatureLevel.highest) async throws -> ProvisionBench {
+  private func cluster(_ text: String) async throws -> ProvisionBench {
     let bench = ProvisionBench()
-    bench.level = level
     for node in ["a", "b", "c"] { try await bench.start(node, text) }
     return bench
   }
@@ -298,19 +297,5 @@ struct ProvisionHistoryTests {
     bench.restore()
     try await bench.start("a", Line.password.text(1))
     #expect(Line.password.value(in: bench) == 1)
-  }
-
-  @Test("below level 10, nodes store nothing but report a revert, and the rise changes no value")
-  func olderLevel() async throws {
-    let bench = try await cluster(Line.setting.text(1), level: 9)
-    #expect(bench.revision == 1)
-    try await bench.edit("b", Line.setting.text(2))
-    try await bench.start("a", Line.setting.text(1))
-    #expect(bench.outcomes["b"]?.differing == [Line.setting.subject])
-    try await bench.edit("b", Line.setting.text(2))
-    bench.level = 10
-    try await bench.settle()
-    try await bench.start("a", Line.setting.text(1))
-    #expect(Line.setting.value(in: bench) == 2 && bench.outcomes["a"]?.isHeld == true)
   }
 }

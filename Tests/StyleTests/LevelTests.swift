@@ -4,7 +4,7 @@ import Testing
 struct LevelTests {
   /// The code that applies entries, says which level an entry needs, or opens files.
   private static let allowed = [
-    "RaftKVMachine/", "RaftStateMachine/", "RaftStore/", "RaftReplica/Machine/",
+    "RaftKVMachine/", "RaftStateMachine/", "RaftStore/", "RaftReplica/Machine/", "Support/RaftScript/",
     "RaftServer/Backups/SavedSnapshot.swift",
   ].map { "Sources/" + $0 }
 
@@ -26,7 +26,7 @@ struct LevelTests {
     let names = line.matches(of: /\.(of[A-Z]\w*)/).compactMap { named[String($0.1)] }
     let numbers = line.matches(of: /[lL]evel(?: \?\? \d+)? (?:[<>]=?|[=!]=) (\d+)/).compactMap { Int($0.1) }
     return (names + numbers).contains { $0 <= served }
-      || line.contains(/[<>]=? FeatureLevel\.lowest(?!Served)/)
+      || line.contains(/[<>]=? (?:FeatureLevel\.lowest(?!Served)|[A-Z]\w*\.level\b)/)
   }
 
   @Test("matter only where entries are applied and files are opened")
@@ -46,6 +46,7 @@ struct LevelTests {
     arguments: [
       ("if level >= FeatureLevel.ofChains {", true), ("guard status.level < 9 else {", true),
       ("level > FeatureLevel.lowest && isOn", true), ("configuration?.level ?? 0 >= 11", true),
+      ("if node.level >= ReplicatedProvisionState.level {", true),
       ("level >= FeatureLevel.lowestServed", false), ("status.level >= 12", false),
     ])
   func check(line: String, isOld: Bool) {

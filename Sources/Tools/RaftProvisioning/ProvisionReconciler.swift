@@ -162,29 +162,26 @@ actor ProvisionReconciler {
     let unknown = Set(
       (Array(unchecked.keys) + Array(postponed.keys)).map { ProvisionItemKey.password(of: $0) })
     plan.appliesRest = appliedTo != node.cluster || isWronglyOpen
-    var others: [ProvisionItemKey: [String]] = [:]
-    if node.level >= ReplicatedProvisionState.level {
-      let record = try await cluster.provisionRecord(consistency)
-      let stored = try? ProvisionHistory(decoding: record.content)
-      var history = stored ?? emptyHistory
-      let copy = try await fingerprints(salt: history.salt, except: unknown)
-      history.note(copy, of: node, except: unknown)
-      let admitted = copy.keys.filter {
-        history.admits($0, from: node.address, isInEffect: !needed.contains($0))
-      }
-      // A part of a file can do harm without the rest, such as an eviction policy without the exception for a namespace. But
-      // no setting may delay a revocation.
-      let held = plan.applied.subtracting(admitted)
-      if held.contains(where: \.isOfUser) { plan.appliesUsers = false }
-      if !held.isEmpty { (plan.appliesRest, plan.outcome.isHeld) = (false, true) }
-      plan.outcome.admitsAnonymous = isWronglyOpen && held.contains(.user(User.defaultName))
-      for subject in admitted where !needed.contains(subject) {
-        history.makeCurrent(subject, from: node.address)
-      }
-      others = history.newerCopies(than: node.address)
-      for subject in needed { others[subject] = history.members(disagreeingWith: node.address, on: subject) }
-      plan.record = update(record, from: stored, to: history, by: node.address)
+    let record = try await cluster.provisionRecord(consistency)
+    let stored = try? ProvisionHistory(decoding: record.content)
+    var history = stored ?? emptyHistory
+    let copy = try await fingerprints(salt: history.salt, except: unknown)
+    history.note(copy, of: node, except: unknown)
+    let admitted = copy.keys.filter {
+      history.admits($0, from: node.address, isInEffect: !needed.contains($0))
     }
+    // A part of a file can do harm without the rest, such as an eviction policy without the exception for a namespace. But
+    // no setting may delay a revocation.
+    let held = plan.applied.subtracting(admitted)
+    if held.contains(where: \.isOfUser) { plan.appliesUsers = false }
+    if !held.isEmpty { (plan.appliesRest, plan.outcome.isHeld) = (false, true) }
+    plan.outcome.admitsAnonymous = isWronglyOpen && held.contains(.user(User.defaultName))
+    for subject in admitted where !needed.contains(subject) {
+      history.makeCurrent(subject, from: node.address)
+    }
+    var others = history.newerCopies(than: node.address)
+    for subject in needed { others[subject] = history.members(disagreeingWith: node.address, on: subject) }
+    plan.record = update(record, from: stored, to: history, by: node.address)
     let waiting = unknown.union(postponed.keys.map { ProvisionItemKey.user($0) })
     others = others.filter { !waiting.contains($0.key) }
     plan.outcome.postponed = postponed
