@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from harness.cluster import Cluster
-from harness.releases import COMMITS
+from harness.releases import COMMITS, is_since
 from recording import (
     cases,
     crashes,
@@ -76,7 +76,7 @@ def main() -> None:
         jobs[f"redis-{name}.entries.gz"] = partial(record_log, executable, partial(cases.record, text=text))
     for scene in SCENES[options.version]:
         jobs[scene.__name__.replace("_", "-") + ".entries.gz"] = partial(record_log, executable, scene)
-    for kind in (kind for kind, since in FILES.items() if since <= options.version):
+    for kind in (kind for kind, since in FILES.items() if is_since(options.version, since)):
         jobs[f"{kind}.tar.gz"] = partial(files.record, executable, kind)
     jobs["cluster.tar.xz"] = partial(crashes.record, options.version, executable)
 

@@ -20,6 +20,11 @@ COMMITS = {
 PREVIOUS = list(COMMITS)[-1]
 
 
+def is_since(version: str, first: str) -> bool:
+    """Whether a release is `first` or a later one."""
+    return list(COMMITS).index(version) >= list(COMMITS).index(first)
+
+
 def build_release(version: str) -> Path:
     """Builds a release from the history, unless an earlier run has. Clones can share a folder in RAFT_RELEASES."""
     commit = COMMITS[version]

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from harness.cluster import Cluster, Node, eventually
+from harness.releases import is_since
 from harness.state import contents, is_converting
 
 from .files import administrator, answers, expectation, observe, run
@@ -69,7 +70,8 @@ def snapshot_of(node: Node) -> bytes:
 def record_inventory(executable: Path, archive: Path, path: Path) -> None:
     """The executable must be able to open the archive without converting it. For archives up to 0.9, that is 0.9."""
     expected = json.loads(expectation(archive).read_text())
-    with opened(executable, archive, *["--hold-level", "8"] * (archive.parent.name < "0.9")) as node:
+    hold = [] if is_since(archive.parent.name, "0.9.0") else ["--hold-level", "8"]
+    with opened(executable, archive, *hold) as node:
         eventually("level 8", lambda: node.status()["level"] >= 8)
         if observe(node, [])["digest"] != expected["digest"]:
             raise RuntimeError(f"{executable} finds other bytes in {archive} than its release")
