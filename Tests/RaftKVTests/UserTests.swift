@@ -154,7 +154,8 @@ struct UserHistoryTests {
       var user = machine.users[bytes(name)]?.user ?? User(name: bytes(name))
       let expected = user.generation
       try user.apply(words(rules))
-      let outcome = apply(.users([UserChange(name: user.name, expected: expected, user: user)]))
+      let change = UserChange(name: user.name, expected: expected, user: user)
+      let outcome = apply(.by(.keyHolder, .users([change])))
       #expect(outcome == .made(version: index, []))
       return Login(user: user.name, generation: index)
     }
@@ -184,7 +185,8 @@ struct UserHistoryTests {
     // Neither more permissions nor a new password ends a login.
     _ = try log.set("app", "+get #\(String(repeating: "b", count: 96))")
     #expect(log.apply(.by(later, set("c"))) == done)
-    #expect(log.apply(.users([UserChange(name: later.user, expected: log.index - 1, user: nil)])) != .changed)
+    let removal = UserChange(name: later.user, expected: log.index - 1, user: nil)
+    #expect(log.apply(.by(.keyHolder, .users([removal]))) == .made(version: log.index, []))
     #expect(log.apply(.by(later, set("d"))) == needsLogin)
     #expect(log.machine.read(.get(namespace: space, key: bytes("b"))) == .value(nil))
     #expect(

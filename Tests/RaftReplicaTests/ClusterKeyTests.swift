@@ -22,9 +22,11 @@ struct ClusterKeyTests {
     for replica in replicas {
       try #require(certificate(of: replica)?.issuer == securities[1].context.certificate?.issuer)
     }
+    let address = try reservedAddress()
+    for replica in replicas { replica.permitJoiningIfLeader(at: [address]) }
     replicas.append(
       try await Replica.start(
-        Ledger(), at: reservedAddress(), peers: replicas.map(\.address), options: .steady,
+        Ledger(), at: address, peers: replicas.map(\.address), options: .steady,
         security: securities[1]))
     try await replicas[2].ready()
     #expect(try await replicas[2].propose(.add("a")) == 1)

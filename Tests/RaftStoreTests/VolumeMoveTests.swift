@@ -70,10 +70,12 @@ struct VolumeMoveTests {
   @Test("keeps the results of all steps", arguments: StepSequence.all)
   func steps(_ sequence: StepSequence) throws {
     do {
-      var node = try WritingNode(open(path, movingAt: 1))
+      var options = VolumeOptions.withDatabases(path)
+      options.conversionLevel = 1
+      var node = try WritingNode(Volume.open(options))
       for step in sequence.steps { try node.perform(step) }
     }
-    #expect(try mark() == "raftnode volume, format 2\n")
+    #expect(try mark() == "raftnode volume, format 3\n")
     #expect(try state() == sequence.expected().last ?? nil)
   }
 

@@ -16,21 +16,8 @@ extension JSONHandler {
     let isAdministrative = operation.isAdministrative
     let users =
       isAdministrative ? access.source?.users() : access.users(for: login)
-    if isAdministrative {
-      // Until the node knows the users, it can't check any permissions.
-      guard users != nil || access.source == nil, !access.isOutdated(login) else {
-        let refusal = RequestRefusal(
-          .notReady,
-          "this node does not know the users yet, because it is joining, or replaying its log; try again later"
-        )
-        return client.refuse(number, refusal)
-      }
-      guard !access.barsManagement(by: login, on: connection) else {
-        let advice =
-          access.needsKey(login)
-          ? RequestRefusal.needsKey : AnonymousAccess.Refusal.usersLost.advice(for: nil)
-        return client.refuse(number, RequestRefusal(.forbidden, advice))
-      }
+    if isAdministrative, let refusal = managementRefusal(knowsUsers: users != nil) {
+      return client.refuse(number, refusal)
     }
     guard let users, users.isTouched || !login.isAnonymous else {
       return carryOut(operation, number, as: .anonymous)
@@ -66,6 +53,20 @@ extension JSONHandler {
       }
       pump()
     }
+  }
+
+  /// Returns the reason why this connection can't manage the cluster now, whatever its user's rules say.
+  private func managementRefusal(knowsUsers: Bool) -> RequestRefusal? {
+    // Until the node knows the users, it can't check any permissions.
+    guard knowsUsers || access.source == nil, !access.isOutdated(login) else {
+      return RequestRefusal(
+        .notReady,
+        "this node does not know the users yet, because it is joining, or replaying its log; try again later")
+    }
+    guard access.barsManagement(by: login, on: connection) else { return nil }
+    let advice =
+      access.needsKey(login) ? RequestRefusal.needsKey : AnonymousAccess.Refusal.usersLost.advice(for: nil)
+    return RequestRefusal(.forbidden, advice)
   }
 
   /// Checks an operation again once the node has applied its provision file. No other operation of the client starts before that.

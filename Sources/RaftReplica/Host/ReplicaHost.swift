@@ -122,13 +122,13 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     report: @escaping @Sendable (ReplicaEvent) -> Void
   ) {
     (self.loop, self.options, self.address) = (loop, options, address)
+    (self.machine, self.memberFile) = (machine, memberFile)
     self.report = { [observers, journal = activity.journal] in
       journal.add($0, at: loop.wallMilliseconds)
       report($0)
       observers.report($0)
       if $0 == .stopped { machine.endChanges() }
     }
-    self.machine = machine
     appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedIndexRecorder(in: $0) } : nil
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     var random = random
@@ -138,7 +138,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
       file: memberFile.map { ClusterMembership.MemberFileState(note: $0.note, isDamaged: $0.isDamaged) },
       options: options, seed: random.next())
     transport = DispatchTransport(loop: loop, options: options.transport, seed: random.next())
-    self.memberFile = memberFile
     readAhead = PrefetchState(beside: loop)
     memory = ReplicaMemoryAccount(on: loop)
     space = DiskSpaceMonitor(options, loop: loop, report: self.report)

@@ -76,17 +76,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let endpoint = try port?.endpoint ?? Endpoint(address)
     let listening = try port?.endpoint ?? Endpoint(place ?? address)
     let peers = try peers.map { try Endpoint($0).description }
-    guard peers.count < Configuration.memberLimit else {
-      throw ReplicaOptionsError(
-        faults: ["\(peers.count) peers are given; a cluster has at most \(Configuration.memberLimit) members"]
-      )
-    }
-    // That way in would bypass the permissions of users.
-    guard options.operatorService == nil || Machine.knownBackups == nil else {
-      throw ReplicaOptionsError(faults: [
-        "servesOperators is for a custom state machine; the key-value store serves operators through ClientPort"
-      ])
-    }
+    try expectValid(peers, options)
     let loop = EventLoop()
     let start = loop.milliseconds
     guard let version = UInt32(exactly: Machine.version), version >= 1 else {
@@ -129,6 +119,20 @@ public final class Replica<Machine: StateMachine>: Sendable {
     try await replica.listen(on: listening, opened, since: start, security, clients: clients)
     if case .durable(let volume) = store { replica.host.watchSpace(of: volume.path) }
     return replica
+  }
+
+  private static func expectValid(_ peers: [String], _ options: ReplicaOptions) throws(ReplicaOptionsError) {
+    guard peers.count < Configuration.memberLimit else {
+      throw ReplicaOptionsError(
+        faults: ["\(peers.count) peers are given; a cluster has at most \(Configuration.memberLimit) members"]
+      )
+    }
+    // That way in would bypass the permissions of users.
+    guard options.operatorService == nil || Machine.knownBackups == nil else {
+      throw ReplicaOptionsError(faults: [
+        "servesOperators is for a custom state machine; the key-value store serves operators through ClientPort"
+      ])
+    }
   }
 
   init(
