@@ -31,7 +31,6 @@ final class ProvisionBench {
     var machine = KeyValueMachine()
     var revision: UInt64 = 0
     var members: [String] = []
-    var level = FeatureLevel.highest
     var cluster = "c1"
     var hashCount = 0
   }
@@ -47,7 +46,7 @@ final class ProvisionBench {
     func provisionedNode() -> ProvisioningNodeInfo {
       shared.state.withLock {
         ProvisioningNodeInfo(
-          address: address, cluster: $0.cluster, members: $0.members, level: $0.level)
+          address: address, cluster: $0.cluster, members: $0.members)
       }
     }
 
@@ -67,7 +66,7 @@ final class ProvisionBench {
       return target.state.withLock {
         $0.revision += 1
         return $0.machine.apply(
-          decoded, at: ApplyContext(revision: $0.revision, time: 1_000, level: $0.level))
+          decoded, at: ApplyContext(revision: $0.revision, time: 1_000, level: FeatureLevel.highest))
       }
     }
   }
@@ -79,10 +78,6 @@ final class ProvisionBench {
 
   var historyBytesMax = ReplicatedProvisionState.contentBytesMax
   var revision: UInt64 { shared.state.withLock { $0.revision } }
-  var level: UInt8 {
-    get { shared.state.withLock { $0.level } }
-    set { shared.state.withLock { $0.level = newValue } }
-  }
 
   /// Returns the number of slow hashes since the last call.
   func takeHashCount() -> Int { shared.state.withLock { exchange(&$0.hashCount, with: 0) } }

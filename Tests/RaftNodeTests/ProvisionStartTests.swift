@@ -98,30 +98,4 @@ struct ProvisionStartTests {
     try await bench.start("c", users(1, last: "other"))
     #expect(bench.accepts("u0", "old") && bench.outcomes["c"]?.isHeld == true)
   }
-
-  @Test("a user that needs a higher level is reported, delays nothing else, and follows the level")
-  func higherLevel() async throws {
-    let bench = ProvisionBench()
-    bench.level = 7
-    try await bench.start("a", users(2) + "acl setuser u1 -command|getkeysandflags\nconfig set maxmemory 1mb")
-    #expect(bench.outcomes["a"]?.postponed == [Bytes("u1".utf8): 8] && bench.outcomes["a"]?.differing == [])
-    #expect(bench.user("u1") == nil && bench.accepts("u0", "u0") && dataLimit(in: bench) == 1 << 20)
-    #expect(bench.takeHashCount() == 1)
-    try await bench.command("user add u0 --role read --password-file @manual")
-    bench.level = FeatureLevel.highest
-    try await bench.settle()
-    #expect(bench.accepts("u1", "old") && bench.accepts("u0", "manual"))
-    #expect(bench.outcomes["a"]?.postponed == [:])
-  }
-
-  @Test("if the only admin needs a higher level, the file waits for the level, and isn't refused")
-  func postponedAdmin() async throws {
-    let bench = ProvisionBench()
-    bench.level = 7
-    let text = users(1, role: "admin") + "acl setuser u0 -command|getkeysandflags\nuser remove default"
-    await #expect(throws: ReplicaError.notExecuted(.notSupportedYet)) { try await bench.start("a", text) }
-    bench.level = 8
-    try await bench.settle()
-    #expect(bench.accepts("u0", "old") && bench.user("default")?.isOn == false)
-  }
 }

@@ -30,8 +30,6 @@ actor ProvisionReconciler {
     var isOpen = false
     /// Whether that is by a newer copy, so that the node admits them against its own.
     var admitsAnonymous = false
-    /// The users that wait for a higher feature level, with that level.
-    var postponed: [Bytes: UInt8] = [:]
   }
 
   /// The changes that the cluster needs to match the file.
@@ -41,7 +39,6 @@ actor ProvisionReconciler {
     var namespaces: [NamespaceSettingChange] = []
     var backups: [BackupChange] = []
     var subjects: Set<ProvisionItemKey> = []
-    var postponed: [Bytes: UInt8] = [:]
     var isOpen = false
   }
 
@@ -79,7 +76,7 @@ actor ProvisionReconciler {
   private var isStarting = true
   /// The users whose passwords aren't compared yet, as they were stored at the start.
   private var unchecked: [Bytes: User] = [:]
-  /// The users that are still to be applied after the others, because of their passwords or the feature level.
+  /// The users that are still to be applied after the others, because of their passwords.
   private var late: Set<Bytes> = []
   private let hasher: DeclaredPasswordHasher
   /// The source of new salts. They stay the same between attempts, so that no hash is repeated.
@@ -119,8 +116,6 @@ actor ProvisionReconciler {
         if !plan.writes { return plan.outcome }
       }
       var plan = try await plan(for: node, .linearizable)
-      // A node that was down may learn of a higher level only from these reads.
-      guard await cluster.provisionedNode().level == node.level else { continue }
       isHeld = plan.outcome.isHeld
       if let record = plan.record,
         try await !cluster.make(.run([InternalOperationCall.storeProvision(record).call]))
@@ -133,8 +128,8 @@ actor ProvisionReconciler {
         return plan.outcome
       }
       if plan.appliesUsers {
-        guard try await applyUsers(of: plan) else { continue }
-        (usersAppliedTo, isStarting, late) = (node.cluster, false, Set(plan.changes.postponed.keys))
+        if !plan.users.isEmpty, try await !cluster.make(.users(plan.users)) { continue }
+        (usersAppliedTo, isStarting, late) = (node.cluster, false, [])
         await afterUsers()
       }
       if plan.appliesRest {
@@ -150,17 +145,15 @@ actor ProvisionReconciler {
   private func plan(for node: ProvisioningNodeInfo, _ consistency: ReadConsistency) async throws -> Plan {
     // A copy is recorded before it is applied, so the record is read last. Otherwise, this node could see another's new password
     // without its copy, and undo it.
-    var plan = Plan(changes: try await changes(consistency, at: node.level))
+    var plan = Plan(changes: try await changes(consistency))
     let needed = plan.changes.subjects
     // The node admits no client while the cluster is open against its file, so that change is undone.
-    let postponed = plan.changes.postponed
-    let isWronglyOpen = file.restrictsDefault && plan.changes.isOpen && postponed[User.defaultName] == nil
+    let isWronglyOpen = file.restrictsDefault && plan.changes.isOpen
     let appliesAllUsers = usersAppliedTo != node.cluster || isWronglyOpen
-    late.formIntersection(plan.changes.users.map(\.name) + Array(postponed.keys))
+    late.formIntersection(plan.changes.users.map(\.name))
     plan.users = plan.changes.users.filter { appliesAllUsers || late.contains($0.name) }
     plan.appliesUsers = appliesAllUsers || !plan.users.isEmpty
-    let unknown = Set(
-      (Array(unchecked.keys) + Array(postponed.keys)).map { ProvisionItemKey.password(of: $0) })
+    let unknown = Set(unchecked.keys.map { ProvisionItemKey.password(of: $0) })
     plan.appliesRest = appliedTo != node.cluster || isWronglyOpen
     let record = try await cluster.provisionRecord(consistency)
     let stored = try? ProvisionHistory(decoding: record.content)
@@ -182,10 +175,8 @@ actor ProvisionReconciler {
     var others = history.newerCopies(than: node.address)
     for subject in needed { others[subject] = history.members(disagreeingWith: node.address, on: subject) }
     plan.record = update(record, from: stored, to: history, by: node.address)
-    let waiting = unknown.union(postponed.keys.map { ProvisionItemKey.user($0) })
-    others = others.filter { !waiting.contains($0.key) }
-    plan.outcome.postponed = postponed
-    plan.outcome.differing = needed.subtracting(waiting).union(others.keys)
+    others = others.filter { !unknown.contains($0.key) }
+    plan.outcome.differing = needed.subtracting(unknown).union(others.keys)
     plan.outcome.otherNodes = Set(others.values.joined()).sorted()
     plan.outcome.isOpen = plan.changes.isOpen
     return plan
@@ -279,7 +270,7 @@ actor ProvisionReconciler {
     return figures
   }
 
-  private func userChanges(_ consistency: ReadConsistency, at level: UInt8) async throws -> Changes {
+  private func userChanges(_ consistency: ReadConsistency) async throws -> Changes {
     var changes = Changes()
     let table = try await users(consistency)
     changes.isOpen = table.isDefaultUnrestricted
@@ -296,12 +287,6 @@ actor ProvisionReconciler {
       if isStarting { unchecked[user.name] = hasSameRules && !user.digests.isEmpty ? stored : nil }
       if hasSameRules, unchecked[user.name] != nil { continue }
       try await check(user)
-      // The cluster would refuse the other users with it.
-      if !hasSameRules, user.level > level {
-        changes.postponed[user.name] = user.level
-        changes.subjects.insert(.user(user.name))
-        continue
-      }
       guard let change = try await change(of: user, from: stored) else { continue }
       changes.users.append(change)
       if !user.hasPassword || !hasSameRules { changes.subjects.insert(.user(user.name)) }
@@ -312,8 +297,8 @@ actor ProvisionReconciler {
     return changes
   }
 
-  private func changes(_ consistency: ReadConsistency, at level: UInt8) async throws -> Changes {
-    var changes = try await userChanges(consistency, at: level)
+  private func changes(_ consistency: ReadConsistency) async throws -> Changes {
+    var changes = try await userChanges(consistency)
     let figures = try await figures(consistency)
     guard case .backups(let backups) = try await cluster.answer(.backups, consistency) else {
       throw ReplicaError.unknown(.unreadable)
@@ -330,18 +315,6 @@ actor ProvisionReconciler {
     changes.subjects.formUnion(changes.namespaces.map { .setting($0.setting, of: $0.namespace) })
     if !changes.backups.isEmpty { changes.subjects.insert(.backups) }
     return changes
-  }
-
-  /// Returns false if another node has changed one of the users first.
-  private func applyUsers(of plan: Plan) async throws -> Bool {
-    guard !plan.users.isEmpty else { return true }
-    do {
-      return try await cluster.make(.users(plan.users))
-    } catch is CommandError where !plan.changes.postponed.isEmpty {
-      // The only admin may be among the postponed users. The others then wait for the level too.
-      isStarting = false
-      throw ReplicaError.notExecuted(.notSupportedYet)
-    }
   }
 
   private func applySettings(of changes: Changes) async throws {

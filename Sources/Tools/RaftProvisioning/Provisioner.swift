@@ -174,16 +174,8 @@ package actor Provisioner {
     replica.loop.async { [port] in port.holdsData = false }
   }
 
-  private func report(postponed: [Bytes: UInt8]) async {
-    guard let level = postponed.values.max() else { return await clear(.provisionPending) }
-    let users = ProvisionItemKey.text(of: Set(postponed.keys.map { ProvisionItemKey.user($0) }))
-    await report(
-      .provisionPending, "not applied yet: the rules of \(users) need feature level \(level)",
-      advice: Self.levelAdvice)
-  }
-
   private func report(_ outcome: ProvisionReconciler.Outcome, unchecked: Int) async {
-    await report(postponed: outcome.postponed)
+    await clear(.provisionPending)
     if let changed = outcome.changed {
       if !changed.isEmpty { logger.notice("--provision: changed \(ProvisionItemKey.text(of: changed))") }
       isMatchUnlogged = true
@@ -194,7 +186,7 @@ package actor Provisioner {
         )
       }
     }
-    if isMatchUnlogged, !outcome.isHeld, outcome.postponed.isEmpty, unchecked == 0 {
+    if isMatchUnlogged, !outcome.isHeld, unchecked == 0 {
       isMatchUnlogged = false
       logger.info("the cluster matches \(file.path)")
     }

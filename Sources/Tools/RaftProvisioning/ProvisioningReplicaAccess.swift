@@ -10,7 +10,6 @@ struct ProvisioningNodeInfo: Sendable {
   var cluster: String
   /// The addresses of all members.
   var members: [String]
-  var level: UInt8
 }
 
 /// The parts of a replica that provisioning needs.
@@ -25,8 +24,7 @@ extension Replica: ProvisioningReplicaAccess where Machine == KeyValueMachine {
     let status = await status()
     return ProvisioningNodeInfo(
       address: status.address, cluster: status.clusterID?.description ?? "",
-      members: status.members.map(\.address),
-      level: status.level)
+      members: status.members.map(\.address))
   }
 
   func answer(_ query: KeyValueQuery, _ consistency: ReadConsistency) async throws -> KeyValueAnswer {
