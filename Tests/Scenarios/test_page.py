@@ -126,6 +126,7 @@ def check_values(node: Node, client: RedisClient) -> None:
 
 def check_browser(node: Node, client: RedisClient, browser: Browser) -> None:
     client.insist("ACL", "SETUSER", "root", "on", ">sesame", *USERS["root"].split())
+    client.insist("AUTH", "root", "sesame")
     client.insist("CONFIG", "SET", "slowlog-log-slower-than", 0)
     client.pipeline([["SELECT", MARKUP], ["CLIENT", "SETNAME", MARKUP], ["MSET", *range(20)], ["FLUSHDB"]])
     for place, key in enumerate(sorted(HOSTILE)):

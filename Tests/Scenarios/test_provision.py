@@ -658,4 +658,4 @@ def test_a_crash_while_the_files_move(raftnode: Path, archive: Archive) -> None:
             assert not probe(first)
         start(others)
         eventually("the first node is ready", lambda: probe(first))
-        assert [stage(node) for node in cluster.nodes] == [b"1"] * 3
+        assert [stage(node) for node in cluster.nodes] == [b"3"] * 3

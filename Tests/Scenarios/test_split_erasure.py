@@ -86,8 +86,7 @@ def test_the_values_are_gone_when_the_command_ends(raftnode, long_values):
         assert files_with(foreign, queue) == [] and files_with(own, queue)
         subprocess.run([raftnode, "check", queue.volume], check=True)
         queue.start()
-        queue.await_ready()
-        assert call(queue, 2, "LLEN", "list") == "10"
+        eventually("the node serves its namespace", lambda: call(queue, 2, "LLEN", "list") == "10")
         eventually("the node confirms it again", lambda: queue.status()["split"]["erased"])
 
 
