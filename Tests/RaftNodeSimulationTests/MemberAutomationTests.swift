@@ -52,6 +52,13 @@ struct MemberAutomationTests {
     #expect(StrangerSimulation.run(incident, seed: seed) == [])
   }
 
+  @Test(
+    "a member that restarts doesn't keep a new cluster from freed addresses",
+    arguments: [7, 31] as [UInt64])
+  func freedAddresses(_ seed: UInt64) {
+    #expect(StrangerSimulation.run(StrangerIncident(seed: seed), seed: seed) == [])
+  }
+
   @Test("strangers get in if the admission is open")
   func openAdmission() {
     let violations = StrangerSimulation.run(.strangers, seed: 1, admission: .open)

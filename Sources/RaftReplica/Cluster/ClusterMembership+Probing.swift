@@ -48,13 +48,19 @@ extension ClusterMembership {
 
   /// Tells an empty node that this cluster lacks no member at its address. Otherwise, it would take this node for a survivor of
   /// its own cluster, and never bootstrap.
+  ///
+  /// This node goes on dialing for a while. Counter-examples to hanging up once it has found its leader: it learns only afterwards
+  /// that the removal is committed, or the notice was lost because the empty node has just renewed its connections.
   mutating func disclaim(_ peer: RemotePeer) {
-    guard let standing, let committed = standing.committed, peer.cluster == nil, !around.isJoining else {
-      return
-    }
-    let members = (standing.configuration.members + committed.configuration.members).map(\.address)
-    guard !(members + around.missed).contains(where: [peer.address, peer.identity.address].contains),
+    guard let standing, peer.cluster == nil, !around.isJoining else { return }
+    let addresses = [peer.address, peer.identity.address]
+    guard
+      !(standing.configuration.members.map(\.address) + around.missed).contains(where: addresses.contains),
       !around.joiningNodes.all.contains(where: { $0.member.id == peer.node })
+    else { return }
+    around.dismiss(peer.address, now: now)
+    guard let committed = standing.committed,
+      !committed.configuration.members.contains(where: { addresses.contains($0.address) })
     else { return }
     send(RemovedNotice(index: committed.index), .removed, to: peer.node)
   }

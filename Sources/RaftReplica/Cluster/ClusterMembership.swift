@@ -246,6 +246,7 @@ package struct ClusterMembership: Sendable {
   /// Handles a new configuration in the log or a change of leader.
   mutating func notice() {
     guard founding == nil, let standing else { return }
+    for peer in around.linked { disclaim(peer) }
     let configuration = standing.configuration
     if configuration != around.seen {
       let gone = (around.seen?.members ?? []).filter { configuration.member($0.id) == nil }
