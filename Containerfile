@@ -2,7 +2,7 @@
 #
 #   podman build --file Containerfile --tag raftnode .
 #   podman run --publish 5000:5000 --volume raftnode:/var/lib/raftnode raftnode \
-#     --ip 203.0.113.7:5000 --listen 0.0.0.0:5000 --store database
+#     --ip 203.0.113.7:5000 --listen 0.0.0.0:5000
 #
 # Both images must have the same release of Debian, because the package needs the libraries that it was built with.
 ARG BUILDER=docker.io/library/swift:6.3.1-bookworm

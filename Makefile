@@ -174,12 +174,12 @@ soak: ## Simulate clusters with new seeds until interrupted, or until a rule is 
 	@Scripts/prerequisites.sh
 	@Scripts/simulate.sh forever
 
-soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory or database
+soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory, log or database
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
 	RAFTNODE_TEST_LONG=1 SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakTests'
 
-torture: ## Cut the power of nodes with databases while clients write, ROUNDS times (200)
+torture: ## Cut the power of disk-backed nodes while clients write, ROUNDS times (200)
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
 	RAFTNODE_TEST_LONG=1 TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
@@ -215,7 +215,7 @@ classics: ## Check that the explorer of small worlds finds five classic bugs, an
 
 ##@ Measure
 
-bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: costs, sizes, workloads, distance, sites, failover, split, core, store, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections; ARGUMENTS
+bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: costs, sizes, workloads, distance, sites, failover, split, core, store, snapshots, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections; ARGUMENTS
 	@Benchmarks/bench.sh $(or $(WHAT),peers) $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
 
 # `make bench-core` is short for `make bench WHAT=core`.

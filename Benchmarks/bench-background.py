@@ -192,7 +192,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("jobs", nargs="+", choices=JOBS)
     parser.add_argument("--raftnode", type=Path, default=ROOT / ".build/release/raftnode", help="the executable")
-    parser.add_argument("--store", choices=["database", "memory"], default="database")
+    parser.add_argument("--store", choices=["database", "log", "memory"], default="database")
     parser.add_argument("--to", choices=["file", "s3"], default="file", help="the destination of `backup`; s3 is moto")
     parser.add_argument("--megabytes", type=int, default=1024, help="the data in filled nodes")
     parser.add_argument("--value-bytes", type=int, help="the size of its values: 512 KiB, or 4 KiB for `verify`")
@@ -201,7 +201,7 @@ def main() -> None:
     parser.add_argument("--rate", type=int, default=500, help="requests per second of the steady load, half writes")
     options = parser.parse_args()
     if options.store == "memory" and "verify" in options.jobs:
-        parser.error("`verify` restarts the nodes, so it needs --store database")
+        parser.error("`verify` restarts the nodes, so it needs --store database or log")
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     results = [run(name, options) for name in options.jobs]
     sys.exit(not all(results))

@@ -68,7 +68,7 @@ case $name in
     build raftnode
     Scripts/python.sh Benchmarks/bench-sites.py $raftnode "$@"
     ;;
-  failover | split)
+  failover | split | snapshots)
     Scripts/prerequisites.sh python3
     build raftnode
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
@@ -79,7 +79,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
+    echo "there is no benchmark '$name': choose peers, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
     exit 64
     ;;
 esac

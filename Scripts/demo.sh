@@ -103,9 +103,9 @@ start() {
     "$raftnode" key authority "$key" >"$state/ca.pem"
   fi
   for i in 0 1 2; do
-    echo "starting: raftnode --ip 127.0.0.1:${ports[i]} --peers $addresses --volume $state${key:+ --key $key}"
-    # The nodes' memory of each other is deleted with the demo, because the next one may use other ports.
-    become_node --ip "127.0.0.1:${ports[i]}" --peers "$addresses" --volume "$state" ${key:+--key "$key"} </dev/null >"$state/node-$((i + 1)).log" 2>&1 &
+    echo "starting: raftnode --ip 127.0.0.1:${ports[i]} --peers $addresses --volume $state/node-$((i + 1))${key:+ --key $key}"
+    # The nodes' data is deleted with the demo, because the next one may use other ports.
+    become_node --ip "127.0.0.1:${ports[i]}" --peers "$addresses" --volume "$state/node-$((i + 1))" ${key:+--key "$key"} </dev/null >"$state/node-$((i + 1)).log" 2>&1 &
     echo $! >"$state/node-$((i + 1)).pid"
   done
 

@@ -30,9 +30,7 @@ def free_port():
 def start(number, peers):
     ports.setdefault(number, free_port())
     arguments = [options.raftnode, "--ip", f"127.0.0.1:{ports[number]}", "--log-level", "warning"]
-    arguments += ["--volume", f"{root}/{number}"]
-    if options.store == "database":
-        arguments += ["--store", "database"]
+    arguments += ["--store", options.store, "--volume", f"{root}/{number}"]
     if peers:
         arguments += ["--peers", ",".join(f"127.0.0.1:{ports[peer]}" for peer in peers)]
     if options.limit:

@@ -197,7 +197,8 @@ def upgrades(_: list[Test]) -> list[Check]:
     comparison.after = "upgrades"
     trust = scenario("upgrade with trust", "upgrade-with-trust.py .build/debug/raftnode")
     trust.after = "releases"
-    return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000), pytest(CONVERSION), comparison, trust]
+    rolling = scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000)
+    return [rolling, pytest(CONVERSION), pytest("test_default_store", "heavy"), comparison, trust]
 
 
 def packages(_: list[Test]) -> list[Check]:

@@ -112,7 +112,7 @@ def main(raftnode, units):
         if not (folder / "src" / program).exists():
             (folder / "src" / program).symlink_to(shutil.which(program) or "/bin/false")
     failures = 0
-    stores, roles = os.environ.get("STORE", "memory database").split(), os.environ.get("ROLE", "admin owner").split()
+    stores, roles = os.environ.get("STORE", "log memory database").split(), os.environ.get("ROLE", "admin owner").split()
     for store, role in itertools.product(stores, roles):
         names = [name for file in LISTS[role] for name in (CASES / file).read_text().splitlines()]
         with tempfile.TemporaryDirectory() as place:

@@ -105,7 +105,7 @@ enum BenchCodable {
   }
 
   private static func measureCommands(bytes: Int) async throws -> Double {
-    let replica = try await Replica.start(Uploads(), at: "127.0.0.1:27849")
+    let replica = try await Replica.start(Uploads(), at: "127.0.0.1:27849", store: .memory())
     try await replica.ready()
     let array = (0..<bytes).map { UInt8(truncatingIfNeeded: $0) }
     let commands: [Uploads.Command] = [.array(array), .data(Data(array))]

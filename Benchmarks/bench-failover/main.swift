@@ -22,7 +22,8 @@ func timeWrite(at replica: CodableReplica<Counter>) async throws -> Duration {
 func realFailover() async throws -> Duration {
   var replicas: [CodableReplica<Counter>] = []
   for index in 0..<3 {
-    replicas.append(try await Replica.start(Counter(), at: "127.0.0.1:0", peers: replicas.map(\.address)))
+    replicas.append(
+      try await Replica.start(Counter(), at: "127.0.0.1:0", peers: replicas.map(\.address), store: .memory()))
     try await replicas[index].ready(timeout: .seconds(10))
   }
   func isSettled(_ status: NodeStatus) -> Bool {

@@ -10,7 +10,8 @@ struct Counter: CodableStateMachine {
 
 func start(at me: String, among all: [String], keyFile: [UInt8]) async throws -> CodableReplica<Counter> {
   let context = try ClusterKey(keyFile).context(hosts: [Endpoint(me).host])
-  return try await Replica.start(Counter(), at: me, peers: all, security: TransportSecurity(context))
+  return try await Replica.start(
+    Counter(), at: me, peers: all, store: .memory(), security: TransportSecurity(context))
 }
 
 // A real program reads the file that `raftnode key new` has made.

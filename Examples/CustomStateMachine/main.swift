@@ -60,7 +60,7 @@ func startNodes(at ports: [UInt16]) async throws -> [Replica<Auction>] {
   let addresses = ports.map { "127.0.0.1:\($0)" }
   var replicas: [Replica<Auction>] = []
   for address in addresses {
-    replicas.append(try await Replica.start(Auction(), at: address, peers: addresses))
+    replicas.append(try await Replica.start(Auction(), at: address, peers: addresses, store: .memory()))
   }
   for replica in replicas { try await replica.ready() }
   return replicas

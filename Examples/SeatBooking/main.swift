@@ -35,7 +35,7 @@ struct Cancel: TypedCommand {
   func apply(to hall: inout Hall, at context: ApplyContext) { hall.tickets[seat] = nil }
 }
 
-let replica = try await Replica.start(Hall(), at: "127.0.0.1:0")
+let replica = try await Replica.start(Hall(), at: "127.0.0.1:0", store: .memory())
 try await replica.ready()
 let changes = replica.changes()
 

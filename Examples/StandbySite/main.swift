@@ -9,14 +9,14 @@ struct Counter: CodableStateMachine {
 }
 
 // In production, each site has three replicas on disks of their own.
-let east = try await Replica.start(Counter(), at: "127.0.0.1:0")
+let east = try await Replica.start(Counter(), at: "127.0.0.1:0", store: .memory())
 try await east.ready()
 _ = try await east.propose(1)
 
 var options = ReplicaOptions()
 options.site = "west"
 options.joinAddresses = [east.address]
-let west = try await Replica.start(Counter(), at: "127.0.0.1:0", options: options)
+let west = try await Replica.start(Counter(), at: "127.0.0.1:0", store: .memory(), options: options)
 try await west.ready()
 print("the standby has the value \(try await west.read { $0.value })")
 

@@ -84,7 +84,7 @@ options: {}
 
 backup:
   # s3://bucket/prefix, file:///directory on one of extraVolumes, or off. Give credentials in envFrom or env.
-  # Empty pods that can't list it start an empty cluster. To make them wait, add `require-backup-listing: true` to options.
+  # Empty pods that can't list it wait, because it may have their data. To start anyway, add `start-empty: true` to options.
   # In a running cluster, add the credentials or the volume in an earlier upgrade.
   destination: ""
   # The cluster name that backups record, and that a restore follows. The default is options.cluster-name, or NAMESPACE.NAME.

@@ -30,8 +30,9 @@ WRITES = 2600
 
 INTRODUCTION = """# Faults
 
-This table shows how a single node with a database behaves when its disk fails or its files are damaged. Each fault runs
-on a fresh copy of a volume with thousands of writes. `make faults` repeats the tests and rewrites this table.
+This table shows how a single node behaves when its disk fails or its files are damaged. It has a database, unless the
+row names the store log. Each fault runs on a fresh copy of a volume with thousands of writes. `make faults` repeats the
+tests and rewrites this table.
 
 A fault is ok if it meets two conditions. First, the node either stopped with status 74 and one sentence that names the
 file, or continued. Second, everything that it had acknowledged was still there after a restart without the fault, and
@@ -55,6 +56,9 @@ class Bench:
         self.numbers = itertools.count(1)
         # The executable and the options that write the data before a fault.
         self.writer = executable, []
+        self.store = "database"
+        self.log = copy.copy(self)
+        self.log.store, self.log.prepared, self.log.history = "log", self.path("log"), History()
         # The previous release keeps its log in RocksDB while it holds the level of version 0.3.
         self.old = copy.copy(self)
         self.old.writer = previous, ["--hold-level", "5"]
@@ -103,7 +107,7 @@ class Bench:
     def start(self, volume, is_writer=False, **options):
         errors = self.path(f"volume-stderr-{next(self.numbers)}")
         executable, flags = self.writer if is_writer else (self.executable, [])
-        return Node(executable, options.pop("port", self.port), volume, errors, flags=flags, **options)
+        return Node(executable, options.pop("port", self.port), volume, errors, flags=flags, store=self.store, **options)
 
     def sweep(self):
         for name in os.listdir(self.folder):

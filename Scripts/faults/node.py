@@ -28,7 +28,7 @@ class Node:
 
     def __init__(
         self, executable, port, volume, errors_path, *, shims=(), variables=None, file_bytes_max=None, user=None,
-        flags=(),
+        flags=(), store="database",
     ):
         self.port, self.volume, self.errors_path = port, volume, errors_path
         variables = dict(os.environ, **self.environment, **(variables or {}))
@@ -45,9 +45,9 @@ class Node:
         with open(self.errors_path, "wb") as errors:
             self.process = subprocess.Popen(
                 [
-                    executable, "--ip", f"127.0.0.1:{port}", "--store", "database", "--volume", volume,
-                    "--write-buffer-bytes", "1048576", "--cache-bytes", "1048576", "--election-timeout", "0.1",
-                    *flags,
+                    executable, "--ip", f"127.0.0.1:{port}", "--store", store, "--volume", volume,
+                    "--write-buffer-bytes", "1048576", "--election-timeout", "0.1", "--bootstrap-wait", "0",
+                    *(["--cache-bytes", "1048576"] if store == "database" else []), *flags,
                 ],
                 stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=errors, env=variables, user=user,
                 preexec_fn=prepare)

@@ -5,7 +5,7 @@ import shutil
 
 import places
 import volumes
-from cases import changed, damaged, injected, injected_at_start, killed_at, lied, torn
+from cases import Case, changed, damaged, injected, injected_at_start, killed_at, lied, torn
 
 PLACES = ["beginning", "middle", "end"]
 HURTS = [
@@ -14,6 +14,7 @@ HURTS = [
     ("removed", os.remove),
 ]
 SEGMENTS, DRAFTS = "consensus/*.segment", "consensus/*.segment.new"
+CHUNKS = "snapshots/*.chunks"
 
 
 def make_cases(bench):
@@ -21,8 +22,36 @@ def make_cases(bench):
     return [
         *segments_while_running(bench), *segments_at_start(bench), *segment_tails(bench), *segment_damages(bench),
         *moves(old), *while_running(bench), *at_first_start(bench), *at_later_start(old), *lies(bench),
-        *tails(old), *damages(old), *young(old), *folders(bench), *places.make_cases(bench),
+        *tails(old), *damages(old), *young(old), *folders(bench), *places.make_cases(bench), *store_log(bench and bench.log),
     ]
+
+
+def store_log(bench):
+    """The same log, with snapshots in place of a database."""
+    cases = [
+        *segments_while_running(bench), *segments_at_start(bench), *segment_tails(bench), *snapshots(bench),
+        lied(bench, "syncs were lies, then a power failure", ["consensus", "snapshots"]),
+        *(killed_at(bench, milliseconds) for milliseconds in [5, 10, 20, 40, 80, 160]),
+    ]
+    return [Case(f"store log: {case.name}", case.run) for case in cases]
+
+
+def snapshots(bench):
+    """The large writes make the log outgrow the data, so that the node takes a snapshot."""
+    for call, pattern, error in [
+        ("open", CHUNKS, "EMFILE"), ("write", CHUNKS, "EIO"), ("write", CHUNKS, "ENOSPC"), ("write", CHUNKS, "short"),
+        ("write", CHUNKS, "kill"), ("sync", CHUNKS, "EIO"), ("sync", CHUNKS, "kill"), ("sync", "snapshots", "EIO"),
+        ("sync", "snapshots", "kill"), ("unlink", CHUNKS, "EIO"), ("unlink", CHUNKS, "kill"),
+    ]:
+        yield injected(
+            bench, f"snapshots: {call} of {pattern} fails, {error}", f"{call}:{pattern}:1:{error}:0",
+            names=["snapshots"], large=24)
+    for call, error in [("open", "EACCES"), ("read", "EIO")]:
+        yield injected_at_start(
+            bench, f"snapshots: {call} fails at the start, {error}", f"{call}:{CHUNKS}:1:{error}:0", names=[".chunks"])
+    for words, hurt in HURTS:
+        yield damaged(bench, f"snapshots: {words}", hurt, CHUNKS, names=["snapshot"])
+    yield changed(bench, "snapshots: the whole folder removed", lambda volume: shutil.rmtree(f"{volume}/snapshots"))
 
 
 def segments_while_running(bench):

@@ -4,6 +4,7 @@
 # With LIMITS=tight, work and replies have the limits for untrusted clients. The leader must stay, and an honest client must be
 # served in time. With LIMITS=default, that client may have to wait. In both cases, no node may die or exceed MEMORY_MIB.
 # With LIMITS=memory, hungry.py runs instead, with the words in ARGUMENTS.
+# STORE names the store of the nodes, which is memory otherwise.
 # PROGRAMS names a folder with raftnode and raftfuzz, which are then not built. RAFTNODE names another executable for the nodes.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -54,7 +55,7 @@ addresses="127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
 options=(--data-bytes-max $((data << 20)) --log-bytes-max $((log << 20)))
 if [ "$limits" = tight ]; then options+=(--value-bytes-max 1048576); fi
 for port in "${ports[@]}"; do
-  "$raftnode" --ip "127.0.0.1:$port" --peers "$addresses" "${options[@]}" >"$logs/$port.log" 2>&1 &
+  "$raftnode" --ip "127.0.0.1:$port" --peers "$addresses" --store "${STORE:-memory}" --volume "$logs/$port" "${options[@]}" >"$logs/$port.log" 2>&1 &
   pids+=($!)
 done
 

@@ -207,7 +207,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("executable", type=lambda name: Path(name).resolve())
     parser.add_argument("--seconds", type=int, default=600)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--store", choices=["database", "memory"], default="database")
+    parser.add_argument("--store", choices=["database", "log", "memory"], default="database")
     parser.add_argument("--mebibytes", type=int, default=1_024, help="the memory of each node")
     parser.add_argument("--value-mebibytes", type=int, help="the size of the longest value; by default, the limit")
     parser.add_argument("--clients", type=int, default=8)

@@ -164,28 +164,27 @@ class Cluster:
         executable: Path | str,
         count: int = 3,
         *,
-        store: str = "database",
+        store: str | None = "database",
         arguments: Sequence[str] = (),
         environment: Mapping[str, str] | None = None,
         starts: bool = True,
         is_steady: bool = True,
         ports: Sequence[int] = (),
     ) -> None:
-        """With `starts`, entering the block starts the nodes and waits until they are ready.
+        """With `starts`, entering the block starts the nodes and waits until they are ready. None is the default store.
 
         With the product's election timeout, a node that waits for a processor can change the leader. A steady cluster
         has a longer one, unless the arguments set it. Measurements of pauses or elections turn that off."""
         if is_steady and count > 1 and "--election-timeout" not in arguments:
             arguments = [*arguments, "--election-timeout", "1"]
         self.starts = starts
+        self.skips_wait = count == 1 and store == "database"
         self.temporary = tempfile.TemporaryDirectory(prefix="raftnode-")
         self.folder = Path(self.temporary.name)
         ports = ports or free_ports(count)
         peers = ["--peers", ",".join(f"127.0.0.1:{port}" for port in ports)] if count > 1 else []
-        self.nodes = [
-            Node(Path(executable).resolve(), port, self.folder / str(port), ["--store", store, *peers, *arguments])
-            for port in ports
-        ]
+        options = [*(["--store", store] if store else []), *peers, *arguments]
+        self.nodes = [Node(Path(executable).resolve(), port, self.folder / str(port), options) for port in ports]
         for node in self.nodes:
             node.environment.update(environment or {})
 
@@ -193,7 +192,12 @@ class Cluster:
         with ExitStack() as stack:
             stack.push(self.__exit__)
             if self.starts:
+                # No earlier cluster can have a member at a new port. Early releases only warn of the variable.
+                first, variables = self.nodes[0], self.nodes[0].environment
+                if self.skips_wait:
+                    first.environment = {"RAFTNODE_BOOTSTRAP_WAIT": "0", **variables}
                 self.start()
+                first.environment = variables
                 eventually("all nodes vote at one level, and keep up", self.is_settled)
             stack.pop_all()
         return self

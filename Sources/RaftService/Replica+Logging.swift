@@ -11,7 +11,7 @@ extension Replica {
   /// - Parameter metrics: The receiver of the metrics; by default, the one that the process has bootstrapped.
   public static func start(
     _ machine: Machine, at address: String, listeningAt place: String? = nil, peers: [String] = [],
-    store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
+    store: ReplicaStore, options: ReplicaOptions = ReplicaOptions(),
     security: TransportSecurity? = nil, logger: Logger, metrics: any MetricsFactory = MetricsSystem.factory
   ) async throws -> Replica {
     let replica = try await start(
@@ -25,7 +25,7 @@ extension Replica {
   /// swift-metrics once a second.
   public static func start<State>(
     _ state: State, at address: String, listeningAt place: String? = nil, peers: [String] = [],
-    store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
+    store: ReplicaStore, options: ReplicaOptions = ReplicaOptions(),
     security: TransportSecurity? = nil, logger: Logger, metrics: any MetricsFactory = MetricsSystem.factory
   ) async throws -> Replica where Machine == CodableMachine<State> {
     let replica = try await start(

@@ -22,6 +22,11 @@ public enum FeatureLevel {
   /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, long values in chunks, and
   /// idempotency keys. Level 10 is that of version 0.8, level 11 that of 0.9, and level 12 that of 0.10.
   public static let highest: UInt8 = 12
+
+  /// The level from which members may have the store `log`.
+  package static var ofLogStore: UInt8 { 12 }
+  /// The level from which the terms of a new in-memory cluster follow the calendar.
+  package static var ofDatedBootstraps: UInt8 { 12 }
 }
 
 // The levels that applying an entry or opening a file has to know. `Rules` has those of single commands.

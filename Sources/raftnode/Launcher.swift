@@ -14,11 +14,13 @@ import RaftTransport
 struct Launcher {
   private let plan: NodeLaunchConfiguration
   private let settings: NodeSettings
+  /// See ``NodePlacement/inMemory``.
+  private let inMemory: NodeLaunchConfiguration?
   private let logger: Logger
   private let memory = MemoryLimit()
 
-  init(_ plan: NodeLaunchConfiguration) {
-    (self.plan, settings) = (plan, plan.settings)
+  init(_ plan: NodeLaunchConfiguration, orInMemory inMemory: NodeLaunchConfiguration? = nil) {
+    (self.plan, settings, self.inMemory) = (plan, plan.settings, inMemory)
     logger = Logger(label: "raftnode") { [level = plan.settings.logLevel] _ in LineLogHandler(level: level) }
   }
 
@@ -37,8 +39,13 @@ struct Launcher {
 
   private func run(until signals: ProcessSignals) async -> ExitStatus {
     let (status, environment) = await runReplica(until: signals.stream())
-    switch environment?.finishRestore() ?? .unused {
+    switch environment?.finish() ?? .unused {
     case .unused: return status
+    case .staysInMemory:
+      guard status == .success, let inMemory, !signals.isStopping else { return status }
+      // The node may have been admitted in the moment before it stopped.
+      return await (VolumeSurvey(at: settings.volume.path) == nil ? Launcher(inMemory) : Launcher(plan))
+        .run(until: signals)
     // A signal that was meant for the empty replica must also stop the restored one.
     case .restored: return await runReplica(until: signals.stream()).status
     // `_exit` skips the cleanup of the database library, which the restoring thread still uses.
@@ -53,7 +60,6 @@ struct Launcher {
     -> (status: ExitStatus, environment: ProcessStartupEnvironment?)
   {
     do {
-      if let refusal { throw UsageError(refusal) }
       logResolverWarnings()
       let security = try settings.security.map { files throws(UsageError) in
         try CertificateFileWatcher(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
@@ -65,7 +71,7 @@ struct Launcher {
       let provision = try settings.provision.map(ProvisionFile.read)
       let port = try clientPort(expecting: provision)
       let environment = ProcessStartupEnvironment(plan, backups: provision?.backups, logger)
-      let startup = try environment.prepare()
+      let startup = try environment.prepare(mayStayInMemory: inMemory != nil, beside: redisFiles)
       let replica = try await start(security?.first, port, startup)
       replica.loop.async { port.followUsers(of: replica) }
       let runner = NodeStartupRunner(startup, of: replica, in: environment)
@@ -87,7 +93,7 @@ struct Launcher {
       }
       tellOfStore()
       logger.info("the memory limit is \(memory.bytes >> 20) MiB, from \(memory.source.words)")
-      if let warning = ThreadCheck(store: settings.store).warning { logger.warning("\(warning)") }
+      if let warning = ThreadCheck(store: settings.store.kind).warning { logger.warning("\(warning)") }
       warnOfFewFiles()
       tellOfMissingJoin()
       if security == nil { DispatchQueue.global().async { warnOfPublicAddress() } }
@@ -109,7 +115,6 @@ struct Launcher {
 
   /// Checks the files that the options name, without changing any.
   func checkFiles() throws(UsageError) {
-    if let refusal { throw UsageError(refusal) }
     for warning in try settings.provision.map(ProvisionFile.read)?.warnings ?? [] {
       StandardError.write("raftnode: \(warning)")
     }
@@ -164,6 +169,11 @@ struct Launcher {
     options.sharedOptions = settings.sharedOptions
     (options.memoryLimit, options.memoryLimitSource) = (memory.bytes, memory.source.rawValue)
     startup.configure(&options)
+    // The second file outlasts the first. Without it, a cluster that had users in memory could start again without them.
+    if access(plan.memberFile, F_OK) == 0 || access("\(plan.memberFile).login", F_OK) == 0 {
+      options.formerMemberFile = plan.memberFile
+    }
+    options.isMemoryProvisional = settings.store == .memory && !settings.isStoreChosen
     if settings.provision != nil { options.readinessHolds.append(Provisioner.hold) }
     return try await Replica.start(
       KeyValueMachine(), at: plan.address.description, listeningAt: plan.listen.description,
@@ -172,25 +182,10 @@ struct Launcher {
   }
 
   private var store: ReplicaStore {
-    guard settings.store == .memory else { return .durable(settings.volume) }
-    // Nodes on one machine may share the directory.
-    let name = plan.address.description.map { $0 == "/" || $0 == ":" ? "_" : $0 }
-    return .memory(hint: "\(settings.volume.path)/members-of-\(String(name))")
-  }
-
-  /// The reason why the node cannot start with the store that was chosen; nil if it can.
-  private var refusal: String? {
-    switch settings.store {
-    case .durable where !Volume.isSupported:
-      "--store database: this build has no disk-backed store; use --store "
-        + "memory, or build with the package trait RocksDB"
-    // Next to its existing data, the node would start empty, and its cluster would conclude that it lost its
-    // disk.
-    case .memory where access("\(settings.volume.path)/VOLUME", F_OK) == 0:
-      "--volume \(settings.volume.path) holds the data of a disk-backed "
-        + "node; add --store database, or use another directory"
-    default: nil
-    }
+    guard settings.store != .memory else { return .memory(hint: plan.memberFile) }
+    var volume = settings.volume
+    if settings.store == .log { volume.foreignNames = redisFiles?.names ?? [] }
+    return .durable(volume)
   }
 
   private func explanation(of error: any Error) -> (String, ExitStatus) {
@@ -208,7 +203,7 @@ struct Launcher {
     case let error as OutdatedPeerError: ("\(error)", .tooOld)
     case StoreError.tooNew(let reason):
       ("\(volume): \(reason). Install the version that the other nodes run; nothing was changed", .tooOld)
-    case let error as StoreError: ("\(volume): \(redisFiles?.refusal ?? "\(error)")", .storeFailed)
+    case let error as StoreError: ("\(volume): \(explanation(ofStoreError: error))", .storeFailed)
     default: ("\(error)", .usage)
     }
   }
@@ -230,13 +225,27 @@ struct Launcher {
     )
   }
 
-  private var redisFiles: RedisFilesInVolume? { RedisFilesInVolume(settings.volume.path, node: plan.address) }
+  private var redisFiles: RedisFilesInVolume? { RedisFilesInVolume(plan.givenVolume, node: plan.address) }
+
+  private func explanation(ofStoreError error: StoreError) -> String {
+    let volume = VolumeSurvey(at: settings.volume.path)
+    // The store `log` shares its directory only with the data files of Redis, not with its other ones.
+    if settings.volume.path == plan.givenVolume, volume == nil, let refusal = redisFiles?.refusal {
+      return refusal
+    }
+    guard !settings.isStoreChosen, volume?.isEmpty != false else { return "\(error)" }
+    return
+      "\(error). For a cache that needs no directory, and loses its data when it stops, add --store memory"
+  }
 
   private func tellOfStore() {
-    if let warning = redisFiles?.warning { logger.warning("--volume \(settings.volume.path): \(warning)") }
-    if settings.store == .durable, let warning = RocksVersion(inVolume: settings.volume.path)?.warning {
+    if settings.startsEmpty, let warning = redisFiles?.warning {
+      logger.warning("--volume \(plan.givenVolume): \(warning)")
+    }
+    if settings.store == .database, let warning = RocksVersion(inVolume: settings.volume.path)?.warning {
       logger.warning("\(warning)")
     }
+    let place = "\(settings.store.rawValue) store in \(settings.volume.path)"
     switch (settings.store, settings.volume.isSynced) {
     case (.memory, _):
       logger.notice(
@@ -244,11 +253,9 @@ struct Launcher {
         memory store: a node that stops loses its data, and receives it again from the others when it restarts; \
         if half of the nodes are down at the same time, data is lost
         """)
-    case (.durable, true): logger.info("database store in \(settings.volume.path)")
-    case (.durable, false):
-      logger.warning(
-        "database store in \(settings.volume.path) WITHOUT SYNC: if the machine crashes, acknowledged writes may be lost"
-      )
+    case (_, true): logger.info("\(place)")
+    case (_, false):
+      logger.warning("\(place) WITHOUT SYNC: if the machine crashes, acknowledged writes may be lost")
     }
   }
 }

@@ -145,8 +145,9 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Where to keep data: memory, or database, which is disk-backed and survives restarts. (default: memory)",
-      valueName: "kind"), completion: .list(["memory", "database"]))
+      "Where to keep data: log keeps it in memory, and syncs every write to --volume; database keeps it on disk; memory loses "
+        + "it when the nodes stop. (default: log)",
+      valueName: "kind"), completion: .list(StoreName.allCases.map(\.rawValue)))
   var store: String?
 
   @Flag(name: .customShort("d"), help: "Keep data on disk. The same as --store database.")
@@ -163,7 +164,8 @@ struct NodeCommandOptions: ParsableArguments {
     name: .shortAndLong,
     help: ArgumentHelp(
       "This node's data directory. An in-memory node keeps only the addresses of the members there. "
-        + "(default: \(NodeSettings().volume.path))", valueName: "dir"), completion: .directory)
+        + "(default: \(NodeSettings().volume.path), in which each node with the store log has a subdirectory)",
+      valueName: "dir"), completion: .directory)
   var volume: String?
 
   @Flag(help: "Acknowledge writes before they reach the disk. If the machine crashes, they may be lost.")
@@ -176,14 +178,15 @@ struct NodeCommandOptions: ParsableArguments {
   var cacheBytes: Setting?
 
   @Option(
-    \.writeBufferBytes, .bytes(1 << 20...1 << 30), needs: .database,
+    \.writeBufferBytes, .bytes(1 << 20...1 << 30), needs: .durable,
     default: "a share of the memory up to 67108864",
-    "The amount of data that the database buffers in memory before it writes a file.")
+    "The amount of data that the database buffers in memory before it writes a file, or the least log between two snapshots."
+  )
   var writeBufferBytes: Setting?
 
   @Option(
-    \.replica.snapshotEntries, .count(1...10_000_000, of: "commands"), needs: .database,
-    "The number of applied commands after which the database flushes to its files. After a crash, at most this many are applied again."
+    \.replica.snapshotEntries, .count(1...10_000_000, of: "commands"), needs: .durable,
+    "The number of applied commands after which the database flushes to its files, or the store log may take a snapshot."
   )
   var flushEntries: Setting?
 
@@ -209,7 +212,7 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Flag(
     help:
-      "Let an empty node at a member's address replace that member, while a majority is up. Use it on all nodes."
+      "Let an empty node with a database replace the member at its address, as the store log always does. Use it on all nodes."
   )
   var autoReplace = false
 
@@ -226,8 +229,8 @@ struct NodeCommandOptions: ParsableArguments {
   var safeStop: Setting?
 
   @Option(
-    \.replica.automation.bootstrapMilliseconds, .milliseconds(0...3_600_000), needs: .database,
-    default: "1.5 with peers",
+    \.replica.automation.bootstrapMilliseconds, .milliseconds(0...3_600_000), needs: .durable,
+    default: "1.5",
     "How long an empty node waits for members of an existing cluster before it bootstraps a new one.")
   var bootstrapWait: Setting?
 
@@ -310,7 +313,7 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Option(
     \.replica.dataBytesMax, .bytes(1 << 20...1 << 50),
-    default: "a quarter of the memory if in-memory, a share of the disks if disk-backed",
+    default: "a quarter of the memory, or a share of the disks with a database",
     "The maximum size of the data. Beyond it, this node rejects writes that add data.")
   var dataBytesMax: Setting?
 
@@ -377,7 +380,13 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Flag(
     help:
-      "Bootstrap no cluster while the destination of --provision can't be listed, because it may have earlier backups."
+      "Bootstrap an empty cluster although the destination of --provision can't be listed, or --volume has files of Redis."
+  )
+  var startEmpty = false
+
+  @Flag(
+    help:
+      "Restore nothing while the destination of --provision can't be listed, because it may have newer backups."
   )
   var requireBackupListing = false
 
@@ -422,6 +431,7 @@ struct NodeCommandOptions: ParsableArguments {
 
 extension OptionDependency<NodeSettings> {
   static let key = Self("--key or --certificate") { $0.security != nil }
-  static let database = Self("--store database") { $0.store == .durable }
+  static let database = Self("--store database") { $0.store == .database }
+  static let durable = Self("--store log or database") { $0.store != .memory }
   static let removal = Self("--remove-dead-after") { $0.replica.removeAbsentMilliseconds != nil }
 }

@@ -30,7 +30,9 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
   var sentinelPlainClients = TransportSecurity.PlainClients.none
   var allowsPlainPeers = false
   var admission = JoinApprovalPolicy.ask
-  var store = StoreKind.memory
+  var store = StoreName.log
+  /// Whether the options name the store.
+  var isStoreChosen = false
   var volume = VolumeOptions(path: "./data")
   var replica = ReplicaOptions()
   var clients = JSONProtocolOptions()
@@ -48,15 +50,20 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
   /// The ID of a lost cluster whose backups don't hold up the bootstrap of a new one.
   var ignoredCluster: String?
   var requiresBackupListing = false
+  /// Whether the operator wants a new cluster, even if there may be data beside it.
+  var startsEmpty = false
   /// The memory that the operator allows the node, in bytes.
   var memoryLimit: Int?
   var leavesOnStop = false
   var logLevel = Logger.Level.info
 
-  /// The size of the changes that the database buffers in memory before it writes them, in bytes.
+  /// The size of the changes that a node collects before it writes a table or a snapshot, in bytes.
   var writeBufferBytes: Int {
-    get { replica.stateBytes }
-    set { (replica.stateBytes, volume.writeBufferBytes) = (newValue, newValue) }
+    get { store == .log ? replica.snapshotBytes : replica.stateBytes }
+    set {
+      (replica.stateBytes, volume.writeBufferBytes) = (newValue, newValue)
+      if store == .log { replica.snapshotBytes = newValue }
+    }
   }
 
   /// The options that `raftnode status` compares between the nodes. None of them is a secret.
@@ -108,11 +115,15 @@ struct NodeSettings: CommandLineOptionValues, Hashable {
       replica.featureLevel = max(level, FeatureLevel.lowestServed)
     }
     if let fault = replica.faultOfHeldLevel(named: "--hold-level") { throw UsageError(fault) }
-    replica.flushes.savesWrites = store == .durable
+    if store == .log, isStoreChosen, replica.heldLevel ?? .max < FeatureLevel.ofLogStore {
+      throw UsageError(
+        "--store log needs feature level \(FeatureLevel.ofLogStore), which --hold-level prevents")
+    }
+    (replica.flushes.savesWrites, volume.isLogStore) = (store == .database, store == .log)
     // A node that restarts without the option gives up its priority.
     replica.priority = replica.priority ?? 0
     replica.checks = verification == .on ? checks : nil
-    if store == .memory, replica.dataBytesMax == nil {
+    if store != .database, replica.dataBytesMax == nil {
       replica.dataBytesMax = MemoryLimit(stated: memoryLimit).dataShare
     }
     replica.transport.unreadMillisecondsMax = replica.requestMilliseconds
@@ -142,15 +153,18 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
   /// The other nodes, excluding this one, in the order given.
   let peers: [Endpoint]
   private(set) var settings = NodeSettings()
+  /// The directory that the options name, or the default one. The node's own may be a subdirectory of it.
+  private(set) var givenVolume = ""
 
   /// Validates the options from the command line.
   ///
   /// - Parameters:
+  ///   - defaultStore: The store if the options name none.
   ///   - memory: The memory that the system allows the node, in bytes.
   ///   - space: Returns the bytes on the disk of a directory.
   /// - Throws: ``UsageError`` for the first invalid option.
   init(
-    _ options: NodeCommandOptions, memory: Int = MemoryLimit().bytes,
+    _ options: NodeCommandOptions, defaultStore: StoreName = .log, memory: Int = MemoryLimit().bytes,
     space: (String) -> (free: UInt64, total: UInt64)? = { PlatformFileOperations.space(at: $0) }
   ) throws(UsageError) {
     guard let ip = options.ip else {
@@ -163,11 +177,9 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
       key: options.key, certificate: options.certificate, certificateKey: options.certificateKey,
       authority: options.authority, revoked: options.revoked)
     if options.elastic { settings.admission = .open }
-    settings.store = try Self.store(options)
-    if let volume = options.volume { settings.volume.path = try ArgumentParsing.path(volume) }
-    if settings.volume.path.isEmpty { throw UsageError("--volume is empty; it must name a directory") }
+    try readStore(options, orElse: defaultStore)
     if options.plainPeers { try OptionDependency.key.check("--plain-peers", settings) }
-    if options.noSync { try OptionDependency.database.check("--no-sync", settings) }
+    if options.noSync { try OptionDependency.durable.check("--no-sync", settings) }
     (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
@@ -179,7 +191,7 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     try readNames(options)
     try readContents(options)
     let disk =
-      settings.store == .durable ? space(BufferLimits.existingDirectory(at: settings.volume.path)) : nil
+      settings.store != .memory ? space(BufferLimits.existingDirectory(at: settings.volume.path)) : nil
     // The defaults of other options follow from this one.
     try options.memoryLimit?.set("--memory-limit", &settings)
     let memory = min(memory, settings.memoryLimit ?? .max)
@@ -189,13 +201,16 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     if options.admission != nil || options.elastic {
       settings.replica.joiningNeedsPermission = settings.admission == .ask
     }
-    if let disk, options.writeBufferBytes == nil {
+    if let disk, settings.store == .database, options.writeBufferBytes == nil {
       settings.growWriteBuffer(memory: memory, freeDisk: disk.free)
     }
     try readListeners(options)
     try readSite(options)
     try settings.complete()
   }
+
+  /// Makes a directory the node's own.
+  mutating func useVolume(_ path: String) { settings.volume.path = path }
 
   /// Parses an address to listen at. `:5000` and `*:5000` stand for all interfaces.
   static func localEndpoint(_ text: String, of option: String) throws(UsageError) -> Endpoint {
@@ -249,16 +264,20 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     settings.provision = try options.provision.map(ArgumentParsing.path)
     settings.replica.backupName = options.backupName ?? options.clusterName
     settings.ignoredCluster = options.ignoreBackupsOf
-    settings.requiresBackupListing = options.requireBackupListing
+    settings.startsEmpty = options.startEmpty
+    settings.requiresBackupListing =
+      options.requireBackupListing || (options.restoreFrom == nil && !options.startEmpty)
     if options.requireBackupListing {
-      try OptionDependency.database.check("--require-backup-listing", settings)
-      // Without a name, a node can't tell its own backups, so it never waits.
-      guard settings.provision != nil, settings.replica.backupName != nil else {
-        throw UsageError("--require-backup-listing requires --provision, and --backup-name or --cluster-name")
+      guard !options.startEmpty else {
+        throw UsageError("--start-empty and --require-backup-listing contradict each other; use only one")
+      }
+      try OptionDependency.durable.check("--require-backup-listing", settings)
+      guard settings.provision != nil else {
+        throw UsageError("--require-backup-listing requires --provision")
       }
     }
     if let source = options.restoreFrom {
-      try OptionDependency.database.check("--restore-from", settings)
+      try OptionDependency.durable.check("--restore-from", settings)
       settings.restoreSource = try RestoreSource(
         source, at: options.restoreAt, named: settings.replica.backupName)
     } else if options.restoreAt != nil {
@@ -268,10 +287,10 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
 
   private mutating func automate(_ options: NodeCommandOptions) throws(UsageError) {
     var automation = settings.replica.automation
-    if options.autoReplace { try OptionDependency.database.check("--auto-replace", settings) }
+    if options.autoReplace { try OptionDependency.durable.check("--auto-replace", settings) }
     automation.replacesMembers = options.autoReplace
     if options.elastic {
-      try OptionDependency.database.check("--elastic", settings)
+      try OptionDependency.durable.check("--elastic", settings)
       automation.permanentMembers = try NodeAddressParser.endpoints(options.peers ?? "", of: "--peers").map(
         \.description)
       guard !automation.permanentMembers.isEmpty else {
@@ -281,11 +300,12 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     automation.otherPeers = try NodeAddressParser.endpoints(options.otherPeers ?? "", of: "--other-peers")
       .map(
         \.description)
-    if !automation.otherPeers.isEmpty { try OptionDependency.database.check("--other-peers", settings) }
+    if !automation.otherPeers.isEmpty { try OptionDependency.durable.check("--other-peers", settings) }
     guard automation.otherPeers.count <= Configuration.memberLimit else {
       throw UsageError("--other-peers names more than \(Configuration.memberLimit) nodes")
     }
-    if settings.store == .durable, !peers.isEmpty || !automation.otherPeers.isEmpty || options.elastic {
+    // A node without peers waits too. It may be the first node of a cluster, and have lost its disk.
+    if settings.store != .memory {
       automation.bootstrapMilliseconds = AutomaticMembershipPolicy.redialMilliseconds
     }
     settings.replica.automation = automation
@@ -325,17 +345,43 @@ struct NodeLaunchConfiguration: Hashable, Sendable {
     return name
   }
 
-  private static func store(_ options: NodeCommandOptions) throws(UsageError) -> StoreKind {
+  private mutating func readStore(_ options: NodeCommandOptions, orElse defaultStore: StoreName)
+    throws(UsageError)
+  {
+    let chosen = try Self.store(options)
+    (settings.store, settings.isStoreChosen) = (chosen ?? defaultStore, chosen != nil)
+    let path = try options.volume.map(ArgumentParsing.path) ?? settings.volume.path
+    guard !path.isEmpty else { throw UsageError("--volume is empty; it must name a directory") }
+    // A directory that exists may hold the node's data.
+    guard !Self.hasVariable(path) || access(path, F_OK) == 0 else {
+      throw UsageError(
+        "--volume is '\(path)', but raftnode expands no variables, so the node would start empty in a new directory of that "
+          + "name. Write the whole path; if that name is meant, create the directory first")
+    }
+    (settings.volume.path, givenVolume) = (path, path)
+  }
+
+  /// Returns whether a path has something like `$HOME`, `${HOME}` or `$(HOME)`.
+  private static func hasVariable(_ path: String) -> Bool {
+    zip(path, path.dropFirst()).contains { $0 == "$" && ($1.isLetter || "_{(".contains($1)) }
+  }
+
+  /// Returns nil if the options name no store.
+  private static func store(_ options: NodeCommandOptions) throws(UsageError) -> StoreName? {
     let flag = options.databaseFlag ? "-d" : options.database.map { _ in "--database" }
     switch (options.store.map(ArgumentParsing.word), flag) {
     case (nil, _) where options.database?.isEmpty == false:
       throw UsageError(
         "--database takes a name ('\(options.database ?? "")') only with --store database")
-    case ("memory", let flag?):
-      throw UsageError("--store memory and \(flag) contradict each other; use only one")
-    case (nil, nil), ("memory", nil): return .memory
-    case (nil, _), ("database", _): return .durable
-    case (let other?, _): throw UsageError("--store is '\(other)'; it must be memory or database")
+    case (nil, _): return flag == nil ? nil : .database
+    case (let word?, _):
+      guard let store = StoreName(rawValue: word) else {
+        throw UsageError("--store is '\(word)'; it must be log, database or memory")
+      }
+      if let flag, store != .database {
+        throw UsageError("--store \(word) and \(flag) contradict each other; use only one")
+      }
+      return store
     }
   }
 }

@@ -3,6 +3,7 @@ import Dispatch
 import RaftImport
 import RaftOperator
 import RaftProcess
+import RaftServer
 import RaftSystem
 
 /// The program. Without a subcommand, it runs a node.
@@ -32,13 +33,18 @@ extension NodeCommandOptions: ParsableCommand {
   func validate() throws { _ = try NodeLaunchConfiguration(self) }
 
   func run() throws {
-    let plan = try NodeLaunchConfiguration(self)
-    if let refusal = ThreadCheck(store: plan.settings.store).refusal {
+    let placement: NodePlacement
+    do { placement = try NodePlacement(self) } catch {
+      StandardError.write("raftnode: \(error)")
+      RaftSystem.exit(ExitStatus.usage.rawValue)
+    }
+    let plan = placement.plan
+    if let refusal = ThreadCheck(store: plan.settings.store.kind).refusal {
       StandardError.write("raftnode: \(refusal)")
       RaftSystem.exit(ExitStatus.unavailable.rawValue)
     }
     MemoryLimit.state(plan.settings.memoryLimit)
-    let launcher = Launcher(plan)
+    let launcher = Launcher(plan, orInMemory: placement.inMemory)
     // Tasks started by the main thread inherit its higher priority, which an ordinary user may not set.
     // libdispatch would complain about that on standard error.
     Task.detached(priority: .medium) { RaftSystem.exit(await launcher.run().rawValue) }

@@ -44,7 +44,7 @@ struct ResolvedCommandLine {
       return .refuse(
         ([line] + sources.origins(namedIn: line) + [advice].compactMap { $0 }).joined(separator: "; "))
     case .run(let options as NodeCommandOptions) where options.checkConfig:
-      let plan = try NodeLaunchConfiguration(options)
+      let plan = try NodePlacement(options).plan
       try Launcher(plan).checkFiles()
       return .print(
         sources.table(
@@ -63,7 +63,7 @@ extension NodeLaunchConfiguration {
       "client-address": settings.replica.clientAddress ?? "\(address)",
       "sentinel-plain-clients": settings.sentinelPlainClients.rawValue,
       "peers": peers.isEmpty ? "none" : peers.map(\.description).joined(separator: ","),
-      "store": settings.store == .memory ? "memory" : "database", "volume": settings.volume.path,
+      "store": settings.store.rawValue, "volume": settings.volume.path,
       "backup-name": settings.replica.backupName ?? "none", "admission": settings.admission.rawValue,
       "cache-bytes": "\(settings.volume.cacheBytes)",
       "write-buffer-bytes": "\(settings.writeBufferBytes)",

@@ -68,7 +68,7 @@ extension EndToEnd {
         #expect(
           report.output.contains("    raftnode member remove \(gone.address) --ip "), "\(report.output)")
         #expect(
-          report.output.contains("    raftnode member replace \(gone.address) ") == (store == .database))
+          report.output.contains("    raftnode member replace \(gone.address) ") == (store != .memory))
         try runSuggestions(of: report)
         try eventually("two are left, and are well") {
           try status([cluster.nodes[0]]).output.hasSuffix("No problems found.\n") ? () : nil
@@ -242,8 +242,10 @@ extension EndToEnd {
         defer { folder.remove() }
         let place = cluster.nodes[2]
         try place.end(by: SIGKILL)
+        // Without a name of its own, it would take itself for the member at that address.
         let alone = try NodeProcess(
-          at: place.port, options: StoreChoice.database.options(volume: "\(folder.path)/alone"))
+          at: place.port,
+          options: StoreChoice.database.options(volume: "\(folder.path)/alone") + ["--cluster-name", "alone"])
         defer { alone.send(SIGKILL) }
         try alone.awaitLeader()
         try cluster.nodes[0].insist(on: Request.put("k", "1"))

@@ -83,7 +83,8 @@ extension EndToEnd {
     @Test(
       "get it for any combination of stores",
       arguments: zip(
-        [StoreChoice.memory, .memory, .database], [StoreChoice.memory, .database, .database]))
+        [StoreChoice.memory, .memory, .database, .database, .log],
+        [StoreChoice.memory, .database, .database, .log, .database]))
     func stores(_ leading: StoreChoice, _ joining: StoreChoice) async throws {
       try await withFilled(leading) { leader, folder in
         let newcomer = try NodeProcess(
@@ -92,7 +93,7 @@ extension EndToEnd {
         try awaitVoter(newcomer)
         try newcomer.awaitLog("caught up by a snapshot")
         try expectEverything(in: newcomer)
-        guard joining == .database else { return }
+        guard joining != .memory else { return }
         // The installed snapshot survives a restart.
         try newcomer.end(by: SIGKILL)
         try newcomer.startAgain()
@@ -101,7 +102,7 @@ extension EndToEnd {
       }
     }
 
-    @Test("get a snapshot that they can read, even if both kinds of store join at once")
+    @Test("get a snapshot that they can read, even if all kinds of store join at once")
     func mixed() async throws {
       try await withFilled(.memory) { first, folder in
         let leader = try NodeProcess(

@@ -31,7 +31,7 @@ extension EndToEnd {
       defer { processes.kill() }
       let store: KeyValueStore
       if isEmbedded {
-        store = try await .start(at: port.address, servingClients: true, options: options)
+        store = try await .start(at: port.address, store: .memory(), servingClients: true, options: options)
       } else {
         store = try await .connect(to: [port.address], options: options)
       }
@@ -115,7 +115,8 @@ extension EndToEnd {
     @Test("an embedded store keeps all rights when its cluster requires a login")
     func embeddedWithUsers() async throws {
       let port = try Port()
-      let store = try await KeyValueStore.start(at: port.address, servingClients: true, options: options)
+      let store = try await KeyValueStore.start(
+        at: port.address, store: .memory(), servingClients: true, options: options)
       try await store.put(1, for: "n")
       let redis = try RedisSocket(to: port.number)
       #expect(try redis.ask("ACL", "SETUSER", "default", "resetpass", ">secret") == "+OK\r\n")

@@ -13,11 +13,11 @@ extension EndToEnd {
     private static let clientCount = 8
 
     @Test(
-      "lose no acknowledged write, do nothing that they said would not happen, and answer nothing old (scenario 64)"
-    )
-    func durable() async throws {
+      "lose no acknowledged write, do nothing that they said would not happen, and answer nothing old (scenario 64)",
+      arguments: [StoreChoice.log, .database])
+    func durable(store: StoreChoice) async throws {
       try await withCluster(
-        of: 3, quickElections + ["--request-timeout", "5", "--flush-entries", "100"], store: .database,
+        of: 3, quickElections + ["--request-timeout", "5", "--flush-entries", "100"], store: store,
         isPowerless: true
       ) {
         cluster in

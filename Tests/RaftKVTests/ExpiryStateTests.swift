@@ -89,7 +89,8 @@ struct ExpiryStateTests {
   @Test("the clock and the runner of backups may outlive their replica")
   func withoutReplica() async throws {
     let port = try ReservedPort()
-    var replica: KeyValueReplica? = try await Replica.start(KeyValueMachine(), at: port.address)
+    var replica: KeyValueReplica? = try await Replica.start(
+      KeyValueMachine(), at: port.address, store: .memory())
     weak let released = replica
     let (loop, duties) = try #require(
       replica.map { ($0.loop, (ExpiryClock(of: $0), BackupRunner(of: $0) { _, _ in })) })

@@ -38,7 +38,7 @@ struct NodeStatusTests {
 
   /// The properties that none of the named fields changes.
   private func unread<Record: JSONRecord>(_ type: Record.Type, _ names: Set<String>) -> [String] {
-    let words = ["n7", "c7", "leader", "voter", "database"].map(JSONValue.string)
+    let words = ["n7", "c7", "leader", "voter", "database", "log"].map(JSONValue.string)
     let values =
       words + [
         .number("7"), .bool(true), .object([]), .array([.string("a:1")]), .array([.object([])]),

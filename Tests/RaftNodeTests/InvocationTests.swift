@@ -50,6 +50,7 @@ struct OriginalCommandLineTests {
     #expect(plan.address.description == "127.0.0.1:5000")
     #expect(plan.peers.isEmpty)
     #expect(plan.settings.volume.path == "./data")
+    #expect(plan.settings.store == .log && plan.settings.volume.isSynced)
     #expect(plan.settings.replica.unreachableMilliseconds == 1_000)
     #expect(plan.settings.replica.requestMilliseconds == 10_000)
     #expect(plan.settings.clients.valueBytesMax == 64 << 20)
@@ -78,7 +79,7 @@ struct OriginalCommandLineTests {
   @Test("both forms of each option are equivalent, with a space or an equals sign")
   func shortAndLong() throws {
     let long = try plan("--ip", "h:1", "--timeout", "0.25", "--volume", "/tmp/d", "--store", "memory")
-    #expect(try plan("--ip=h:1", "-t", "0.25", "-v", "/tmp/d") == long)
+    #expect(try plan("--ip=h:1", "-t", "0.25", "-v", "/tmp/d", "--store", "memory") == long)
     #expect(try plan("run", "-t=0.25", "--ip=h:1", "-v=/tmp/d", "--store=memory") == long)
     #expect(long.settings.replica.unreachableMilliseconds == 250)
   }
@@ -93,7 +94,7 @@ struct OriginalCommandLineTests {
     ])
   func database(_ spelling: [String]) throws {
     let plan = try plan("--ip", "h:1", "-d")
-    #expect(plan.settings.store == .durable)
+    #expect(plan.settings.store == .database)
     #expect(plan.settings.volume.isSynced)
     #expect(try RaftNodeTests.plan(["--ip", "h:1"] + spelling) == plan)
     #expect(try RaftNodeTests.plan(spelling + ["--ip", "h:1"]) == plan)
@@ -129,8 +130,10 @@ struct OriginalCommandLineTests {
     "database options are rejected for the memory store",
     arguments: [["--no-sync"], ["--cache-bytes", "1048576"], ["--write-buffer-bytes", "1048576"]])
   func databaseOptions(_ option: [String]) throws {
-    let line = try #require(refusal(["--ip", "h:1"] + option))
-    #expect(line.contains("\(option[0]) requires --store database"))
+    let line = try #require(refusal(["--ip", "h:1", "--store", "memory"] + option))
+    let needsDatabase = option[0] == "--cache-bytes"
+    #expect(line.contains("\(option[0]) requires --store \(needsDatabase ? "" : "log or ")database"))
+    #expect((refusal(["--ip", "h:1"] + option) != nil) == needsDatabase)
     _ = try plan(["--ip", "h:1", "-d"] + option)
   }
 }
@@ -214,7 +217,7 @@ struct RefusalTests {
       (["--ip", "0.0.0.0:1", "--peers", "a:1"], "--ip 0.0.0.0:1 is not an address that peers can dial"),
       (["--ip", "h:1", "--ip", "i:1"], "--ip is given more than once"),
       (["--ip", "h:1", "-t", "1", "--timeout", "2"], "--timeout is given more than once"),
-      (["--ip", "h:1", "--store", "disk"], "--store is 'disk'; it must be memory or database"),
+      (["--ip", "h:1", "--store", "disk"], "--store is 'disk'; it must be log, database or memory"),
       (["--ip", "h:1", "--store", "memory", "-d"], "--store memory and -d contradict each other"),
       (
         ["--ip", "h:1", "--store", "memory", "--database"],

@@ -14,6 +14,7 @@ struct NodeStartupTests {
     init(restores: Bool = false, requiresListing: Bool = false, in directory: NodeStartup.Directory = .init())
     {
       var options = NodeStartup.Options(isDurable: true, peers: ["b:1", "c:1"])
+      options.address = "a:1"
       (options.destination, options.requiresListing) = ("s3://bucket", requiresListing)
       if restores { options.source = .init(name: "saved", text: "saved", isOpenEnded: false) }
       startup = NodeStartup(options, in: directory)
@@ -31,6 +32,7 @@ struct NodeStartupTests {
         case .notice, .warning, .saveOrigin: nil
         case .raise(let problem, _): "raise \(problem.code)"
         case .clear(let kind): "clear \(kind.rawValue)"
+        case .saveFirstNode(let record): "save \(record.text)"
         case .findEarlierBackups: "findEarlierBackups"
         default: "\(step)"
         }
@@ -68,7 +70,7 @@ struct NodeStartupTests {
     #expect(node.startup.pause == nil)
   }
 
-  @Test("without a listing, a node bootstraps, and reports that until one succeeds")
+  @Test("with --start-empty, a node bootstraps without a listing, and reports that until one succeeds")
   func unlisted() {
     var node = Node()
     #expect(node.look() == ["findObstacle"])
@@ -81,7 +83,7 @@ struct NodeStartupTests {
     #expect(node.startup.pause == nil)
   }
 
-  @Test("with the option, a node waits for a listing, however long that takes")
+  @Test("otherwise, a node waits for a listing, however long that takes")
   func requiredListing() {
     var node = Node(requiresListing: true)
     #expect(node.look() == ["findObstacle"])
@@ -113,12 +115,67 @@ struct NodeStartupTests {
     #expect(node.startup.pause == nil)
   }
 
-  @Test("--require-backup-listing is refused where it could have no effect")
-  func option() {
-    let words = "--require-backup-listing requires"
-    #expect(refusal("--ip", "h:1", "--require-backup-listing")?.contains("\(words) --store database") == true)
-    #expect(
-      refusal("--ip", "h:1", "-d", "--provision", "p", "--require-backup-listing")?.contains("--backup-name")
-        == true)
+  @Test("a node that has bootstrapped alone yields to a claim, and remembers that")
+  func claim() {
+    var options = NodeStartup.Options(isDurable: true, peers: [])
+    options.address = "a:1"
+    var node = Node()
+    node.startup = NodeStartup(options, in: .init())
+    node.enter(isInitial: true)
+    (node.cluster.isAlone, node.cluster.hasBootstrappedAlone) = (true, true)
+    #expect(node.look() == ["save \(ClusterID(7)) a:1\n"])
+    #expect(node.look() == [])
+    node.cluster.claimant = "b:1"
+    let text = "\(ClusterID(7)) a:1 b:1\n"
+    #expect(node.look() == ["save \(text)", "yieldToClaim", "raise claimed"])
+    #expect(node.look() == [])
+
+    var (directory, replica) = (NodeStartup.Directory(), ReplicaOptions())
+    directory.firstNode = FirstNodeRecord(text: text)
+    node = Node(in: directory)
+    node.startup.configure(&replica)
+    #expect(replica.withdrawnCluster == ClusterID(7))
+    node.enter(isInitial: false)
+    node.cluster.isAlone = true
+    #expect(node.look() == ["yieldToClaim", "raise claimed"])
+  }
+
+  @Test(
+    "a cluster that was restored, recovered or moved, or has grown, ignores a claim",
+    arguments: [
+      ("", true), ("\(ClusterID(6)) a:1 b:1", true), ("\(ClusterID(7)) z:1", true),
+      ("\(ClusterID(7)) a:1", false),
+    ])
+  func ignoredClaim(record: String, isAlone: Bool) {
+    var directory = NodeStartup.Directory()
+    directory.firstNode = FirstNodeRecord(text: record)
+    var node = Node(in: directory)
+    node.enter(isInitial: false)
+    (node.cluster.isAlone, node.cluster.claimant) = (isAlone, "b:1")
+    #expect(node.look() == [])
+  }
+
+  @Test("beside the files of Redis, a node takes part in no bootstrap, but may join")
+  func foreignData() {
+    var (options, replica) = (NodeStartup.Options(isDurable: false, peers: []), ReplicaOptions())
+    options.foreignData = backups
+    var node = Node()
+    node.startup = NodeStartup(options, in: .init())
+    node.startup.configure(&replica)
+    #expect(replica.refusesBootstrap)
+    node.cluster.isBootstrapDue = false
+    #expect(node.look() == ["raise bootstrap_waits"])
+    node.enter(isInitial: false)
+    #expect(node.look() == ["clear bootstrap_waits"])
+  }
+
+  @Test(
+    "--require-backup-listing is refused where it could have no effect",
+    arguments: [
+      ("--store", "memory", "requires --store log or database"), ("--store", "log", "requires --provision"),
+      ("-d", "--start-empty", "contradict each other"),
+    ])
+  func option(first: String, second: String, words: String) {
+    #expect(refusal("--ip", "h:1", first, second, "--require-backup-listing")?.contains(words) == true)
   }
 }

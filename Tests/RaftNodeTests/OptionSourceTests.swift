@@ -111,7 +111,7 @@ struct OptionSourceTests {
     #expect(
       try node(["-t", "4"], variables, file: file)
         == plan("--ip=e:1", "-t=4", "--log-level=debug", "--leave-on-stop"))
-    #expect(try node(["--ip=h:1", "-d"], ["RAFTNODE_STORE": "memory"]).settings.store == .durable)
+    #expect(try node(["--ip=h:1", "-d"], ["RAFTNODE_STORE": "memory"]).settings.store == .database)
   }
 
   @Test("the variables of Kubernetes and of commands are left alone, and a typo gets a warning")

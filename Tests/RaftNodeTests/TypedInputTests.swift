@@ -121,7 +121,7 @@ struct TypedInputTests {
 
   @Test("words may have capitals, and paths a tilde")
   func words() throws {
-    #expect(try node("--store", "Database").settings.store == .durable)
+    #expect(try node("--store", "Database").settings.store == .database)
     #expect(try node("--log-level", "INFO").settings.logLevel.rawValue == "info")
     #expect(try node("--log-level", "warn").settings.logLevel.rawValue == "warning")
     let add: UserCommand.Add = try command("user", "add", "--role", "Admin", "root")

@@ -174,6 +174,23 @@ struct ClusterReportTests {
     #expect(!paused.foundProblems[0].advice.contains("cannot come back"))
   }
 
+  @Test("an in-memory survivor is saved before it stops, even if the restarted nodes are learners already")
+  func memorySurvivor() throws {
+    var survivor = try Self.view(1, role: "candidate", leader: nil, store: "memory")
+    let restarted = try [2, 3].map {
+      try Self.view($0, role: "learner", leader: nil, store: "memory", id: "n\($0 + 2)")
+    }
+    for view in restarted {
+      var learner = NodeStatus.MemberStatus()
+      (learner.id, learner.address, learner.isVoter) = (view.id, view.address, false)
+      survivor.members.append(learner)
+    }
+    let problems = try Self.report([survivor] + restarted).foundProblems
+    let advice = try #require(problems.first { $0.kind == .noQuorum }).advice
+    #expect(advice.contains("First, copy the data"))
+    #expect(!problems.contains { $0.advice.contains("joins by itself") })
+  }
+
   @Test("a frozen node, a stopped one, and one behind a broken network are told apart")
   func silences() throws {
     func advice(_ obstacle: NodeError.UnreachableReason, silence: Int) throws -> String {

@@ -16,7 +16,8 @@ struct ClusterKeyTests {
     let securities = try (0..<2).map { _ in TransportSecurity(try ClusterKey().context(hosts: ["127.0.0.1"]))
     }
     var replicas = try await startCluster(of: 2) {
-      try await Replica.start(Ledger(), at: $0, peers: $1, options: .steady, security: securities[0])
+      try await Replica.start(
+        Ledger(), at: $0, peers: $1, store: .memory(), options: .steady, security: securities[0])
     }
     for replica in replicas { replica.protect(by: securities[1]) }
     for replica in replicas {
@@ -26,7 +27,7 @@ struct ClusterKeyTests {
     for replica in replicas { replica.permitJoiningIfLeader(at: [address]) }
     replicas.append(
       try await Replica.start(
-        Ledger(), at: address, peers: replicas.map(\.address), options: .steady,
+        Ledger(), at: address, peers: replicas.map(\.address), store: .memory(), options: .steady,
         security: securities[1]))
     try await replicas[2].ready()
     #expect(try await replicas[2].propose(.add("a")) == 1)

@@ -167,7 +167,7 @@ struct CommandSchemaTests {
       }
     }
     struct Earlier: Codable { var size: Old.Size }
-    let replica = try await Replica.start(Machine<Forced>(), at: "127.0.0.1:0")
+    let replica = try await Replica.start(Machine<Forced>(), at: "127.0.0.1:0", store: .memory())
     try await replica.ready()
     try await replica.propose(Forced(note: "gift"))
     await replica.stop()

@@ -52,7 +52,7 @@ struct DecodedCommandCacheTests {
 
   @Test("a replica decodes its own command once", .realTime)
   func once() async throws {
-    let replica = try await Replica.start(Sum(), at: "127.0.0.1:0")
+    let replica = try await Replica.start(Sum(), at: "127.0.0.1:0", store: .memory())
     try await replica.ready()
     let totals = [try await replica.propose(Sum.Command()), try await replica.propose(Sum.Command())]
     await replica.stop()

@@ -54,7 +54,7 @@ struct DirectoryTests {
     defer { folder.remove() }
     var options = ReplicaOptions.steady
     options.clusterName = "a"
-    let member = try await Replica.start(Ledger(), at: addresses[0], options: options)
+    let member = try await Replica.start(Ledger(), at: addresses[0], store: .memory(), options: options)
     for name in ["b", nil] {
       let stranger = try await start(in: folder, at: addresses[1], peers: addresses, name: name)
       let refusal = await stranger.events.first { if case .refused = $0 { true } else { false } }

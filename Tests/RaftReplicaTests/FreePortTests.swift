@@ -12,7 +12,7 @@ struct FreePortTests {
     var replicas: [CodableReplica<Ledger>] = []
     for count in 1...3 {
       let replica = try await Replica.start(
-        Ledger(), at: "127.0.0.1:0", peers: replicas.map(\.address), options: options)
+        Ledger(), at: "127.0.0.1:0", peers: replicas.map(\.address), store: .memory(), options: options)
       replicas.append(replica)
       try await replica.ready()
       #expect(try await replica.propose(.add("a")) == count)
@@ -26,9 +26,9 @@ struct FreePortTests {
     var options = ReplicaOptions.steady
     options.seed = 1
     let address = try reservedAddress()
-    let first = try await Replica.start(Ledger(), at: address, options: options)
+    let first = try await Replica.start(Ledger(), at: address, store: .memory(), options: options)
     await first.stop()
-    let second = try await Replica.start(Ledger(), at: address, options: options)
+    let second = try await Replica.start(Ledger(), at: address, store: .memory(), options: options)
     #expect(first.currentStatus.id != second.currentStatus.id)
     await second.stop()
   }
@@ -36,10 +36,10 @@ struct FreePortTests {
   @Test("port 0 is refused where nobody could learn the chosen one")
   func refusals() async {
     await #expect(throws: EndpointError.badPort("0")) {
-      try await Replica.start(Ledger(), at: reservedAddress(), listeningAt: "127.0.0.1:0")
+      try await Replica.start(Ledger(), at: reservedAddress(), listeningAt: "127.0.0.1:0", store: .memory())
     }
     await #expect(throws: EndpointError.badPort("0")) {
-      try await Replica.start(Ledger(), at: "127.0.0.1:0", peers: ["127.0.0.1:0"])
+      try await Replica.start(Ledger(), at: "127.0.0.1:0", peers: ["127.0.0.1:0"], store: .memory())
     }
   }
 }

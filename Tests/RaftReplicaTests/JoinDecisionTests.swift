@@ -120,7 +120,7 @@ struct JoinDecisionTests {
         Issue.record("it is let in")
         continue
       }
-      #expect(reason.contains("--store database"))
+      #expect(reason.contains("the --store of the members"))
     }
     let mixed = try configuration(durable + [member(3, "c:1")])
     let back = member(6, "c:1")

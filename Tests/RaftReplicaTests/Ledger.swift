@@ -22,7 +22,7 @@ struct Ledger: CodableStateMachine {
     Ledger
   >] {
     try await startCluster(of: count) {
-      try await Replica.start(Ledger(), at: $0, peers: $1, options: options)
+      try await Replica.start(Ledger(), at: $0, peers: $1, store: .memory(), options: options)
     }
   }
 }

@@ -61,7 +61,7 @@ struct OwnTransportTests {
     do {
       let transport = StreamTransport(network)
       released = transport
-      first = try await Replica.start(Ledger(), at: address, transport: transport)
+      first = try await Replica.start(Ledger(), at: address, store: .memory(), transport: transport)
     }
     await #expect(throws: TransportError.addressInUse(address)) { try await start(at: address) }
     await first.stop()

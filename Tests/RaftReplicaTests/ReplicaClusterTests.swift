@@ -61,7 +61,8 @@ final class LocalCluster: Sendable {
 
   init(_ count: Int, options: ReplicaOptions = .steady) async throws {
     replicas = try await startCluster(of: count) { address, all in
-      try await Replica.start(Register(), at: address, peers: all.filter { $0 != address }, options: options)
+      try await Replica.start(
+        Register(), at: address, peers: all.filter { $0 != address }, store: .memory(), options: options)
     }
   }
 
@@ -118,7 +119,8 @@ struct ReplicaClusterTests {
       #expect(try await replica.propose(Register.Add(1)) == count)
       await replica.stop()
     }
-    let alone = try await Replica.start(Register(), at: reservedAddress(), peers: [reservedAddress()])
+    let alone = try await Replica.start(
+      Register(), at: reservedAddress(), peers: [reservedAddress()], store: .memory())
     let waiting = Task { try await alone.ready() }
     await alone.stop()
     await #expect(throws: ReplicaError.notExecuted(.stopping)) { try await waiting.value }
@@ -144,7 +146,8 @@ struct ReplicaClusterTests {
     options.raft.electionTimeoutTicksMax = 12_000
     let addresses = try reservedAddresses(2).sorted()
     func start(_ position: Int) async throws -> Replica<Register> {
-      try await Replica.start(Register(), at: addresses[position], peers: addresses, options: options)
+      try await Replica.start(
+        Register(), at: addresses[position], peers: addresses, store: .memory(), options: options)
     }
     let first = try await start(0)
     let second = try await start(1)
@@ -254,16 +257,18 @@ struct ReplicaClusterTests {
 
   @Test("wrong addresses, too many peers and impossible options are errors, not traps")
   func wrongStarts() async {
-    await #expect(throws: EndpointError.self) { try await Replica.start(Register(), at: "nowhere") }
+    await #expect(throws: EndpointError.self) {
+      try await Replica.start(Register(), at: "nowhere", store: .memory())
+    }
     let many = (1...64).map { "127.0.0.1:\(30_000 + $0)" }
     await #expect(throws: ReplicaOptionsError.self) {
-      try await Replica.start(Register(), at: reservedAddress(), peers: many)
+      try await Replica.start(Register(), at: reservedAddress(), peers: many, store: .memory())
     }
     var options = ReplicaOptions()
     options.tickMilliseconds = 0
     options.raft.heartbeatTicks = 100
     await #expect(throws: ReplicaOptionsError.self) {
-      try await Replica.start(Register(), at: reservedAddress(), options: options)
+      try await Replica.start(Register(), at: reservedAddress(), store: .memory(), options: options)
     }
   }
 }

@@ -65,7 +65,10 @@ private struct Gated<Kind>: StateMachine {
     for address in addresses {
       let machine = Self()
       nodes.append(
-        (try await Replica.start(machine, at: address, peers: addresses, options: options), machine.gate))
+        (
+          try await Replica.start(machine, at: address, peers: addresses, store: .memory(), options: options),
+          machine.gate
+        ))
     }
     _ = try await nodes[0].replica.ready()
     _ = try await nodes[0].replica.propose(1)

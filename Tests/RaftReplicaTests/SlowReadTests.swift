@@ -28,7 +28,7 @@ struct SlowReadTests {
 
   @Test("a write doesn't wait for all of them")
   func writeInBetween() async throws {
-    let replica = try await Replica.start(SlowNumber(), at: reservedAddress())
+    let replica = try await Replica.start(SlowNumber(), at: reservedAddress(), store: .memory())
     try await replica.ready()
     let values = await withTaskGroup(of: Int?.self) { reads in
       for _ in 0..<200 { reads.addTask { try? await replica.read(()) } }

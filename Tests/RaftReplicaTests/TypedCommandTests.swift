@@ -108,8 +108,12 @@ struct TypedCommandTests {
   @Test("a mistake in the list of commands is an error that names it")
   func mistakes() async throws {
     let errors = [
-      await #expect(throws: ReplicaOptionsError.self) { try await Replica.start(Twice(), at: "127.0.0.1:0") },
-      await #expect(throws: ReplicaOptionsError.self) { try await Replica.start(Early(), at: "127.0.0.1:0") },
+      await #expect(throws: ReplicaOptionsError.self) {
+        try await Replica.start(Twice(), at: "127.0.0.1:0", store: .memory())
+      },
+      await #expect(throws: ReplicaOptionsError.self) {
+        try await Replica.start(Early(), at: "127.0.0.1:0", store: .memory())
+      },
       try await TestCluster.run(Words(), nodes: 1) { cluster in
         await #expect(throws: ReplicaError.notExecuted(.unreadable)) {
           try await cluster[0].propose(AnyTypedCommand(Unlisted()), idempotencyKey: "k")

@@ -74,7 +74,9 @@ struct AnonymousAccessTests {
     let endpoint = try Endpoint(reservedAddress())
     let source = Mutex("")
     // Each connection counts as one from `source`, and is then left to the operators' server.
-    let replica = try await Replica.start(Switch(), at: endpoint.description, options: options) {
+    let replica = try await Replica.start(
+      Switch(), at: endpoint.description, store: .memory(), options: options
+    ) {
       _, connection, _ in
       connection.remoteIP = IPAddress(source.withLock { $0 })
       return nil

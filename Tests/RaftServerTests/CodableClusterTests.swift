@@ -32,7 +32,7 @@ struct CodableClusterTests {
       }
     }
     let replicas = try await startCluster(of: 3) {
-      try await Replica.start(Drifting(), at: $0, peers: $1, options: .steady)
+      try await Replica.start(Drifting(), at: $0, peers: $1, store: .memory(), options: .steady)
     }
     try await replicas[0].propose(1)
     // If the leader changes just now, the next one starts a check by itself.
@@ -107,7 +107,8 @@ struct CodableClusterTests {
     }
     var options = ReplicaOptions()
     options.servesOperators = true
-    let replica = try await Replica.start(Spoiled(), at: reservedAddress(), options: options)
+    let replica = try await Replica.start(
+      Spoiled(), at: reservedAddress(), store: .memory(), options: options)
     try await replica.ready()
     try await replica.propose(1)
     try await replica.checkStates()
@@ -143,12 +144,13 @@ struct CodableClusterTests {
     "another machine neither founds nor joins a cluster, but a renamed one does", arguments: [true, false])
   func peers(isBootstrapping: Bool) async throws {
     let addresses = try reservedAddresses(2)
-    let first = try await Replica.start(Ledger(), at: addresses[0], peers: isBootstrapping ? addresses : [])
-    let other = try await Replica.start(Motto(), at: addresses[1], peers: addresses)
+    let first = try await Replica.start(
+      Ledger(), at: addresses[0], peers: isBootstrapping ? addresses : [], store: .memory())
+    let other = try await Replica.start(Motto(), at: addresses[1], peers: addresses, store: .memory())
     let refusal = await other.events.first { if case .refused = $0 { true } else { false } }
     #expect(refusal?.description.contains("Ledger(words)") == true)
     await other.stop()
-    let renamed = try await Replica.start(Journal(), at: addresses[1], peers: addresses)
+    let renamed = try await Replica.start(Journal(), at: addresses[1], peers: addresses, store: .memory())
     try await renamed.ready()
     await renamed.stop(timeout: .milliseconds(100))
     await first.stop(timeout: .milliseconds(100))

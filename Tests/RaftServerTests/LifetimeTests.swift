@@ -36,7 +36,7 @@ struct LifetimeTests {
   @Test("a Codable machine that is a class is refused")
   func classMachine() async throws {
     let error = await #expect(throws: ReplicaOptionsError.self) {
-      try await Replica.start(Sum(), at: reservedAddress())
+      try await Replica.start(Sum(), at: reservedAddress(), store: .memory())
     }
     #expect(error?.description.hasPrefix("Sum is a class") == true)
   }

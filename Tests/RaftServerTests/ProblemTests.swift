@@ -40,7 +40,7 @@ struct ProblemTests {
     "a replica of any machine shows a raised problem in its status, verdict and metrics until it ends",
     .realTime)
   func embedded() async throws {
-    let replica = try await Replica.start(Register(), at: reservedAddress())
+    let replica = try await Replica.start(Register(), at: reservedAddress(), store: .memory())
     try await replica.ready()
     let problem = Problem(.clock, at: nil, "It is late.", advice: "Set it.")
     for expected in [[problem], []] {

@@ -40,7 +40,8 @@ struct ReplicaServiceTests {
     var replicas: [CodableReplica<Sum>] = []
     for address in addresses {
       replicas.append(
-        try await Replica.start(Sum(), at: address, peers: addresses, options: options, logger: quiet))
+        try await Replica.start(
+          Sum(), at: address, peers: addresses, store: .memory(), options: options, logger: quiet))
     }
     for replica in replicas { try await replica.ready() }
     return replicas
@@ -72,7 +73,7 @@ struct ReplicaServiceTests {
   @Test("a node that waits for its peers shuts down")
   func waiting() async throws {
     let replica = try await Replica.start(
-      Sum(), at: reservedAddress(), peers: [reservedAddress()], logger: quiet)
+      Sum(), at: reservedAddress(), peers: [reservedAddress()], store: .memory(), logger: quiet)
     let running = Task {
       try await ServiceGroup(services: [replica, replica.whileLeader { _ in }], logger: quiet).run()
     }
@@ -101,7 +102,8 @@ struct ReplicaServiceTests {
     let (lines, sink) = AsyncStream.makeStream(of: String.self)
     let metrics = TestMetrics()
     let replica = try await Replica.start(
-      Sum(), at: reservedAddress(), logger: Logger(label: "test") { _ in Lines(sink: sink) }, metrics: metrics
+      Sum(), at: reservedAddress(), store: .memory(),
+      logger: Logger(label: "test") { _ in Lines(sink: sink) }, metrics: metrics
     )
     try await replica.ready()
     for _ in 0..<3 { try await replica.propose(0.5) }

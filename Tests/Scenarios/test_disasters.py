@@ -6,10 +6,12 @@ import re
 import shutil
 import socket
 import subprocess
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
@@ -112,22 +114,6 @@ def test_a_survivor_is_ready_beside_a_minority(raftnode: Path) -> None:
         eventually("it yields to a majority", lambda: not is_ready(survivor), 20)
 
 
-def test_a_first_node_that_has_lost_its_volume_yields(raftnode: Path) -> None:
-    with Cluster(raftnode, starts=False) as cluster:
-        first, *others = cluster.nodes
-        position = first.arguments.index("--peers")
-        del first.arguments[position : position + 2]
-        first.start()
-        first.await_ready()
-        for node in others:
-            node.start()
-        eventually("all vote", cluster.is_settled)
-        lose(first)
-        first.start()
-        await_problem(first, "second_cluster")
-        eventually("only the majority is ready", lambda: [*map(is_ready, cluster.nodes)] == [False, True, True], 20)
-
-
 def test_an_ignored_restore_is_reported_after_a_recovery(raftnode: Path, tmp_path: Path) -> None:
     with Cluster(raftnode, 1) as cluster:
         (node,) = cluster.nodes
@@ -193,7 +179,7 @@ class Site:
 
 @contextmanager
 def site(
-    raftnode: Path, destination: str, name: str = "prod", count: int = 1, store: str = "database"
+    raftnode: Path, destination: str, name: str = "prod", count: int = 1, store: str | None = "database"
 ) -> Iterator[Site]:
     with Cluster(raftnode, count, store=store, starts=False) as cluster:
         yield Site(cluster, destination, name)
@@ -204,8 +190,9 @@ def destination(tmp_path: Path) -> str:
     return tmp_path.as_uri()
 
 
-def test_empty_nodes_wait_beside_their_backups(raftnode: Path, destination: str) -> None:
-    with site(raftnode, destination, count=3) as prod:
+@pytest.mark.parametrize(("name", "store"), [("prod", "database"), ("", "database"), ("", None)])
+def test_empty_nodes_wait_beside_their_backups(raftnode: Path, destination: str, name: str, store: str | None) -> None:
+    with site(raftnode, destination, name, count=3, store=store) as prod:
         prod.start()
         lost = prod.store("blue")
         prod.lose()
@@ -218,9 +205,8 @@ def test_empty_nodes_wait_beside_their_backups(raftnode: Path, destination: str)
         eventually("status finds no problem", lambda: run(prod.first, "status").returncode == 0)
 
 
-@pytest.mark.parametrize(("name", "store"), [("", "database"), ("prod", "memory")])
-def test_other_nodes_start_and_warn(raftnode: Path, destination: str, name: str, store: str) -> None:
-    with site(raftnode, destination, name, store=store) as prod:
+def test_a_cache_starts_and_warns(raftnode: Path, destination: str) -> None:
+    with site(raftnode, destination, store="memory") as prod:
         prod.start()
         lost = prod.store("blue")
         assert not problems(prod.first)
@@ -230,7 +216,7 @@ def test_other_nodes_start_and_warn(raftnode: Path, destination: str, name: str,
         assert lost in await_problem(prod.first, "started_empty")
 
 
-def test_a_missing_destination_holds_up_nobody(raftnode: Path, tmp_path: Path) -> None:
+def test_an_empty_start_is_never_taken_for_a_restore(raftnode: Path, tmp_path: Path) -> None:
     directory = tmp_path / "backups"
     directory.mkdir()
     with site(raftnode, directory.as_uri()) as prod:
@@ -238,7 +224,7 @@ def test_a_missing_destination_holds_up_nobody(raftnode: Path, tmp_path: Path) -
         lost = prod.store("blue")
         prod.lose()
         directory.rename(tmp_path / "away")
-        prod.start()
+        prod.start(start_empty="true")
         assert prod.color() == ""
         (tmp_path / "away").rename(directory)
         assert lost in await_problem(prod.first, "started_empty")
@@ -262,7 +248,7 @@ def test_an_unlisted_destination_is_reported_until_it_is_listed(raftnode: Path, 
         prod.lose()
         directory.rename(tmp_path / "away")
         for _ in range(2):
-            prod.start()
+            prod.start(start_empty="true")
             assert directory.as_uri() in await_problem(prod.first, "backups_unlisted")
             eventually("the directory has the mark", (prod.first.volume / "UNLISTED").exists)
         # As with new credentials, the listing first succeeds after a restart.
@@ -273,24 +259,53 @@ def test_an_unlisted_destination_is_reported_until_it_is_listed(raftnode: Path, 
         assert "backups_unlisted" not in problems(prod.first)
 
 
-def test_with_the_option_empty_nodes_wait_for_a_listing(raftnode: Path, tmp_path: Path) -> None:
+def test_empty_nodes_wait_for_a_listing(raftnode: Path, tmp_path: Path) -> None:
     directory = tmp_path / "backups"
     with site(raftnode, directory.as_uri(), count=3) as prod:
-        prod.start(require_backup_listing="true")
-        assert "cannot be listed" in await_problem(prod.first, "bootstrap_waits")
+        prod.start()
+        advice = await_problem(prod.first, "bootstrap_waits")
+        assert "cannot be listed" in advice and "--start-empty" in advice
         assert [node.status()["cluster"] for node in prod.cluster.nodes] == [None] * 3
         directory.mkdir()
         assert prod.color() == ""
         assert "bootstrap_waits" not in problems(prod.first)
 
 
-def test_a_silent_destination_holds_up_nobody(raftnode: Path) -> None:
+def test_empty_nodes_wait_for_a_silent_destination(raftnode: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, site(raftnode, "s3://bucket/prefix") as prod:
         prod.fixed |= {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.getsockname()[1]}"}
         prod.fixed |= {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
         prod.start()
+        assert "has not answered" in await_problem(prod.first, "bootstrap_waits")
+
+
+def test_empty_nodes_wait_for_a_bucket_that_denies_access(raftnode: Path) -> None:
+    class Denying(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_error(403)
+
+    with HTTPServer(("127.0.0.1", 0), Denying) as server, site(raftnode, "s3://bucket/prefix", "", store=None) as prod:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        prod.fixed |= {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.server_port}"}
+        prod.fixed |= {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
+        prod.start()
+        assert "403" in await_problem(prod.first, "bootstrap_waits")
+        prod.start(start_empty="true")
         assert prod.color() == ""
-        assert "has not answered" in prod.first.log
+        server.shutdown()
+
+
+def test_a_restarted_cache_is_never_taken_for_a_restore(raftnode: Path, destination: str) -> None:
+    """Its terms follow the calendar, like those of a restored cluster."""
+    with site(raftnode, destination, store="memory") as prod:
+        prod.start()
+        lost = prod.store("blue")
+        prod.start()
+        prod.store("")
+        prod.lose()
+        prod.first.arguments = []
+        prod.start(restore_from=destination)
+        assert lost in prod.refusal()
 
 
 def test_a_restore_follows_the_name_through_disasters(raftnode: Path, destination: str) -> None:

@@ -250,7 +250,7 @@ def test_max_lag_stops_the_cluster_until_it_is_lifted(pair):
 
 def test_in_memory_nodes_refuse_to_fail_over(raftnode):
     with Cluster(raftnode, 1, store="memory") as cluster:
-        west = add_node(cluster, "--site", "west", "--join", cluster.nodes[0].address)
+        west = add_node(cluster, "--store", "memory", "--site", "west", "--join", cluster.nodes[0].address)
         west.start()
         west.await_ready()
         cluster.nodes[0].kill()

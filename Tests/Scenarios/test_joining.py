@@ -129,9 +129,9 @@ def test_the_member_file_of_a_removed_node_does_not_lead_it_back(raftnode: Path)
         old, _, removed = cluster.nodes
         insist(old, "member", "remove", removed.address)
         removed.await_end()
-        other = add_node(cluster, "--peers", removed.address)
+        other = add_node(cluster, "--store", "memory", "--peers", removed.address)
         (removed.folder / "log").unlink()
-        removed.arguments = ["--peers", other.address]
+        removed.arguments = ["--store", "memory", "--peers", other.address]
         for node in removed, other:
             node.start()
         await_refusal(removed, "remove the file members-of-*")
@@ -225,9 +225,9 @@ def test_the_initial_members_of_a_restored_cluster_join_by_themselves(network: N
 @needs_machines
 def test_the_standby_of_an_in_memory_cluster_returns_after_a_restart_of_all(network: Network) -> None:
     home = network.machine(A)
-    main = home.start_node()
+    main = home.start_node("--store", "memory")
     main.await_ready()
-    west = network.machine("10.1.0.1").start_node("--site", "west", "--join", main.address)
+    west = network.machine("10.1.0.1").start_node("--store", "memory", "--site", "west", "--join", main.address)
     home.insist(f"member add {west.address} --ip {main.address}")
     for node in main, west:
         node.kill()

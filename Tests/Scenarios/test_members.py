@@ -301,7 +301,7 @@ def test_scaling_down_and_up_again_with_the_old_volumes(pods: Pods) -> None:
 @pytest.mark.parametrize(
     ("options", "words"),
     [
-        ("--auto-replace", "--auto-replace requires --store database"),
+        ("--auto-replace --store memory", "--auto-replace requires --store log or database"),
         ("--elastic -d", "--elastic requires --peers"),
         ("--other-peers 127.0.0.1:x -d", "--other-peers: "),
         ("--safe-stop 0", "1 to 86400"),

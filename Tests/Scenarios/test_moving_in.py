@@ -124,7 +124,7 @@ def test_a_namespace_of_a_backup_moves_to_another(node, tmp_path):
     assert keys(node) == {0: ["text", "zero"], 1: ["list", "text"], "shop": ["list", "text"]}
 
 
-@pytest.mark.parametrize("store", ["memory", "database"])
+@pytest.mark.parametrize("store", ["memory", None, "database"])
 @pytest.mark.parametrize("names", ["dump.rdb", "appendonlydir, dump.rdb"])
 def test_a_node_names_the_files_of_redis_in_its_volume(raftnode, source, store, names):
     server, _ = source
@@ -137,12 +137,16 @@ def test_a_node_names_the_files_of_redis_in_its_volume(raftnode, source, store, 
             shutil.rmtree(volume / "appendonlydir")
         options = ["--volume", str(volume)]
         node.start(extra=options)
-        if store == "database":
+        # The folder has the log of Redis too, and a durable node shares its directory with no such file.
+        if store != "memory":
             assert node.await_end() != 0
             options = shlex.split(node.log.partition("as with ")[2].partition(". Once")[0])
             node.start(extra=options)
-        node.await_ready()
         (line,) = eventually("it tells", lambda: [line for line in node.log.splitlines() if "files of Redis" in line])
+        if store == "memory":
+            assert "with --start-empty" in line and node.stop() == 0
+            node.start(extra=[*options, "--start-empty"])
+        node.await_ready()
         assert f"doesn't load: {names}." in line
         advised = shlex.split(line.rpartition(": raftnode ")[2])
         assert advised[1] == str(volume / names.split(",")[0])

@@ -109,10 +109,11 @@ class Operator:
             self.read(page, heading, first=index)
             self.follow(step)
 
-    def start_cluster(self, without: str = "") -> None:
+    def start_cluster(self, store: str = "") -> None:
         """The check of this procedure sets the key `color` to `blue`."""
         self.read("security.md", "Starting a secure cluster")
-        self.text = self.text.replace(without, "")
+        if store:
+            self.text = self.text.replace("--store database", f"--store {store}")
         self.follow(1)
         self.copy_key()
         self.follow(2, 3, 4, 5)
@@ -231,7 +232,7 @@ def test_enabling_tls_and_rotating_the_key(operator: Operator) -> None:
 
 
 def test_a_rolling_restart_makes_a_cluster_disk_backed(operator: Operator) -> None:
-    operator.start_cluster(without="--store database")
+    operator.start_cluster(store="memory")
     operator.restart_each("members.md", "Rolling restart", step=3)
     operator.check()
     assert "memory" not in operator.run("raftnode member list")

@@ -61,7 +61,7 @@ def information(client: RedisClient) -> dict[str, str]:
 
 @pytest.mark.parametrize(
     ("name", "value", "advice"),
-    [("requirepass", PASSWORD, "raftnode user add default"), ("appendonly", "yes", "--store database")],
+    [("requirepass", PASSWORD, "raftnode user add default"), ("appendonly", "yes", "--store memory")],
 )
 def test_a_directive_gets_the_same_advice_everywhere(
     shell: Shell, node: Node, name: str, value: str, advice: str

@@ -198,7 +198,7 @@ def test_members_with_host_names(network: Network, raftnode: Path) -> None:
 
 @pytest.mark.parametrize("removes_default", [True, False])
 def test_a_cluster_that_loses_its_users_stays_closed(network: Network, removes_default: bool) -> None:
-    nodes = network.start_cluster(environment=TRUST)
+    nodes = network.start_cluster("--store", "memory", environment=TRUST)
     own, member, trusted = network.machine(A), network.machine(B), network.machine(TRUSTED)
     add_admin(own)
     if removes_default:

@@ -58,7 +58,7 @@ extension EndToEnd {
             #expect(try node.insist(on: Request.get("round-\(earlier)")).value == "\(earlier)")
           }
         }
-        #expect(!nodes[0].log.contains("bootstrapped cluster") || store == .database)
+        #expect(!nodes[0].log.contains("bootstrapped cluster") || store != .memory)
       }
     }
 
@@ -112,7 +112,7 @@ extension EndToEnd {
         let node = cluster.nodes[0]
         let newcomer = try NodeProcess(at: try Port(), peers: [node.address])
         defer { [newcomer].kill() }
-        try newcomer.awaitLog("start it with --store database")
+        try newcomer.awaitLog("an in-memory node can't join")
         #expect(try node.status()?.members.count == 1)
       }
     }

@@ -15,7 +15,8 @@ struct Counter: CodableStateMachine {
 }
 
 func start(at me: String, among all: [String]) async throws -> CodableReplica<Counter> {
-  try await Replica.start(Counter(), at: me, peers: all, transport: StreamTransport(NIONetwork()))
+  try await Replica.start(
+    Counter(), at: me, peers: all, store: .memory(), transport: StreamTransport(NIONetwork()))
 }
 
 let addresses = Array(CommandLine.arguments.dropFirst())
@@ -23,7 +24,8 @@ precondition(addresses.count >= 3, "name at least three addresses, as host:port"
 
 var replicas: [CodableReplica<Counter>] = []
 for address in addresses.dropLast() { replicas.append(try await start(at: address, among: addresses)) }
-replicas.append(try await Replica.start(Counter(), at: addresses[addresses.count - 1], peers: addresses))
+replicas.append(
+  try await Replica.start(Counter(), at: addresses[addresses.count - 1], peers: addresses, store: .memory()))
 for replica in replicas { try await replica.ready() }
 for replica in replicas { print("\(replica.address) counts to", try await replica.openSession().propose(1)) }
 

@@ -8,7 +8,7 @@ extension KeyValueStore {
   ///   - address: The address at which peers and clients reach the node, as `host:port`.
   ///   - place: The address to listen on, if it differs from `address`.
   ///   - peers: The addresses of the other nodes; may include this one. If empty, the node is a cluster of one.
-  ///   - store: The place for the data.
+  ///   - store: The place for the data: `.folder(path)` to survive restarts, or `.memory()` for a cache.
   ///   - security: Encrypts all connections and authenticates the other nodes.
   ///   - servingClients: Whether the node serves JSON, Redis and HTTP clients on its port, like `raftnode`.
   ///     ``connect(to:security:user:password:options:)`` needs this.
@@ -17,7 +17,7 @@ extension KeyValueStore {
   /// - Throws: What `Replica.start` throws, or an error that names an invalid option.
   public static func start(
     at address: String, listeningAt place: String? = nil, peers: [String] = [],
-    store: ReplicaStore = .memory(),
+    store: ReplicaStore,
     security: TransportSecurity? = nil, servingClients: Bool = false, options: Options = Options()
   ) async throws -> KeyValueStore {
     try options.validate()

@@ -261,6 +261,8 @@ struct BootstrapPeerMessage: ByteCodable, Hashable {
   var cluster: ClusterID
   /// The configuration that every initial member's log starts with.
   var configuration: Configuration
+  /// The term in which they start; nil for the term of that entry.
+  var term: Term?
 
   init(cluster: ClusterID, configuration: Configuration) {
     self.cluster = cluster
@@ -270,11 +272,30 @@ struct BootstrapPeerMessage: ByteCodable, Hashable {
   func encode(into writer: inout ByteWriter) {
     writer.write(cluster.rawValue)
     configuration.encode(into: &writer)
+    if let term { writer.write(term.rawValue) }
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     cluster = ClusterID(try reader.readUInt64())
     configuration = try Configuration(from: &reader)
     guard cluster.rawValue != 0 else { throw MalformedBytes("cluster id 0 is reserved", offset: 0) }
+    guard reader.remaining > 0 else { return }
+    let number = try reader.readUInt64()
+    guard (1...FirstTermAfterRecovery.highest).contains(number) else {
+      throw MalformedBytes("the first term, \(number), is implausible", offset: reader.offset)
+    }
+    term = Term(number)
+  }
+
+  /// Lets the terms of an in-memory cluster follow the calendar. They are fencing tokens, and would otherwise start over whenever all
+  /// members have stopped.
+  ///
+  /// One node decides for all. Otherwise, members whose clocks differ by hours would take each other's terms for implausible.
+  mutating func dateTermsIfInMemory(at wallMilliseconds: UInt64) {
+    let passed = Revision.milliseconds(until: wallMilliseconds)
+    guard passed > 0, configuration.level >= FeatureLevel.ofDatedBootstraps,
+      configuration.members.allSatisfy({ $0.store == .memory })
+    else { return }
+    (cluster, term) = (cluster.markedAsDated, Term(passed))
   }
 }

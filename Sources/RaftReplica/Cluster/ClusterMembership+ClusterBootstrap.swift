@@ -10,6 +10,7 @@ extension ClusterMembership {
   package mutating func start() {
     let wait = options.automation.bootstrapMilliseconds
     if founding != nil, wait > 0 { bootstrapAt = now + wait }
+    around.lostAt = now
     refreshPeers()
     proceedWithBootstrap()
   }
@@ -27,7 +28,7 @@ extension ClusterMembership {
       around.joinObstacle = obstacle
     case .join(let members):
       if nextAsk == nil {
-        report(.joining(through: members.map(\.address)))
+        if !members.isEmpty { report(.joining(through: members.map(\.address))) }
         askToJoin()
       }
     case .found where options.defersBootstrap && !isBootstrapResumed: break
@@ -40,9 +41,10 @@ extension ClusterMembership {
             ? UInt32(clamping: options.raft.electionTimeoutTicksMin) : nil,
           level: founding.level(reading: identity.level))
         let version = founding.version(running: identity.machineVersion)
-        begin(
-          BootstrapPeerMessage(
-            cluster: drawCluster(), configuration: configuration.raisingMachineVersion(to: version)))
+        var founded = BootstrapPeerMessage(
+          cluster: drawCluster(), configuration: configuration.raisingMachineVersion(to: version))
+        founded.dateTermsIfInMemory(at: wallMilliseconds)
+        begin(founded)
       } catch {
         report(.violation(from: "the listed peers", reason: error.description))
       }
@@ -82,7 +84,10 @@ extension ClusterMembership {
   private mutating func begin(_ founded: BootstrapPeerMessage) {
     guard founding != nil, beginning == nil else { return }
     self.founded = founded
-    enter(founded.cluster, founded.configuration, .founding(founded.configuration), isJoining: false)
+    hasBootstrappedAlone = founded.configuration.members.count == 1
+    var state = RecoveredState<Bytes>.founding(founded.configuration)
+    if let term = founded.term { state.hardState = HardState(term: term, votedFor: nil) }
+    enter(founded.cluster, founded.configuration, state, isJoining: false)
   }
 
   /// Becomes a member of a cluster, once that is durable.
@@ -188,7 +193,7 @@ extension ClusterMembership {
     around.beginAgain()
     founding = ClusterBootstrap(
       own: options.member(node, at: address, .memory), peers: around.given, note: file?.note,
-      joining: options.joinEndpoints)
+      mustJoin: options.refusesBootstrap, joining: options.joinEndpoints)
     identify(as: node, in: nil, founding)
     refreshPeers()
     proceedWithBootstrap()

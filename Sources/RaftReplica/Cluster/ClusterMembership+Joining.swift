@@ -26,9 +26,22 @@ extension ClusterMembership {
     let target = members.first { $0.address == leader } ?? members[around.attempts % members.count]
     // If the leader doesn't respond, ask other members as well.
     if around.attempts % 10 == 0 { (around.leaderAddress, around.refusingCluster) = (nil, nil) }
+    // An older leader would take this node for one with a database.
+    if identity.isLogStore, target.identity.level < FeatureLevel.ofLogStore {
+      let reason = Self.obstacleToLogStore(isInMemory: target.store == .memory)
+      around.joinObstacle = reason
+      return report(.joinWaits(reason: reason))
+    }
     var request = JoinRequest(member: options.member(identity.node, at: address, identity.store))
     request.predecessor = options.predecessor
     send(request, .join, to: target.node)
+  }
+
+  private static func obstacleToLogStore(isInMemory: Bool) -> String {
+    guard !isInMemory else { return NodeStatus.obstacleInMemory }
+    return
+      "the store log needs feature level \(FeatureLevel.ofLogStore), which the cluster hasn't reached: "
+      + "finish its upgrade, or start this node with --store database"
   }
 
   mutating func receiveJoinReply(_ frame: Frame) throws(MalformedBytes) {
@@ -149,6 +162,14 @@ extension ClusterMembership {
         newcomer,
         "\(newcomer.address) \(reason): install the version there that the other nodes run, without --hold-level"
       )
+    }
+    if configuration.level < FeatureLevel.ofLogStore, around.hasLogStore(newcomer.id) {
+      let isInMemory = configuration.members.contains { $0.store == .memory }
+      return .wait(reason: Self.obstacleToLogStore(isInMemory: isInMemory))
+    }
+    // The newcomer would serve the data in this node's place.
+    guard !around.isClaimed else {
+      return .wait(reason: "\(address) has stopped serving; see raftnode status")
     }
     guard !hasUnrecordedSite else { return .wait(reason: "the leader is recording its site") }
     let admission = decision(on: newcomer, in: cluster, configuration)

@@ -195,7 +195,7 @@ extension ClusterMembership {
     guard let standing else { return }
     let isLost = standing.leader == nil
     if isLost != around.isLost {
-      around.isLost = isLost
+      (around.isLost, around.lostAt) = (isLost, now)
       refreshPeers()
     }
     if around.isMoving || !around.moved.isEmpty { updateMoved() }

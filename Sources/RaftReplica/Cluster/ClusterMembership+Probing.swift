@@ -65,6 +65,18 @@ extension ClusterMembership {
     send(RemovedNotice(index: committed.index), .removed, to: peer.node)
   }
 
+  /// The addresses at which this node claims a node of another cluster as a member of its own.
+  ///
+  /// A follower leaves that to its leader, and a node without one first waits for it. Counter-example: a member returns after another
+  /// was removed, and stops the cluster that has since begun at that one's address.
+  var claimedAddresses: [String] {
+    guard let standing, !isJoining, !isGone,
+      standing.isLeader
+        || (around.isLost && now >= around.lostAt + 2 * AutomaticMembershipPolicy.redialMilliseconds)
+    else { return [] }
+    return standing.configuration.members.map(\.address)
+  }
+
   mutating func stopProbing(_ address: String) {
     guard around.probed.contains(address) else { return }
     around.probed.removeAll { $0 == address }

@@ -60,7 +60,9 @@ extension ClusterMembership {
   /// former voters must commit without it.
   mutating func replaced(by newcomer: Member, in configuration: Configuration) -> [NodeID] {
     let requested = around.replaced(at: newcomer.address, now: now)
-    guard options.automation.replacesMembers, newcomer.store == .durable else { return requested }
+    // The default store needs no option for that, so that a container without a volume heals itself.
+    let isAutomatic = options.automation.replacesMembers || around.hasLogStore(newcomer.id)
+    guard isAutomatic, newcomer.store == .durable else { return requested }
     let former = configuration.members.filter { $0.address == newcomer.address && $0.id != newcomer.id }
     // A member that answers at another address has moved, and still has its data.
     return requested

@@ -117,8 +117,13 @@ package struct ClusterMembership: Sendable {
   /// The addresses in the last report about missing initial members.
   var lastWaiting: [String]?
 
+  /// Whether this node has bootstrapped its cluster since its start, as the only member.
+  var hasBootstrappedAlone = false
+
   /// The current time in milliseconds.
   private(set) var now: UInt64 = 0
+  /// The time since 1970 in milliseconds; 0 if the shell has no calendar.
+  var wallMilliseconds: UInt64 = 0
   /// The time at which the node next asks to join; nil if it isn't asking.
   var nextAsk: UInt64?
   /// The time before which the node doesn't bootstrap a cluster; nil once it has passed.
@@ -133,7 +138,7 @@ package struct ClusterMembership: Sendable {
   ///   - known: The node's identity from its store.
   ///   - isMember: Whether the store holds a log. If so, call ``resumed(from:)`` next.
   ///   - peers: The addresses that the node was started with.
-  ///   - file: The content of the member file; nil if the node has none.
+  ///   - file: The content of the member file; nil if the node has none. A durable node only follows that of its predecessor.
   ///   - seed: The seed for the ID of a cluster that the node bootstraps.
   package init(
     _ known: NodeIdentity, boot: UInt64, store: StoreKind, isMember: Bool, peers: [String],
@@ -141,12 +146,13 @@ package struct ClusterMembership: Sendable {
     options: ReplicaOptions, seed: UInt64
   ) {
     self.options = options
-    self.file = file
+    self.file = store == .memory ? file : nil
     random = RandomSource(seed: seed)
     if !isMember {
       founding = ClusterBootstrap(
         own: options.member(known.node, at: known.address, store), peers: peers, note: file?.note,
-        mustJoin: file?.isDamaged ?? false, joining: options.joinEndpoints, automation: options.automation)
+        mustJoin: file?.isDamaged == true || options.refusesBootstrap, joining: options.joinEndpoints,
+        automation: options.automation)
     }
     identity = LocalIdentity(
       node: known.node, boot: boot, cluster: isMember ? known.cluster : nil, address: known.address,
@@ -437,7 +443,7 @@ extension ReplicaOptions {
     (identity.machineVersion, identity.peerLevelMin) = (announcedVersion, FeatureLevel.lowestServed)
     identity.machineOutline = machineOutline
     identity.commandSchema = commandSchema
-    identity.clusterName = clusterName
+    (identity.clusterName, identity.isLogStore) = (clusterName, isLogStore)
     identity.clientAddress = clientAddress
     identity.listeners = ListenerAddresses(of: transport.listeners)
     (identity.site, identity.onlyJoins) = (site, !joinAddresses.isEmpty)

@@ -58,7 +58,7 @@ enum JoinDecision: Hashable {
       // Counter-example: three members have databases, and two keep their data in memory. A majority loses
       // power, and acknowledged writes are lost with it.
       self = .refused(
-        "an in-memory node can't join a disk-backed cluster: start it with --store database"
+        "an in-memory node can't join a disk-backed cluster: start it with the --store of the members"
       )
     } else if configuration.learners.contains(newcomer.id) {
       let gone =

@@ -44,6 +44,10 @@ struct KnownPeers: Sendable {
   var isMoving = false
   /// Whether there was no known leader at the last check.
   var isLost = true
+  /// The time since which that is so, in milliseconds.
+  var lostAt: UInt64 = 0
+  /// Whether this node has stopped serving, because another cluster has a member at its address.
+  var isClaimed = false
   /// Whether this node is asking for its vote.
   var isJoining = false
   /// The index of a configuration without this node, of which it knows only from a notice.
@@ -186,6 +190,9 @@ struct KnownPeers: Sendable {
   }
 
   mutating func down(_ address: String) { linked.removeAll { $0.address == address } }
+
+  /// Returns whether a node that this one has dialed has the store `log`.
+  func hasLogStore(_ node: NodeID) -> Bool { linked.contains { $0.node == node && $0.identity.isLogStore } }
 
   /// Whether the node that answers at the member's address is the member.
   func isProven(_ member: Member) -> Bool {

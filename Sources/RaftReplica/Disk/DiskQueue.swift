@@ -12,6 +12,12 @@ import Synchronization
 final class DiskQueue: @unchecked Sendable {
   typealias Store = any LogStore & SnapshotStore
 
+  /// The snapshot of a node that stops, and the work that is possible once it is saved.
+  struct LastSnapshot: Sendable {
+    let task: NoncopyableBox<DiskTask>
+    let cleanup: [DiskWorkItem]
+  }
+
   /// Whether the store has its own queue.
   let isDetached: Bool
   /// Whether the log is on the device as soon as the store reports it as written.
@@ -274,7 +280,7 @@ final class DiskQueue: @unchecked Sendable {
   /// Closes the store after all pending work, and calls the handler on the loop. First writes the remaining
   /// changes of `state`, or takes `snapshot`, so that the next start has nothing to reapply. The next start doesn't depend on it.
   func close(
-    writing state: MachineState?, saving snapshot: NoncopyableBox<DiskTask>? = nil,
+    writing state: MachineState?, saving snapshot: LastSnapshot? = nil,
     then handler: @escaping @Sendable () -> Void
   ) {
     isClosing.store(true, ordering: .relaxed)
@@ -286,7 +292,8 @@ final class DiskQueue: @unchecked Sendable {
     }
     if let snapshot {
       return use { store throws(StoreError) in
-        if let task = snapshot.open() { try task.perform(on: &store).abandon() }
+        if let task = snapshot.task.open() { try task.perform(on: &store).abandon() }
+        for work in snapshot.cleanup { try DiskTask.work(work).perform(on: &store).abandon() }
       } then: { [self] _ in
         close(writing: state, then: handler)
       }

@@ -31,7 +31,8 @@ struct DiskTaskTracker: Sendable {
   var slowFlushTicks = 0
   /// See ``FlushPacing/lead(ofMemberAt:)``.
   var flushLead = 0
-  /// The largest size of the data that was flushed since the store was last told that it has shrunk.
+  /// The largest size of the data that was flushed since the store was last told that it has shrunk. Without a stored state,
+  /// it is the size at the last snapshot.
   var peakBytes = 0
   /// The time that applying the entries since the last flush took, in milliseconds.
   var applyMilliseconds = 0
@@ -102,12 +103,17 @@ struct DiskTaskTracker: Sendable {
     return !exchange(&isReceptionOver, with: false)
   }
 
+  /// Records that a node without a stored state takes a snapshot.
+  mutating func didBeginSnapshot(dataBytes: Int) {
+    (bytesSinceSnapshot, applyMilliseconds, peakBytes) = (0, 0, dataBytes)
+  }
+
   /// Records that no snapshot is being taken.
   mutating func didNotSave() { (isSaving, savingFrom) = (false, nil) }
 
   /// Records that a snapshot has replaced the state.
   mutating func didInstall(through index: LogIndex, dataBytes: Int) {
-    if flushed != nil { flushed = index }
+    if flushed != nil { flushed = index } else { bytesSinceSnapshot = 0 }
     (peakBytes, applyMilliseconds, partBytes, flushedPartBytes) = (dataBytes, 0, 0, .max)
   }
 

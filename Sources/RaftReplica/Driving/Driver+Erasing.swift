@@ -10,7 +10,7 @@ struct SplitErasure: Sendable {
   enum Stage: Hashable, Sendable {
     /// The state still has such data.
     case pruning
-    /// The state has had none since this entry. It must be flushed, and the old cluster's entries compacted.
+    /// The state has had none since this entry. It must be flushed or saved as a snapshot, and the old cluster's entries compacted.
     case compacting(LogIndex)
     /// The files of the state are being rewritten.
     case rewritingState(LogIndex)
@@ -86,6 +86,10 @@ extension Driver {
     case .rewritingStore(let clean):
       guard !core.erasure.isAsking else { return }
       core.erasure.isAsking = true
+      // A former snapshot that was being sent would otherwise stay until the next one is taken.
+      if core.disk.startsFromSnapshots {
+        core.disk.waiting.append(.retain(fingerprints: core.node.snapshotsInUse.map(\.fingerprint)))
+      }
       core.disk.waiting.append(.erase(round: core.erasure.round, olderThan: clean))
     }
   }
@@ -96,9 +100,9 @@ extension DriverCore {
   @inline(never)
   mutating func noteSplit() {
     erasure.configurationIndex = node.configurationIndex
-    guard erasure.isSupported, !disk.startsFromSnapshots, let split = node.configuration.sites.split else {
-      return
-    }
+    guard erasure.isSupported, !disk.startsFromSnapshots || options.isLogStore,
+      let split = node.configuration.sites.split
+    else { return }
     guard split.phase == .taken else {
       // The entry that began the child was replaced. A later split, with this cluster as the parent, ends nothing.
       if split.id == erasure.split?.id { (erasure.split, erasure.isActive) = (nil, false) }
@@ -122,9 +126,22 @@ extension DriverCore {
     }
   }
 
+  /// Whether the snapshot from which this node starts may have the old cluster's data, although its state has none.
+  var needsSnapshotForErasure: Bool {
+    mutating get {
+      guard case .compacting(let clean) = erasure.stage else { return false }
+      return disk.startsFromSnapshots && disk.newest?.last.index ?? .zero < clean
+    }
+  }
+
   fileprivate mutating func beginErasing(through last: LogIndex) {
     erasure.stage = .compacting(lastApplied.index)
-    if let newest = disk.newest { withdrawSnapshot(newest.fingerprint) }
+    if needsSnapshotForErasure {
+      // A restart needs the old one until then.
+      node.withdrawSnapshot()
+    } else if !disk.startsFromSnapshots, let newest = disk.newest {
+      withdrawSnapshot(newest.fingerprint)
+    }
     extendFingerprints()
     (compactor.unwantedThrough, disk.plannedIn) = (last, nil)
   }
@@ -133,7 +150,7 @@ extension DriverCore {
     guard disk.flushed ?? clean >= clean else { return beginFlush() }
     // What has held the compaction back, such as a snapshot, may have ended without a change of the plan's inputs.
     disk.plannedIn = nil
-    guard node.baseIndex >= last else { return }
+    guard node.baseIndex >= last, !needsSnapshotForErasure else { return }
     compactor.compactStore(&node, &disk)
     erasure.round += 1
     erasure.stage = .rewritingState(clean)

@@ -25,6 +25,14 @@ extension Driver {
     core.carryOut([.updateWithdrawal])
   }
 
+  var isClaimed: Bool { mutating get { core.isClaimed } }
+
+  /// Stops serving for good, because this node's address belongs to another cluster.
+  mutating func yieldToClaim() {
+    core.isClaimed = true
+    core.carryOut([.updateWithdrawal])
+  }
+
   /// Campaigns to lead a fork's child. Its terms follow the calendar, like those after a recovery, because they are fencing tokens.
   mutating func takeOver(_ fork: Fork, after term: Term) {
     var fork = fork

@@ -127,7 +127,11 @@ extension Driver {
   /// node doesn't start from snapshots, or needs no new one. Call this if ``isStorableAtStop``.
   mutating func makeLastSnapshot() -> DiskTask? {
     let last = core.lastApplied.index
-    guard core.options.isCustomMachine, core.disk.startsFromSnapshots, core.time.hasAppliedBatch,
+    let isWanted =
+      core.options.isLogStore
+      ? core.snapshotPacing.isDueAtStop || core.disk.isSaving
+      : core.options.isCustomMachine && core.time.hasAppliedBatch
+    guard isWanted, core.disk.startsFromSnapshots,
       !core.isWithdrawn, last > core.disk.newest?.last.index ?? .zero,
       let configuration = core.node.configuration(at: last), let (frozen, view) = freeApplier.frozenCopy()
     else { return nil }

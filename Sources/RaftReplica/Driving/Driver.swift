@@ -349,7 +349,7 @@ package struct Driver: Sendable {
       if let configuration = core.node.configuration(at: freeApplier.last.index),
         let (frozen, view) = freeApplier.frozenCopy()
       {
-        if core.disk.flushed == nil { core.disk.bytesSinceSnapshot = 0 }
+        if core.disk.flushed == nil { core.disk.didBeginSnapshot(dataBytes: core.machine.dataBytes) }
         return .save(frozen, view, configuration)
       }
       core.disk.didNotSave()

@@ -21,7 +21,7 @@ extension DriverCore {
       case .sendNote: sendNote()
       case .notify(let kind, let text): effects.notify(kind, text)
       case .updateWithdrawal:
-        isWithdrawn = checks.isOutvoted || repair.isRunning || history.isStopped || isFenced
+        isWithdrawn = checks.isOutvoted || repair.isRunning || history.isStopped || isFenced || isClaimed
         node.isReluctant = isWithdrawn
         // The outcomes of pending writes would come from the state in doubt.
         if isWithdrawn { endClientRequests(with: .notReady) }

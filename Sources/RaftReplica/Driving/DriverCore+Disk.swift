@@ -55,7 +55,12 @@ extension DriverCore {
   var isAheadOfDisk: Bool { lastApplied.index > node.durableIndex }
 
   /// Whether every member that may need a snapshot can use database files, and those have nothing that must be erased.
-  var sendsFiles: Bool { !erasure.isActive && node.configuration.members.allSatisfy { $0.store == .durable } }
+  var sendsFiles: Bool {
+    !erasure.isActive
+      && node.configuration.members.allSatisfy {
+        $0.store == .durable && peerStores.isLogStore($0.id) != true
+      }
+  }
 
   /// Handles a finished copy of the state's files, as of entry `last`.
   mutating func didCopy(_ files: SnapshotFolder, _ last: EntryID) {
@@ -205,7 +210,7 @@ extension DriverCore {
 
   /// Takes a snapshot if the log has grown enough since the last one, or if a peer is waiting for one.
   private mutating func planSnapshot() {
-    guard !disk.isSaving, isSnapshotDue, !isReplayUnchecked,
+    guard !disk.isSaving, isSnapshotDue(), !isReplayUnchecked,
       disk.saving.allowsAttempt(at: now.ticks, dataBytes: machine.dataBytes)
     else { return }
     // The files contain only flushed state. Flush first if the last snapshot already includes all of that, or if the
@@ -219,11 +224,12 @@ extension DriverCore {
     disk.waiting.append(.save)
   }
 
-  private var isSnapshotDue: Bool {
+  private mutating func isSnapshotDue() -> Bool {
     let last = disk.newest?.last.index ?? .zero
     guard node.appliedIndex > last, lastApplied.index == node.appliedIndex else { return false }
     if node.wantsSnapshot, !isWithdrawn { return true }
-    guard disk.keepsLogBehindSnapshot, disk.flushed == nil else { return false }
+    guard disk.startsFromSnapshots else { return false }
+    if options.isLogStore { return isSnapshotOfLogStoreDue() }
     return last.distance(to: node.appliedIndex) >= options.snapshotEntries
       || disk.bytesSinceSnapshot >= options.snapshotBytes
   }

@@ -1,8 +1,8 @@
 import RaftCore
 import RaftTransport
 
-// A node that stores its state keeps only the end of its log in memory. For a member that lags further, it fetches the
-// entries from the store.
+// A node that stores its state, or has the store `log`, keeps only the end of its log in memory. For a member that lags further, it
+// fetches the entries from the store.
 
 /// A message to a peer that waits for entries from the store, or behind one that does.
 struct AppendAwaitingEntries: Sendable {
@@ -14,7 +14,7 @@ extension DriverCore {
   /// Frees the entries that are retained only for members that lag, or for a restart.
   mutating func unloadOldEntries() {
     let (applied, loaded) = (node.appliedIndex, node.loadedBase)
-    guard disk.flushed != nil, applied > loaded else { return }
+    guard disk.flushed != nil || options.isLogStore, applied > loaded else { return }
     // Counter-example to freeing what a waiting message needs: clients keep writing, so each fetch ends short of the
     // entries in memory, and the peer stays that far behind for good.
     guard !disk.appends.contains(where: { $0.request.lastIndex > loaded }) else { return }

@@ -161,9 +161,12 @@ extension DriverCore {
     status.isVoter = known.configuration.isVoter(member.id)
     status.isReachable = member.id == id || links.isReachable(member.id, now: now.ticks)
     status.store = member.store
+    status.isLogStore = member.store == .durable && (peerStores.isLogStore(member.id) ?? options.isLogStore)
     if member.priority > 0 { status.priority = member.priority }
     if checks.isOn { status.isWithdrawn = checks.note(of: member.id, in: situation)?.isWithdrawn }
-    if member.id == id ? history.isStopped || isFenced : history.rival(member.id)?.isStopped == true {
+    if member.id == id
+      ? history.isStopped || isFenced || isClaimed : history.rival(member.id)?.isStopped == true
+    {
       status.isWithdrawn = true
     }
     status.clockMilliseconds = time.clocks.difference(of: member.id)

@@ -82,6 +82,8 @@ struct DriverCore: Sendable {
   /// Whether the node serves no clients and no snapshots, because it is outvoted, being repaired, fenced, or has another history.
   var isWithdrawn = false
   var isFenced = false
+  /// Whether another cluster has a member at this node's address, and the node has yielded to it.
+  var isClaimed = false
   /// The earliest time at which a withdrawn leader tries again to transfer leadership.
   var nextHandover = Ticks.zero
   /// The space on the node's disk; nil if it is unknown.
@@ -89,6 +91,7 @@ struct DriverCore: Sendable {
 
   // The peers, and what was last reported about them.
   var links: PeerLinkTable
+  var peerStores = PeerStores()
   var reported = LastReportedState()
   private var nextDeadlineCheck = Ticks.zero
 

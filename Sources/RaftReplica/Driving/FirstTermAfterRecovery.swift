@@ -29,3 +29,17 @@ enum FirstTermAfterRecovery {
     return nil
   }
 }
+
+extension ClusterID {
+  /// The low 24 bits in the ID of a cluster that has begun empty, but with a term from the calendar. The ID is the only thing that
+  /// all its members and backups have, whichever stores they get later.
+  private static var datedMark: UInt64 { 0xD4_7ED5 }
+
+  var markedAsDated: ClusterID { ClusterID(rawValue << 24 | Self.datedMark) }
+
+  /// Returns whether a restore, a recovery or a fork has made this cluster, given any of its terms. Such a cluster derives its first
+  /// term from the calendar, at least from the minutes since 2025, whereas an empty durable one counts from 1.
+  package func isSuccessor(in term: Term) -> Bool {
+    term.rawValue >= 100_000 && rawValue & 0xFF_FFFF != Self.datedMark
+  }
+}

@@ -22,9 +22,10 @@ struct LogCompactor: Sendable {
   var unwantedThrough = LogIndex.zero
   /// Whether the replica has started from a stored state.
   private let hasResumed: Bool
+  private let isLogStore: Bool
 
   init(_ options: ReplicaOptions, hasResumed: Bool) {
-    self.hasResumed = hasResumed
+    (self.hasResumed, isLogStore) = (hasResumed, options.isLogStore)
     (retainedEntries, retainedBytesMax) = (options.retainedEntries, options.retainedBytesMax)
     (logEntriesMax, logBytesMax) = (options.logEntriesMax, options.logBytesMax)
   }
@@ -46,6 +47,15 @@ struct LogCompactor: Sendable {
     return isWithin ? min(start, node.compactableIndex) : node.compactableIndex
   }
 
+  /// Returns the end of the part of the log that ``compactMemory(_:_:)`` would drop after a snapshot of all applied entries.
+  func lastIndexToDropAtStop(of node: inout RaftNode<Bytes>) -> LogIndex {
+    let limit = lastUnneededIndex(of: &node, isInMemory: false)
+    return max(
+      LogIndex(limit.rawValue - min(limit.rawValue, UInt64(retainedEntries))),
+      min(limit, node.compactionIndex(keepingAppliedBytes: retainedBytesMax / 2)),
+      node.compactionIndex(keepingAppliedBytes: logBytesMax))
+  }
+
   /// Compacts the log as far as possible, if it is worthwhile.
   ///
   /// Up to a size limit, the log keeps all entries that a member still lacks, because sending entries costs
@@ -53,7 +63,7 @@ struct LogCompactor: Sendable {
   mutating func compactMemory(_ node: inout RaftNode<Bytes>, _ disk: inout DiskTaskTracker) {
     let (base, applied) = (node.baseIndex, node.appliedIndex)
     let kept = UInt64(retainedEntries)
-    let limit = lastUnneededIndex(of: &node, isInMemory: disk.flushed == nil).rawValue
+    let limit = lastUnneededIndex(of: &node, isInMemory: disk.flushed == nil && !isLogStore).rawValue
     var target = LogIndex(limit > kept ? limit - kept : 0)
     var isWorthwhile = base.distance(to: target) >= max(retainedEntries, 1)
     // Without its first entry, the log can't be replayed by a joining node, which gets a snapshot instead. That

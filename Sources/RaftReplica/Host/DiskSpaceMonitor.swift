@@ -55,8 +55,14 @@ final class DiskSpaceMonitor: @unchecked Sendable {
     room size: DiskDataCapacity.RejectAndEvictLimits?, of member: NodeID, in configuration: Configuration
   ) {
     room.note(size, of: member, in: configuration)
-    dataSize.limit = options.dataBytesMax ?? room.limit?.current
-    dataSize.lastingLimit = options.dataBytesMax ?? room.limit?.lasting
+    dataSize.limit = limit(within: room.limit?.current)
+    dataSize.lastingLimit = limit(within: room.limit?.lasting)
+  }
+
+  /// With the store `log`, the option bounds the memory, and the data must fit on the disks too.
+  private func limit(within room: Int?) -> Int? {
+    guard let chosen = options.dataBytesMax else { return room }
+    return options.isLogStore ? min(chosen, room ?? .max) : chosen
   }
 
   func stop() {

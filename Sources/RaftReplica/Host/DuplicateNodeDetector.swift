@@ -6,6 +6,8 @@ import RaftTransport
 final class DuplicateNodeDetector {
   private var foreignNodes: ForeignNodes
   private let context: HostComponentContext
+  /// Gets the address of each node that dials this one as a member of another cluster.
+  var whenClaimed: (String) -> Void = { _ in }
 
   init(_ context: HostComponentContext) {
     self.context = context
@@ -63,6 +65,7 @@ final class DuplicateNodeDetector {
   }
 
   func refusedInbound(address: String, _ refusal: Refusal) {
+    if refusal.isClaim { whenClaimed(address) }
     guard refusal.code == .sameNode, address != context.address else { return note(refusal, at: address) }
     // The caller is the original if the cluster knows this node at the caller's address.
     let (copy, original) =

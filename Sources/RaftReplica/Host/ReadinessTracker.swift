@@ -75,6 +75,7 @@ final class ReadinessTracker {
     guard let running = context.running else { return "the node is not in a cluster yet" }
     if lifecycle.isJoining { return "the node is joining its cluster" }
     if isFenced { return "the node is fenced, because another site has taken over" }
+    if running.driver.isClaimed { return "the node's address is that of a member of another cluster" }
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
     if lifecycle.isReplaying { return "the node is replaying its log after a restart" }
     if let reason = leaderlessReason { return reason }

@@ -29,7 +29,7 @@ final class RecentActivityRecorder {
   func recordSecond(_ status: NodeStatus) {
     let now = context.loop.milliseconds
     if var load = activity.gauge?.measure(at: now) {
-      load.commandBytesMax = memory.commandBytesMax(with: context.identity.store).map { UInt64($0) }
+      load.commandBytesMax = memory.commandBytesMax(of: context.identity).map { UInt64($0) }
       context.broadcast(.processLoad) { load.encode(into: &$0) }
     }
     var traffic = measurements.traffic.map { [$0] } ?? []

@@ -16,12 +16,15 @@ extension ReplicaHost {
     committedLevel = max(standing?.committed?.configuration.level ?? 0, FeatureLevel.lowestServed)
     let peers = standing?.isLeader == true ? running?.driver.node.status.peers ?? [] : []
     cluster.around.rivals = running?.driver.rivals ?? []
+    cluster.around.isClaimed = running?.driver.isClaimed ?? false
+    cluster.wallMilliseconds = loop.wallMilliseconds
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
     let value = input(&cluster)
     frameHook?.note(
       distantPeers: distantPeers(activeSite: standing?.configuration.activeSite ?? options.site))
     context.clusterDidChange(identity: cluster.identity, linkedPeers: cluster.around.linked)
     trust.follow(standing?.configuration, around: cluster.around)
+    transport.memberAddresses = cluster.claimedAddresses
     for action in cluster.takeActions() where !isStopped { carryOut(action) }
     forks.note(committed: standing?.committed?.configuration)
     if let deadline = cluster.nextDeadline { clusterAlarm.fire(by: deadline, on: loop) }

@@ -16,6 +16,7 @@ extension ReplicaHost: TransportDelegate {
   }
 
   func linkUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
+    running?.driver.noteStore(of: peer.node, isLogStore: peer.identity.isLogStore)
     _ = withDriver {
       $0.linkUp(peer.node, trafficClass, reading: peer.identity.level, running: peer.identity.machineVersion)
     }

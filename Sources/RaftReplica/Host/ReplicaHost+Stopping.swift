@@ -89,8 +89,10 @@ extension ReplicaHost {
     // The same goes for a state that is ahead of the log.
     let isKept = !isFailing && running?.driver.isStorableAtStop == true
     let state = isKept ? running?.driver.freeApplier.state : nil
-    var snapshot: NoncopyableBox<DiskTask>?
-    if isKept, let running, let task = running.driver.makeLastSnapshot() { snapshot = NoncopyableBox(task) }
+    var snapshot: DiskQueue.LastSnapshot?
+    if isKept, let running, let task = running.driver.makeLastSnapshot() {
+      snapshot = .init(task: NoncopyableBox(task), cleanup: running.driver.makeLastCompaction())
+    }
     endDriver()
     (driverFactory.applier, driverFactory.replayCheck) = (nil, nil)
     if let left = shutdown.whenLeft.take() { shutdown.whenClosed(left) }
@@ -100,7 +102,7 @@ extension ReplicaHost {
   }
 
   /// Closes the store as soon as no command, query or fetch uses it any more.
-  private func close(writing state: MachineState?, saving snapshot: NoncopyableBox<DiskTask>?) {
+  private func close(writing state: MachineState?, saving snapshot: DiskQueue.LastSnapshot?) {
     guard !isMachineBusy, longReads.count == 0 else {
       return awaitingMachine.append { [self] in close(writing: state, saving: snapshot) }
     }

@@ -20,6 +20,7 @@ extension ReplicaHost {
     driverFactory.applier = nil
     if let running {
       driverFactory.prepare(&running.driver, in: cluster, history: history, space: space.volume)
+      if cluster != nil, cluster == options.withdrawnCluster { running.driver.yieldToClaim() }
     }
     return true
   }

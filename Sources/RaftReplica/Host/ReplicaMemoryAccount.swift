@@ -17,7 +17,7 @@ package final class ReplicaMemoryAccount {
   init(on loop: EventLoop) { budget = loop.world == nil ? .shared : nil }
 
   /// Returns the most memory that one command may take on this node; nil without a budget.
-  func commandBytesMax(with store: StoreKind) -> Int? {
-    budget?.commandBytesMax(isDataInMemory: store == .memory)
+  func commandBytesMax(of node: LocalIdentity) -> Int? {
+    budget?.commandBytesMax(isDataInMemory: node.store == .memory || node.isLogStore)
   }
 }

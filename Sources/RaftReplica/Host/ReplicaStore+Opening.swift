@@ -25,24 +25,59 @@ extension ReplicaStore {
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     var options = options
     (options.hasMachineFiles, options.conversionLevel) = (Machine.hasOwnFiles, FeatureLevel.lowestServed)
-    var store = try Volume.open(options, keepsState: Machine.self is any StoredStateMachine.Type)
-    try store.unpack { snapshot, store throws(StoreError) in
-      guard Machine.knownBackups == nil else {
-        throw .failed(
-          "\(options.path) was restored for a custom state machine: start that program with it")
-      }
-      let version = snapshot.configuration.configuration.machineVersion
-      guard version <= Machine.version else {
-        throw .tooNew(
-          "\(options.path) was written by version \(version) of the state "
-            + "machine, but this program runs version \(Machine.version)")
-      }
-      _ = try blank.loading(snapshot, from: &store)
+    if options.isLogStore, VolumeSurvey(at: options.path)?.hasDatabase == true {
+      try replaceDatabase(options, for: blank)
     }
-    try store.expectState(in: options.path) { state throws(StoreError) in
-      try AppliedPositionRecord.lastEntry(of: state)
+    let keepsState = Machine.self is any StoredStateMachine.Type && !options.isLogStore
+    var store = try Volume.open(options, keepsState: keepsState)
+    let isKeyValue = Machine.knownBackups != nil
+    let isPacked = try store.isPacked()
+    guard !isKeyValue || !isPacked else {
+      throw .failed("\(options.path) was restored for a custom state machine: start that program with it")
     }
+    let isOfLogStore = try store.startsWithoutState() && isKeyValue
+    if isPacked || isOfLogStore {
+      try store.unpack { snapshot, store throws(StoreError) in
+        let version = snapshot.configuration.configuration.machineVersion
+        guard version <= Machine.version else {
+          throw .tooNew(
+            "\(options.path) was written by version \(version) of the state "
+              + "machine, but this program runs version \(Machine.version)")
+        }
+        _ = try blank.loading(snapshot, from: &store)
+      }
+    }
+    try store.expectState(in: options.path, progress: AppliedPositionRecord.lastEntry)
     return store
+  }
+
+  /// Converts the directory of a node with a database to the store `log`. After a crash, it goes on.
+  private static func replaceDatabase<Machine>(_ options: VolumeOptions, for blank: Applier<Machine>)
+    throws(StoreError)
+  {
+    var store = try Volume.open(options, keepsState: true)
+    if try !store.startsWithoutState() {
+      try store.expectState(in: options.path, progress: AppliedPositionRecord.lastEntry)
+      var recovered = try store.recover(isSparing: true)
+      // An only member raises the level by itself, and a restored one may begin below it.
+      if let latest = recovered?.configuration(at: LogIndex(.max))?.configuration,
+        latest.level < FeatureLevel.ofLogStore, latest.members.count > 1
+      {
+        throw .failed(
+          "the store log needs feature level \(FeatureLevel.ofLogStore), and this node's cluster is at level "
+            + "\(latest.level): start it with --store database until the upgrade is finished")
+      }
+      let applier = try Applier.starting(from: blank, &recovered, in: &store)
+      let configuration = recovered?.configuration(at: applier.last.index)
+      try store.pack { draft throws(StoreError) in
+        guard applier.last.index > .zero else { return nil }
+        guard let configuration, let (frozen, view) = applier.frozen() else {
+          throw applier.failure ?? .corrupt("the log in \(options.path) names no members")
+        }
+        return try frozen.write(to: draft, configuration, reading: view)
+      }
+    }
+    try store.removeStates()
   }
 
   /// Makes the replica whose ID is `code` the only voter of a new cluster, and discards its recorded outcomes.
@@ -91,6 +126,7 @@ extension ReplicaStore {
       var opened = try OpenedStore(
         store, kind, blank: blank, address: address, newNode: newNode, folder: directoryPath)
       if let directoryPath {
+        VolumeSurvey.removeRestoreMark(in: directoryPath)
         opened.resume(rejoin, in: directoryPath)
         try ClusterNameFile(in: directoryPath).claim(
           for: replica.clusterName, isMember: opened.recovered != nil)
@@ -123,5 +159,16 @@ extension ReplicaStore {
     }
     guard let result = box.open() else { preconditionFailure("only this call opens the box") }
     return try result.get()
+  }
+}
+
+extension RecoveredState {
+  /// Returns the configuration that is in force at an index.
+  fileprivate func configuration(at index: LogIndex) -> IndexedConfiguration? {
+    for entry in entries.reversed() where entry.id.index <= index {
+      guard case .configuration(let configuration) = entry.content else { continue }
+      return IndexedConfiguration(index: entry.id.index, configuration: configuration)
+    }
+    return baseConfiguration
   }
 }

@@ -46,7 +46,7 @@ final class StatusReporter {
     status.address = context.address
     status.clusterID = context.running == nil ? nil : context.identity.cluster
     status.fork = context.identity.fork.map(ForkStatus.init)
-    status.store = context.identity.store
+    (status.store, status.isLogStore) = (context.identity.store, context.identity.isLogStore)
     status.version = context.options.version
     status.sharedOptions = context.options.sharedOptions
     status.memoryLimit = context.options.memoryLimit
@@ -73,6 +73,7 @@ final class StatusReporter {
     status.problems = ownProblems(status)
     status.problems += cluster.problemsOfNewcomers(now: context.loop.milliseconds)
     status.notes = measurements.board.notes
+    if context.options.isMemoryProvisional { status.addAdviceOnProvisionalMemory() }
     return status
   }
 

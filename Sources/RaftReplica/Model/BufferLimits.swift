@@ -39,6 +39,7 @@ package struct BufferLimits {
     Self.lower(&options.raft.inflightBytesMax, from: usual.raft.inflightBytesMax, to: pending / 4)
     Self.lower(&options.requestBytesMax, from: usual.requestBytesMax, to: pending)
     options.chainBytesMax = memory / 32
+    options.replayBytesMax = memory / 3
     options.areBuffersFitted = true
   }
 

@@ -68,6 +68,14 @@ public struct ReplicaOptions: Hashable, Sendable {
   var areBuffersFitted = false
   /// The rules for writing changes before they reach ``stateBytes``.
   package var flushes = FlushPacing()
+  /// Whether a durable node keeps its data in memory, although its state machine could store it. The shell sets it.
+  package var isLogStore = false
+  /// The memory that such a node may need for its log after a crash, in bytes.
+  package var replayBytesMax = Int.max
+  /// The file of an in-memory node that has run at this address. It leads an empty durable node to that node's cluster.
+  package var formerMemberFile: String?
+  /// Whether the node is in memory only because the store `log` would have prevented a downgrade.
+  package var isMemoryProvisional = false
   /// The data size in bytes beyond which clients of this node can't make the data grow, 1 or more. The
   /// default, nil, means as much as the disks of a majority have room for, and no limit in memory. See ``Replica/isDataFull``.
   public var dataBytesMax: Int?
@@ -98,6 +106,10 @@ public struct ReplicaOptions: Hashable, Sendable {
   package var clientAddress: String?
   /// Whether the node waits where it would bootstrap an empty cluster, so that the program can restore one instead.
   package var defersBootstrap = false
+  /// Whether an empty node takes part in no bootstrap, because there is data beside it. The program reports that.
+  package var refusesBootstrap = false
+  /// The cluster in which this node serves nobody, because another one has claimed it.
+  package var withdrawnCluster: ClusterID?
   /// The program's reasons why the node isn't ready after its start. It ends each with `Replica.releaseReadiness`.
   package var readinessHolds: [String] = []
   /// The options that `raftnode status` compares between the nodes, each as `name=value`.

@@ -8,7 +8,7 @@ extension Replica {
   /// ``start(_:at:listeningAt:peers:store:options:security:clients:)``.
   public static func start<State>(
     _ state: State, at address: String, listeningAt place: String? = nil, peers: [String] = [],
-    store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
+    store: ReplicaStore, options: ReplicaOptions = ReplicaOptions(),
     security: TransportSecurity? = nil
   ) async throws -> Replica where Machine == CodableMachine<State> {
     try Machine.checkTypes()

@@ -72,6 +72,16 @@ extension Replica {
     onLoop { if isBootstrapDeferred { host.withCluster { $0.resumeBootstrap() } } }
   }
 
+  /// Sets the handler for each node that dials this one as a member of another cluster. It gets that node's address, on ``loop``.
+  package func whenClaimed(_ handler: @escaping @Sendable (String) -> Void) {
+    onLoop { host.duplicates.whenClaimed = handler }
+  }
+
+  package var hasBootstrappedAlone: Bool { onLoop { host.cluster.hasBootstrappedAlone } }
+
+  /// Makes this replica serve nobody until it stops. It keeps its data.
+  package func yieldToClaim() { onLoop { _ = host.withDriver { $0.yieldToClaim() } } }
+
   /// Whether this replica, which was empty at its start, has bootstrapped its cluster rather than joined it.
   package var isInitialMember: Bool { onLoop { host.cluster.founded != nil } }
 

@@ -9,7 +9,7 @@ extension Replica {
   /// The most that one command may take on the smallest member, and whether all members have reported theirs. It is nil
   /// without a budget. Use this on ``loop``.
   package var affordableCommandBytes: (least: Int, isComplete: Bool)? {
-    guard let own = host.memory.commandBytesMax(with: host.identity.store), let running = host.running else {
+    guard let own = host.memory.commandBytesMax(of: host.identity), let running = host.running else {
       return nil
     }
     let others = running.driver.configuration.members.filter { $0.id != host.identity.node }

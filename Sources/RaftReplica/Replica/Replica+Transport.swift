@@ -9,7 +9,7 @@ extension Replica {
   /// - Throws: The errors of that method, and those of the transport's start.
   public static func start(
     _ machine: Machine, at address: String, listeningAt place: String? = nil, peers: [String] = [],
-    store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
+    store: ReplicaStore, options: ReplicaOptions = ReplicaOptions(),
     transport: any ReplicaTransport
   ) async throws -> Replica {
     try await launch(
@@ -20,7 +20,7 @@ extension Replica {
   /// <doc:UsingYourOwnTransport>.
   public static func start<State>(
     _ state: State, at address: String, listeningAt place: String? = nil, peers: [String] = [],
-    store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
+    store: ReplicaStore, options: ReplicaOptions = ReplicaOptions(),
     transport: any ReplicaTransport
   ) async throws -> Replica where Machine == CodableMachine<State> {
     try Machine.checkTypes()

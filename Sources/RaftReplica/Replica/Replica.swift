@@ -48,7 +48,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///     container.
   ///   - peers: The addresses of the other nodes; may include this node's own. If empty, the replica is a
   ///     cluster of one. The cluster starts once all of the nodes run with the same set of addresses.
-  ///   - store: The store for the log.
+  ///   - store: The store for the log: `.folder(path)` to survive restarts, or `.memory()` for a cache.
   ///   - options: Limits and timeouts.
   ///   - security: Encrypts all connections and authenticates the other nodes. If nil, the replica trusts
   ///     every connection. Must be the same on all nodes.
@@ -59,7 +59,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///   be opened or its data is damaged. A custom store may throw other errors.
   public static func start(
     _ machine: Machine, at address: String, listeningAt place: String? = nil, peers: [String] = [],
-    store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
+    store: ReplicaStore, options: ReplicaOptions = ReplicaOptions(),
     security: TransportSecurity? = nil,
     clients: (@Sendable (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?)? = nil
   ) async throws -> Replica<Machine> {
@@ -87,6 +87,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let described = machine as? any AnyCodableMachine
     var options = try options.validated().completed(for: machine).placingChecks(in: store)
     options.machineVersion = version
+    if case .durable(let volume) = store { options.isLogStore = volume.isLogStore }
     options.transport.asksHTTPClients = options.operatorService != nil
     // Without clients, only frozen peers keep a stopping node waiting, and they need nothing from it.
     if clients == nil, options.transport.stopMillisecondsMax == TransportOptions().stopMillisecondsMax {
@@ -97,10 +98,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let seed = options.seed.map { RandomSource.mix(endpoint.description.utf8, into: $0) }
     let random = RandomSource(seed: seed ?? .random(in: 0 ... .max))
     let blank = Applier(machine, options: options)
-    var memberFile: DisklessNodeMembershipFile?
-    if case .memory(let path?) = store {
-      memberFile = try DisklessNodeMembershipFile(at: path, for: endpoint.description)
-    }
+    let hint = if case .memory(let path) = store { path } else { options.formerMemberFile }
+    let memberFile = try hint.map { try DisklessNodeMembershipFile(at: $0, for: endpoint.description) }
     if transport == nil {
       try await OutdatedPeerProbe.check(
         store, at: endpoint.description, peers: peers, options, security, on: loop)

@@ -66,7 +66,7 @@ extension NodeStatus {
   package func obstacle(toSplitOf site: String) -> String? {
     guard site != activeSite else { return "the site '\(site)' is active, and only a standby can split off" }
     guard members.allSatisfy({ $0.site != site || $0.store == .durable }) else {
-      return "in-memory nodes cannot split off; start the site's nodes with --store database"
+      return "in-memory nodes cannot split off; start the site's nodes without --store memory"
     }
     guard failoverSite == site else { return nil }
     if lagMillisecondsMax != nil {

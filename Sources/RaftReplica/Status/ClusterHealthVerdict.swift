@@ -150,7 +150,7 @@ package struct ClusterHealthVerdict: Hashable, Sendable {
       problems.append(Problem(.dataDiffers, at: outvoted.count == 1 ? outvoted[0] : nil, what))
     }
     let memory = voters.filter { $0.store == .memory }.map(\.address)
-    if !memory.isEmpty, memory.count < voters.count {
+    if !memory.isEmpty, let durable = voters.first(where: { $0.store == .durable }) {
       let isOne = memory.count == 1
       problems.append(
         Problem(
@@ -158,7 +158,7 @@ package struct ClusterHealthVerdict: Hashable, Sendable {
           "\(TextFormatting.list(memory)) \(isOne ? "keeps its" : "keep their") data in memory, but "
             + "the other voters are disk-backed: a power failure can lose acknowledged writes.",
           advice:
-            "Restart \(isOne ? "it" : "them, one at a time,") with --store database and an empty --volume."))
+            "Restart \(isOne ? "it" : "them, one at a time,") with --store \(durable.storeName.rawValue)."))
     }
     return problems
   }

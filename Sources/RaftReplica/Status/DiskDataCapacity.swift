@@ -36,6 +36,8 @@ struct DiskDataCapacity {
     // node restarts with more memory or a newer version, and its full cache evicts keys.
     let buffer = min(options.stateBytes, options.flushes.earlyBytes, capacity)
     let usable = capacity - min(log + 12 * buffer, capacity / 3)
+    // The store `log` has two snapshots, a longer log between them, and the copy for a backup.
+    if options.isLogStore { return usable / 5 }
     return max(usable / 3, (usable - 2 << 30) / 3 * 2)
   }
 

@@ -38,8 +38,11 @@ extension NodeStatus {
       "The data of \(address) has reached its limit of \(TextFormatting.bytes(UInt64(clamping: limit))): writes that add data are rejected.",
       advice: space == nil
         ? "Delete some data, raise maxmemory if it is set, or restart the node with a larger --data-bytes-max."
-        : "Delete some data, enlarge the disks, or let a cache evict with maxmemory-policy. Unless maxmemory or "
-          + "--data-bytes-max sets the limit, it is the share of the disks that leaves room for the log and for compactions."
+        : isLogStore
+          ? "Delete some data, raise maxmemory if it is set, or let a cache evict with maxmemory-policy. Otherwise, the limit is a "
+            + "quarter of the memory or --data-bytes-max, and at most a fifth of the disks. For more, use --store database."
+          : "Delete some data, enlarge the disks, or let a cache evict with maxmemory-policy. Unless maxmemory or "
+            + "--data-bytes-max sets the limit, it is the share of the disks that leaves room for the log and for compactions."
     )
   }
 }

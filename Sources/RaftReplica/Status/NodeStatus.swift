@@ -24,6 +24,8 @@ public struct NodeStatus: Hashable, Sendable {
   public var lastIndex = LogIndex.zero
   /// The kind of store that holds the log.
   public var store = StoreKind.memory
+  /// Whether that is the store `log`.
+  package var isLogStore = false
   /// The size of the data, as reported by ``StateMachine/dataBytes``.
   public var dataBytes = 0
   /// The size beyond which clients can't make the data grow, as set by ``ReplicaOptions/dataBytesMax``, by the disks,
@@ -122,7 +124,7 @@ extension NodeStatus: JSONRecord {
     fields.pass("commit", &commitIndex)
     fields.pass("applied", &appliedIndex)
     fields.pass("last", &lastIndex)
-    fields.pass("store", &store)
+    fields.pass("store", &storeName)
     fields.pass("data_bytes", &dataBytes)
     fields.pass("data_bytes_max", &dataBytesMax)
     fields.pass("evicts", ifAny: &evicts)
@@ -195,6 +197,8 @@ extension NodeStatus {
     public var isReachable = false
     /// The kind of store that holds the member's log.
     public var store = StoreKind.memory
+    /// Whether that is the store `log`. A node assumes its own store for a member that it hasn't met since its start.
+    package var isLogStore = false
     /// The member's priority as leader; nil if it is 0.
     package var priority: UInt8?
     /// The highest index known to be durable on the member. Only the leader knows this, the silence and the
@@ -266,7 +270,7 @@ extension NodeStatus.MemberStatus: JSONRecord {
     fields.pass("addr", &address)
     fields.pass("role", &role)
     fields.pass("reachable", &isReachable)
-    fields.pass("store", &store)
+    fields.pass("store", &storeName)
     fields.pass("site", site: &site)
     fields.pass("client_addr", ifAny: &clientAddress)
     fields.pass("tls_addr", ifAny: &tlsAddress)
@@ -349,16 +353,5 @@ extension ClusterID: JSONConvertible {
   package init?(json: JSONValue) {
     guard let id = json.string.flatMap(Self.init(_:)) else { return nil }
     self = id
-  }
-}
-
-extension StoreKind: JSONConvertible {
-  /// The name used in options and responses.
-  package var word: String { self == .memory ? "memory" : "database" }
-
-  package var json: JSONValue { .string(word) }
-  package init?(json: JSONValue) {
-    guard let kind = [Self.memory, .durable].first(where: { $0.word == json.string }) else { return nil }
-    self = kind
   }
 }

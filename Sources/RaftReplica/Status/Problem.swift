@@ -64,6 +64,10 @@ extension [Problem] {
     let busy = filter { $0.kind == .namespaceWaiting && $0.what.hasSuffix(Problem.slowWritesRemark) }.map(
       \.node)
     removeAll { problem in problem.kind == .behind && busy.contains { $0 != problem.node } }
+    let claimed = filter { $0.kind == .claimed }.compactMap(\.node)
+    if !claimed.isEmpty {
+      removeAll { $0.kind != .claimed && ($0.node.map(claimed.contains) ?? ($0.kind == .noLeader)) }
+    }
     let stuck = filter { $0.kind == .snapshotFailing }.compactMap(\.node)
     let effects: [ProblemKind?] = [.behind, .catchingUp, .newIncarnation, .noAnswer]
     removeAll { effects.contains($0.kind) && $0.node.map(stuck.contains) == true }

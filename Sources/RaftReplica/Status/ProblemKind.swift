@@ -50,6 +50,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case otherCluster = "other_cluster"
   case lostEntries = "lost_entries"
   case secondCluster = "second_cluster"
+  case claimed
   case conflictingHistory = "conflicting_history"
   case duplicateIdentity = "duplicate_identity"
 
@@ -77,6 +78,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case requestsWaiting = "requests_waiting"
   case namespaceWaiting = "namespace_waiting"
   case mixedStores = "mixed_stores"
+  case notDurable = "not_durable"
   case mixedVersions = "mixed_versions"
 
   // The file of --provision
@@ -103,7 +105,8 @@ package enum ProblemKind: String, CaseIterable, Sendable {
 
   package var severity: Severity {
     switch self {
-    case .noQuorum, .noLeader, .secondCluster, .conflictingHistory, .duplicateIdentity, .clusterTime,
+    case .noQuorum, .noLeader, .secondCluster, .claimed, .conflictingHistory, .duplicateIdentity,
+      .clusterTime,
       .certificateInvalid, .dataDiffers, .dataFull, .namespaceFull, .clientsRejected, .writesFailing,
       .maxLagExceeded, .fenced, .splitUnfinished:
       .critical

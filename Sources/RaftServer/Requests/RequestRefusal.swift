@@ -102,10 +102,11 @@ package struct RequestRefusal: Error, Hashable, Sendable {
     "this needs a login: send \"auth\":[user,password] with the request, or a login before it"
   package static let forbidden = "this user may not do that"
   package static let guestAdvice = "this cluster has an admin, so log in as a user who may"
-  /// The error of a node that is outvoted, being repaired, or fenced.
+  /// The error of a node that is outvoted, being repaired, fenced, or claimed.
   package static let withdrawn = RequestRefusal(
     .notReady,
-    "this node's data differs from the others', or is being repaired, or the node is fenced; use another node, and see raftnode status"
+    "this node's data differs from the others', or is being repaired, or the node is fenced, or claimed by another cluster; "
+      + "use another node, and see raftnode status"
   )
   package static let noSchedule = RequestRefusal(
     .badBackup, "there is no schedule: first run 'raftnode backup schedule'")

@@ -73,7 +73,10 @@ extension DurableStore: SnapshotStore {
   public mutating func receive(_ piece: InstallSnapshot, bytes: Bytes) throws(StoreError) -> Bool {
     if piece.offset == 0 {
       try dropReception()
-      reception = try beginReception(piece, DirectorySnapshotReceiver.isMeant(by: bytes))
+      let isOfFiles = DirectorySnapshotReceiver.isMeant(by: bytes)
+      // Without a state, nothing could open the files of a database. The leader will find that out too.
+      guard !isOfFiles || states != nil else { return false }
+      reception = try beginReception(piece, isOfFiles)
     }
     guard let receiving = reception, receiving.progress.continues(with: piece, bytes) else {
       try dropReception()

@@ -1,9 +1,10 @@
 import RaftCore
 
-// A directory that was restored without the code of its machine. It has a snapshot in place of the machine's stored state.
+// A stored state and a snapshot take each other's place. A directory has a snapshot instead of the state if it was restored without
+// the code of its machine, or if its node has the store `log`.
 
 extension LogBaseRecord {
-  /// The value of ``state`` in such a directory.
+  /// The value of ``state`` in a directory that was restored without the code of its machine.
   ///
   /// Counter-example to unpacking any snapshot: a machine has become a stored one, and has built its state from the log.
   /// The snapshot from before that change would replace the newer state.
@@ -11,11 +12,22 @@ extension LogBaseRecord {
 }
 
 extension DurableStore {
-  /// In such a directory, replaces the snapshot with a state. Call this before ``recover()``. After a crash, it starts over.
+  /// Returns whether the directory was restored without the code of its machine.
+  package func isPacked() throws(StoreError) -> Bool {
+    try LogBaseRecord.read(in: consensus)?.state == LogBaseRecord.packedState
+  }
+
+  /// Returns whether a start needs no stored state, because a snapshot or the whole log has everything.
+  package func startsWithoutState() throws(StoreError) -> Bool {
+    guard let base = try LogBaseRecord.read(in: consensus) else { return true }
+    return base.state == 0 && (base.snapshot != nil || base.base.index == .zero)
+  }
+
+  /// Replaces the snapshot, if there is one, with a state. Call this before ``recover()``. After a crash, it starts over.
   ///
   /// - Parameter fill: Fills a ``newState()`` from the snapshot, flushes it and closes it.
   package mutating func unpack(_ fill: (Snapshot, inout Self) throws(StoreError) -> Void) throws(StoreError) {
-    guard let states, try LogBaseRecord.read(in: consensus)?.state == LogBaseRecord.packedState,
+    guard let states, try LogBaseRecord.read(in: consensus)?.snapshot != nil,
       let snapshot = try recover()?.snapshot
     else { return }
     try states.removeAll(but: 0)
@@ -24,4 +36,20 @@ extension DurableStore {
     putBase()
     try commitBatch()
   }
+
+  /// Replaces the state with a snapshot of it. Call this after ``recover()``. A crash leaves one or the other.
+  ///
+  /// - Parameter write: Writes the snapshot. It returns nil if the state is empty.
+  package mutating func pack(_ write: (SnapshotDraft) throws(StoreError) -> Snapshot?) throws(StoreError) {
+    try conversion.take()?.run()
+    let draft = beginSnapshot()
+    let snapshot = try write(draft)
+    try change { stores throws(StoreError) in try stores.data.flush() }
+    (base.state, base.snapshot, base.generation) = (0, snapshot, snapshot == nil ? 0 : draft.generation)
+    putBase()
+    try commitBatch()
+  }
+
+  /// Removes all states. Call this only if the store ``startsWithoutState()``.
+  package func removeStates() throws(StoreError) { try states?.removeAll(but: 0) }
 }

@@ -27,7 +27,7 @@ package struct OutdatedMembership: Sendable {
     return try RocksLogFileInspector.openDatabase(at: path, options)
   }
 
-  private static func read(_ log: some OrderedView, below level: UInt8) throws(StoreError)
+  static func read(_ log: some OrderedView, below level: UInt8) throws(StoreError)
     -> OutdatedMembership?
   {
     guard let base = try LogBaseRecord.read(in: log), let stored = try log.get(ReplicaRecordKeys.identity)

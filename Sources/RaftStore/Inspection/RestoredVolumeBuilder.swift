@@ -39,6 +39,7 @@ package enum RestoredVolumeBuilder {
       try state.flush()
       try store.setIdentity(identity)
       try store.found(emptyLog(after: last(), configuration))
+      try VolumeSurvey.markAsRestored(path)
     }
   }
 

@@ -48,8 +48,8 @@ package struct FileSnapshotStore: OrderedStore {
   private static let lengthBytes = 4
   /// The most that a damaged length can make the store read. Chunks have at most a mebibyte.
   private static let recordBytesMax = 2 << 20
-  /// The log waits for a flush, so a flush must never have a whole snapshot left to write.
-  private static let unsyncedBytesMax = 4 << 20
+  /// The log waits for a flush, and its own syncs share the device, so no sync must have much to write.
+  private static let unsyncedBytesMax = 1 << 20
 
   private let folder: any SegmentDirectory
   /// In ascending order.

@@ -17,6 +17,10 @@ public struct VolumeOptions: Hashable, Sendable {
   package var conversionLevel: UInt8?
   /// Whether a state consists of the machine's own files, instead of a database.
   package var hasMachineFiles = false
+  /// Whether a state stays in memory and starts from snapshots, although its machine could keep it in a database.
+  package var isLogStore = false
+  /// The files of another program that may be in a new volume.
+  package var foreignNames: [String] = []
   /// The size that flushes of the state may reach, if that exceeds ``writeBufferBytes``.
   package var flushBytes = 0
 
@@ -63,14 +67,15 @@ public enum Volume {
     guard isSupported || !needsDatabase else { throw unsupported }
     let folder = try VolumeDirectory(
       at: options.path, needsLinks: needsDatabase,
-      newFormat: needsDatabase ? .segments : .files)
+      newFormat: needsDatabase ? .segments : .files, besides: options.foreignNames)
     try expectReadable(folder)
     let synced = try SyncedWriteCountFile(in: options.path)
     let volume = SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes)
     try volume.beginLog(synced)
     let log = try VolumeLog(in: volume, synced)
     // A volume whose state is a database gains nothing from a move.
-    let snapshots = needsDatabase && folder.format != .files ? nil : try volume.openSnapshots()
+    let staysDatabase = needsDatabase && folder.format != .files && !options.isLogStore
+    let snapshots = staysDatabase ? nil : try volume.openSnapshots()
     let data = if let snapshots { RocksBackend(snapshots) } else { try volume.openSnapshotDatabase() }
     try VolumeDirectory.syncDirectory(options.path)
     var states: (any StateHome)?

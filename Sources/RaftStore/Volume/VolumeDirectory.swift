@@ -33,17 +33,18 @@ package final class VolumeDirectory: @unchecked Sendable {
   ///   - needsLinks: Whether to refuse a new volume on a file system without hard links. An existing volume
   ///     opens anyway, so that its data can be moved.
   ///   - newFormat: The format of a new volume.
+  ///   - foreignNames: The files of others that a new volume may have.
   ///   - makeLink: Makes a hard link, and returns 0 or the error number.
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the directory, the problem and a remedy.
   init(
-    at path: String, needsLinks: Bool, newFormat: Format = .segments,
+    at path: String, needsLinks: Bool, newFormat: Format = .segments, besides foreignNames: [String] = [],
     makeLink: (String, String) -> Int32 = { link($0, $1) == 0 ? 0 : errno }
   ) throws(StoreError) {
     self.path = path
     try Self.makeDirectory(path)
     lock = try Self.takeLock(path)
     // If this throws, the lock is released along with this object.
-    if let found = try Self.checkMark(path) {
+    if let found = try Self.checkMark(path, besides: foreignNames) {
       format = found
     } else {
       if needsLinks { try Self.expectLinks(in: path, makeLink) }
@@ -177,10 +178,10 @@ package final class VolumeDirectory: @unchecked Sendable {
   }
 
   /// Returns the format in the mark; nil if the directory is empty.
-  private static func checkMark(_ path: String) throws(StoreError) -> Format? {
+  private static func checkMark(_ path: String, besides known: [String]) throws(StoreError) -> Format? {
     let file = "\(path)/VOLUME"
     guard let text = try contents(of: file) else {
-      if let name = try firstForeignName(in: path) {
+      if let name = try firstForeignName(in: path, besides: known) {
         throw .failed(
           "\(path) contains '\(name)' but no file VOLUME, so it is not a raftnode data directory; use an empty one"
         )
@@ -210,12 +211,13 @@ package final class VolumeDirectory: @unchecked Sendable {
 
   /// Returns the name of an item that a new volume does not have. Files left by an in-memory node do not
   /// count.
-  private static func firstForeignName(in path: String) throws(StoreError) -> String? {
+  private static func firstForeignName(in path: String, besides known: [String]) throws(StoreError) -> String?
+  {
     // What a node keeps when it moves its data aside is no sign of a wrong directory.
     guard access("\(path)/\(RejoinFile.name)", F_OK) != 0 else { return nil }
     return try names(in: path).first { name in
       !["LOCK", "VOLUME.new", "SYNCED", "lost+found", download, probe].contains(name)
-        && !name.hasPrefix("members-of-")
+        && !name.hasPrefix("members-of-") && !known.contains(name)
     }
   }
 

@@ -36,6 +36,9 @@ final class OutboundLinkDriver {
   /// Whether the link waits for the connection that it has asked for.
   var isConnecting: Bool { !isStopped && link.isConnecting }
 
+  /// Sets ``Hello/dialsMember`` for later handshakes.
+  func setDialsMember(_ dialsMember: Bool) { link.hello.dialsMember = dialsMember }
+
   func start(on carrier: some OutboundLinkCarrier) {
     self.carrier = carrier
     advance()

@@ -20,6 +20,13 @@ public struct Hello: Hashable, Sendable {
   /// The node that the dialer expects to reach, or nil if it accepts any node.
   public var target: NodeID?
 
+  /// Whether the dialer's cluster has a member at the dialed address. It is a bit of ``features``, which no acceptor chooses.
+  package var dialsMember: Bool {
+    get { features & Self.memberBit != 0 }
+    set { features = newValue ? features | Self.memberBit : features & ~Self.memberBit }
+  }
+  private static let memberBit: UInt64 = 1 << 63
+
   /// Creates a hello from `identity`.
   public init(identity: LocalIdentity, trafficClass: TrafficClass, target: NodeID? = nil) {
     self.identity = identity
@@ -80,6 +87,8 @@ public struct Refusal: Error, Hashable, Sendable, CustomStringConvertible {
   public var message: String
   /// What the other node has said about its cluster, if that is the reason; nil if its version says nothing.
   package var peer: PeerCluster?
+  /// Whether the refused node has dialed this one as a member of its own cluster.
+  package var isClaim = false
   /// Whether this node has refused the other for its feature level. It isn't sent.
   package var isPeerOutdated = false
 
@@ -238,7 +247,7 @@ extension LocalIdentity {
     let taken = writer.count - start + (fork?.encoded().count ?? 0) + 8 * contacts.count
     let room = min(Self.commandSchemaBytesMax, HandshakeLimits.frameBytesMax - 4_096 - taken)
     let schema = commandSchema.flatMap { $0.count <= room ? $0 : nil }
-    let hasSite = site != Member.defaultSite || onlyJoins || fork != nil || !contacts.isEmpty
+    let hasSite = site != Member.defaultSite || onlyJoins || fork != nil || !contacts.isEmpty || isLogStore
     let hasListeners = !listeners.isEmpty || hasSite
     let hasAddress = clientAddress != nil || schema != nil || hasListeners
     let hasTexts = machineOutline != nil || clusterName != nil || hasAddress
@@ -253,9 +262,10 @@ extension LocalIdentity {
     writer.write(site)
     writer.write(onlyJoins)
     fork.encode(into: &writer)
-    guard !contacts.isEmpty else { return }
+    guard !contacts.isEmpty || isLogStore else { return }
     writer.write(UInt32(contacts.count))
     for contact in contacts { writer.write(contact) }
+    if isLogStore { writer.write(true) }
   }
 
   private static func write(_ addresses: [String], into writer: inout ByteWriter) {
@@ -301,6 +311,7 @@ extension LocalIdentity {
       throw MalformedBytes("\(count) contacts are too many", offset: reader.offset)
     }
     for _ in 0..<count { contacts.append(try reader.readUInt64()) }
+    if reader.remaining > 0 { isLogStore = try reader.readBool() }
   }
 
   /// Reads a trailing field, which is empty if only further fields are set.

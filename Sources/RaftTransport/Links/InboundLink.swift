@@ -168,7 +168,8 @@ package struct InboundLink: Sendable {
       ? .refusal(Refusal(.stopping, "\(identity.address) is stopping"))
       : refusal(of: hello).map { .refusal($0) } ?? identity.judge(hello)
     switch verdict {
-    case .refusal(let refusal):
+    case .refusal(var refusal):
+      refusal.isClaim = refusal.code == .wrongCluster && identity.isClaimed(by: hello)
       refuse(refusal, dialer: hello.identity.node, class: hello.trafficClass, into: &effects)
       effects.append(.refused(address: hello.identity.address, refusal))
       effects.append(.closeAfterFlush)

@@ -40,6 +40,8 @@ public struct LocalIdentity: Hashable, Sendable {
   public let former: FormerClusters?
   /// The kind of store that holds the node's log.
   public var store: StoreKind
+  /// Whether that is the store `log`, which is durable, but can't read the files of a database.
+  package var isLogStore = false
   /// The highest log level that the node can read (see `Configuration.level`).
   public var level: UInt8
   /// The lowest ``level`` that the node accepts in its peers. It isn't sent.
@@ -203,6 +205,15 @@ extension LocalIdentity {
       "\(other.address) belongs to cluster \(theirs) and \(address) to "
         + "cluster \(mine): nodes of different clusters don't connect"
     )
+  }
+
+  /// Returns whether the dialer's cluster is another one, and has a member at this node's address.
+  ///
+  /// Another cluster name says that this node is meant to be apart. A site that has left this node's cluster may still list it.
+  func isClaimed(by hello: Hello) -> Bool {
+    let dialer = hello.identity
+    guard hello.dialsMember, let cluster, let theirs = dialer.cluster, cluster != theirs else { return false }
+    return dialer.clusterName == clusterName && dialer.fork?.forks.contains { $0.parent == cluster } != true
   }
 
   private func sameNode(at other: String) -> Refusal {

@@ -55,7 +55,7 @@ package struct OutboundLink: Sendable {
   }
 
   /// The hello sent to the acceptor.
-  package let hello: Hello
+  package var hello: Hello
   /// The acceptor's answer, while the link is established.
   package private(set) var welcome: Welcome?
   private let timing: LinkTiming

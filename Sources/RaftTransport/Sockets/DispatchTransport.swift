@@ -25,6 +25,13 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   /// This node's identity, or nil until ``setIdentity(_:)`` is called. Peers that dial earlier are turned
   /// away and try again.
   public private(set) var identity: LocalIdentity?
+  /// The addresses of the members of this node's cluster. A node of another cluster learns it if it runs at one of them.
+  package var memberAddresses: [String] = [] {
+    didSet {
+      guard memberAddresses != oldValue else { return }
+      for link in outbound { link.setDialsMember(memberAddresses.contains(link.address)) }
+    }
+  }
 
   /// A program's own transport, which then has all links to peers. This one opens no socket.
   package var guest: CustomTransportLinks?
@@ -267,7 +274,10 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
           owner: self, dialer: dialer, seed: random.next())
       }
       outbound += links
-      for link in links { link.start() }
+      for link in links {
+        link.setDialsMember(memberAddresses.contains(address))
+        link.start()
+      }
     }
   }
 }

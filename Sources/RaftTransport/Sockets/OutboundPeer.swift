@@ -44,6 +44,8 @@ final class OutboundPeer: OutboundLinkCarrier, StreamHandler, @unchecked Sendabl
   /// The node at the other end, while the link is established.
   var node: NodeID? { driver.node }
 
+  func setDialsMember(_ dialsMember: Bool) { driver.setDialsMember(dialsMember) }
+
   var pendingBytes: Int { connection?.pendingBytes ?? 0 }
 
   func start() { driver.start(on: self) }

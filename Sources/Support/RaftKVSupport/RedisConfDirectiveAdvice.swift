@@ -21,15 +21,15 @@ package enum RedisConfDirectiveAdvice {
     ("masterauth masteruser primaryauth primaryuser", "nodes authenticate each other with --key FILE"),
     (
       "appendonly appendfilename appenddirname aof-* auto-aof-*",
-      "a node keeps its data on disk with --store database, and otherwise only in memory"
+      "a node keeps its data on disk, unless it has --store memory"
     ),
     (
       "appendfsync no-appendfsync-on-rewrite",
-      "with --store database, a node syncs every write, unless it has --no-sync"
+      "a node syncs every write, unless it has --no-sync or --store memory"
     ),
     (
       "save dbfilename rdb* stop-writes-on-bgsave-error",
-      "use --store database for durability, raftnode backup schedule for backups, and raftnode export for an RDB file"
+      "a node saves every write by itself; use raftnode backup schedule for backups, and raftnode export for an RDB file"
     ),
     ("dir", "use --volume DIRECTORY"),
     ("bind bind-source-addr port", "use --ip HOST:PORT, and --listen HOST:PORT if the local address differs"),

@@ -67,7 +67,7 @@ package struct LastingProblemLogger {
 
   private static func source(of limit: Int?, in replica: KeyValueReplica) -> String {
     if limit == replica.dataPolicy.bytesMax { return "maxmemory" }
-    return replica.chosenDataBytesMax != nil
+    return limit == replica.chosenDataBytesMax
       ? "--data-bytes-max" : "its share of the disks; the rest is for the log and for compactions"
   }
 

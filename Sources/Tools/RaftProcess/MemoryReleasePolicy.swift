@@ -46,7 +46,9 @@ package struct MemoryReleasePolicy: Sendable {
     let queue = DispatchQueue(label: "raftnode.memory")
     return ThrottledTask(following: replica, period: 2_000) {
       let (status, resident) = (replica.currentStatus, ProcessResourceUsage.residentBytes)
-      let (data, progress) = (status.store == .memory ? status.dataBytes : 0, status.appliedIndex.rawValue)
+      let (data, progress) = (
+        status.storeName == .database ? 0 : status.dataBytes, status.appliedIndex.rawValue
+      )
       guard rule.withLock({ $0.isDue(resident: resident, data: data, progress: progress) }) else { return }
       queue.async {
         SystemAllocator.returnFreed()

@@ -14,8 +14,10 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: the outcome is confined to a queue, and the rest never changes.
 final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendable {
-  enum RestoreOutcome {
+  /// What the startup has done about the next run.
+  enum Outcome {
     case unused
+    case staysInMemory
     case running
     case restored
     case failed(any Error)
@@ -25,7 +27,7 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   private let backups: PredecessorClusterBackups?
   private let staging: RestoreStaging
   private let logger: Logger
-  private var outcome = RestoreOutcome.unused
+  private var outcome = Outcome.unused
   private let outcomeQueue = DispatchQueue(label: "raftnode.restore")
   /// Writes files and lines of the log in order. Requests to a destination may hang, so each has a queue of its own.
   private let writes = DispatchQueue(label: "raftnode.startup")
@@ -33,6 +35,7 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   private var source: RestoreSource? { plan.settings.restoreSource }
   private var originPath: String { "\(staging.volume)/ORIGIN" }
   private var unlistedPath: String { "\(staging.volume)/UNLISTED" }
+  private var firstNodePath: String { "\(staging.volume)/FIRST" }
 
   init(_ plan: NodeLaunchConfiguration, backups declared: ProvisionFile.Backups?, _ logger: Logger) {
     let settings = plan.settings
@@ -46,9 +49,16 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
   }
 
   /// Moves the files of a committed restore into place, and returns the decision for this start.
-  func prepare() throws(StoreError) -> NodeStartup {
+  func prepare(mayStayInMemory: Bool, beside redisFiles: RedisFilesInVolume?) throws(StoreError)
+    -> NodeStartup
+  {
     var options = NodeStartup.Options(
-      isDurable: plan.settings.store == .durable, peers: plan.peers.map(\.description))
+      isDurable: plan.settings.store != .memory, peers: plan.peers.map(\.description))
+    (options.address, options.mayStayInMemory) = (plan.address.description, mayStayInMemory)
+    if source == nil, !plan.settings.startsEmpty { options.foreignData = redisFiles?.problem }
+    options.awaitsMembers =
+      plan.peers.isEmpty && plan.settings.replica.joinAddresses.isEmpty
+      && plan.settings.replica.automation.bootstrapMilliseconds > 0
     options.destination = backups?.destination
     options.requiresListing = plan.settings.requiresBackupListing
     options.source = source.map { .init(name: $0.source, text: $0.text, isOpenEnded: $0.isOpenEnded) }
@@ -57,13 +67,19 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
     if options.isDurable {
       directory.origin = FileSystemCalls.text(of: originPath)
       directory.isUnlisted = access(unlistedPath, F_OK) == 0
+      directory.firstNode = FileSystemCalls.text(of: firstNodePath).flatMap(FirstNodeRecord.init(text:))
+      directory.hasMemberFile = access(plan.memberFile, F_OK) == 0
     }
     return NodeStartup(options, in: directory)
   }
 
-  /// Commits a restore, if there was one. Call this after the replica has stopped.
-  func finishRestore() -> RestoreOutcome {
+  /// Commits a restore, or removes the files of a node that stays in memory. Call this after the replica has stopped.
+  func finish() -> Outcome {
     let outcome = outcomeQueue.sync { self.outcome }
+    if case .staysInMemory = outcome {
+      writes.sync { VolumeSurvey(at: staging.volume)?.removeIfEmpty() }
+      if staging.volume != plan.givenVolume { rmdir(staging.volume) }
+    }
     guard case .restored = outcome else { return outcome }
     do { try writes.sync { try staging.commit() } } catch { return .failed(error) }
     logger.notice(
@@ -83,6 +99,11 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
       outcomeQueue.sync { outcome = .running }
       writes.async { [self] in answer(makeDraft()) }
     case .restartRestored: outcomeQueue.sync { outcome = .restored }
+    case .restartInMemory: outcomeQueue.sync { outcome = .staysInMemory }
+    case .removeMemberFile: writes.async { [plan] in unlink(plan.memberFile) }
+    // A node that has stopped serving must not end for a full disk, because its data is still to be saved.
+    case .saveFirstNode(let record):
+      writes.async { [self] in try? PrivateFile.replace(firstNodePath, with: record.text) }
     case .discardDraft: writes.async { [staging] in staging.discard() }
     case .finishRestore: writes.async { [staging] in staging.end() }
     // A full disk must not stop the node here, since these files only serve warnings.
@@ -91,7 +112,7 @@ final class ProcessStartupEnvironment: NodeStartupEnvironment, @unchecked Sendab
     case .markUnlisted(false): writes.async { [self] in unlink(unlistedPath) }
     case .notice(let text): writes.async { [logger] in logger.notice("\(text)") }
     case .warning(let text): writes.async { [logger] in logger.warning("\(text)") }
-    case .bootstrap, .stop, .admit, .raise, .clear: break
+    case .bootstrap, .stop, .admit, .yieldToClaim, .raise, .clear: break
     }
   }
 

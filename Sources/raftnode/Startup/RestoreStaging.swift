@@ -10,7 +10,7 @@ struct RestoreStaging: Sendable {
   let volume: String
 
   private var partial: String { "\(volume)/restore.partial" }
-  private var complete: String { "\(volume)/restore.complete" }
+  private var complete: String { "\(volume)/\(VolumeSurvey.finishedRestore)" }
   /// The directory to restore into.
   var draft: String { "\(partial)/data" }
 

@@ -23,7 +23,9 @@ package final class BackupSimulation {
 
   private init(_ plan: BackupScenario, log: ((String) -> Void)?) {
     self.plan = plan
-    cluster = SimulatedCluster(hosts: plan.hosts, hasDisks: plan.hasDisks, seed: plan.seed, log: log)
+    cluster = SimulatedCluster(
+      hosts: plan.hosts, hasDisks: plan.hasDisks,
+      hasLogStore: NodeSimulationPlan.hasLogStore(seed: plan.seed), seed: plan.seed, log: log)
     stage = BackupRunContext(plan, on: cluster.timeline)
     var schedule = BackupState.Schedule(place: stage.buckets[0].place, seconds: plan.every, keep: 3)
     schedule.logSeconds = plan.lag

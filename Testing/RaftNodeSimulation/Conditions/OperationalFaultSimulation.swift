@@ -39,7 +39,9 @@ package final class OperationalFaultSimulation {
 
   private init(_ plan: OperationalFaultPlan, log: ((String) -> Void)?) {
     (self.plan, random) = (plan, RandomSource(seed: ~plan.seed))
-    cluster = SimulatedCluster(hosts: plan.hosts, hasDisks: plan.hasDisks, seed: plan.seed, log: log)
+    cluster = SimulatedCluster(
+      hosts: plan.hosts, hasDisks: plan.hasDisks,
+      hasLogStore: NodeSimulationPlan.hasLogStore(seed: plan.seed), seed: plan.seed, log: log)
     (probe, person) = (ClientImpactProbe(plan, of: cluster), SimulatedOperator(plan: plan, cluster: cluster))
     for machine in cluster.machines {
       machine.syncMilliseconds = plan.sync

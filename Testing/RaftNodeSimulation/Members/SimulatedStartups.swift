@@ -72,7 +72,10 @@ final class SimulatedStartups {
     case .saveOrigin(let line): directories[host].origin = line
     case .markUnlisted(let isUnlisted): directories[host].isUnlisted = isUnlisted
     case .notice(let text), .warning(let text): timeline.note("node \(host): \(text)")
-    case .findSourceCluster, .discardDraft, .bootstrap, .stop, .admit, .raise, .clear: break
+    case .saveFirstNode(let record): directories[host].firstNode = record
+    case .findSourceCluster, .discardDraft, .bootstrap, .stop, .admit, .raise, .clear, .restartInMemory,
+      .removeMemberFile, .yieldToClaim:
+      break
     }
   }
 

@@ -23,7 +23,8 @@ final class SimulatedSites {
 
   init(_ plan: SitePlan, log: ((String) -> Void)?) {
     (self.plan, random) = (plan, RandomSource(seed: ~plan.seed))
-    cluster = SimulatedCluster(hosts: 6, seed: plan.seed, log: log)
+    cluster = SimulatedCluster(
+      hosts: 6, hasLogStore: NodeSimulationPlan.hasLogStore(seed: plan.seed), seed: plan.seed, log: log)
     cluster.hosts.mayCloseConnections = true
     stage = ClientRunContext(cluster.hosts.network.plan, hosts: cluster.hosts)
     cluster.link(Self.main.hosts, Self.west.hosts, roundTrip: plan.roundTrip)

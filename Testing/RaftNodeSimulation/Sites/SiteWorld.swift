@@ -24,7 +24,9 @@ class SiteWorld {
     (random, self.east, self.spares) = (RandomSource(seed: ~seed), east, spares)
     (self.usesLeases, self.hasShortLog) = (usesLeases, hasShortLog)
     members = Self.main + Self.west + east
-    cluster = SimulatedCluster(hosts: members.count + spares.count, seed: seed, log: log)
+    cluster = SimulatedCluster(
+      hosts: members.count + spares.count, hasLogStore: NodeSimulationPlan.hasLogStore(seed: seed),
+      seed: seed, log: log)
   }
 
   /// Sets up the machines, and the links between the sites.

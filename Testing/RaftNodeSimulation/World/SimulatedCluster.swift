@@ -13,11 +13,14 @@ package final class SimulatedCluster {
   private var random: RandomSource
 
   /// - Parameter log: Receives a line for each request, reply, fault and event of a node.
-  package init(hosts count: Int = 3, hasDisks: Bool = true, seed: UInt64 = 1, log: ((String) -> Void)? = nil)
-  {
+  package init(
+    hosts count: Int = 3, hasDisks: Bool = true, hasLogStore: Bool = false, seed: UInt64 = 1,
+    log: ((String) -> Void)? = nil
+  ) {
     random = RandomSource(seed: RandomSource.mix(seed))
     timeline.log = log
-    let plan = NodeSimulationPlan(seed: seed, hosts: count, hasDisks: hasDisks)
+    var plan = NodeSimulationPlan(seed: seed, hosts: count, hasDisks: hasDisks)
+    plan.hasLogStore = hasLogStore
     hosts = SimulatedHosts(plan, on: timeline, random: random.split())
   }
 

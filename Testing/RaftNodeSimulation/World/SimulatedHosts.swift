@@ -32,7 +32,9 @@ final class SimulatedHosts {
   }
 
   /// Returns an empty disk; nil if nodes keep their data in memory.
-  func makeDisk() -> SimulatedDisk? { plan.hasDisks ? SimulatedDisk(seed: random.next()) : nil }
+  func makeDisk() -> SimulatedDisk? {
+    plan.hasDisks ? SimulatedDisk(seed: random.next(), keepsState: !plan.hasLogStore) : nil
+  }
 
   private func start(_ host: Int) -> SimulatedProcess {
     let system = SimulatedSystem(host: host, in: network, random: random.split())

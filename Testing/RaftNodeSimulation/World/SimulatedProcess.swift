@@ -65,6 +65,7 @@ final class SimulatedProcess: @unchecked Sendable {
     var options = Self.options(plan)
     system.machine.configure(&options)
     disk = system.machine.disk
+    options.isLogStore = disk != nil && plan.hasLogStore
     let store: any LogStore & SnapshotStore =
       try disk?.open() ?? MemoryLogStore(within: memory?.budget ?? .shared)
     let replica = try KeyValueReplica.start(
@@ -72,7 +73,7 @@ final class SimulatedProcess: @unchecked Sendable {
       peers: system.machine.peers.map(SocketNetwork.address), store: store,
       kind: disk == nil ? .memory : .durable,
       options: options, seed: system.random.next(), on: loop, budget: memory?.budget, clients: port.accept)
-    memory?.measure(replica, holdsData: disk == nil)
+    memory?.measure(replica, holdsData: disk == nil || options.isLogStore)
     if let summary = replica.shortcuts as? KeyValueFastPaths {
       system.appliedUnits = { summary.work.appliedUnits }
     }

@@ -20,7 +20,7 @@ package final class SimulatedDisk {
 
   /// Returns a disk with the data of this moment, like the snapshot of a virtual machine's volume.
   package func copy() -> SimulatedDisk {
-    let copy = SimulatedDisk(seed: seed)
+    let copy = SimulatedDisk(seed: seed, keepsState: device.keepsState)
     copy.device.fill(from: device)
     return copy
   }

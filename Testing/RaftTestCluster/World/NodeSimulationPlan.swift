@@ -11,6 +11,8 @@ package struct NodeSimulationPlan: Sendable {
   package var longReads: Int
   package var largeRequests = 0
   package private(set) var hasDisks: Bool
+  /// Whether nodes with disks have the store `log` instead of a database.
+  package var hasLogStore = false
   /// Whether syncs take well below a millisecond, so that an idle loop writes inline. Other disks are near that limit.
   package private(set) var hasFastDisks = false
   package private(set) var usesLeases: Bool
@@ -39,7 +41,11 @@ package struct NodeSimulationPlan: Sendable {
     (hasPassword, longReads) = (random.oneIn(50), random.pick([0, 0, 1, 4]))
     if allowsLargeRequests, random.oneIn(16) { largeRequests = 1 }
     hasFastDisks = hasDisks && !random.oneIn(4)
+    hasLogStore = Self.hasLogStore(seed: seed)
   }
+
+  /// Returns the store of a random run. It draws from no source of that run, whose other choices therefore don't depend on it.
+  package static func hasLogStore(seed: UInt64) -> Bool { seed % 3 == 2 }
 
   /// Creates a calm plan, in which time goes almost only to the distance. Any four seeds in a row have both stores, with
   /// and without leases.

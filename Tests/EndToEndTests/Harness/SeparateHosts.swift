@@ -73,7 +73,8 @@ final class SeparateHosts: Sendable {
       let peers = addresses.filter { $0 != address }.joined(separator: ",")
       return try start(
         try BuiltProduct.path("raftnode"),
-        ["--ip", address, "--peers", peers, "--trust", "10.213.0.0/16"] + steadied(options), on: number)
+        ["--ip", address, "--peers", peers, "--store", "memory", "--trust", "10.213.0.0/16"]
+          + steadied(options), on: number)
     }
   }
 

@@ -10,7 +10,8 @@ struct ClosedStoreTests {
     weak var replica: KeyValueReplica?
     weak var loop: EventLoop?
     do {
-      let store = try await KeyValueStore.start(at: reservedAddress(), servingClients: servingClients)
+      let store = try await KeyValueStore.start(
+        at: reservedAddress(), store: .memory(), servingClients: servingClients)
       (replica, loop) = (store.replica, store.replica?.loop)
       #expect(try await store.get("a", as: Int.self) == nil)
       try await store.withLock("lock") { _ in }

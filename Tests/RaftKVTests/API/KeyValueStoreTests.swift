@@ -186,7 +186,7 @@ struct KeyValueStoreTests {
     var options = KeyValueStore.Options()
     options.failoverTimeout = .zero
     try await expectFailure(.invalidArgument) {
-      try await KeyValueStore.start(at: port.address, options: options)
+      try await KeyValueStore.start(at: port.address, store: .memory(), options: options)
     }
   }
 }

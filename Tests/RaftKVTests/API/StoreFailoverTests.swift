@@ -52,7 +52,9 @@ private final class FaultyNode: Sendable {
     let (node, dead, port, clients) = (FaultyNode(), try ReservedPort(), try ReservedPort(), try ClientPort())
     var options = KeyValueStore.Options.patient
     (options.replica.sessionsMax, options.failoverTimeout) = (sessionsMax, failoverTimeout)
-    let replica = try await Replica.start(KeyValueMachine(), at: port.address, options: options.replica) {
+    let replica = try await Replica.start(
+      KeyValueMachine(), at: port.address, store: .memory(), options: options.replica
+    ) {
       clients.accept($0, $1, $2).map { Interceptor($0, of: node) }
     }
     do {

@@ -25,7 +25,8 @@ func withStore(
 ) async throws {
   let (port, absent) = (try ReservedPort(), try ReservedPort())
   let node = try await KeyValueStore.start(
-    at: port.address, peers: hasMajority ? [] : [absent.address], servingClients: face == .client,
+    at: port.address, peers: hasMajority ? [] : [absent.address], store: .memory(),
+    servingClients: face == .client,
     options: options)
   var store = node
   do {

@@ -29,7 +29,9 @@ final class Stage: @unchecked Sendable {
       KeyValueMachine(), at: peers[0], peers: peers,
       store: isDurable ? .durable(.init(path: folder.path)) : .memory(),
       options: options)
-    let other = hasMajority ? nil : try await Replica.start(KeyValueMachine(), at: peers[1], peers: peers)
+    let other =
+      hasMajority
+      ? nil : try await Replica.start(KeyValueMachine(), at: peers[1], peers: peers, store: .memory())
     try await replica.ready()
     await other?.stop()
     let port = try ClientPort()

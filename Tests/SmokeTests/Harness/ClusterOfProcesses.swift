@@ -20,6 +20,8 @@ final class ClusterOfProcesses: Sendable {
       try PowerSupply(of: "\(folder.path)/node-\(number)", shadow: "\(folder.path)/shadow-\(number)")
     }
     self.supplies = supplies
+    // No earlier cluster can have a member at a new port.
+    let options = options + (count == 1 && store != .memory ? ["--bootstrap-wait", "0"] : [])
     nodes = try ports.enumerated().map { number, port in
       try NodeProcess(
         at: port, peers: ports.map(\.address).filter { $0 != port.address },
@@ -91,6 +93,7 @@ final class ClusterOfProcesses: Sendable {
 /// The store in which nodes keep their data.
 enum StoreChoice: String, CaseIterable, Sendable {
   case memory
+  case log
   case database
 
   /// The store in `RAFTNODE_TEST_STORE`, or memory by default. Tests that don't name a store run once with
@@ -101,8 +104,8 @@ enum StoreChoice: String, CaseIterable, Sendable {
 
   func options(volume: String) -> [String] {
     switch self {
-    case .memory: []
-    case .database: ["--store", "database", "--volume", volume]
+    case .memory: ["--store", "memory"]
+    case .log, .database: ["--store", rawValue, "--volume", volume]
     }
   }
 }

@@ -14,7 +14,8 @@ final class NodeProcess: Sendable {
   /// - Parameters:
   ///   - port: The port on which it listens.
   ///   - peers: The addresses of the other nodes.
-  ///   - options: Additional arguments.
+  ///   - options: Additional arguments. Unless they name a store, the node is in memory, because each of its processes has
+  ///     another working directory.
   ///   - environment: Variables in addition to those of the test.
   ///   - address: The address for `--ip`, if it isn't that of the port.
   init(
@@ -26,6 +27,7 @@ final class NodeProcess: Sendable {
     arguments =
       ["--ip", address ?? port.address] + (peers.isEmpty ? [] : ["--peers", peers.joined(separator: ",")])
       + steadied(options)
+      + (options.contains { ["--store", "-d"].contains($0) } ? [] : ["--store", "memory"])
     child = Mutex(
       try ChildProcess(try BuiltProduct.path("raftnode"), arguments, environment: environment))
   }

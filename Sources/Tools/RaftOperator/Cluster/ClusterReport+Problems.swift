@@ -109,18 +109,19 @@ extension ClusterReport {
     guard aliveVoters.count < quorum else { return [] }
     let missing = voters.filter { !answers($0) && !isHidden($0) }
     let names = Words.list(missing.map(\.address))
-    // If the process of a memory node has ended, the node can never return as the same voter.
-    let gone = missing.filter { $0.store == .memory && isEnded($0.address) }
+    let gone = missing.filter { $0.store == .memory && isEnded($0) }
     let rescue = views.max { $0.appliedIndex < $1.appliedIndex }
       .map { "First, copy the data: \(Problem.staleSnapshotCommand(at: $0.address)). " }
-    let isLost = voters.count - gone.count < quorum
+    // An in-memory survivor has no directory to recover from, and loses the only copy when it stops.
+    let isRecoverable = adviceOnLostDisks == nil || views.contains { $0.store == .durable }
+    let isLost = isMajorityLostFromMemory || !isRecoverable
     return [
       Problem(
         .noQuorum, at: nil,
         "\(aliveVoters.count) of \(voters.count) voters answer, and \(quorum) are needed: "
           + "nothing can be written or read.",
         advice: isLost
-          ? "The data in the memory of \(Words.list(gone.map(\.address))) is lost: this cluster cannot come back. "
+          ? "The data \(isRecoverable ? "in the memory of \(Words.list(gone.map(\.address)))" : "of \(names)") is lost: this cluster cannot come back. "
             + (rescue ?? "")
             + "Stop all nodes. Then start them again with the same commands to bootstrap a new, empty cluster, and load "
             + "the keys of that file or a backup with raftnode import FILE. To keep users and settings too, see raftnode snapshot restore --help."
@@ -131,6 +132,11 @@ extension ClusterReport {
             + "good, see raftnode recover --help. If they crash again at each start, "
             + "search their logs for 'recover --before' instead.")
     ]
+  }
+
+  /// If the process of an in-memory node has ended, the node can never return as the same voter.
+  private var isMajorityLostFromMemory: Bool {
+    voters.count { $0.store == .durable || answers($0) || isHidden($0) || !isEnded($0) } < quorum
   }
 
   /// The recovery if so many voters run without their data that the others are no majority; otherwise nil.
@@ -147,13 +153,13 @@ extension ClusterReport {
       + "--other-peers, and admit it with raftnode member add."
   }
 
-  /// Whether the process at an address is known to have ended.
-  private func isEnded(_ address: String) -> Bool {
-    guard let finding = findings.first(where: { $0.address == address }) else { return false }
+  /// Whether the process of a member that doesn't answer is known to have ended. Its successor may be a learner already.
+  private func isEnded(_ member: NodeStatus.MemberStatus) -> Bool {
+    guard let finding = findings.first(where: { $0.address == member.address }) else { return false }
     switch finding.result {
     case .failure(.unreachable(_, .refused)): return true
-    case .success(let view): return !newest.members.contains { $0.id == view.id }
-    case .failure: return lastWords(of: address) != nil
+    case .success(let view): return view.id != member.id
+    case .failure: return lastWords(of: member.address) != nil
     }
   }
 
@@ -204,6 +210,10 @@ extension ClusterReport {
 
   // MARK: - Nodes that don't answer as they should
 
+  private static var adviceWithoutMajority: String {
+    "It can't get its vote back, because the majority is lost."
+  }
+
   private func problem(with finding: AddressResult) -> Problem? {
     let address = finding.address
     guard let member = newest.member(at: address) ?? asked.member(at: address) else { return nil }
@@ -222,8 +232,9 @@ extension ClusterReport {
       return Problem(
         .newIncarnation, at: address,
         "\(address) was restarted without its previous data, and is not a voter yet.",
-        advice:
-          "It joins by itself, and gets its vote back. If that takes long, check its log.")
+        advice: isMajorityLostFromMemory
+          ? Self.adviceWithoutMajority
+          : "It joins by itself, and gets its vote back. If that takes long, check its log.")
     case .success(let view):
       if let fork = newest.fork, view.clusterID.map(fork.formerClusters.contains) == true {
         return .unfenced(address, besides: fork.site)
@@ -242,19 +253,21 @@ extension ClusterReport {
             + "lost, start it with an empty --volume and \(joining), and replace it:",
           commands: [replaceCommand(address)])
       }
-      let isDurable = member.store == .durable
+      let needsOperator = member.store == .durable && !view.isLogStore
       // Without a majority, no member can be replaced.
-      let canBeReplaced = isDurable && aliveVoters.count >= quorum
+      let canBeReplaced = needsOperator && aliveVoters.count >= quorum
       let obstacle = adviceOnLostDisks == nil ? view.joinObstacle : nil
       return Problem(
         .emptyMember, at: address,
         "The node at \(address) has no data, and is trying to join"
           + (obstacle.map { ", but was not admitted: \($0)." } ?? "."),
-        advice: isDurable
-          ? "If it was started with the wrong --volume, or without --store database"
+        advice: needsOperator
+          ? "If it was started with the wrong --volume, or with another --store"
             + (newest.hasSites ? " or --site \(member.site)" : "") + ", start it with the right options. "
             + "If its data is lost, replace it\(canBeReplaced ? ":" : " once a majority answers.")"
-          : "It joins by itself, and gets its vote back, as long as the others are a majority.",
+          : isMajorityLostFromMemory
+            ? Self.adviceWithoutMajority
+            : "It joins by itself, and gets its vote back, as long as the others are a majority.",
         commands: canBeReplaced ? [replaceCommand(address)] : [])
     }
   }

@@ -136,7 +136,7 @@ package struct ClusterReport {
     let heard = leader?.member(at: view.address)?.silenceMilliseconds
     return [
       view.address, part(of: view), "\(view.term)", "\(view.commitIndex)", "\(view.appliedIndex)",
-      "\(behind(view))", heard.map(Words.ago) ?? "-", view.store.word,
+      "\(behind(view))", heard.map(Words.ago) ?? "-", view.storeName.rawValue,
       view.version.isEmpty ? "-" : view.version,
     ]
   }

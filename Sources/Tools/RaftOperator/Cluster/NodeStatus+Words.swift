@@ -53,7 +53,7 @@ extension NodeStatus {
       ["ADDRESS", "ID", "ROLE", "STORE", "REACHABLE FROM \(address)", "STATE"],
       members.map { member in
         [
-          member.address, "\(member.id)", role(of: member), member.store.word,
+          member.address, "\(member.id)", role(of: member), member.storeName.rawValue,
           member.isReachable ? "yes" : "NO", state(of: member),
         ]
       }

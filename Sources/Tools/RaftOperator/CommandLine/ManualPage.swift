@@ -136,7 +136,7 @@ struct ManualPage {
       LockCommand.tokenVariable,
       "Set by lock for its command: a number that is higher for each holder of the lock.")
     section("FILES")
-    item("data", "The directory of a node without --volume, below the one where the node was started.")
+    item("data", "The directory of the nodes without --volume, below the one where they were started.")
     item(
       "members-of-ADDRESS",
       "In the directory of a node that keeps its data in memory: the addresses of the other members, so that the node finds them again after a restart. Remove this file if the cluster no longer exists."

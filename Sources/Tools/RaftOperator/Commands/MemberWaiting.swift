@@ -191,7 +191,7 @@ extension MemberCommand {
         return obstacle == .refused
           ? "no node is running there; start it: raftnode --ip \(address) "
             + (view.hasSites ? "--site NAME --join" : "--peers") + " \(view.address)"
-            + (view.store == .durable ? " --database" : "")
+            + (view.storeName == .log ? "" : " --store \(view.storeName.rawValue)")
             + (view.isEncrypted == true ? " (and the cluster's --key or TLS options)" : "")
           : "\(address) does not answer: \(obstacle)"
       case .success(let newcomer):

@@ -17,7 +17,7 @@ struct OfflineDataCheckCommand: OperatorCommand {
   var json = false
 
   func perform() throws {
-    let report = try VolumeReport.looking(at: volume)
+    let report = try VolumeReport.looking(at: VolumeSurvey.nodeDirectory(in: volume))
     print(json ? report.json() : report.text)
     if !report.isSound { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
@@ -30,6 +30,21 @@ extension StoppedNodeDirectoryError {
     case .inUse, .failed: .storeFailed
     case .unfit: .negative
     }
+  }
+}
+
+extension VolumeSurvey {
+  /// Returns the directory that an operator means. Nodes without `--volume` have theirs within `./data`.
+  ///
+  /// - Throws: An error that names them if there are several.
+  static func nodeDirectory(in path: String) throws(StoppedNodeDirectoryError) -> String {
+    guard VolumeSurvey(at: path) == nil else { return path }
+    let paths = all(in: path).filter { !$0.isEmpty }.map(\.path)
+    guard paths.count <= 1 else {
+      throw .noVolume(
+        "\(path) has the directories of several nodes; name one of them: \(paths.joined(separator: ", "))")
+    }
+    return paths.first ?? path
   }
 }
 
@@ -72,7 +87,8 @@ extension VolumeReport {
     facts.append(
       (
         "snapshot",
-        snapshot.map { "ends at entry \($0.last), \($0.bytes) bytes" } ?? "none: the state is stored directly"
+        snapshot.map { "ends at entry \($0.last), \($0.bytes) bytes" }
+          ?? (applied == nil ? "none" : "none: the state is stored directly")
       ))
     facts.append(("configuration", configuration.map(Self.words) ?? "none"))
     for files in files {

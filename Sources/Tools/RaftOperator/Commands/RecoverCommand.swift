@@ -62,6 +62,12 @@ struct RecoverCommand: OperatorCommand {
   }
 
   func perform() throws {
+    var command = self
+    command.volume = try VolumeSurvey.nodeDirectory(in: volume)
+    try command.recover()
+  }
+
+  private func recover() throws {
     guard forceNewCluster || before != nil else {
       throw UsageError(
         "--force-new-cluster is missing; it makes the node the only voter of a new cluster")

@@ -65,7 +65,7 @@ struct ClusterBackupDestination {
     let clusters = BackedUpCluster.listed(in: try destination.open().names(below: ""))
     guard let position = clusters.firstIndex(where: { $0.id == "\(oldest.cluster)" }) else { return [] }
     let own = clusters[position]
-    let isRestored = oldest.term.isOfSuccessor
+    let isRestored = oldest.cluster.isSuccessor(in: oldest.term)
     return clusters.indices.filter {
       clusters[$0].successor == own.id || isRestored && $0 < position && clusters[$0].name == own.name
     }.map { "\(destination)/\(clusters[$0].id)" }

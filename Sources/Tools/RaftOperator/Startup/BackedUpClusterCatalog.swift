@@ -1,5 +1,6 @@
 import RaftBackup
 import RaftCore
+import RaftServer
 
 /// The clusters that have backups in a destination. Every call blocks.
 struct BackedUpClusterCatalog {
@@ -36,7 +37,8 @@ struct BackedUpClusterCatalog {
 
   /// Returns whether a restore or a recovery has made a cluster.
   func isSuccessor(_ cluster: BackedUpCluster) throws(BackupError) -> Bool {
-    try BackupPosition(of: cluster.lastBackup.description, in: store).term.isOfSuccessor
+    let term = try BackupPosition(of: cluster.lastBackup.description, in: store).term
+    return ClusterID(cluster.id)?.isSuccessor(in: term) ?? false
   }
 
   /// Returns whether a cluster has stored a backup or a write after a time, in seconds since 1970.
@@ -54,10 +56,4 @@ struct BackedUpClusterCatalog {
       throw error
     }
   }
-}
-
-extension Term {
-  /// Whether the term is that of a restored or recovered cluster, or of a later election in it. Such a cluster derives its first
-  /// term from the calendar, at least from the minutes since 2025, whereas an empty one counts from 1.
-  package var isOfSuccessor: Bool { rawValue >= 100_000 }
 }

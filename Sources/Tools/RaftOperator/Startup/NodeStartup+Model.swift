@@ -6,13 +6,21 @@ import RaftServer
 extension NodeStartup {
   package struct Options: Sendable {
     package var isDurable: Bool
+    /// The node's own address.
+    package var address = ""
     /// The addresses of the other initial nodes.
     package var peers: [String]
+    /// Whether the node knows no other, and gives the members of an earlier cluster time to reach it.
+    package var awaitsMembers = false
     /// Where the provision file sends the node's backups.
     package var destination: String?
     /// Whether an empty node waits for as long as it can't list that destination.
     package var requiresListing = false
     package var source: Source?
+    /// The data of another program in the node's directory, beside which it starts no cluster.
+    package var foreignData: Problem?
+    /// Whether the node gives up its default store if that would prevent a downgrade.
+    package var mayStayInMemory = false
 
     package init(isDurable: Bool, peers: [String]) { (self.isDurable, self.peers) = (isDurable, peers) }
 
@@ -41,6 +49,10 @@ extension NodeStartup {
     package var isUnlisted = false
     /// The last text of ``Step/saveOrigin(_:)``.
     package var origin: String?
+    /// The record of the last ``Step/saveFirstNode(_:)``.
+    package var firstNode: FirstNodeRecord?
+    /// Whether an in-memory node has left its list of members to this durable one.
+    package var hasMemberFile = false
 
     package init() {}
   }
@@ -57,6 +69,14 @@ extension NodeStartup {
     package var isSuccessor: Bool?
     /// The addresses of the voters.
     package var voters: [String] = []
+    /// Whether the node has bootstrapped the cluster in this run, without peers.
+    package var hasBootstrappedAlone = false
+    /// Whether the node is the only member.
+    package var isAlone = false
+    /// Whether an in-memory cluster below the level of the store `log` doesn't admit the node.
+    package var isMemoryRequired = false
+    /// The address of a node that has dialed this one as a member of another cluster.
+    package var claimant: String?
 
     package init() {}
   }
@@ -73,6 +93,12 @@ extension NodeStartup {
     case discardDraft
     /// Stop the empty replica, and start one on the draft.
     case restartRestored
+    /// Stop the empty replica, and start one in memory.
+    case restartInMemory
+    case removeMemberFile
+    /// Serve nobody from now on.
+    case yieldToClaim
+    case saveFirstNode(FirstNodeRecord)
     case bootstrap
     case stop
     /// Permit the nodes at these addresses to join.

@@ -34,16 +34,21 @@ package struct NodeStartup {
   /// The reason why the latest listing has failed.
   private var listingFailure: String?
   private var ignoredRestore: IgnoredRestoreCheck
+  private var firstNode: FirstNodeCheck
   private var steps: [Step] = []
 
   package init(_ options: Options, in directory: Directory) {
     (self.options, self.directory) = (options, directory)
     ignoredRestore = IgnoredRestoreCheck(options, origin: directory.origin)
+    firstNode = FirstNodeCheck(options, in: directory)
   }
 
   /// Makes a replica leave its bootstrap and its readiness to this value.
   package func configure(_ replica: inout ReplicaOptions) {
     if options.source != nil || options.listsBeforeBootstrap { replica.defersBootstrap = true }
+    // Any initial node may be the one with the data, but only the one with the lowest address bootstraps.
+    replica.refusesBootstrap = options.foreignData != nil
+    if directory.firstNode?.claimant != nil { replica.withdrawnCluster = directory.firstNode?.cluster }
     if directory.isRestored { replica.readinessHolds.append(Self.hold) }
   }
 
@@ -63,7 +68,7 @@ package struct NodeStartup {
   package mutating func look(at cluster: ClusterState, after answer: Answer? = nil, now: UInt64) -> [Step] {
     if let answer { take(answer, now: now) }
     if case .stopped = phase { return exchange(&steps, with: []) }
-    steps += ignoredRestore.look(at: cluster, now: now)
+    steps += ignoredRestore.look(at: cluster, now: now) + firstNode.look(at: cluster)
     if let id = cluster.id { followMember(of: id, cluster, now: now) } else { followEmpty(cluster, now: now) }
     return exchange(&steps, with: [])
   }
@@ -88,7 +93,18 @@ package struct NodeStartup {
   // MARK: - Without a cluster
 
   private mutating func followEmpty(_ cluster: ClusterState, now: UInt64) {
-    if case .starting = phase { phase = .empty(isCleared: false) }
+    if case .starting = phase {
+      phase = .empty(isCleared: false)
+      wait(for: options.foreignData.map { ($0, true) })
+      if options.awaitsMembers, obstacle == nil { steps.append(.notice(Self.awaitsMembers)) }
+    }
+    if case .empty = phase, options.mayStayInMemory, cluster.isMemoryRequired {
+      phase = .stopped
+      steps += [
+        .notice("this node stays in memory, so that its cluster can still be downgraded"), .restartInMemory,
+      ]
+      return
+    }
     if case .drafted = phase, cluster.isBootstrapDue {
       phase = .stopped
       return steps.append(.restartRestored)
@@ -120,7 +136,7 @@ package struct NodeStartup {
     // Backups that were seen don't vanish with an outage.
     case .failure where obstacle?.isSeen == true: break
     case .failure(let failure) where options.requiresListing:
-      wait(for: (.waitsForListing(of: destination, failure.reason), false))
+      wait(for: (.waitsForListing(of: destination, failure.reason, restores: options.source != nil), false))
     case .failure(let failure):
       listingFailure = failure.reason
       steps.append(
@@ -154,6 +170,7 @@ package struct NodeStartup {
   private mutating func becomeMember(of cluster: ClusterState) {
     let former = exchange(&phase, with: .member)
     wait(for: nil)
+    if directory.hasMemberFile { steps.append(.removeMemberFile) }
     if options.source != nil {
       steps.append(.discardDraft)
       if case .starting = former {} else { steps.append(.notice(Self.joinedInstead)) }
@@ -161,6 +178,11 @@ package struct NodeStartup {
     guard options.destination != nil, cluster.isInitialMember || directory.isUnlisted else { return }
     listingAfter = RepeatedRequest(pauses: 1_000...30_000)
     if let reason = listingFailure.take() { reportUnlisted(reason) }
+  }
+
+  private static var awaitsMembers: String {
+    "this node is empty, and waits for --bootstrap-wait in case it is a member that has lost its disk; "
+      + "--bootstrap-wait 0 starts a new cluster at once"
   }
 
   private static var joinedInstead: String {
@@ -186,12 +208,15 @@ package struct NodeStartup {
 }
 
 extension Problem {
-  fileprivate static func waitsForListing(of destination: String, _ reason: String) -> Problem {
+  fileprivate static func waitsForListing(of destination: String, _ reason: String, restores: Bool) -> Problem
+  {
     Problem(
       .bootstrapWaits, at: nil,
       "All initial nodes are empty, and wait, because the backups in \(destination) cannot be listed: \(reason).",
-      advice:
-        "Let the nodes list that destination. To go on without a look, restart them without --require-backup-listing."
+      advice: "Let the nodes list that destination. "
+        + (restores
+          ? "To restore without a look, restart them without --require-backup-listing."
+          : "To start empty without a look, restart them with --start-empty.")
     )
   }
 

@@ -19,20 +19,33 @@ package final class NodeStartupRunner: @unchecked Sendable {
   private weak let replica: KeyValueReplica?
   private let environment: any NodeStartupEnvironment
   private var timer: LoopTimer?
+  /// The node whose claim is the reason for the next look.
+  private var claimant: String?
 
   package init(
     _ startup: NodeStartup, of replica: KeyValueReplica, in environment: any NodeStartupEnvironment
   ) {
     (self.startup, self.environment) = (startup, environment)
     self.replica = replica
-    replica.loop.async { [weak self] in self?.look(after: nil) }
+    replica.loop.async { [weak self, weak replica] in
+      replica?.whenClaimed { [weak self] in self?.noteClaim(by: $0) }
+      self?.look(after: nil)
+    }
+  }
+
+  /// Decides in a later turn, because the transport is in the middle of a handshake.
+  private func noteClaim(by address: String) {
+    claimant = address
+    replica?.loop.async { [weak self] in self?.look(after: nil) }
   }
 
   /// The state and the steps share a turn of the loop, so the replica can't join a cluster in between.
   private func look(after answer: NodeStartup.Answer?) {
     guard let replica else { return }
     let loop = replica.loop
-    for step in startup.look(at: Self.state(of: replica), after: answer, now: loop.milliseconds) {
+    var state = Self.state(of: replica)
+    state.claimant = claimant.take()
+    for step in startup.look(at: state, after: answer, now: loop.milliseconds) {
       // The environment comes first, so that it knows why the replica stops.
       environment.perform(step) { [weak self] answer in
         loop.async { [weak self] in self?.look(after: answer) }
@@ -46,9 +59,12 @@ package final class NodeStartupRunner: @unchecked Sendable {
   private static func state(of replica: KeyValueReplica) -> NodeStartup.ClusterState {
     let status = replica.currentStatus
     var state = NodeStartup.ClusterState()
-    state.id = status.clusterID
+    (state.id, state.hasBootstrappedAlone) = (status.clusterID, replica.hasBootstrappedAlone)
     (state.isBootstrapDue, state.isInitialMember) = (replica.isBootstrapDeferred, replica.isInitialMember)
-    state.isSuccessor = status.leaderAddress == nil ? nil : status.term.isOfSuccessor
+    state.isSuccessor = status.leaderAddress == nil ? nil : status.clusterID?.isSuccessor(in: status.term)
+    (state.isAlone, state.isMemoryRequired) = (
+      status.members.count == 1, status.joinObstacle == NodeStatus.obstacleInMemory
+    )
     state.voters = status.members.filter(\.isVoter).map(\.address)
     return state
   }
@@ -57,13 +73,14 @@ package final class NodeStartupRunner: @unchecked Sendable {
     switch step {
     case .bootstrap: replica.resumeBootstrap()
     case .restartRestored: replica.stopInsteadOfBootstrap()
-    case .stop: replica.stop(within: nil) {}
+    case .yieldToClaim: replica.yieldToClaim()
+    case .stop, .restartInMemory: replica.stop(within: nil) {}
     case .admit(let addresses): replica.permitJoiningIfLeader(at: addresses)
     case .finishRestore: replica.releaseReadiness(from: NodeStartup.hold)
     case .raise(let problem, let milliseconds): replica.raise(problem, for: milliseconds)
     case .clear(let kind): replica.raise(Problem(kind, at: nil, ""), for: 0)
     case .findObstacle, .findEarlierBackups, .findSourceCluster, .restore, .discardDraft, .saveOrigin,
-      .markUnlisted,
+      .markUnlisted, .saveFirstNode, .removeMemberFile,
       .notice, .warning:
       break
     }

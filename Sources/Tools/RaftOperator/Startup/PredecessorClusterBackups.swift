@@ -36,10 +36,8 @@ package struct PredecessorClusterBackups: Sendable {
 
   /// Returns the reason to wait instead of bootstrapping a cluster, either empty or from a source.
   package func obstacle(restoring source: RestoreSource?) throws -> Problem? {
-    // Without a name, the backups may be those of a neighbor.
-    guard let name else { return nil }
     let catalog = try BackedUpClusterCatalog(try BackupLocation(destination))
-    var own = catalog.clusters.filter { $0.name == name }
+    var own = catalog.clusters.filter { source == nil ? mayBeOwn($0) : $0.name == name }
     if let source, !own.isEmpty {
       // In doubt, the restore itself refuses.
       guard let id = try source.cluster() else { return nil }
@@ -66,16 +64,19 @@ package struct PredecessorClusterBackups: Sendable {
   /// Returns the warning for a cluster that has just started empty.
   package func warning(for cluster: ClusterID) throws -> Problem? {
     let last = try BackedUpClusterCatalog(try BackupLocation(destination)).clusters.last {
-      $0.id != "\(cluster)" && (name == nil || $0.name == nil || $0.name == name)
+      $0.id != "\(cluster)" && mayBeOwn($0)
     }
     guard let last, last.id != ignored else { return nil }
     return Problem(
       .startedEmpty, at: nil, "This cluster has started empty, although \(description(of: last)).",
       advice:
-        "If that is your data, stop all nodes, move their directories aside, and start disk-backed nodes with "
+        "If that is your data, stop all nodes, move their directories aside, and start durable nodes with "
         + "--restore-from \(destination)/\(last.id) --restore-at latest; or load its keys with raftnode import. "
         + "Otherwise, this warning ends after a day, or with a rolling restart.")
   }
+
+  /// Only two different names prove that a cluster is a neighbor.
+  private func mayBeOwn(_ cluster: BackedUpCluster) -> Bool { name == nil || cluster.name == nil || cluster.name == name }
 
   private func description(of cluster: BackedUpCluster) -> String {
     "\(destination) has backups of the cluster \(cluster.id)\(cluster.name.map { " (\($0))" } ?? ""), "
