@@ -23,7 +23,7 @@ def figure(client: RedisClient, name: str) -> int:
 
 def configure(node: Node, namespace: str, values: dict[str, object]) -> None:
     with node.json() as client:
-        client.insist({"type": "config", "namespace": namespace, "value": values})
+        client.insist({"type": "config", "namespace": namespace, "value": values, "force": True})
 
 
 def look_aside(client: RedisClient, keys: Sequence[str]) -> int:

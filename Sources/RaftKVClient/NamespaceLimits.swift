@@ -55,8 +55,17 @@ extension KeyValueStore {
   /// try await store.inNamespace("pages").setLimits(NamespaceLimits(maxMemory: 2 << 30, policy: .allKeysLRU))
   /// ```
   ///
-  /// - Throws: ``KeyValueError``, with ``KeyValueError/Code/invalidArgument`` for a value outside its range.
+  /// - Throws: ``KeyValueError``, with ``KeyValueError/Code/invalidArgument`` for a value outside its range, or if the
+  ///   limits of all namespaces would rise beyond the cluster's capacity.
   public func setLimits(_ limits: NamespaceLimits, timeout: Duration? = nil) async throws(KeyValueError) {
+    try await setLimits(limits, force: false, timeout: timeout)
+  }
+
+  /// Does the same as ``setLimits(_:timeout:)``. With `force`, the limits of all namespaces may exceed the cluster's capacity.
+  /// None of them then reserves its room.
+  public func setLimits(_ limits: NamespaceLimits, force: Bool, timeout: Duration? = nil)
+    async throws(KeyValueError)
+  {
     let values = JSONValue([
       ClusterSetting.dataLimit.name: limits.maxMemory.map { "\($0)" }.json,
       ClusterSetting.evictionPolicy.name: (limits.policy?.rawValue).json,
@@ -64,7 +73,8 @@ extension KeyValueStore {
       ClusterSetting.replyLimit.name: limits.replyLimit.map { "\($0)" }.json,
     ])
     let request = EncodedClientRequest("config", on: .write, needsSession: true).with("namespace", namespace)
-    _ = try await perform(request.with("value", values), until: deadline(timeout))
+    _ = try await perform(
+      request.with("value", values).with("force", force ? true : Bool?.none), until: deadline(timeout))
   }
 
   /// Returns the own settings of the store's namespace.

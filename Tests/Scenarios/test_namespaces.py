@@ -191,7 +191,7 @@ def test_a_full_namespace_is_named_in_errors_and_in_the_status(single):
     eventually("status warns early", lambda: problems(shell) == {"namespace_almost_full"})
     with node.json() as client:
         assert "'default'" in client.ask({"type": "config", "namespace": "0", "value": {}})["error"]["message"]
-        client.insist({"type": "config", "namespace": "default", "value": {"maxmemory": "1024GiB"}})
+        client.insist({"type": "config", "namespace": "default", "value": {"maxmemory": "1024GiB"}, "force": True})
     eventually("status warns of the sum", lambda: problems(shell) == {"limits_exceed_capacity"})
 
 

@@ -9,7 +9,7 @@ extension BaseClientHandler {
   /// one group with those of other clients.
   final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard mayShare, let bytes = RequestCoalescer.sharedBytes(of: calls), !dismissesRequest(),
-      limiter.admitsAll(in: calls.firstNamespace),
+      limiter.admitsShared(calls),
       limiter.costs?.estimate(calls, bytes: bytes).units ?? 0 < Self.lightUnits,
       let start = admission.admitSmallWrite(of: admissionNumber)
     else { return propose(login.marking(.pipeline(calls)), for: .group) }
@@ -104,7 +104,7 @@ extension BaseClientHandler {
         noteFailure()
         pass(.failure(error), to: recipient)
       // An earlier copy of a session's write may have run.
-      case .success(let grant) where addsData && stamp != .none && limiter.isFull:
+      case .success(let grant) where addsData && stamp != .none && limiter.isFull && !limiter.spares(command):
         admission.release(grant)
         pass(.failure(.unknown(.dataFull)), to: recipient)
       case .success(let grant): submit(command, once: stamp, on: terms, holding: grant, for: recipient)
@@ -120,8 +120,7 @@ extension BaseClientHandler {
   ) {
     // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
     // copy may have run.
-    let isFull = limiter.isFull && stamp == .none && command.mayGrowData
-    guard !isOver, let command = isFull ? command.whileFull : command else {
+    guard !isOver, let command = stamp == .none ? limiter.admissible(command) : command else {
       if let grant { admission.release(grant) }
       return pass(.failure(.notExecuted(isOver ? .stopping : .dataFull)), to: recipient)
     }

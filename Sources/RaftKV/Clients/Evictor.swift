@@ -7,7 +7,8 @@ import RaftTransport
 /// The size of the data isn't replicated, so every node does this for itself. The cluster thereby evicts for the one
 /// with the largest excess. The state machine ignores an eviction that another one has overtaken.
 ///
-/// The size of a namespace with its own limit is replicated, so only the leader evicts for those.
+/// The size of a namespace with its own limit is replicated, so only the leader evicts for those. The unused part of such a limit
+/// counts as data here, as ``ReservedRoom`` describes.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class Evictor: @unchecked Sendable {
@@ -35,8 +36,16 @@ final class Evictor: @unchecked Sendable {
 
   init(guardsNamespaces: Bool = false) { self.guardsNamespaces = guardsNamespaces }
 
-  /// Whether the policy of the cluster, or that of any namespace, evicts, follows the use of keys, or counts it.
-  private var mayEvict: Bool { settings.policy != .noEviction || namespaces.directory.evicts }
+  /// Whether any policy evicts for the cluster's limit.
+  private var mayEvict: Bool {
+    guard settings.policy == .noEviction else { return true }
+    guard let room = summary?.room, room.holds(in: target), room.overdrawnBytes(in: target) == 0 else {
+      return namespaces.directory.evicts
+    }
+    return namespaces.directory.evictsWithoutLimit
+  }
+
+  /// Whether the policy of the cluster, or that of any namespace, follows the use of keys, or counts it.
   var followsUse: Bool { settings.policy.followsUse || namespaces.directory.followsUse }
   var followsFrequency: Bool { settings.policy.followsFrequency || namespaces.directory.followsFrequency }
 
@@ -53,10 +62,22 @@ final class Evictor: @unchecked Sendable {
     if let latest = summary?.namespaces, latest !== namespaces { namespaces = latest }
   }
 
-  /// Whether the data exceeds any limit.
+  /// Whether the data, with the room that is reserved, exceeds any limit.
   var isOverLimit: Bool {
     guard let size else { return false }
-    return size.bytes > min(bytesMax, size.limit ?? .max)
+    return size.bytes &+ heldBytes > min(bytesMax, size.limit ?? .max)
+  }
+
+  @inline(__always)
+  private var heldBytes: Int {
+    guard let room = summary?.room, room.holds(in: .max) else { return 0 }
+    return room.heldBytes(in: target)
+  }
+
+  /// Whether namespaces with a limit may add data although the node is over its own. A disk that other files fill has no tolerance.
+  var sparesLimited: Bool {
+    guard let size, summary?.room.admitsLimited(in: target) == true else { return false }
+    return size.limit ?? .max >= target || size.bytes <= size.limit ?? .max
   }
 
   /// Whether evictions bring the data within all limits. They don't follow a limit that may soon rise again.
@@ -71,7 +92,7 @@ final class Evictor: @unchecked Sendable {
   /// The target, and the bytes beyond it; nil if there are none.
   private var excess: (limit: Int, bytes: Int)? {
     guard let size else { return nil }
-    let (limit, bytes) = (target, size.bytes)
+    let (limit, bytes) = (target, size.bytes &+ heldBytes)
     return bytes > limit ? (limit, bytes - limit) : nil
   }
 

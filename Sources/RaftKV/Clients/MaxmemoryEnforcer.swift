@@ -46,7 +46,7 @@ final class MaxmemoryEnforcer: @unchecked Sendable {
     evictor.refresh()
     if evictor.isStuck { evictor.start(on: replica) }
     // A large write takes seconds to enter the log. Without this second check, each node could add several to full data.
-    if staysFull { replica.rejectLargeWrites(with: .dataFull) { $0.mayGrowData && $0.whileFull == nil } }
+    if staysFull { replica.rejectLargeWrites(with: .dataFull) { admissible($0) == nil } }
   }
 
   /// The ceiling for a ``CallListFlags/retry`` that is proposed now; nil if the data has no limit. A cache is always full, so the
@@ -56,17 +56,50 @@ final class MaxmemoryEnforcer: @unchecked Sendable {
     return summary.grownBytes &+ UInt64(max(limit - size.bytes, limit / 8))
   }
 
-  /// Whether writes that may add data are rejected.
+  /// Whether writes that may add data are rejected, except in the ``sparedNamespaces``.
   var isFull: Bool { evictor.isOverLimit && !evictor.makesRoom }
 
   /// Whether the data is full, and waiting wouldn't help. Counter-example to rejecting whenever it's full: a client
   /// deletes a long list to make room, and gets OOM until enough of its elements are reclaimed.
   var staysFull: Bool { isFull && !evictor.needsReclaiming }
 
-  /// Returns whether any write to a namespace may be proposed now, whatever it does.
+  /// The settings of namespaces while those with a limit have their room; otherwise nil.
+  var sparedNamespaces: NamespaceSettingsCache? { evictor.sparesLimited ? summary?.namespaces : nil }
+
+  /// Returns whether a command neither waits nor fails for the limit of the whole cluster.
+  func spares(_ command: KeyValueCommand) -> Bool {
+    sparedNamespaces.map { command.usesReservedRoom($0.directory) } ?? false
+  }
+
+  /// Returns a command in the form that may be proposed now; nil if there is no room for it.
+  @inline(__always)
+  func admissible(_ command: KeyValueCommand) -> KeyValueCommand? {
+    isFull ? admissibleWhileFull(command) : command
+  }
+
+  @inline(never)
+  private func admissibleWhileFull(_ command: KeyValueCommand) -> KeyValueCommand? {
+    if spares(command) { return command.withOnlyReservedRoom }
+    return command.mayGrowData || command.managesScripts ? command.whileFull : command
+  }
+
+  /// Returns whether calls may be proposed now with those of other clients, and therefore without marks.
+  @inline(__always)
+  func admitsShared(_ calls: [KeyValueCall]) -> Bool {
+    admitsAll(in: calls.firstNamespace) && (!isFull || staysInReservedRoom(calls))
+  }
+
+  @inline(never)
+  private func staysInReservedRoom(_ calls: [KeyValueCall]) -> Bool {
+    guard let spared = sparedNamespaces else { return false }
+    return calls.allSatisfy { $0.staysInNamespace && spared.directory.hasLimit($0.namespace) }
+  }
+
+  /// Returns whether no write to a namespace has to wait for room.
   @inline(__always)
   func admitsAll(in namespace: @autoclosure () -> Bytes) -> Bool {
-    (!evictor.isOverLimit || !isFull && !evictor.isFarOver)
+    (!evictor.isOverLimit || !isFull && !evictor.isFarOver
+      || sparedNamespaces?.directory.hasLimit(namespace()) == true)
       && (summary?.hasExcess != true || !crowdedNamespaces.contains(namespace()))
   }
 
@@ -88,7 +121,8 @@ final class MaxmemoryEnforcer: @unchecked Sendable {
 
   /// Returns whether a write should wait for room, and starts to make it if so.
   func makesRoom(for command: KeyValueCommand) -> Bool {
-    guard evictor.isFarOver || evictor.needsReclaiming, command.mayGrowData, let replica else {
+    guard evictor.isFarOver || evictor.needsReclaiming, command.mayGrowData, !spares(command), let replica
+    else {
       return summary?.hasExcess == true && crowdedNamespaces.contains(command.firstNamespace)
         && command.mayGrowData
     }

@@ -15,7 +15,9 @@ extension JSONRequestFieldReader {
     // A client may add their namespace to every request, also for a setting that only the cluster has.
     let named = document["name"].flatMap { ClusterSetting(named: Self.word($0).keyword.lowercased()) }
     if let namespace, named.map(NamespaceSettings.supported.contains) ?? true {
-      return .write(.configure(try changes(to: value, of: namespace)))
+      let changes = try self.changes(to: value, of: namespace)
+      // The handler lowers the capacity to that of its node.
+      return .write(document["force"]?.bool == true ? .configure(changes) : .configure(changes, within: .max))
     }
     let setting = try setting(named: document["name"].map(Self.word), among: ClusterSetting.allCases)
     return .write(.set([SettingChange(setting, to: try number(in: Self.word(value), of: setting))]))

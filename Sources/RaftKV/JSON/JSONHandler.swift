@@ -250,18 +250,22 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
     if replica.isWithdrawn, operation.usesData(inDoubt: replica.isStateInDoubt) {
       return client.refuse(number, .withdrawn)
     }
-    if limiter.staysFull, let refusal = operation.refusalWhenFull {
+    if limiter.staysFull, let refusal = operation.refusalWhenFull,
+      operation.writtenCommand.map(limiter.spares) != true
+    {
       return answer(number, .written(.failure(refusal)))
     }
     switch operation {
     case .write(let command):
       count(requestIn: command.firstNamespace)
-      propose(author.marking(command), for: .request(number))
+      propose(author.marking(command.checked(against: replica.dataSize.lastingLimit)), for: .request(number))
     case .writeOnce(let command, let stamp):
       count(requestIn: command.firstNamespace)
       var stamp = stamp
       stamp.owner = login.owner
-      propose(author.marking(command), once: stamp, for: .request(number))
+      propose(
+        author.marking(command.checked(against: replica.dataSize.lastingLimit)), once: stamp,
+        for: .request(number))
     case .session where dismissesRequest(): answer(number, .session(.failure(.notExecuted(.noLeader))))
     case .session(nil): openSession(number)
     case .session(let id?):

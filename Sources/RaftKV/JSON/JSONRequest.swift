@@ -295,4 +295,12 @@ extension ClientOperation {
     default: nil
     }
   }
+
+  /// The command of a write; nil for any other operation.
+  var writtenCommand: KeyValueCommand? {
+    switch self {
+    case .write(let command), .writeOnce(let command, _): command
+    default: nil
+    }
+  }
 }

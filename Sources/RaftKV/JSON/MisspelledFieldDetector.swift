@@ -80,7 +80,7 @@ enum MisspelledFieldDetector {
     case .delete: ofKeys
     case .incr: ofKeys + ["by"]
     case .batch: ["namespace"]
-    case .config: ["namespace", "name"]
+    case .config: ["namespace", "name", "force"]
     case .session: ["close"]
     case .lease: ["on"]
     case .transfer: ["addr"]

@@ -22,11 +22,13 @@ final class NamespaceLimitWarner: @unchecked Sendable {
     guard let capacity,
       let spare = Self.spareBytes(in: figures, capacity: capacity, dataBytes: replica.dataSize.bytes)
     else { return }
+    let isReserved = (replica.shortcuts as? KeyValueFastPaths)?.room.holds(in: capacity) == true
     // Only this rare case needs the sizes of all namespaces.
     sizes.refresh(on: replica, age: 5_000, timeout: 400) { [weak self, weak replica] in
       guard let replica, let rows = self?.sizes.rows(for: nil, of: replica),
         let problem = Self.problem(
-          ofUnlimitedAmong: rows, spareBytes: spare, at: replica.currentStatus.address)
+          ofUnlimitedAmong: rows, spareBytes: spare, isReserved: isReserved, at: replica.currentStatus.address
+        )
       else { return }
       replica.raise(problem, for: 2_500)
     }
@@ -39,26 +41,31 @@ final class NamespaceLimitWarner: @unchecked Sendable {
     let limited = figures.namespaces.filter { $0.settings.bytesMax != nil }
     let promised = limited.reduce(0) { $0 + ($1.settings.bytesMax ?? 0) }
     guard !limited.isEmpty, promised <= capacity, limited.allSatisfy(\.isMeasured) else { return nil }
-    let unlimited = figures.bytes - limited.reduce(0) { $0 + $1.usage.bytes - $1.usage.functionBytes }
+    let unlimited = figures.bytes - limited.reduce(0) { $0 + $1.usage.bytes - $1.usage.codeBytes }
     let spare = max(capacity - promised - max(dataBytes - figures.bytes, 0), 0)
     // If the limits add up to the capacity, a few keys elsewhere are no cause for alarm.
     return unlimited >= max(spare - spare / 5, capacity / 50) ? spare : nil
   }
 
+  /// - Parameter isReserved: Whether the limits reserve their room, which they don't below feature level 12.
   static func problem(
-    ofUnlimitedAmong rows: [NamespaceUsageReporter.Row], spareBytes: Int, at address: String
+    ofUnlimitedAmong rows: [NamespaceUsageReporter.Row], spareBytes: Int, isReserved: Bool, at address: String
   ) -> Problem? {
     guard let largest = rows.filter({ $0.own.bytesMax == nil }).max(by: { $0.bytes < $1.bytes }),
       // A cache gives way by itself, unless other caches may be chosen first.
       largest.policy == .noEviction || largest.policy.isVolatile
-        || rows.contains(where: { $0.own.bytesMax != nil && $0.policy != .noEviction })
+        || !isReserved && rows.contains(where: { $0.own.bytesMax != nil && $0.policy != .noEviction })
     else { return nil }
     let commands =
-      command(limiting: largest.name, to: max(spareBytes, 1 << 20), at: address).map { [$0] } ?? []
+      command(limiting: largest.name, to: max(spareBytes >> 20, 1) << 20, at: address).map { [$0] } ?? []
+    let effect =
+      isReserved
+      ? "Beyond that, their writes that add data are rejected."
+      : "The others may therefore lose keys or writes below their limits."
     return Problem(
       .namespaceUnlimited, at: nil,
       "The namespace \(largest.name.quotedName) has no maxmemory, and holds \(size(largest.bytes)). The limits of the other "
-        + "namespaces leave only \(size(spareBytes)) for those without one, so the others may lose keys or writes below their limits.",
+        + "namespaces leave only \(size(spareBytes)) for those without one. \(effect)",
       advice:
         "Give the cluster more room, delete keys, or give that namespace a limit\(commands.isEmpty ? "." : ":")",
       commands: commands)
@@ -88,7 +95,7 @@ final class NamespaceLimitWarner: @unchecked Sendable {
         Problem(
           .limitsExceedCapacity, at: nil,
           "The maxmemory of all namespaces adds up to \(size(sum)), but the cluster can hold only \(size(capacity)). "
-            + "One namespace can therefore take the room of another.",
+            + "The limits therefore reserve nothing, and one namespace can take the room of another.",
           advice: "Lower the limits of namespaces, or give the cluster more room. To see the limits:",
           commands: [TextFormatting.command("raftnode", "namespaces", "--ip", address())]))
     }

@@ -300,7 +300,7 @@ final class PipelineResultHandler {
 
   /// Returns the error for a write, with the cause that only the shell knows.
   private func failure(ofWriteWith error: ReplicaError) -> RequestFailure {
-    if error == .notExecuted(.dataFull), state.areDisksFull { return .final(Reply.disksFullText) }
+    if error == .notExecuted(.dataFull) { return .final(state.dataFullText) }
     guard error == .notExecuted(.deadline), let wait = state.expiredWait else { return RequestFailure(error) }
     return .transient(.notExecuted(wait.explanation))
   }

@@ -332,7 +332,9 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   /// Tells the connection what it needs to know about the node to check requests.
   private func updateConditions() {
     (state.isDataFull, state.isCutOff) = (limiter.staysFull, outage.isOn)
-    if state.isDataFull { state.areDisksFull = limiter.isLimitedByDisks }
+    if state.isDataFull {
+      (state.dataFullText, state.sparedNamespaces) = (limiter.errorText, limiter.sparedNamespaces)
+    }
     let edition = access.edition
     guard state.gate.edition != edition else { return }
     state.gate.refusesAnonymous = anonymousRefusal != nil
@@ -438,7 +440,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     client.answerTime = now / 1_000_000
     isServed = false
     if case .failure(let error) = result {
-      if error == .notExecuted(.dataFull) { state.areDisksFull = limiter.isLimitedByDisks }
+      if error == .notExecuted(.dataFull) { state.dataFullText = limiter.errorText }
       state.expiredWait = admission.expiredWait
     }
     if waiter != nil, case .success(.replies(let replies)) = result {

@@ -38,11 +38,12 @@ final class RESPRequestDispatcher {
   let gate: ConnectionAuthorizer
   /// The latest command, for CLIENT LIST.
   var lastCommand: CommandInfo?
-  // The shell keeps the next three conditions current.
+  // The shell keeps the next conditions current.
   /// Whether the data has reached its limit, so that commands that may make it grow are rejected.
   var isDataFull = false
-  /// Whether the disks are the reason for that.
-  var areDisksFull = false
+  /// The error with the reason for that, and the namespaces whose limits exempt them.
+  var dataFullText = Reply.dataFullText
+  var sparedNamespaces: NamespaceSettingsCache?
   /// The reason for which the latest write that has failed had waited until its deadline.
   var expiredWait: AdmissionWaitReason?
   /// Whether the node is in a ``LeaderOutageMonitor``.
@@ -124,9 +125,11 @@ final class RESPRequestDispatcher {
     if !gate.allowsAnyRequest(for: info), let denial = gate.denial(of: request, info, in: session.namespace) {
       return text(of: denial, request, info)
     }
-    if isDataFull, CommandDispatchKind(info) == .exec ? transaction.mayGrowData : info.addsData(with: request)
+    if isDataFull,
+      CommandDispatchKind(info) == .exec ? transaction.mayGrowData : info.addsData(with: request),
+      !mayUseReservedRoom
     {
-      return areDisksFull ? Reply.disksFullText : Reply.dataFullText
+      return dataFullText
     }
     // Most requests are shorter than any limit on one of their words.
     let mayBeLong = request.bytes.count > min(options.valueBytesMax, options.keyBytesMax)
@@ -140,6 +143,11 @@ final class RESPRequestDispatcher {
       })
     else { return nil }
     return "ERR key is too long (\(request.length(of: position)) bytes; the limit is \(options.keyBytesMax))"
+  }
+
+  /// Whether the next write may be for a namespace with reserved room. A SELECT in a transaction takes effect only with EXEC.
+  private var mayUseReservedRoom: Bool {
+    sparedNamespaces.map { $0.directory.hasLimit(session.namespace) || !transaction.isPlain } ?? false
   }
 
   /// Returns the error for a request that its user may not send.

@@ -40,3 +40,11 @@ extension RESPWriter {
     return encoded(.error("ERR \(reason)"), version: 2)
   }
 }
+
+extension MaxmemoryEnforcer {
+  /// The error for a write that finds no room, with the cause.
+  var errorText: String {
+    if sparedNamespaces != nil { return CommandError.onlyReservedRoom.text }
+    return isLimitedByDisks ? Reply.disksFullText : Reply.dataFullText
+  }
+}

@@ -43,7 +43,13 @@ extension Keyspace {
   }
 
   /// Returns whether a namespace rejects the commands that add data. While it has garbage, they run, and work that off.
-  func isFull(_ namespace: Bytes) -> Bool {
+  func isFull(_ namespace: Bytes) -> Bool { lacksReservedRoom(namespace) || isBeyondLimit(namespace) }
+
+  private func lacksReservedRoom(_ namespace: Bytes) -> Bool {
+    hasOnlyReservedRoom && !namespaces.summary.directory.hasLimit(namespace)
+  }
+
+  private func isBeyondLimit(_ namespace: Bytes) -> Bool {
     namespaces.hasSettings && namespaces.slot(of: namespace).map(namespaces.rejectsData) == true
       && !garbage.hasCollections(of: namespace, in: backend)
   }
@@ -82,6 +88,7 @@ extension Keyspace {
   /// Throws if a namespace rejects the commands that add data.
   mutating func checkRoom(in namespace: Bytes) throws(CommandError) {
     guard isFull(namespace) else { return }
+    if lacksReservedRoom(namespace) { throw .onlyReservedRoom }
     activity.note(rejectionIn: namespace)
     throw .full(namespace: namespace)
   }
@@ -90,6 +97,15 @@ extension Keyspace {
   mutating func checkRoom(forScriptIn namespace: Bytes) throws(CommandError) {
     if isFull { throw .dataFull }
     if !hadRoomForTransaction { try checkRoom(in: namespace) }
+  }
+
+  /// The room that the limits of namespaces reserve.
+  @inline(__always)
+  var reservedRoom: ReservedRoom {
+    guard namespaces.hasSettings, rules.reservesRoom else { return ReservedRoom() }
+    var room = namespaces.room
+    room.storedBytes = countedBytes &+ namespaces.codeBytes
+    return room
   }
 
   /// The number of numbered databases.

@@ -172,6 +172,7 @@ extension Keyspace {
     let code = KeyLayout.range(of: namespace, in: .namespaceCode)
     backend.delete(from: code.lower, to: code.upper)
     namespaces.set(functionBytes: 0, of: namespace)
+    namespaces.set(scriptBytes: 0, of: namespace)
   }
 
   /// Notes for WATCH that a range is about to be removed, whose keys are those of one namespace, or of any if it's nil.

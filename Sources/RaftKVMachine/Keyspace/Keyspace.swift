@@ -66,6 +66,8 @@ package struct Keyspace: Sendable {
   var tally = LogEntryCounters()
   /// Whether the current commands were sent to a node whose data was full.
   var isFull = false
+  /// Whether they were sent to a node that had only ``ReservedRoom`` left.
+  var hasOnlyReservedRoom = false
   /// The keys that the current log entry or query has used.
   var touched = KeyAccessesForEviction()
   /// The revision after which no key under the cluster's policy was given an expiry. It only avoids searches for keys to evict.

@@ -209,8 +209,10 @@ struct KeyspaceBackend: Sendable {
   }
 
   /// Returns the size that the limits on the data apply to.
-  func dataBytes(_ counts: borrowing KeyspaceStatistics) -> Int {
+  ///
+  /// - Parameter codeBytes: The size of the namespaces' functions and scripts, which the statistics lack.
+  func dataBytes(_ counts: borrowing KeyspaceStatistics, codeBytes: Int) -> Int {
     guard let state else { return memory.bytes - removalBytes }
-    return max(counts.bytes &+ max(counts.indexBytes &- state.exemptIndexBytes, 0), 0)
+    return max(counts.bytes &+ codeBytes &+ max(counts.indexBytes &- state.exemptIndexBytes, 0), 0)
   }
 }

@@ -12,6 +12,9 @@ extension KeyValueCall {
     return info.mayGrowData(with: arguments) && isCounted(info)
   }
 
+  /// Whether it certainly changes no other namespace than its own.
+  package var staysInNamespace: Bool { info.map { !$0.isScript && $0.reach != .more } ?? false }
+
   /// Throws if the call, which may be a bundle, adds data to a namespace that rejects that.
   func checkRoom(_ context: CommandContext, in keyspace: inout Keyspace) throws(CommandError) {
     if let info { return try info.checkRoom(for: arguments, in: namespace, context, &keyspace) }
@@ -33,6 +36,38 @@ extension KeyValueCommand {
     else { return nil }
     guard case .commands(let first, let marks) = CommandsOrInternalCall(calls) else { return self }
     return .run(Array(calls[first...]), watched: watched, marks: marks.union(.whileFull))
+  }
+
+  /// The command in the form that a node with only ``ReservedRoom`` may propose. The state machine then checks each call, because
+  /// a call can reach other namespaces than its own.
+  package var withOnlyReservedRoom: KeyValueCommand {
+    if case .by(let login, let command) = self { return .by(login, command.withOnlyReservedRoom) }
+    guard case .run(let calls, let watched) = self,
+      case .commands(let first, let marks) = CommandsOrInternalCall(calls)
+    else { return self }
+    let (rest, all) = (Array(calls[first...]), marks.union(.onlyReservedRoom))
+    guard let ceiling = calls.first?.ceiling else { return .run(rest, watched: watched, marks: all) }
+    return .retry(rest, watched: watched, marks: all, ceiling: ceiling)
+  }
+
+  /// Returns whether such a node proposes the command, which is so if it's meant for namespaces with a limit.
+  package func usesReservedRoom(_ directory: NamespaceSettingsCache.SettingsByNamespace) -> Bool {
+    switch self {
+    case .put(let namespace, _, _): directory.hasLimit(namespace)
+    case .delete, .tick, .users, .backup: false
+    case .by(_, let command): command.usesReservedRoom(directory)
+    case .run(let calls, _): calls.contains { directory.hasLimit($0.namespace) }
+    case .change(let changes): changes.allSatisfy { !$0.mayGrowData || directory.hasLimit($0.namespace) }
+    }
+  }
+
+  /// Whether it has a SCRIPT command. A full node accepts that, but the ``ScriptRoom`` depends on its mark.
+  package var managesScripts: Bool {
+    if case .by(_, let command) = self { return command.managesScripts }
+    guard case .run(let calls, _) = self else { return false }
+    return calls.contains { call in
+      call.info?.name == "script" || PackedCallBatch(call)?.commands.contains { $0?.name == "script" } == true
+    }
   }
 
   package var mayGrowData: Bool {

@@ -30,7 +30,7 @@ package enum InternalOperationCall: Hashable, Sendable {
   /// Sets the most memory that one command may take (8 bytes); 0 for no limit. It needs feature level 9.
   case limitMemory(Int)
   /// Changes settings of namespaces: their count (4 bytes), and for each the namespace, the setting's raw value (1 byte), and the
-  /// number or -1 (8 bytes). This and the next three need feature level 10.
+  /// number or -1 (8 bytes). The ``KeyValueCall/capacity(after:)`` may follow. This and the next three need feature level 10.
   case configure([NamespaceSettingChange])
   /// Removes keys from the namespaces that exceed their own limits, with the victims as in an ``EvictionBatch``.
   case evictFromNamespaces(NamespaceEviction)
@@ -65,6 +65,7 @@ package enum InternalOperationCall: Hashable, Sendable {
     if kind == memoryKind { return FeatureLevel.ofBackpressure }
     if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedGroups }
     if let marks = call.marks {
+      if marks.contains(.onlyReservedRoom) { return FeatureLevel.ofReservedRoom }
       if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
     }
@@ -217,6 +218,9 @@ package struct CallListFlags: OptionSet, Hashable, Sendable {
   /// The resumable calls were postponed, and run at once within the small budget of ``WorkMeter/beginTrial()``. From the first
   /// command or transaction that exceeds it, they neither run nor get a reply.
   package static let trial = CallListFlags(rawValue: 32)
+  /// The node that received them had only ``ReservedRoom`` left, so namespaces without a limit count as full. It needs feature
+  /// level 12.
+  package static let onlyReservedRoom = CallListFlags(rawValue: 64)
 }
 
 extension KeyValueCall {

@@ -27,7 +27,8 @@ extension KeyValueMachine {
       && InternalOperationCall(calls[0], by: keyspace.rules) != nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
     case .reserved(.configure(let changes)) where keyspace.rules.isolatesNamespaces:
-      return .replies([change(namespaces: changes, with: userPermissions)])
+      let capacity = keyspace.rules.reservesRoom ? calls[0].capacity(after: changes) : nil
+      return .replies([change(namespaces: changes, within: capacity, with: userPermissions)])
     case .reserved(.query(let read)) where keyspace.rules.sharesGroups:
       return perform(read, with: userPermissions)
     case .reserved(.limitMemory(let bytes)) where keyspace.rules.hasBackpressure:
@@ -91,10 +92,12 @@ extension KeyValueMachine {
     if keyspace.hasClaims, let error = keyspace.closure(of: watched) { return .replies([.error(error.text)]) }
     guard areUnchanged(watched) else { return .changed }
     keyspace.isFull = marks.contains(.whileFull)
+    keyspace.hasOnlyReservedRoom =
+      marks.contains(.onlyReservedRoom) && keyspace.rules.reservesRoom && keyspace.namespaces.hasSettings
     defer {
       keyspace.reclaimExpired(limit: reclaimedWithCommand)
       if !keyspace.rules.ownsGarbage { keyspace.reclaimGarbage(limit: membersWithCommand) }
-      keyspace.isFull = false
+      (keyspace.isFull, keyspace.hasOnlyReservedRoom) = (false, false)
       if isResumable, keyspace.meter.heldBytes >= ReplicatedCommandMemoryBudget.countedBytesMin {
         memory.note(keyspace.createdBytes, of: calls, in: &keyspace.backend)
       }

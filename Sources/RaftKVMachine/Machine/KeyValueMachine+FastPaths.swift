@@ -24,6 +24,7 @@ package final class KeyValueFastPaths: MachineFastPaths {
   package private(set) var hasGarbage = false
   package private(set) var historyBytes = 0
   package private(set) var namespaces = NamespaceSettingsCache.empty
+  package private(set) var room = ReservedRoom()
   package private(set) var claims = NamespaceClaims()
   /// Whether those close any namespace, or did so before. It spares each write a comparison.
   package private(set) var hadClaims = false
@@ -64,6 +65,7 @@ package final class KeyValueFastPaths: MachineFastPaths {
       namespaces = machine.keyspace.namespaces.summary
       hasExcess = !namespaces.excesses.isEmpty
     }
+    room = machine.keyspace.reservedRoom
     if hadClaims || machine.keyspace.hasClaims { (claims, hadClaims) = (machine.keyspace.claims, true) }
     if !hasTenants, machine.keyspace.namespaces.isShared { beginTurns(machine.work) }
     if hasExcess { namespacesWithGarbage = machine.keyspace.legacyGarbage.owners.map(\.namespace) }

@@ -50,7 +50,12 @@ extension KeyValueMachine {
   }
 
   /// Changes settings of namespaces. A user who is confined to some of them must not lift their limits.
-  mutating func change(namespaces changes: [NamespaceSettingChange], with userPermissions: UserPermissions?)
+  ///
+  /// - Parameter capacity: The proposing node's own limit on the data; nil if the sum of the limits isn't checked.
+  mutating func change(
+    namespaces changes: [NamespaceSettingChange], within capacity: Int? = nil,
+    with userPermissions: UserPermissions?
+  )
     -> Reply
   {
     do throws(PermissionDenial) {
@@ -65,7 +70,10 @@ extension KeyValueMachine {
       if let error = keyspace.claims.refusal(of: change.namespace) { return .error(error.text) }
     }
     let former = keyspace.namespaces.summary.directory
-    do throws(CommandError) { try keyspace.namespaces.make(changes, in: &keyspace.backend) } catch {
+    let bytesMax = capacity.flatMap { settings.dataBytesMax(own: $0) }
+    do throws(CommandError) {
+      try keyspace.namespaces.make(changes, within: bytesMax, in: &keyspace.backend)
+    } catch {
       return .error(error.text)
     }
     for change in changes {

@@ -164,7 +164,9 @@ public struct KeyValueMachine: StateMachine {
   }
 
   /// The approximate size of the data in bytes, either in memory or as stored.
-  public var dataBytes: Int { keyspace.backend.store.dataBytes(keyspace.counts) }
+  public var dataBytes: Int {
+    keyspace.backend.store.dataBytes(keyspace.counts, codeBytes: keyspace.namespaces.codeBytes)
+  }
 
   @inline(__always)
   mutating func keepCounts() {

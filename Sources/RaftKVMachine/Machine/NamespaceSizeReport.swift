@@ -61,7 +61,7 @@ package struct NamespaceSizeReport: Hashable, Sendable {
       names.indices.map { place in
         let bytes =
           min(max(values[place].bytes + members[place].bytes + indexes[place].bytes, 0), 1e18)
-          .rounded() + Double(CodeScope.functionBytes(of: names[place], in: store.backend))
+          .rounded() + Double(CodeScope.usage(of: names[place], in: store.backend).codeBytes)
         return .array([
           .bulk(names[place]), .integer(Int64(keys[place])), .integer(Int64(bytes)),
           .boolean(values[place].isExact && members[place].isExact && indexes[place].isExact),

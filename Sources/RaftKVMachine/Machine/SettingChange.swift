@@ -31,6 +31,14 @@ extension KeyValueCall {
     var reader = ByteReader(Bytes(arguments.slice(0).dropFirst(6 + 9 * changes.count)))
     return try? reader.readBytes()
   }
+
+  /// Returns the size that follows the changes of an ``InternalOperationCall/configure(_:)`` (8 bytes); nil if there is none. The
+  /// sum of all limits must not rise beyond it, or beyond the cluster's `maxmemory`. Earlier versions ignore it.
+  func capacity(after changes: [NamespaceSettingChange]) -> Int? {
+    var reader = ByteReader(
+      Bytes(arguments.slice(0).dropFirst(InternalOperationCall.configure(changes).word.count)))
+    return (try? reader.readUInt64()).map { Int(clamping: $0) }
+  }
 }
 
 extension KeyValueCommand {
@@ -42,5 +50,21 @@ extension KeyValueCommand {
   /// Returns the same for the settings of namespaces.
   package static func configure(_ changes: [NamespaceSettingChange]) -> Self {
     .run([InternalOperationCall.configure(changes).call])
+  }
+
+  /// Returns that command in the form that is refused if it raises the sum of all limits beyond a capacity.
+  package static func configure(_ changes: [NamespaceSettingChange], within capacity: Int) -> Self {
+    var word = InternalOperationCall.configure(changes).word
+    word.append(littleEndian: UInt64(clamping: capacity))
+    return .run([KeyValueCall(namespace: [], arguments: [word])])
+  }
+
+  /// Returns the command with another capacity, if it has one.
+  package func checked(against capacity: Int?) -> Self {
+    guard case .run(let calls, _) = self, let capacity, calls.count == 1,
+      case .configure(let changes)? = InternalOperationCall(calls[0]),
+      calls[0].capacity(after: changes) != nil
+    else { return self }
+    return .configure(changes, within: capacity)
   }
 }

@@ -208,4 +208,9 @@ struct Rules: Hashable, Sendable {
 
   /// Whether an admin's existence keeps `default` from managing the cluster, and out of the namespaces of owners.
   var limitsDefault: Bool { level >= 12 }
+  /// Whether the scripts of a namespace's owners count toward its size, and have to fit into its room.
+  var countsScripts: Bool { level >= 12 }
+  /// Whether limits have their ``ReservedRoom``, and a raise beyond the capacity is refused. Reads follow the log in this, as in
+  /// ``storesTrees``.
+  var reservesRoom: Bool { logLevel >= FeatureLevel.ofReservedRoom }
 }

@@ -20,6 +20,9 @@ struct KeyValueStoreTests {
         try await shop.setLimits(NamespaceLimits(replyLimit: 1))
       }
       #expect(invalid?.code == .invalidArgument)
+      let vast = NamespaceLimits(maxMemory: 1 << 50)
+      try await shop.setLimits(vast, force: true)
+      #expect(try await shop.limits() == vast)
       try await shop.setLimits(NamespaceLimits())
       try await shop.put(1, for: "more")
     }

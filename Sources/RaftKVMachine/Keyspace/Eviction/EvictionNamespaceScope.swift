@@ -44,7 +44,7 @@ enum EvictionNamespaceScope: Equatable, Sendable {
     switch self {
     case .namespace(let name): return store.namespaces[name]?.usage.bytes ?? 0
     case .all(let excluded):
-      var bytes = store.counts.totalBytes
+      var bytes = store.counts.totalBytes &+ store.namespaces.codeBytes
       for name in excluded { bytes &-= store.namespaces[name]?.usage.bytes ?? 0 }
       return bytes
     }

@@ -48,6 +48,22 @@ package struct CodeScope: Hashable, Sendable {
     Int(min(backend.number(at: sizeKey(of: namespace)), 1 << 40))
   }
 
+  /// The key of the record with the size of a namespace's scripts (8 bytes, little-endian), from feature level 12. It lies among
+  /// the scripts, so that it goes with them. No digest starts like it.
+  var scriptSizeKey: Bytes { prefix(of: .scripts) + [UInt8(ascii: "r")] }
+
+  /// Returns that size in bytes. A snapshot may claim any number.
+  static func scriptBytes(of namespace: Bytes, in backend: NodeBackend) -> Int {
+    Int(min(backend.number(at: CodeScope(namespace: namespace).scriptSizeKey), 1 << 40))
+  }
+
+  /// Returns the size of a namespace's functions and scripts.
+  static func usage(of namespace: Bytes, in backend: NodeBackend) -> NamespaceUsage {
+    NamespaceUsage(
+      functionBytes: functionBytes(of: namespace, in: backend),
+      scriptBytes: scriptBytes(of: namespace, in: backend))
+  }
+
   /// Returns the first namespaces that have functions.
   static func namespacesWithFunctions(limit: Int, in backend: NodeBackend) -> [Bytes] {
     var (names, lower) = ([Bytes](), StoredTable.namespaceCode.prefix)

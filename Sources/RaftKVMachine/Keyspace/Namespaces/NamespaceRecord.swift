@@ -12,11 +12,15 @@ package struct NamespaceUsage: Hashable, Sendable {
   package internal(set) var memberBytes = 0
   /// The number of keys with an expiry.
   package internal(set) var expiring = 0
-  /// The bytes of its own functions. Their ``CodeScope`` stores this number, so the record doesn't.
+  /// The bytes of its own functions and scripts. Their ``CodeScope`` stores these numbers, so the record doesn't.
   package internal(set) var functionBytes = 0
+  package internal(set) var scriptBytes = 0
 
   /// The size that the namespace's `maxmemory` limits.
-  package var bytes: Int { valueBytes &+ indexBytes &+ memberBytes &+ functionBytes }
+  package var bytes: Int { valueBytes &+ indexBytes &+ memberBytes &+ codeBytes }
+  package var codeBytes: Int { functionBytes &+ scriptBytes }
+  /// The part that outlasts a flush of all keys.
+  var ofCode: Self { Self(functionBytes: functionBytes, scriptBytes: scriptBytes) }
 
   /// Returns the share of one key, given the size of its record and a summary of that; nothing if there is no record.
   static func of(_ stored: some ByteString, _ summary: KeyRecordMetadata?, recordBytes: Int) -> Self {
@@ -38,14 +42,16 @@ package struct NamespaceUsage: Hashable, Sendable {
     Self(
       valueBytes: one.valueBytes &+ other.valueBytes, indexBytes: one.indexBytes &+ other.indexBytes,
       memberBytes: one.memberBytes &+ other.memberBytes, expiring: one.expiring &+ other.expiring,
-      functionBytes: one.functionBytes &+ other.functionBytes)
+      functionBytes: one.functionBytes &+ other.functionBytes,
+      scriptBytes: one.scriptBytes &+ other.scriptBytes)
   }
 
   static func - (one: Self, other: Self) -> Self {
     Self(
       valueBytes: one.valueBytes &- other.valueBytes, indexBytes: one.indexBytes &- other.indexBytes,
       memberBytes: one.memberBytes &- other.memberBytes, expiring: one.expiring &- other.expiring,
-      functionBytes: one.functionBytes &- other.functionBytes)
+      functionBytes: one.functionBytes &- other.functionBytes,
+      scriptBytes: one.scriptBytes &- other.scriptBytes)
   }
 }
 
@@ -108,9 +114,17 @@ package struct NamespaceRecord: Hashable, Sendable {
   /// The bytes beyond its own limit; 0 if there are none.
   var excessBytes: Int { settings.bytesMax.map { max(usage.bytes &- $0, 0) } ?? 0 }
 
-  /// The bytes beyond its own limit and a margin of a tenth, but at least 1 MiB. It is negative if there is room. A new margin
-  /// needs a new feature level.
-  var bytesBeyondMargin: Int { settings.bytesMax.map { usage.bytes &- $0 &- max($0 / 10, 1 << 20) } ?? .min }
+  /// The part of its own limit that is free. It is 0 during measuring, when the rest of the data would count twice.
+  var unusedBytes: Int { isMeasured ? settings.bytesMax.map { max($0 &- usage.bytes, 0) } ?? 0 : 0 }
+
+  /// Returns the margin beyond a limit, which is a tenth, but at least 1 MiB. A new margin needs a new feature level.
+  static func margin(of limit: Int) -> Int { max(limit / 10, 1 << 20) }
+
+  /// The bytes beyond its own limit and the margin. It is negative if there is room. Scripts have a bound of their own, because a
+  /// full namespace must be able to store one that deletes.
+  var bytesBeyondMargin: Int {
+    settings.bytesMax.map { usage.bytes &- usage.scriptBytes &- $0 &- Self.margin(of: $0) } ?? .min
+  }
 
   /// The bytes to evict. That is a hundredth more than the excess, so that not every write needs an eviction.
   var bytesToEvict: Int { settings.bytesMax.map { usage.bytes &- ($0 - $0 / 100) } ?? 0 }
@@ -118,8 +132,8 @@ package struct NamespaceRecord: Hashable, Sendable {
   /// Returns whether evictions can make room, given the policy of the cluster.
   package func mayEvict(inheriting policy: EvictionPolicy) -> Bool {
     let policy = settings.policy ?? policy
-    // Functions are never evicted. Writes would otherwise wait in vain if those alone exceed the limit.
-    guard usage.functionBytes <= settings.bytesMax ?? .max else { return false }
+    // Code is never evicted. Writes would otherwise wait in vain if that alone exceeds the limit.
+    guard usage.codeBytes <= settings.bytesMax ?? .max else { return false }
     return policy != .noEviction && (!policy.isVolatile || usage.expiring > 0 || !isMeasured)
   }
 

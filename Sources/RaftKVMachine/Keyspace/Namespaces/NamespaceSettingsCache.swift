@@ -16,11 +16,15 @@ package final class NamespaceSettingsCache: Sendable {
     fileprivate var byName: [Bytes: NamespaceSettings] = [:]
     /// The namespaces with their own policy, in the order of their bytes.
     private(set) var withOwnPolicy: [Bytes] = []
+    /// The same for those with their own limit.
+    private(set) var withLimit: [Bytes] = []
     package private(set) var count = 0
     /// Whether any of those policies evicts, follows the use of keys, or counts their uses.
     package private(set) var evicts = false
     package private(set) var followsUse = false
     package private(set) var followsFrequency = false
+    /// Whether that of a namespace without a limit evicts.
+    package private(set) var evictsWithoutLimit = false
     /// The highest `reply-limit`; 0 if there is none.
     package private(set) var replyBytesMax = 0
 
@@ -28,15 +32,19 @@ package final class NamespaceSettingsCache: Sendable {
       for record in records where !record.settings.isEmpty {
         (byName[record.name], count) = (record.settings, count + 1)
         replyBytesMax = max(replyBytesMax, record.settings[.replyLimit] ?? 0)
+        if record.settings.bytesMax != nil { withLimit.append(record.name) }
         guard let policy = record.settings.policy else { continue }
         withOwnPolicy.append(record.name)
         evicts = evicts || policy != .noEviction
+        evictsWithoutLimit = evictsWithoutLimit || policy != .noEviction && record.settings.bytesMax == nil
         followsUse = followsUse || policy.followsUse
         followsFrequency = followsFrequency || policy.followsFrequency
       }
     }
 
     package subscript(namespace: Bytes) -> NamespaceSettings { byName[namespace] ?? NamespaceSettings() }
+
+    package func hasLimit(_ namespace: Bytes) -> Bool { self[namespace].bytesMax != nil }
   }
 
   package static let empty = NamespaceSettingsCache(SettingsByNamespace(), excesses: [])

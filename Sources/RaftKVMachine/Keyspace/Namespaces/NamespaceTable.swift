@@ -36,6 +36,10 @@ struct NamespaceTable: Sendable {
   var isShared: Bool { hasSeenSeveral || hasSettings || hasOwners }
   /// Whether ticks have records to measure.
   private(set) var isMeasuring = false
+  /// The size of the functions and scripts of all records.
+  private(set) var codeBytes = 0
+  /// The totals of their limits.
+  private(set) var room = ReservedRoom()
   /// The former usage of the slots that the command has changed, and its length at the latest mark.
   private var journal: [(slot: Int, usage: NamespaceUsage)] = []
   private var markedCount = 0
@@ -53,7 +57,7 @@ struct NamespaceTable: Sendable {
       return true
     }
     for slot in records.indices {
-      records[slot].usage.functionBytes = CodeScope.functionBytes(of: records[slot].name, in: backend)
+      records[slot].usage = records[slot].usage + CodeScope.usage(of: records[slot].name, in: backend)
     }
     let names = NamespaceKeyCounts.names(limit: 2, in: backend)
     (firstSeen, hasSeenSeveral) = (names.first, names.count > 1)
@@ -113,7 +117,17 @@ struct NamespaceTable: Sendable {
     if journal.count == markedCount || journal.last?.slot != slot {
       journal.append((slot, records[slot].usage))
     }
-    (records[slot].usage, hasChanges) = (usage, true)
+    assign(usage, at: slot)
+    hasChanges = true
+  }
+
+  /// Changes the usage of a slot, and the totals with it.
+  @inline(__always)
+  private mutating func assign(_ usage: NamespaceUsage, at slot: Int) {
+    codeBytes &+= usage.codeBytes &- records[slot].usage.codeBytes
+    let unused = records[slot].unusedBytes
+    records[slot].usage = usage
+    room.unusedBytes &+= records[slot].unusedBytes &- unused
   }
 
   /// Changes the ``NamespaceRecord/lastVictim``. Evictions are never undone.
@@ -126,7 +140,7 @@ struct NamespaceTable: Sendable {
   mutating func clearValues(of namespace: Bytes) {
     guard let slot = slot(of: namespace) else { return }
     let usage = records[slot].usage
-    set(NamespaceUsage(memberBytes: usage.memberBytes, functionBytes: usage.functionBytes), at: slot)
+    set(NamespaceUsage(memberBytes: usage.memberBytes) + usage.ofCode, at: slot)
   }
 
   /// Notes the new size of a namespace's functions.
@@ -137,10 +151,18 @@ struct NamespaceTable: Sendable {
     set(usage, at: slot)
   }
 
+  /// Notes the new size of a namespace's scripts.
+  mutating func set(scriptBytes: Int, of namespace: Bytes) {
+    guard let slot = slot(of: namespace), records[slot].usage.scriptBytes != scriptBytes else { return }
+    var usage = records[slot].usage
+    usage.scriptBytes = scriptBytes
+    set(usage, at: slot)
+  }
+
   /// Notes that all values and members are gone.
   mutating func clearAll() {
     for slot in records.indices {
-      let rest = NamespaceUsage(functionBytes: records[slot].usage.functionBytes)
+      let rest = records[slot].usage.ofCode
       if records[slot].usage != rest { set(rest, at: slot) }
     }
   }
@@ -193,7 +215,7 @@ struct NamespaceTable: Sendable {
   }
 
   mutating func takeBack(to position: Int) {
-    while journal.count > position, let (slot, usage) = journal.popLast() { records[slot].usage = usage }
+    while journal.count > position, let (slot, usage) = journal.popLast() { assign(usage, at: slot) }
     markedCount = journal.count
   }
 
@@ -227,8 +249,11 @@ struct NamespaceTable: Sendable {
   }
 
   /// Changes settings, all of them or none.
-  mutating func make(_ changes: [NamespaceSettingChange], in backend: inout NodeBackend) throws(CommandError)
-  {
+  ///
+  /// - Parameter capacity: The size beyond which the sum of the limits must not rise; nil for any.
+  mutating func make(
+    _ changes: [NamespaceSettingChange], within capacity: Int? = nil, in backend: inout NodeBackend
+  ) throws(CommandError) {
     var changed = self
     for change in changes where change.number != nil || changed.slot(of: change.namespace) != nil {
       let slot = changed.add(change.namespace, in: backend)
@@ -237,6 +262,8 @@ struct NamespaceTable: Sendable {
     guard changed.records.count(where: { !$0.settings.isEmpty }) <= NamespaceSettings.countMax else {
       throw Self.tooMany
     }
+    let sum = ReservedRoom(changed.records).limitBytes
+    if let capacity, sum > max(capacity, room.limitBytes) { throw .overbooked(sum, capacity: capacity) }
     for record in records where !record.settings.isEmpty { changed.release(record.name, in: &backend) }
     for record in changed.records where record != self[record.name] {
       backend.put(record.value, for: record.key)
@@ -309,7 +336,7 @@ struct NamespaceTable: Sendable {
     if let slot = slot(of: name) { return slot }
     let slot = position(of: name)
     records.insert(NamespaceRecord(name), at: slot)
-    records[slot].usage.functionBytes = CodeScope.functionBytes(of: name, in: backend)
+    records[slot].usage = CodeScope.usage(of: name, in: backend)
     return slot
   }
 
@@ -317,6 +344,8 @@ struct NamespaceTable: Sendable {
     summarize(NamespaceSettingsCache.SettingsByNamespace(records))
     (isEmpty, hasSettings, latest) = (records.isEmpty, summary.directory.count > 0, nil)
     isMeasuring = records.contains { !$0.isMeasured }
+    codeBytes = records.reduce(0) { $0 &+ $1.usage.codeBytes }
+    room = ReservedRoom(records)
   }
 
   private mutating func summarize(_ directory: NamespaceSettingsCache.SettingsByNamespace) {

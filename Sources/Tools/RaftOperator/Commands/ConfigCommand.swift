@@ -58,6 +58,9 @@ struct ConfigCommand: ParsableCommand {
     @OptionGroup var scope: NamespaceOption
     @Argument(help: "The name of the setting.", completion: .list(names)) var name: String
     @Argument(help: "The new value, such as 50ms, 2GB or allkeys-lru.") var value: String
+    @Flag(
+      help: "Raise a namespace's maxmemory even if all limits then exceed the capacity, and reserve nothing.")
+    var force = false
     @OptionGroup var confirmation: ConfirmationPrompt
 
     func validate() throws { _ = try scope.change(of: name, to: value) }
@@ -70,7 +73,7 @@ struct ConfigCommand: ParsableCommand {
       let reply =
         scope.namespace == nil
         ? try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
-        : try scope.write([(setting, text)], to: node)
+        : try scope.write([(setting, text)], isForced: force, to: node)
       node.show(
         reply, "\(setting.name)\(scope.suffix) is now \(text.isEmpty ? "empty" : words(text, of: setting))")
       if let number = scope.name.flatMap({ Int($0) }),

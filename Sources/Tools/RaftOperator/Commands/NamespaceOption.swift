@@ -64,9 +64,12 @@ package struct NamespaceOption: ParsableArguments {
   }
 
   /// Changes settings of the namespace.
-  func write(_ values: [(ClusterSetting, String?)], to node: NodeConnectionOptions) throws -> NodeReply {
+  func write(_ values: [(ClusterSetting, String?)], isForced: Bool = false, to node: NodeConnectionOptions)
+    throws -> NodeReply
+  {
     var request = NodeRequest("config", [("namespace", name)])
     request.add("value", JSONValue.object(values.map { JSONValue.Member($0.name, $1.json) }))
+    if isForced { request.add("force", true) }
     return try node.ask(request)
   }
 
