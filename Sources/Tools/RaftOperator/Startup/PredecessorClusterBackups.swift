@@ -76,7 +76,9 @@ package struct PredecessorClusterBackups: Sendable {
   }
 
   /// Only two different names prove that a cluster is a neighbor.
-  private func mayBeOwn(_ cluster: BackedUpCluster) -> Bool { name == nil || cluster.name == nil || cluster.name == name }
+  private func mayBeOwn(_ cluster: BackedUpCluster) -> Bool {
+    name == nil || cluster.name == nil || cluster.name == name
+  }
 
   private func description(of cluster: BackedUpCluster) -> String {
     "\(destination) has backups of the cluster \(cluster.id)\(cluster.name.map { " (\($0))" } ?? ""), "
