@@ -125,6 +125,20 @@ def test_a_member_that_missed_a_removal_claims_nobody(raftnode: Path) -> None:
         assert grants_lock(freed) and "claimed" not in problems(freed)
 
 
+def test_a_node_of_another_address_is_not_claimed(raftnode: Path) -> None:
+    """Containers get the IP addresses of those that have ended."""
+    with Cluster(raftnode, 2, store=None) as cluster:
+        gone, caller = cluster.nodes
+        cluster.kill()
+        lose(gone)
+        gone.address, gone.arguments = f"localhost:{gone.port}", ["--listen", gone.address]
+        gone.start()
+        gone.await_ready()
+        caller.start()
+        await_claims(gone, [caller])
+        assert grants_lock(gone)
+
+
 def test_a_peer_that_is_no_member_stops_nobody(raftnode: Path) -> None:
     with Cluster(raftnode, 1, store=None) as one, Cluster(raftnode, 1, store=None) as other:
         (node,), (stranger,) = one.nodes, other.nodes

@@ -36,8 +36,8 @@ final class OutboundLinkDriver {
   /// Whether the link waits for the connection that it has asked for.
   var isConnecting: Bool { !isStopped && link.isConnecting }
 
-  /// Sets ``Hello/dialsMember`` for later handshakes.
-  func setDialsMember(_ dialsMember: Bool) { link.hello.dialsMember = dialsMember }
+  /// Sets the address that later handshakes claim as a member's; nil for none.
+  func claim(_ address: String?) { link.hello.claim(address) }
 
   func start(on carrier: some OutboundLinkCarrier) {
     self.carrier = carrier

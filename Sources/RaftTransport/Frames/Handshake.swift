@@ -20,12 +20,22 @@ public struct Hello: Hashable, Sendable {
   /// The node that the dialer expects to reach, or nil if it accepts any node.
   public var target: NodeID?
 
-  /// Whether the dialer's cluster has a member at the dialed address. It is a bit of ``features``, which no acceptor chooses.
-  package var dialsMember: Bool {
-    get { features & Self.memberBit != 0 }
-    set { features = newValue ? features | Self.memberBit : features & ~Self.memberBit }
+  /// States the address of the member that the dialer means to reach; nil for none. A digest of it takes the upper half of
+  /// ``features``, which no acceptor chooses.
+  ///
+  /// Counter-example to a mere flag: an unrelated node gets the IP address of a member that has ended, and stops serving.
+  mutating func claim(_ address: String?) {
+    features = (features & ~Self.claimBits) | (address.map { Self.digest(ofClaimed: $0) } ?? 0)
   }
-  private static let memberBit: UInt64 = 1 << 63
+
+  /// Returns whether the dialer's cluster has a member with this address.
+  func claims(_ address: String) -> Bool { (features & Self.claimBits) == Self.digest(ofClaimed: address) }
+
+  private static let claimBits: UInt64 = 0xFFFF_FFFF_0000_0000
+
+  private static func digest(ofClaimed address: String) -> UInt64 {
+    (RandomSource.mix(address.utf8, into: 0) & claimBits) | 0x8000_0000_0000_0000
+  }
 
   /// Creates a hello from `identity`.
   public init(identity: LocalIdentity, trafficClass: TrafficClass, target: NodeID? = nil) {

@@ -212,7 +212,9 @@ extension LocalIdentity {
   /// Another cluster name says that this node is meant to be apart. A site that has left this node's cluster may still list it.
   func isClaimed(by hello: Hello) -> Bool {
     let dialer = hello.identity
-    guard hello.dialsMember, let cluster, let theirs = dialer.cluster, cluster != theirs else { return false }
+    guard hello.claims(address), let cluster, let theirs = dialer.cluster, cluster != theirs else {
+      return false
+    }
     return dialer.clusterName == clusterName && dialer.fork?.forks.contains { $0.parent == cluster } != true
   }
 

@@ -44,7 +44,7 @@ final class OutboundPeer: OutboundLinkCarrier, StreamHandler, @unchecked Sendabl
   /// The node at the other end, while the link is established.
   var node: NodeID? { driver.node }
 
-  func setDialsMember(_ dialsMember: Bool) { driver.setDialsMember(dialsMember) }
+  func setDialsMember(_ dialsMember: Bool) { driver.claim(dialsMember ? address : nil) }
 
   var pendingBytes: Int { connection?.pendingBytes ?? 0 }
 
