@@ -155,6 +155,18 @@ def test_a_moved_node_never_starts_empty_beside_its_data(raftnode: Path) -> None
         assert get(moved, "color") == "blue"
 
 
+def test_a_directory_without_its_mark_is_not_overlooked(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, store=None) as cluster:
+        (old,) = cluster.nodes
+        put(old, "color", "blue")
+        moved = Node(raftnode, free_ports(1)[0], cluster.folder / "moved", [])
+        cluster.nodes.append(moved)
+        share_directory(old, moved)
+        assert old.stop() == 0
+        (own_directory(old) / "VOLUME").unlink()
+        assert f"--volume ./data/{own_directory(old).name}" in refusal(moved)
+
+
 def test_naming_the_default_directory_changes_nothing(raftnode: Path) -> None:
     with Cluster(raftnode, 1, store=None) as cluster:
         (node,) = cluster.nodes

@@ -7,8 +7,8 @@ package struct VolumeSurvey {
 
   /// Returns nil if the directory is no volume.
   package init?(at path: String) {
-    // The mark is missing after a node has moved its data aside, and while a restore replaces it.
-    let signs = ["VOLUME", RejoinFile.name, Self.finishedRestore]
+    // The mark is missing after a node has moved its data aside, while a restore replaces it, and if a copy has left it out.
+    let signs = ["VOLUME", "SYNCED", RejoinFile.name, Self.finishedRestore]
     guard signs.contains(where: { access("\(path)/\($0)", F_OK) == 0 }) else {
       return nil
     }
