@@ -54,7 +54,7 @@ struct MemberAutomationTests {
 
   @Test(
     "a member that restarts doesn't keep a new cluster from freed addresses",
-    arguments: [7, 31] as [UInt64])
+    arguments: [7, 31, 5_000_001, 5_000_986] as [UInt64])
   func freedAddresses(_ seed: UInt64) {
     #expect(StrangerSimulation.run(StrangerIncident(seed: seed), seed: seed) == [])
   }

@@ -114,9 +114,16 @@ struct ClusterBootstrap: Sendable {
 
   /// Forgets a survivor whose cluster has freed this node's address, unless the node's options lead to it.
   mutating func dismiss(_ identity: LocalIdentity) {
-    guard survivors.contains(identity.address), !contacts.contains(identity.address) else { return }
-    survivors.removeAll { $0 == identity.address }
+    guard forgetSurvivor(at: identity.address) else { return }
     dismissed = dismissed.suffix(KnownPeers.triedMax) + [identity.node]
+  }
+
+  /// Forgets a survivor until it calls again, unless the node's options lead to it. Returns whether it has done so.
+  @discardableResult
+  mutating func forgetSurvivor(at address: String) -> Bool {
+    guard survivors.contains(address), !contacts.contains(address) else { return false }
+    survivors.removeAll { $0 == address }
+    return true
   }
 
   /// Whether there are survivors, and the initial members that were met are all empty.

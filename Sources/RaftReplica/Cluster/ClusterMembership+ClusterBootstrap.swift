@@ -74,6 +74,17 @@ extension ClusterMembership {
   mutating func receiveDisclaimer(from node: NodeID) {
     guard beginning == nil, let caller = around.callers.first(where: { $0.node == node }) else { return }
     founding?.dismiss(caller.identity)
+    renewOffer()
+  }
+
+  mutating func forgetBriefCallers() {
+    let addresses = around.briefCalls.takeOverdue(now: now, connected: around.callers.map(\.node))
+    guard beginning == nil, !addresses.isEmpty else { return }
+    for address in addresses { founding?.forgetSurvivor(at: address) }
+    renewOffer()
+  }
+
+  private mutating func renewOffer() {
     if let founding, identity.founders.isEmpty, !founding.announced.isEmpty {
       identify(as: identity.node, in: nil, founding)
     }

@@ -66,7 +66,10 @@ extension ClusterMembership {
   package mutating func called(by peer: RemotePeer) {
     around.called(peer)
     around.refusals.forget(peer.address)
-    if founding?.noteSurvivor(peer.identity) == true { proceedWithBootstrap() }
+    if let isFirst = founding?.noteSurvivor(peer.identity) {
+      around.briefCalls.begin(peer.node, at: peer.identity.address, isFirst: isFirst, now: now)
+      if isFirst { proceedWithBootstrap() }
+    }
     guard let standing, peer.cluster == identity.cluster, peer.node != identity.node else { return }
     if let member = standing.configuration.member(peer.node) {
       if member.address != peer.address { around.heard(peer.node, at: peer.address, now: now) }
@@ -77,7 +80,10 @@ extension ClusterMembership {
   }
 
   /// Handles the loss of an incoming connection.
-  package mutating func hungUp(_ node: NodeID) { around.hungUp(node) }
+  package mutating func hungUp(_ node: NodeID) {
+    around.hungUp(node)
+    around.briefCalls.end(node, now: now)
+  }
 
   /// Handles a refused handshake with the node at an address, whichever side has dialed.
   mutating func noteRefusal(_ refusal: Refusal, at address: String) {

@@ -216,6 +216,7 @@ package struct ClusterMembership: Sendable {
       self.bootstrapAt = nil
       proceedWithBootstrap()
     }
+    if let due = around.briefCalls.nextDeadline, due <= now { forgetBriefCallers() }
     if let nextAsk, nextAsk <= now { askToJoin() }
     if let endOfDialing, endOfDialing <= now { refreshPeers() }
     if let departure, departure.nextAsk <= now { askToLeave() }
@@ -245,7 +246,7 @@ package struct ClusterMembership: Sendable {
 
   /// The latest time at which the shell must call ``advance(to:_:peers:)`` again; nil if it doesn't have to.
   package var nextDeadline: UInt64? {
-    let looks = [isMoveDue ? nextMove : nil, isWatching ? nextAbsence : nil]
+    let looks = [isMoveDue ? nextMove : nil, isWatching ? nextAbsence : nil, around.briefCalls.nextDeadline]
     return ([nextAsk, departure?.nextAsk, bootstrapAt, endOfDialing] + looks).compactMap { $0 }.min()
   }
 

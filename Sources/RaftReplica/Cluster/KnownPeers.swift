@@ -9,6 +9,8 @@ struct KnownPeers: Sendable {
   private(set) var callers: [RemotePeer] = []
   /// Joining nodes that have sent this node a request.
   var joiningNodes = JoiningNodes()
+  /// The survivors that this empty node may forget.
+  var briefCalls = BriefCalls()
   /// Learners that are asking this node for their vote.
   var learners = HealthyLearners()
   /// The addresses at which new nodes may join.
