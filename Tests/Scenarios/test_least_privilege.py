@@ -29,6 +29,18 @@ def may(node, password, *words):
         return not any(client.call(*each).raw.startswith(b"-") for each in (("AUTH", "app", password), words))
 
 
+def test_removing_the_last_owner_opens_its_namespace_only_if_told_to(single):
+    node, shell = single
+    for name in ("app", "job"):
+        shell.run(f"echo old | raftnode user add {name} --role owner --namespace shop")
+    shell.run("raftnode user remove job")
+    assert "last owner of shop" in shell.run("! raftnode user remove app 2>&1")
+    with node.redis() as client:
+        assert client.call("SELECT", "shop").is_error
+    shell.run("raftnode user remove app --force")
+    assert not may(node, "old", "PING")
+
+
 @pytest.mark.parametrize("first", ["write", "read", "owner"])
 def test_user_add_keeps_the_namespace_of_a_user(single, first):
     node, shell = single
