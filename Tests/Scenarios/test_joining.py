@@ -104,7 +104,8 @@ def test_empty_nodes_at_freed_addresses_start_a_cluster_of_their_own(
             node.start()
             node.await_ready()
         insist(old, "put", "color", "blue")
-        for words in [["site", "remove", "west", "--yes"]] if site else [["member", "remove", n.address] for n in freed]:
+        removals = [["member", "remove", node.address] for node in freed]
+        for words in [["site", "remove", "west", "--yes"]] if site else removals:
             eventually("the removal succeeds", lambda words=words: run(old, *words).returncode == 0)
         for node in freed:
             node.await_end()
@@ -144,7 +145,8 @@ def split_off(cluster: Cluster, site: str, namespace: str) -> Node:
     node.start()
     insist(main, "member", "add", node.address)
     insist(main, "put", "--namespace", namespace, "owner", site)
-    eventually("the site splits off", lambda: run(main, "site", "split", site, "--namespace", namespace).returncode == 0)
+    words = ("site", "split", site, "--namespace", namespace)
+    eventually("the site splits off", lambda: run(main, *words).returncode == 0)
     return node
 
 

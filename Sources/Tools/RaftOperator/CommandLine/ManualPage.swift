@@ -68,7 +68,13 @@ struct ManualPage {
         "raftnode --ip 10.0.0.3:5000 --peers 10.0.0.1:5000,10.0.0.2:5000",
       ]
     ),
-    ("Add a fourth node:", ["raftnode --ip 10.0.0.4:5000 --peers 10.0.0.2:5000"]),
+    (
+      "Add a fourth node, and admit it from a member's machine:",
+      [
+        "raftnode --ip 10.0.0.4:5000 --peers 10.0.0.2:5000",
+        "raftnode member add 10.0.0.4:5000 --ip 10.0.0.2:5000",
+      ]
+    ),
     (
       "Send a request to any node:",
       [#"echo '{"type":"put","key":"color","value":"blue"}' | nc -N 10.0.0.1 5000"#]

@@ -186,6 +186,9 @@ extension MemberCommand {
       _ view: NodeStatus
     ) -> String {
       switch newcomer {
+      // The node's own advice would be to trust this machine, which the join doesn't need.
+      case .failure(.refused(let failure)) where failure.code == "not_ready":
+        return "\(address) has not caught up yet"
       case .failure(let error):
         guard case .unreachable(_, let obstacle) = error else { return "\(error)" }
         return obstacle == .refused
