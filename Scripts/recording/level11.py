@@ -212,7 +212,8 @@ def adopted_garbage(recorder: Recorder) -> None:
     fill_set = "for i = 1, 2500 do redis.call('sadd', KEYS[1], ('m'):rep(130) .. i) end"
     keys = [f"s{number}" for number in range(6)]
     for recorder.namespace in (1, "shop"):
-        recorder.client.pipeline([["SELECT", recorder.namespace], *(["EVAL", fill_set, 1, key] for key in keys)])
+        fills: list[Command] = [["EVAL", fill_set, 1, key] for key in keys]
+        recorder.client.pipeline([["SELECT", recorder.namespace], *fills])
         recorder.collect_unanswered()
     recorder.together([["UNLINK", *keys], ["SELECT", 1], ["UNLINK", *keys]])
     recorder.node.environment.clear()
