@@ -159,6 +159,9 @@ def test_nodes_wait_beside_the_files_of_redis(raftnode: Path, store: str | None,
             node.start()
         advice = await_problem(last, "bootstrap_waits")
         assert "--start-empty" in advice and "raftnode import" in advice and "dump.rdb" in advice
+        lowest = min(cluster.nodes, key=lambda node: node.address)
+        waiting = f"waiting for {last.address} to bootstrap"
+        eventually("it lacks only the node with the files", lambda: waiting in lowest.log)
         assert [node.status()["cluster"] for node in cluster.nodes] == [None] * 3
         assert last.stop() == 0
         last.start(extra=["--start-empty"])
