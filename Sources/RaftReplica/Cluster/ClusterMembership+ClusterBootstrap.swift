@@ -147,12 +147,15 @@ extension ClusterMembership {
   }
 
   private mutating func identify(as node: NodeID, in cluster: ClusterID?, _ founding: ClusterBootstrap?) {
+    let before = identity
     identity = LocalIdentity(
       node: node, boot: identity.boot, cluster: cluster, address: address,
       founders: founding?.announced ?? [],
       store: identity.store, former: founding?.former, level: identity.level)
     options.describe(&identity)
     identity.setContacts(founding?.contacts ?? [])
+    // The transport drops the links of the former identity without a report.
+    if identity != before { for caller in around.callers { hungUp(caller.node) } }
     act(.identify(identity))
   }
 
