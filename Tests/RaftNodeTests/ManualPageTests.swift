@@ -183,7 +183,7 @@ struct ManualPageTests {
       (["member", "replace", "a:1"], "host:port"), (["member", "exchange"], "exchange"),
       (["scan", "--limit=-1"], "it is negative"),
       (["completions", "tcsh"], "bash, zsh or fish"),
-      (["snapshot", "save", "f", "--ip", "a:1,b:1"], "one node"), (["get"], "key"),
+      (["snapshot", "save", "f", "--stale", "--ip", "a:1,b:1"], "one node"), (["get"], "key"),
       (["recover", "--volume", "v", "--json", "--force-new-cluster"], "--yes"),
       (["--generate-completion-script", "tcsh"], "bash, zsh or fish"),
     ] as [([String], String)])

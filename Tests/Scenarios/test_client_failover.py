@@ -83,7 +83,7 @@ def test_a_node_is_greeted_only_once(shell, node):
     shell.run("raftnode put k 1")
     with closing(FaultyNode(node, lambda _: None)) as first:
         shell.run(f"raftnode delete --prefix k --ip {first.address},{node.address}")
-    assert [request["type"] for request in first.requests] == ["ping", "scan", "batch"]
+    assert [request["type"] for request in first.requests] == ["status", "scan", "batch"]
 
 
 def test_the_next_node_closes_the_session(shell, node):

@@ -133,7 +133,7 @@ final class ImportTarget: ImportSourceOrTarget {
   }
 
   static func isPassing(_ failure: String) -> Bool {
-    ["TRYAGAIN", "UNKNOWN", "LOADING"].contains(where: failure.hasPrefix)
+    ["TRYAGAIN", "UNKNOWN", "LOADING", "ERR max number of clients"].contains(where: failure.hasPrefix)
       && !failure.hasSuffix(ReplicaError.Reason.notSupportedYet.explanation)
   }
 

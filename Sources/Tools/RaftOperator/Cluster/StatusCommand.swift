@@ -1,5 +1,6 @@
 import ArgumentParser
 import Dispatch
+import RaftKVClient
 import RaftProcess
 import RaftServer
 import RaftSystem
@@ -148,37 +149,12 @@ enum ClusterProbe {
   private static func firstView(
     of addresses: [String], seconds: Int
   ) throws(NodeError) -> (String, NodeStatus) {
-    var errors: [NodeError] = []
-    for address in addresses {
-      do throws(NodeError) {
-        let first = try view(of: address, seconds: seconds)
-        guard first.isFenced, let other = unfenced(among: addresses.drop { $0 != address }, seconds: seconds)
-        else {
-          return (address, first)
-        }
-        return (other.address, other.view)
-      } catch {
-        errors.append(error)
-      }
+    guard !addresses.isEmpty else { throw .senseless("--ip names no node") }
+    // Each report chooses anew, because a node can be fenced while `--watch` runs.
+    var (nodes, failover) = (NodeSelector(addresses), RequestFailoverState(isRepeatable: true))
+    return try NodeRequestClient.withNode(among: &nodes, &failover) { address throws(NodeError) in
+      (address, try view(of: address, seconds: seconds))
     }
-    guard let first = errors.first else { throw .senseless("--ip names no node") }
-    throw errors.allSatisfy { $0 == first } ? first : .nobody(errors)
-  }
-
-  /// Returns the first member that answers and isn't fenced. A fenced node describes the cluster from before the failover, so a
-  /// shell that lists both sites would see an outage while the new site serves.
-  static func unfenced(among addresses: some Sequence<String>, seconds: Int) -> (
-    address: String, view: NodeStatus
-  )? {
-    let findings = views(of: Array(addresses.prefix(membersMax)), seconds: min(seconds, secondsMax))
-    for address in addresses {
-      if let view = findings.first(where: { $0.address == address })?.view, view.clusterID != nil,
-        !view.isFenced
-      {
-        return (address, view)
-      }
-    }
-    return nil
   }
 
   static func view(of address: String, seconds: Int) throws(NodeError) -> NodeStatus {

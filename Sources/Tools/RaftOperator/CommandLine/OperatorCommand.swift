@@ -12,7 +12,7 @@ package struct NodeConnectionOptions: ParsableArguments {
   @Option(
     name: .customLong("ip"),
     help: ArgumentHelp(
-      "Any node of the cluster, or several, separated by commas. The first one that answers is used. "
+      "Any node of the cluster, or several, separated by commas. The first one that can serve is used. "
         + NodeAddressParser.defaultHelp, valueName: "host:port,..."))
   package var givenIP: String?
 
@@ -36,9 +36,11 @@ package struct NodeConnectionOptions: ParsableArguments {
 
   var addresses: [String] { NodeAddressParser.list(ip) }
 
-  package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
+  /// Sends a request to the first node that can run it. A change that may have run is never sent again.
+  package func ask(_ request: NodeRequest) throws(NodeError) -> NodeReply {
     try send(request) { () throws(NodeError) in
-      try NodeRequestClient.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
+      try NodeRequestClient.ask(
+        request, anyOf: addresses, seconds: patience, isRepeatable: request.isRepeatable)
     }
   }
 
@@ -239,8 +241,7 @@ struct TransferLeadershipCommand: OperatorCommand {
   func perform() throws {
     let request = NodeRequest("transfer", [("addr", member)])
     let status = try NodeStatus(try node.ask(.status), of: node.ip)
-    // Without a member, a second copy would move the leadership again.
-    let reply = try node.ask(request, isRepeatable: member != nil)
+    let reply = try node.ask(request)
     let wanted = member.map { name in status.members.first { "\($0.id)" == name }?.address ?? name }
     guard let words = awaitOutcome(after: status.leaderAddress ?? "", wanted: wanted) else {
       throw NodeError.notInTime(

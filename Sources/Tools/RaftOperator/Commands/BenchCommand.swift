@@ -114,8 +114,21 @@ struct BenchCommand: OperatorCommand {
     return plan
   }
 
+  /// Returns the listed nodes without those that would fail every request. A node that is down may come back during the run.
+  private func servingNodes() throws -> [Endpoint] {
+    let all = try NodeAddressParser.endpoints(givenIP)
+    guard all.count > 1 else { return all }
+    let outside = all.filter { (try? NodeFitness(of: $0.description)) == .outsideCluster }
+    guard outside.count < all.count else { return all }
+    for node in outside {
+      StandardError.write("raftnode: \(node) gets no load, because it is fenced, or in no cluster")
+    }
+    return all.filter { !outside.contains($0) }
+  }
+
   func perform() throws {
-    let plan = try plan()
+    var plan = try plan()
+    plan.nodes = try servingNodes().map { ($0.host, $0.port) }
     let line = ProgressLine()
     let report: BenchReport
     do {

@@ -134,18 +134,13 @@ struct ExportCommand: OperatorCommand {
     do { return try body() } catch { throw .failed("\(error)") }
   }
 
-  /// Has the first node that answers make a copy of its state, and fetches it.
+  /// Has a node make a copy of its state, and fetches it.
   private func download(_ line: ProgressLine) throws -> IndexedSnapshotFile {
-    let ip = NodeRequestClient.chooseNode(of: node.addresses, seconds: node.patience)
-    // Making the copy takes as long as the data is large.
-    let taken = try NodeRequestClient.takeCopy(at: ip, seconds: max(node.patience, 600))
-    guard let id = taken.fields["data"]?["id"]?.string,
-      let size: UInt64 = taken.fields["data"]?["bytes"]?.integer()
-    else { throw NodeError.unreadable(ip) }
+    let copy = try SnapshotDownload(from: node.addresses, seconds: max(node.patience, 600), on: line)
+    defer { copy.release() }
     return try IndexedSnapshotFile { offset in
-      guard offset < size else { return [] }
-      line.tell("receiving the data: \(offset >> 20) of \(size >> 20) MiB")
-      return try NodeRequestClient.piece(ofCopy: id, from: offset, at: ip, seconds: node.patience)
+      line.tell("receiving the data: \(offset >> 20) of \(copy.bytes >> 20) MiB")
+      return try copy.chunk(from: offset, seconds: node.patience)
     }
   }
 }

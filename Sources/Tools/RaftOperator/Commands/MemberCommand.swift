@@ -23,12 +23,7 @@ struct MemberCommand: ParsableCommand {
     @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
-      var reply = try node.ask(.status)
-      if try NodeStatus(reply, of: node.ip).isFenced,
-        let other = ClusterProbe.unfenced(among: node.addresses, seconds: node.patience)
-      {
-        reply = try NodeRequestClient.askOnce(.status, at: other.address, seconds: node.patience)
-      }
+      let reply = try node.ask(.status)
       let view = try NodeStatus(reply, of: node.ip)
       node.show(
         reply, view.members.isEmpty ? "\(view.address) is not in a cluster yet" : view.memberTable)

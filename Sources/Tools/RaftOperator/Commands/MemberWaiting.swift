@@ -10,7 +10,7 @@ struct MemberWaitOptions: ParsableArguments {
   @Option(
     name: .customLong("ip"),
     help: ArgumentHelp(
-      "Any node of the cluster, or several, separated by commas. The first one that answers is used. "
+      "Any node of the cluster, or several, separated by commas. The first one that can serve is used. "
         + NodeAddressParser.defaultHelp, valueName: "host:port,..."))
   var givenIP: String?
 

@@ -95,9 +95,8 @@ extension NamespacesCommand {
         let question = ["This removes the \(scope.title), with its scripts and:", text(contents, settings)]
         try confirmation.ask((question + notes(on: contents, settings)).joined(separator: "\n"))
       }
-      // A second copy of the request would remove what was written after the first.
       let removed = try NamespaceContents(
-        node.ask(.namespace("remove", scope.name), isRepeatable: false), from: node.ip)
+        node.ask(.namespace("remove", scope.name)), from: node.ip)
       if node.json {
         print(json(removed, settings, of: scope.name))
       } else if removed.isEmpty, settings.isEmpty {
@@ -198,7 +197,7 @@ extension NamespacesCommand {
     func perform() throws {
       let name = Bytes(library.utf8)
       node.show(
-        try node.ask(.unload(library: name, from: scope.name), isRepeatable: false),
+        try node.ask(.unload(library: name, from: scope.name)),
         "the library \(name.legibleWord) was deleted from the \(scope.title)")
     }
   }

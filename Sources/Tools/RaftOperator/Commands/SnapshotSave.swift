@@ -21,12 +21,9 @@ extension SnapshotCommand {
     @Option(
       name: .customLong("ip"),
       help: ArgumentHelp(
-        "Any node of the cluster, preferably not the leader. "
-          + "(default: the first of \(NodeAddressParser.variable) in the environment, or 127.0.0.1:5000)",
-        valueName: "host:port"))
+        "Any node of the cluster, preferably not the leader, or several, separated by commas. The first one that can serve is used. "
+          + NodeAddressParser.defaultHelp, valueName: "host:port,..."))
     var givenIP: String?
-
-    var ip: String { NodeAddressParser.list(givenIP ?? NodeAddressParser.standard).first ?? "" }
 
     @Option(
       "How long to wait for each answer; 1 to 86400.", valueName: "seconds", read: QuantityParser.seconds)
@@ -45,8 +42,8 @@ extension SnapshotCommand {
     private var isPiped: Bool { file == "-" }
 
     func validate() throws {
-      guard NodeAddressParser.list(givenIP ?? "").count <= 1 else {
-        throw ValidationError("--ip must name one node, which makes the copy")
+      guard !stale || NodeAddressParser.list(givenIP ?? "").count <= 1 else {
+        throw ValidationError("with --stale, --ip must name one node, which makes the copy")
       }
       try NodeAddressParser.validate(givenIP, patience)
     }
@@ -58,17 +55,17 @@ extension SnapshotCommand {
       }
       let line = ProgressLine()
       defer { line.end() }
-      line.tell("\(ip) is taking a snapshot")
-      let before = stale ? try? ClusterProbe.view(of: ip, seconds: patience) : nil
-      let taken =
-        try NodeRequestClient.takeCopy(at: ip, seconds: patience, isStale: stale).fields["data"] ?? .null
-      let head = try head(taken)
-      guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
+      let listed = NodeAddressParser.list(givenIP ?? NodeAddressParser.standard)
+      // Stale data differs from node to node, and that of a fenced one is what the operator asks for.
+      let addresses = stale ? Array(listed.prefix(1)) : listed
+      let before = stale ? try? ClusterProbe.view(of: listed[0], seconds: patience) : nil
+      let copy = try SnapshotDownload(from: addresses, seconds: patience, isStale: stale, on: line)
+      defer { copy.release() }
+      let head = try head(of: copy)
       func download(_ add: (Bytes) throws -> Void) throws {
         var offset: UInt64 = 0
         while offset < head.bytes {
-          let piece = try NodeRequestClient.piece(ofCopy: id, from: offset, at: ip, seconds: patience)
-          guard UInt64(piece.count) <= head.bytes - offset else { throw NodeError.unreadable(ip) }
+          let piece = try copy.chunk(from: offset, seconds: patience)
           try add(piece)
           offset += UInt64(piece.count)
           line.tell("\(offset) of \(head.bytes) bytes")
@@ -98,44 +95,17 @@ extension SnapshotCommand {
       if isPiped { StandardError.write(summary) } else { print(summary) }
     }
 
-    private func head(_ fields: JSONValue) throws -> SnapshotFile.Head {
+    private func head(of copy: SnapshotDownload) throws -> SnapshotFile.Head {
+      let (fields, bytes) = (copy.fields, copy.bytes)
       guard let id = fields["id"]?.string, let fingerprint = UInt64(id, radix: 16),
-        let bytes = fields["bytes"]?.integer(), bytes <= Snapshot.bytesMax,
+        bytes <= Snapshot.bytesMax,
         let index = fields["index"]?.integer(),
         let term = fields["term"]?.integer(), let cluster = fields["cluster"].flatMap(ClusterID.init(json:))
-      else { throw NodeError.unreadable(ip) }
+      else { throw NodeError.unreadable(copy.address) }
       return SnapshotFile.Head(
         last: EntryID(term: Term(term), index: LogIndex(index)), cluster: cluster,
         bytes: bytes,
         fingerprint: fingerprint, takenAt: Timestamp.now.sinceEpoch)
     }
-  }
-}
-
-extension NodeRequestClient {
-  /// Has a node make a copy of its data.
-  static func takeCopy(at address: String, seconds: Int, isStale: Bool = false) throws(NodeError) -> NodeReply
-  {
-    do throws(NodeError) {
-      return try askOnce(
-        NodeRequest("snapshot", [("consistency", isStale ? "stale" : nil)]), at: address, seconds: seconds)
-    } catch {
-      guard case .refused(let failure) = error, failure.code == "busy" else { throw error }
-      throw .notInTime(
-        "\(address) is busy. A node keeps at most two snapshots for download, each for a minute after it was read; "
-          + "try again then, or name another node in --ip")
-    }
-  }
-
-  /// Returns the bytes of a copy that follow an offset, at least one.
-  static func piece(ofCopy id: String, from offset: UInt64, at address: String, seconds: Int) throws -> Bytes
-  {
-    var request = NodeRequest("snapshot", [("id", id)])
-    request.add("offset", offset)
-    let text = try askOnce(request, at: address, seconds: seconds).fields["data"]?["piece"]?.string
-    guard let text, let piece = Bytes(base64: text.utf8), !piece.isEmpty else {
-      throw NodeError.unreadable(address)
-    }
-    return piece
   }
 }

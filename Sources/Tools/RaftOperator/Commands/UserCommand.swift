@@ -125,8 +125,7 @@ struct UserCommand: ParsableCommand {
     func perform() throws {
       guard name == "default" else {
         if !force { try expectNothingOpens() }
-        let reply = try node.ask(
-          NodeRequest("user", [("action", "remove"), ("user", name)]), isRepeatable: false)
+        let reply = try node.ask(NodeRequest("user", [("action", "remove"), ("user", name)]))
         return node.show(reply, "\(name) was removed")
       }
       node.show(try node.ask(UserCommand.change(name, ["off"])), "default is off: all clients have to log in")

@@ -179,7 +179,7 @@ struct DeleteCommand: OperatorCommand {
     if !texts.isEmpty {
       var request = NodeRequest("batch", [("namespace", namespace)])
       request.add("ops", texts.map { JSONValue(["type": "delete", "key": $0]) })
-      _ = try node.ask(request, isRepeatable: false)
+      _ = try node.ask(request)
     }
     if !others.isEmpty { _ = try ClientConnectionSettings(node, namespace: namespace).command("DEL", others) }
     return texts.count + others.count

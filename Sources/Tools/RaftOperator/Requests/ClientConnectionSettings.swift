@@ -39,8 +39,7 @@ struct ClientConnectionSettings: Sendable {
   /// Runs a Redis command, for keys and values that JSON can't hold.
   func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
     var patient = self
-    let first = NodeRequestClient.chooseNode(of: addresses, seconds: 1)
-    patient.addresses = [first] + addresses.filter { $0 != first }
+    patient.addresses = try NodeRequestClient.bestFirst(addresses)
     patient.options.learnsMembers = false
     // Each node gets all of `--patience`, as for a JSON request, because a long value takes its time.
     patient.options.failoverTimeout = options.timeout

@@ -34,13 +34,22 @@ package struct NodeRequest: Sendable {
   /// The namespace of a request for data.
   var namespace: String? { NodeReply(writer.bytes)?["namespace"]?.string }
 
-  static let status = NodeRequest("status")
-
-  static var ping: NodeRequest {
-    var request = NodeRequest("ping")
-    request.logsIn = false
-    return request
+  /// Whether the request changes nothing that a client sees, so that another node may get it although it may have run. Even a
+  /// change that looks idempotent isn't: its second copy would undo what someone else has done after the first.
+  var isRepeatable: Bool {
+    guard let fields = NodeReply(writer.bytes) else { return false }
+    let action = fields["action"]?.string
+    return switch fields["type"]?.string {
+    case "status", "get", "scan", "namespaces", "session", "verify": true
+    case "config": fields["value"] == nil
+    case "backup": action == nil || action == "test"
+    case "user": action == "list"
+    case "namespace": action == "show"
+    default: false
+    }
   }
+
+  static let status = NodeRequest("status")
 }
 
 /// The error with which a node answers a request.

@@ -17,31 +17,37 @@ extension NodeRequestClient {
   }
 
   /// Calls `attempt` as a `RequestFailoverState` directs, but at most once for each node, because a person or a script waits for the result.
+  ///
+  /// Every subcommand chooses its node here. A node that can't serve comes last, and is asked only if all others fail.
   package static func withNode<Value>(
     among nodes: inout NodeSelector, _ failover: inout RequestFailoverState,
     _ attempt: (String) throws(NodeError) -> Value
   ) throws(NodeError) -> Value {
-    var (untried, alternatives, errors) = (nodes.all, nodes.count, [NodeError]())
-    while !untried.isEmpty {
+    var (untried, errors) = (nodes.all, [NodeError]())
+    var greeted: [String: NodeFitness] = [:]
+    func fitness(_ address: String) -> NodeFitness { greeted[address] ?? .serving }
+    while let best = untried.min(by: { fitness($0) < fitness($1) }) {
       let address = nodes.current
-      alternatives -= 1
-      // A node that is new to this client must answer a greeting, or else it comes last. Otherwise, a write could get stuck at
-      // a frozen node, and run long after its command has ended.
-      guard untried.contains(address), nodes.isProven || alternatives <= 0 || !isSilent(address) else {
+      if !nodes.isProven, untried.count > 1, untried.contains(address), greeted[address] == nil {
+        greeted[address] = try NodeFitness(of: address)
+        continue
+      }
+      guard untried.contains(address), fitness(address) == .serving || address == best else {
         nodes.leave(address)
         continue
       }
       untried.removeAll { $0 == address }
       do throws(NodeError) {
         let value = try attempt(address)
-        nodes.noteSuccess()
+        // A command that waits must not stay with such a node once a better one is back.
+        if fitness(address) != .outsideCluster { nodes.noteSuccess() }
         return value
       } catch {
-        nodes.isProven = if case .refused = error { true } else { false }
+        nodes.isProven = if case .refused = error { fitness(address) != .outsideCluster } else { false }
         guard let cause = error.cause else { throw error }
         failover.note(cause)
         switch (failover.step(after: cause, at: address, among: &nodes), error) {
-        case (.retry, _): errors.append(error)
+        case (.retry, _): if !errors.contains(error) { errors.append(error) }
         case (.outcomeUnknown, .unreachable): throw error.inDoubt
         default: throw error
         }
@@ -50,12 +56,11 @@ extension NodeRequestClient {
     throw errors.count == 1 ? errors[0] : errors.first(where: \.isDecisive) ?? .nobody(errors)
   }
 
-  private static func isSilent(_ address: String) -> Bool {
-    do throws(NodeError) { _ = try askOnce(.ping, at: address, seconds: 1) } catch {
-      guard case .unreachable(_, let obstacle) = error else { return false }
-      return obstacle == .silent(seconds: 1) || obstacle == .noConnection(seconds: 1)
-    }
-    return false
+  /// Returns the nodes of a list in the order in which to try them, for a client that fails over by itself.
+  static func bestFirst(_ addresses: [String]) throws(NodeError) -> [String] {
+    var failover = RequestFailoverState(isRepeatable: true)
+    let best = try withNode(of: addresses, &failover) { (address: String) throws(NodeError) in address }
+    return [best] + addresses.filter { $0 != best }
   }
 }
 

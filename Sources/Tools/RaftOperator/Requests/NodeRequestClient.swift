@@ -30,17 +30,6 @@ package enum NodeRequestClient {
     }
   }
 
-  /// Returns a node that answers, for work that must stay with one. If none does, that work gets the error of the first.
-  static func chooseNode(of addresses: [String], seconds: Int) -> String {
-    guard addresses.count > 1 else { return addresses.first ?? "" }
-    var failover = RequestFailoverState(isRepeatable: true)
-    let chosen = try? withNode(of: addresses, &failover) { (address: String) throws(NodeError) -> String in
-      _ = try askOnce(.ping, at: address, seconds: seconds)
-      return address
-    }
-    return chosen ?? addresses[0]
-  }
-
   private static func ask(_ request: NodeRequest, at address: String, seconds: Int) throws(NodeError)
     -> NodeReply
   {

@@ -29,10 +29,7 @@ struct SiteCommand: ParsableCommand {
     @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
-      var view = try SiteCommand.view(node)
-      if view.isFenced {
-        view = ClusterProbe.unfenced(among: node.addresses, seconds: node.patience)?.view ?? view
-      }
+      let view = try SiteCommand.view(node)
       // Its table would show the sites as they were before the failover.
       if view.isFenced { try SiteCommand.refuse(stranded: [view.address], in: view) }
       print(node.json ? JSONLine.text(["sites": view.sites]) : view.siteTable)

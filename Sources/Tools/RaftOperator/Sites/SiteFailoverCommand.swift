@@ -83,13 +83,15 @@ extension SiteCommand {
   /// It asks all addresses at once, because those of a lost region come first in most shells, and never answer.
   static func node(of site: String, _ node: NodeConnectionOptions) throws(NodeError) -> String {
     func belongs(_ view: NodeStatus) -> Bool { view.clusterID != nil && view.ownSite == site }
-    var findings = ClusterProbe.views(of: node.addresses, seconds: min(node.patience, 5), until: belongs)
+    func serves(_ view: NodeStatus) -> Bool { belongs(view) && NodeFitness(view) == .serving }
+    var findings = ClusterProbe.views(of: node.addresses, seconds: min(node.patience, 5), until: serves)
     let known = findings.compactMap(\.view).first { !$0.members.isEmpty }
     if let known, !findings.compactMap(\.view).contains(where: belongs) {
       let addresses = known.sites.first { $0.name == site }?.addresses
       guard let addresses else { throw .senseless(known.description(ofUnknownSite: site)) }
-      findings = ClusterProbe.views(of: addresses, seconds: min(node.patience, 5), until: belongs)
+      findings = ClusterProbe.views(of: addresses, seconds: min(node.patience, 5), until: serves)
     }
+    if let best = findings.first(where: { $0.view.map(serves) == true }) { return best.address }
     for finding in findings {
       if let view = finding.view, belongs(view) { return finding.address }
       if case .failure(.refused(let failure)) = finding.result { throw .refused(failure) }
