@@ -6,20 +6,27 @@ struct SitesSubcommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "sites",
     abstract:
-      "Runs sites of whole nodes through troubles, switches, failovers and splits. Ends with status 1 if a rule was broken.",
+      "Runs sites of whole nodes through troubles, switches, failovers, splits, and chains of them. Ends with status 1 if a rule was broken.",
     discussion: "See Docs/internals/simulation.md.")
 
   @OptionGroup var series: SequentialSeedRunner
   @Option(help: "Run only this part of each seed.") var only: Part?
 
-  enum Part: String, CaseIterable, ExpressibleByArgument { case switches, failovers, splits }
+  enum Part: String, CaseIterable, ExpressibleByArgument { case switches, failovers, splits, chains }
 
   func run() throws {
     var incidents: [SitePlan.Incident] = []
     var (operations, snapshots) = (0, 0)
     var failovers: [(plan: FailoverPlan, outcome: FailoverReport.Outcome)] = []
     var splits: [(plan: SplitPlan, outcome: SplitReport.Outcome)] = []
+    var steps: [ChainPlan.Step] = []
     let result = series.run("sites") { seed, log in
+      if only ?? .chains == .chains {
+        let report = ChainSimulation.run(ChainPlan(seed: seed), log: log)
+        steps += report.steps
+        operations += report.operations
+        if only == .chains || !report.violations.isEmpty { return report.violations.first }
+      }
       if only ?? .splits == .splits {
         let plan = SplitPlan(seed: seed)
         let report = SplitSimulation.run(plan, log: log)
@@ -54,6 +61,7 @@ struct SitesSubcommand: ParsableCommand {
     for outcome in SplitReport.Outcome.allCases {
       print("\(outcome.rawValue): \(splits.count { $0.outcome == outcome })")
     }
+    for step in ChainPlan.Step.allCases { print("\(step.rawValue) in chains: \(steps.count { $0 == step })") }
     print("checked operations: \(operations), installed snapshots: \(snapshots)")
     print(result.summary)
     if result.hasFailed { throw ExitCode(1) }

@@ -1,56 +1,16 @@
 import RaftCore
-import RaftJSON
-import RaftKVMachine
 import RaftServer
-import RaftText
 
 /// Compares what clients were told during a disaster with the data that is left.
 struct FailoverJudge {
   let world: DisasterWorld
 
-  private var cluster: SimulatedCluster { world.cluster }
   private var workload: SiteWorkload { world.workload }
-
-  /// Returns the lost writes that the fenced nodes list; nil if they say that their logs no longer hold all of them.
-  func readLostWrites() -> Set<Int>? {
-    var writes: Set<Int> = []
-    for host in world.members where cluster.status(of: host)?.isFenced == true {
-      let data = world.ask("lost", world.site(of: host), at: host)?["data"]
-      guard let shared = data?["shared"].flatMap(UInt64.init(json:)),
-        let last = data?["last"].flatMap(UInt64.init(json:)),
-        let texts = data?["entries"].flatMap([String].init(json:))
-      else {
-        world.fail("a fenced node doesn't list its lost writes: node \(host)")
-        continue
-      }
-      guard UInt64(texts.count) >= last - min(shared, last) else { return nil }
-      for text in texts {
-        guard
-          case .payload(let payload)? = Bytes(base64: text.utf8).flatMap({ try? Entry<Bytes>(decoding: $0) })?
-            .content,
-          var batch = try? WriteBatchReader(payload)
-        else { continue }
-        while var operation = try? batch.next() {
-          if let write = (try? KeyValueCommand(from: &operation.command)).flatMap(SiteWorkload.write) {
-            writes.insert(write)
-          }
-        }
-      }
-    }
-    return writes
-  }
 
   /// Returns the number of acknowledged writes that are lost.
   func judge(listed: Set<Int>?) -> Int {
-    guard case .array(let items)? = cluster.call("LRANGE", "list", "0", "-1", at: 0) else {
-      world.fail("the reunited cluster doesn't serve")
-      return 0
-    }
-    let list = items.compactMap {
-      if case .bulk(let text) = $0 { Int(String(decoding: text, as: UTF8.self)) } else { nil }
-    }
+    guard let list = world.readList(at: 0) else { return 0 }
     let kept = Set(list)
-    if kept.count != list.count { world.fail("a write has run twice") }
     checkPrefix(list, kept)
     let lost = workload.successes.filter { $0.write.map(kept.contains) == false }
     if let write = lost.first(where: { world.fork == nil || $0.cluster != workload.firstCluster }) {

@@ -263,7 +263,7 @@ package final class FailoverSimulation {
   private func reunite() {
     cluster.isolate([])
     let judge = FailoverJudge(world: world)
-    let listed = world.fork.map { _ in judge.readLostWrites() }
+    let listed = world.fork.map { _ in world.readLostWrites() }
     for _ in 0..<2 {
       for host in world.members where cluster.status(of: host)?.isStranded == true { world.renew(host) }
       world.pass(2_000)

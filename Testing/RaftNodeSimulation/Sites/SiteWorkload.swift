@@ -24,6 +24,8 @@ final class SiteWorkload: @unchecked Sendable {
   /// The host that each write was sent to.
   private(set) var hostOfWrite: [Int] = []
   private(set) var firstCluster: ClusterID?
+  /// The size of a value that some writes store besides, so that they travel in parts; 0 for none.
+  var paddingBytes = 0
   var isWorking = false { didSet { if isWorking, !oldValue { sendLater() } } }
   /// Requests still end while the cluster is torn down.
   private weak var cluster: SimulatedCluster?
@@ -86,8 +88,17 @@ final class SiteWorkload: @unchecked Sendable {
       }
     }
     hostOfWrite.append(host)
-    let call = KeyValueCall(
-      namespace: Bytes("default".utf8), arguments: ["RPUSH", "list", "\(write)"].map { Bytes($0.utf8) })
-    replica.propose(.run([call]), within: 1_500) { end((try? $0.get()) != nil) }
+    var commands = [["RPUSH", "list", "\(write)"]]
+    if paddingBytes > 0, random.oneIn(10) {
+      commands.append(["SET", "padding", String(repeating: "x", count: paddingBytes)])
+    }
+    let calls = commands.map {
+      KeyValueCall(namespace: Bytes("default".utf8), arguments: $0.map { Bytes($0.utf8) })
+    }
+    replica.propose(.run(calls), within: 1_500) {
+      // A namespace that a split has frozen or closed answers with an error.
+      guard case .success(.replies(let replies)) = $0, case .integer? = replies.first else { return }
+      end(true)
+    }
   }
 }

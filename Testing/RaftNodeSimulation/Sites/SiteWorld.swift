@@ -14,8 +14,10 @@ class SiteWorld {
   /// The nodes that should be members.
   var members: [Int]
   private(set) var lastFailoverRequest = 0
+  /// Changes the options of each node that is set up from now on.
+  var adjust: (inout ReplicaOptions) -> Void = { _ in }
   private let usesLeases: Bool
-  private let hasShortLog: Bool
+  let hasShortLog: Bool
 
   init(
     seed: UInt64, east: [Int], spares: [Int] = [], usesLeases: Bool, hasShortLog: Bool,
@@ -52,7 +54,7 @@ class SiteWorld {
 
   private func configure(_ host: Int, joining others: [Int], replacing predecessor: NodeID? = nil) {
     let (site, addresses) = (site(of: host), others.map(cluster.address))
-    cluster.machines[host].configure = { [usesLeases, hasShortLog] options in
+    cluster.machines[host].configure = { [usesLeases, hasShortLog, adjust] options in
       (options.site, options.joinAddresses, options.predecessor) = (site, addresses, predecessor)
       (options.foundsWithLeaseReads, options.settleMilliseconds) = (usesLeases, 500)
       options.checks = StateCheckOptions()
@@ -60,14 +62,15 @@ class SiteWorld {
       if hasShortLog {
         (options.retainedEntries, options.logEntriesMax, options.snapshotEntries) = (5, 40, 60)
       }
+      adjust(&options)
     }
   }
 
   /// Starts a node with an empty volume, as after it has moved its data aside.
-  func renew(_ host: Int, joining others: [Int]? = nil) {
+  func renew(_ host: Int, joining others: [Int]? = nil, hasDisk: Bool = true) {
     configure(host, joining: others ?? members, replacing: cluster.status(of: host)?.id)
     cluster.crash([host])
-    cluster.emptyVolume(of: host)
+    if hasDisk { cluster.emptyVolume(of: host) } else { cluster.machines[host].disk = nil }
     cluster.start([host])
     if !members.contains(host) { members.append(host) }
   }
@@ -127,6 +130,23 @@ class SiteWorld {
   }
 
   func look() {}
+
+  /// Returns the node among some that leads in the highest term.
+  func leader(among hosts: [Int]) -> Int? {
+    hosts.filter { cluster.status(of: $0)?.role == .leader }
+      .max { (cluster.status(of: $0)?.term ?? .zero) < (cluster.status(of: $1)?.term ?? .zero) }
+  }
+
+  /// Lets time pass until a condition holds. Returns whether it does.
+  @discardableResult
+  func wait(atMost milliseconds: Int, step: Int = 50, until isDone: () -> Bool) -> Bool {
+    let end = cluster.now + milliseconds
+    while isSound, !isDone() {
+      guard cluster.now < end else { return false }
+      pass(step)
+    }
+    return true
+  }
 
   /// Waits until all nodes are members of one cluster, and up to date.
   func settle() {

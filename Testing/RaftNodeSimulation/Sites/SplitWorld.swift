@@ -25,21 +25,4 @@ final class SplitWorld: SiteWorld {
       child = status.clusterID
     }
   }
-
-  /// Returns the node among some that leads in the highest term.
-  func leader(among hosts: [Int]) -> Int? {
-    hosts.filter { cluster.status(of: $0)?.role == .leader }
-      .max { (cluster.status(of: $0)?.term ?? .zero) < (cluster.status(of: $1)?.term ?? .zero) }
-  }
-
-  /// Lets time pass until a condition holds. Returns whether it does.
-  @discardableResult
-  func wait(atMost milliseconds: Int, step: Int = 50, until isDone: () -> Bool) -> Bool {
-    let end = cluster.now + milliseconds
-    while isSound, !isDone() {
-      guard cluster.now < end else { return false }
-      pass(step)
-    }
-    return true
-  }
 }

@@ -19,7 +19,9 @@ final class SimulatedProcess: @unchecked Sendable {
   private(set) var isEnding = false
   private(set) var hasStopped = false
   /// The answer to the last ``askForStatus()``.
-  private(set) var status: NodeStatus?
+  private(set) var status: NodeStatus? { didSet { statusTime = timeline.calendar } }
+  /// The true time of that answer, in milliseconds since 1970.
+  private(set) var statusTime = 0
   private let timeline: SimulationTimeline
   private var disk: SimulatedDisk?
   private let audit: NodeActionChecker?

@@ -9,19 +9,17 @@ import RaftText
 /// The writes in the log of a fenced site that the cluster after the failover lacks.
 ///
 /// They come from the node with the newest log. Among a majority of the site, that has every write that was acknowledged.
-struct LostWrites {
+package struct LostWrites {
+  /// Returns the `data` of a node's answer to the action `lost`.
+  package typealias Source = (_ address: String, _ after: UInt64) throws(NodeError) -> JSONValue?
+
   private struct Page {
     let address: String
     let shared: UInt64
     let last: EntryID
     let entries: [Entry<Bytes>]
 
-    init(at address: String, after index: UInt64, site: String = Member.defaultSite, seconds: Int)
-      throws(NodeError)
-    {
-      var request = NodeRequest("site", [("action", "lost"), ("site", site)])
-      request.add("after", index)
-      let data = try NodeRequestClient.askOnce(request, at: address, seconds: seconds).fields["data"]
+    init(_ data: JSONValue?, of address: String) throws(NodeError) {
       guard let shared = data?["shared"].flatMap(UInt64.init(json:)),
         let end = data?["last"].flatMap(UInt64.init(json:)),
         let term = data?["last_term"].flatMap(UInt64.init(json:)),
@@ -34,30 +32,47 @@ struct LostWrites {
   }
 
   private let first: Page
-  private let seconds: Int
+  private let source: Source
   /// The file; nil if there are no writes.
   private var path: String?
   private var count = 0
 
   /// Returns nil if there are no addresses.
   init?(at addresses: [String], seconds: Int) throws(NodeError) {
+    try self.init(at: addresses) { (address, index) throws(NodeError) in
+      var request = NodeRequest("site", [("action", "lost"), ("site", Member.defaultSite)])
+      request.add("after", index)
+      return try NodeRequestClient.askOnce(request, at: address, seconds: seconds).fields["data"]
+    }
+  }
+
+  package init?(at addresses: [String], from source: @escaping Source) throws(NodeError) {
     var pages: [Page] = []
-    for address in addresses { pages.append(try Page(at: address, after: 0, seconds: seconds)) }
+    for address in addresses { pages.append(try Page(try source(address, 0), of: address)) }
     // Among equal logs, the one that reaches back furthest.
     func start(_ page: Page) -> LogIndex { page.entries.first?.id.index ?? page.last.index }
     guard let best = pages.max(by: { ($0.last, start($1)) < ($1.last, start($0)) }) else { return nil }
-    (first, self.seconds) = (best, seconds)
+    (first, self.source) = (best, source)
   }
 
   /// The lost entries that the log no longer holds.
-  private var gap: ClosedRange<UInt64>? {
+  package var gap: ClosedRange<UInt64>? {
     let end = first.entries.first.map { $0.id.index.rawValue - 1 } ?? first.last.index.rawValue
     return end > first.shared ? first.shared + 1...end : nil
   }
 
+  /// Calls `body` with the line of each entry that has writes.
+  package func forEachLine(_ body: (String) throws -> Void) throws {
+    var page = first
+    while let last = page.entries.last {
+      try page.entries.compactMap(TruncatedCommandsFile.line(ofWritesIn:)).forEach(body)
+      page = try Page(try source(first.address, last.id.index.rawValue), of: first.address)
+    }
+  }
+
   /// Writes the file durably. An earlier one stays, because it may be from a node with a longer log.
   func saving(as name: String) throws -> LostWrites {
-    var (saved, page) = (self, first)
+    var saved = self
     let free = ([name] + (2...1_000).map { "\(name).\($0)" }).first { access($0, F_OK) != 0 } ?? name
     var file: SequentialFileWriter?
     do throws(StoreError) {
@@ -66,16 +81,13 @@ struct LostWrites {
       throw UsageError("the list of lost writes cannot be saved, so choose another --report: \(error)")
     }
     defer { if name != "-" { unlink("\(free).new") } }
-    while let last = page.entries.last {
-      for line in page.entries.compactMap(TruncatedCommandsFile.line(ofWritesIn:)) {
-        if let file {
-          try file.append(ArraySlice((line + "\n").utf8))
-        } else {
-          try StandardOutput.write(Bytes((line + "\n").utf8))
-        }
-        saved.count += 1
+    try forEachLine { line in
+      if let file {
+        try file.append(ArraySlice((line + "\n").utf8))
+      } else {
+        try StandardOutput.write(Bytes((line + "\n").utf8))
       }
-      page = try Page(at: first.address, after: last.id.index.rawValue, seconds: seconds)
+      saved.count += 1
     }
     if saved.count > 0, let file {
       try file.finish(as: free, needsDirectorySync: false)
