@@ -131,6 +131,3 @@ public struct ApplyContext: Hashable, Sendable {
     self.level = level
   }
 }
-
-/// A machine whose commands take so long to decode that a node keeps them after it has checked them.
-package protocol MachineWithCommandCache {}

@@ -8,19 +8,30 @@ public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, Cust
   public let value: any TypedCommand<State>
 
   /// Wraps a command.
-  public init(_ value: some TypedCommand<State>) { self.value = value }
+  @inlinable public init(_ value: some TypedCommand<State>) { self.value = value }
 
   public var description: String { "\(value)" }
 
   package var nameForOperators: String { type(of: value).name }
 
   public func encode(to encoder: any Encoder) throws {
-    try type(of: value).checkListing()
+    let type = type(of: value)
+    try type.checkListing()
+    if let root = CodableByteEncoder.root(encoder, of: Self.self) {
+      return try root.encode(value, asOnlyField: type.name)
+    }
     var fields = encoder.container(keyedBy: IndexCodingKey.self)
-    try fields.encode(value, forKey: IndexCodingKey(stringValue: type(of: value).name))
+    try fields.encode(value, forKey: IndexCodingKey(stringValue: type.name))
   }
 
   public init(from decoder: any Decoder) throws {
+    if let root = CodableByteDecoder.root(decoder, of: Self.self), let field = root.onlyField(),
+      let type = State.commandType(named: field.name)
+    {
+      root.enter(field)
+      self = try type.command(from: root)
+      return
+    }
     let fields = try decoder.container(keyedBy: IndexCodingKey.self)
     self = try State.command(namedIn: fields).command(in: fields)
   }
@@ -32,22 +43,21 @@ extension AnyTypedCommand: CompositeCommandType {
 
 /// The reply or the refusal of any command of a ``TypedStateMachine``.
 public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, CustomStringConvertible {
-  private let name: String
-  private let stored: any Encodable & Sendable & CustomStringConvertible
+  @usableFromInline let stored: any StoredCommandResult
 
-  fileprivate init<Command: TypedCommand>(_ stored: CodableCommandResult<Command>) {
-    name = Command.name
-    self.stored = stored
-  }
+  @inlinable init<Command: TypedCommand>(_ stored: CodableCommandResult<Command>) { self.stored = stored }
 
   /// Returns the reply or the refusal; nil if it belongs to another type of command.
+  @inlinable
   public func result<Command: TypedCommand<State>>(of type: Command.Type) -> Result<
     Command.Reply, Command.Failure
   >? {
-    (stored as? CodableCommandResult<Command>)?.result
+    guard Swift.type(of: stored) == CodableCommandResult<Command>.self else { return nil }
+    return reinterpret(stored, as: CodableCommandResult<Command>.self).result
   }
 
   /// Returns the reply to a command of a type, or throws its refusal.
+  @inlinable
   package func reply<Command: TypedCommand<State>>(to type: Command.Type) throws -> Command.Reply {
     guard let result = result(of: type) else { throw ReplicaError.unknown(.unreadable) }
     return try result.get()
@@ -57,7 +67,7 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
 
   public func encode(to encoder: any Encoder) throws {
     var fields = encoder.container(keyedBy: IndexCodingKey.self)
-    try fields.encode(stored, forKey: IndexCodingKey(stringValue: name))
+    try fields.encode(stored, forKey: IndexCodingKey(stringValue: stored.name))
   }
 
   public init(from decoder: any Decoder) throws {
@@ -66,13 +76,28 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   }
 }
 
-private struct CodableCommandResult<Command: TypedCommand>: Codable, Sendable, CustomStringConvertible {
-  let result: Result<Command.Reply, Command.Failure>
+@usableFromInline
+protocol StoredCommandResult: Encodable, Sendable, CustomStringConvertible {
+  /// The name of the command.
+  var name: String { get }
+}
 
-  init(_ result: Result<Command.Reply, Command.Failure>) { self.result = result }
-  init(from decoder: any Decoder) throws { result = try CodableOutcomeWrapper(from: decoder).value }
-  func encode(to encoder: any Encoder) throws { try CodableOutcomeWrapper(result).encode(to: encoder) }
-  var description: String { "\(result)" }
+@usableFromInline
+struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodable {
+  @usableFromInline let result: Result<Command.Reply, Command.Failure>
+
+  @inlinable init(_ result: Result<Command.Reply, Command.Failure>) { self.result = result }
+
+  @usableFromInline init(from decoder: any Decoder) throws {
+    result = try CodableOutcomeWrapper(from: decoder).value
+  }
+
+  @usableFromInline func encode(to encoder: any Encoder) throws {
+    try CodableOutcomeWrapper(result).encode(to: encoder)
+  }
+
+  @usableFromInline var name: String { Command.name }
+  @usableFromInline var description: String { "\(result)" }
 }
 
 extension TypedStateMachine {
@@ -80,7 +105,7 @@ extension TypedStateMachine {
     -> any TypedCommand<Self>.Type
   {
     let names = fields.allKeys.map(\.stringValue)
-    if names.count == 1, let command = commands.first(where: { $0.name == names[0] }) { return command }
+    if names.count == 1, let command = commandType(named: names[0]) { return command }
     let reason =
       "\(Self.self).commands has no command with the name '\(names.prefix(3).joined(separator: ", "))'"
     throw DecodingError.dataCorrupted(.init(codingPath: fields.codingPath, debugDescription: reason))
@@ -89,12 +114,18 @@ extension TypedStateMachine {
 
 // The steps that need the type of the command.
 extension TypedCommand {
-  func reply(applyingTo state: inout State, at context: ApplyContext) -> AnyTypedReply<State> {
+  @_documentation(visibility: package)
+  @inlinable
+  public func reply(applyingTo state: inout State, at context: ApplyContext) -> AnyTypedReply<State> {
     do throws(Failure) {
       return AnyTypedReply(CodableCommandResult<Self>(.success(try apply(to: &state, at: context))))
     } catch {
       return AnyTypedReply(CodableCommandResult<Self>(.failure(error)))
     }
+  }
+
+  fileprivate static func command(from decoder: CodableByteDecoder) throws -> AnyTypedCommand<State> {
+    AnyTypedCommand(try decoder.decode(Self.self))
   }
 
   fileprivate static func command(in fields: KeyedDecodingContainer<IndexCodingKey>) throws

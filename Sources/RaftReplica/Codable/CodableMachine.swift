@@ -101,16 +101,13 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   }
 }
 
-extension CodableMachine: MachineWithCommandCache {}
-
 /// The bytes of `Codable` values in logs and snapshots.
 private enum CodableValueCodec {
   /// Writes a value. If it can't be encoded, writes bytes that can't be read, so a command never enters the log.
   static func write(_ value: some Encodable, into writer: inout ByteWriter) {
-    guard let coded = try? CodableValueTree(encoding: value) else {
-      return writer.writeRaw(CodableValueTree.unreadable)
+    do { try CodableByteEncoder.write(value, into: &writer) } catch {
+      writer.writeRaw(CodableValueTree.unreadable)
     }
-    coded.write(into: &writer)
   }
 
   static func read<Value: Decodable>(
@@ -118,7 +115,10 @@ private enum CodableValueCodec {
     in attempt: inout SharedDecodingState?
   ) throws(MalformedBytes) -> Value {
     let start = reader.offset
-    return try decode(type, from: try CodableValueTree(from: &reader, depth: depth), at: start, in: &attempt)
+    let coded = try CodedBytes(from: &reader, depth: depth)
+    do { return try coded.decodeEarlier(type, in: &attempt) } catch {
+      throw fault(error, of: type, at: start)
+    }
   }
 
   static func decode<Value: Decodable>(

@@ -1,7 +1,7 @@
 import RaftCore
 
 extension CodableValueTree {
-  /// Encodes a value.
+  /// Encodes a value. If only its bytes are needed, ``CodableByteEncoder/write(_:into:)`` is much faster.
   ///
   /// - Throws: Whatever the value's `encode(to:)` throws.
   package init(encoding value: some Encodable) throws {

@@ -32,18 +32,6 @@ package enum CodableValueTree: Hashable, Sendable {
     default: nil
     }
   }
-
-  /// The kind of value, for errors.
-  var kind: String {
-    switch self {
-    case .null: "null"
-    case .bool: "a Boolean"
-    case .negative, .natural, .double: "a number"
-    case .string: "a string"
-    case .bytes, .list: "a list"
-    case .fields: "an object"
-    }
-  }
 }
 
 // MARK: - Bytes
@@ -54,26 +42,48 @@ extension CodableValueTree {
   enum Tag: UInt8 {
     case null = 1
     case no, yes, negative, natural, double, string, bytes, list, fields
+
+    /// The kind of value, for errors.
+    var kind: String {
+      switch self {
+      case .null: "null"
+      case .no, .yes: "a Boolean"
+      case .negative, .natural, .double: "a number"
+      case .string: "a string"
+      case .bytes, .list: "a list"
+      case .fields: "an object"
+      }
+    }
   }
+
+  var tag: Tag {
+    switch self {
+    case .null: .null
+    case .bool(let value): value ? .yes : .no
+    case .negative: .negative
+    case .natural: .natural
+    case .double: .double
+    case .string: .string
+    case .bytes: .bytes
+    case .list: .list
+    case .fields: .fields
+    }
+  }
+
+  var kind: String { tag.kind }
 
   /// Bytes that no reader accepts. They stand for a value that couldn't be encoded.
   static let unreadable: Bytes = [0]
 
-  /// The number of elements for which a reader makes room before it has seen them.
-  private static let reservedMax = 16
-
   func write(into writer: inout ByteWriter) {
     switch self {
-    case .null: writer.write(Tag.null.rawValue)
-    case .bool(let value): writer.write((value ? Tag.yes : .no).rawValue)
+    case .null, .bool: writer.write(tag.rawValue)
     case .negative(let value): Self.write(.negative, UInt64(~value), into: &writer)
     case .natural(let value): Self.write(.natural, value, into: &writer)
     case .double(let value):
       writer.write(Tag.double.rawValue)
       writer.write(value.bitPattern)
-    case .string(let text):
-      Self.write(.string, UInt64(text.utf8.count), into: &writer)
-      writer.bytes.append(contentsOf: text.utf8)
+    case .string(let text): Self.write(text, into: &writer)
     case .bytes(let bytes):
       Self.write(.bytes, UInt64(bytes.count), into: &writer)
       writer.writeRaw(bytes)
@@ -83,91 +93,68 @@ extension CodableValueTree {
     case .fields(let fields):
       Self.write(.fields, UInt64(fields.count), into: &writer)
       for field in fields {
-        CodableValueTree.string(field.name).write(into: &writer)
+        Self.write(field.name, into: &writer)
         field.value.write(into: &writer)
       }
     }
   }
 
+  var bytes: Bytes {
+    var writer = ByteWriter()
+    write(into: &writer)
+    return writer.bytes
+  }
+
   static func write(_ tag: Tag, _ number: UInt64, into writer: inout ByteWriter) {
-    writer.write(tag.rawValue)
+    writer.bytes.append(tag.rawValue)
     var rest = number
     while rest >= 0x80 {
-      writer.write(UInt8(truncatingIfNeeded: rest) | 0x80)
+      writer.bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
       rest >>= 7
     }
-    writer.write(UInt8(rest))
+    writer.bytes.append(UInt8(rest))
+  }
+
+  static func write(_ text: String, into writer: inout ByteWriter) {
+    var text = text
+    text.withUTF8 { bytes in
+      write(.string, UInt64(bytes.count), into: &writer)
+      writer.bytes.append(contentsOf: bytes)
+    }
   }
 
   /// Reads a value with at most `depth` levels of lists and fields.
   init(from reader: inout ByteReader, depth: Int) throws(MalformedBytes) {
-    let start = reader.offset
-    guard let tag = Tag(rawValue: try reader.readUInt8()) else {
-      throw MalformedBytes("no Codable value starts here", offset: start)
+    let coded = try CodedBytes(from: &reader, depth: depth)
+    try self.init(coded.root, in: coded.bytes)
+  }
+
+  /// Reads a value that has been checked.
+  init(_ value: CodedValue, in bytes: ArraySlice<UInt8>) throws(MalformedBytes) {
+    self = try CodedValueScanner.scan(bytes, from: value.start) { scanner throws(MalformedBytes) in
+      try Self(value, &scanner)
     }
-    guard depth > 0 || tag != .list && tag != .fields else {
-      throw MalformedBytes("a Codable value is nested too deeply", offset: start)
-    }
-    switch tag {
+  }
+
+  private init(_ head: CodedValue, _ scanner: inout CodedValueScanner) throws(MalformedBytes) {
+    switch head.tag {
     case .null: self = .null
-    case .no, .yes: self = .bool(tag == .yes)
-    case .negative:
-      guard let complement = Int64(exactly: try Self.number(from: &reader)) else {
-        throw MalformedBytes("a negative integer has more than 64 bits", offset: start)
-      }
-      self = .negative(~complement)
-    case .natural: self = .natural(try Self.number(from: &reader))
-    case .double: self = .double(Double(bitPattern: try reader.readUInt64()))
-    case .string, .bytes:
-      let bytes = try reader.readSlice(try Self.count(from: &reader))
-      self = tag == .bytes ? .bytes(Bytes(bytes)) : .string(String(decoding: bytes, as: UTF8.self))
+    case .no, .yes: self = .bool(head.tag == .yes)
+    case .negative: self = .negative(~Int64(head.number))
+    case .natural: self = .natural(head.number)
+    case .double: self = .double(Double(bitPattern: head.number))
+    case .string: self = .string(scanner.text(of: head))
+    case .bytes: self = .bytes(Bytes(scanner.content(of: head)))
     case .list:
-      let count = try Self.count(from: &reader)
-      var elements: [CodableValueTree] = []
-      elements.reserveCapacity(min(count, Self.reservedMax))
-      for _ in 0..<count {
-        elements.append(try Self(from: &reader, depth: depth - 1))
-      }
-      self = .list(elements)
+      self = .list(
+        try (0..<head.count).map { _ throws(MalformedBytes) in try Self(scanner.head(depth: .max), &scanner) }
+      )
     case .fields:
-      let count = try Self.count(from: &reader)
-      var fields: [Field] = []
-      fields.reserveCapacity(min(count, Self.reservedMax))
-      for _ in 0..<count {
-        guard case .string(let name) = try Self(from: &reader, depth: 0) else {
-          throw MalformedBytes("the name of a field is not a string", offset: reader.offset)
-        }
-        fields.append(Field(name, try Self(from: &reader, depth: depth - 1)))
-      }
-      self = .fields(fields)
+      self = .fields(
+        try (0..<head.count).map { _ throws(MalformedBytes) in
+          let name = try scanner.name()
+          return Field(scanner.text(of: name), try Self(scanner.head(depth: .max), &scanner))
+        })
     }
-  }
-
-  @inline(__always)
-  private static func number(from reader: inout ByteReader) throws(MalformedBytes) -> UInt64 {
-    let first = try reader.readUInt8()
-    return first < 0x80 ? UInt64(first) : try number(after: first, from: &reader)
-  }
-
-  private static func number(after first: UInt8, from reader: inout ByteReader) throws(MalformedBytes)
-    -> UInt64
-  {
-    var number = UInt64(first & 0x7F)
-    for shift in stride(from: 7 as UInt64, to: 64, by: 7) {
-      let byte = try reader.readUInt8()
-      guard shift < 63 || byte < 2 else { break }
-      number |= UInt64(byte & 0x7F) << shift
-      if byte < 0x80 { return number }
-    }
-    throw MalformedBytes("an integer has more than 64 bits", offset: reader.offset)
-  }
-
-  @inline(__always)
-  private static func count(from reader: inout ByteReader) throws(MalformedBytes) -> Int {
-    let count = try number(from: &reader)
-    guard count <= reader.remaining else {
-      throw MalformedBytes("\(count) elements can't fit into the rest", offset: reader.offset)
-    }
-    return Int(count)
   }
 }

@@ -5,7 +5,7 @@ package struct CodingTypeSubstitution: Sendable {
 
   /// Returns the form for a value of a type; nil to keep its own.
   package var encode: (@Sendable (Any.Type, _ own: () -> CodableValueTree) -> CodableValueTree?)?
-  /// Returns a type's own form of what was found at a path; nil if that needs no change.
+  /// Returns a type's own form of what was found at a path; nil if that needs no change. It gets no lists and no fields.
   package var decode:
     (@Sendable (Any.Type, CodableValueTree, _ path: () -> [any CodingKey]) throws -> CodableValueTree?)?
 

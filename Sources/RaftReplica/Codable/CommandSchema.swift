@@ -110,10 +110,4 @@ extension CodableValueTree {
     default: nil
     }
   }
-
-  fileprivate var bytes: Bytes {
-    var writer = ByteWriter()
-    write(into: &writer)
-    return writer.bytes
-  }
 }

@@ -28,6 +28,11 @@ public protocol TypedCommand<State>: Codable, Sendable {
   /// Exists only for replies that can be stored. A constraint on ``Reply`` would exclude `Void`.
   @_documentation(visibility: package)
   static func requireCodableReply()
+
+  /// Applies the command, and wraps its reply or its refusal. As a requirement, it is compiled for each type of command, and
+  /// so looks up no types.
+  @_documentation(visibility: package)
+  func reply(applyingTo state: inout State, at context: ApplyContext) -> AnyTypedReply<State>
 }
 
 extension TypedCommand {
@@ -63,10 +68,22 @@ where Command == AnyTypedCommand<Self>, Outcome == AnyTypedReply<Self> {
   /// All types of commands, in any order. A replica decodes its log with them, so keep a type here for as long as a log
   /// or a backup may hold it.
   static var commands: [any TypedCommand<Self>.Type] { get }
+
+  /// Returns the first of the ``commands`` with a name. As a requirement, it is compiled for each machine, and so looks up no types.
+  @_documentation(visibility: package)
+  static func commandType(named name: String) -> (any TypedCommand<Self>.Type)?
 }
 
 extension TypedStateMachine {
+  @_documentation(visibility: package)
+  @inlinable
+  public static func commandType(named name: String) -> (any TypedCommand<Self>.Type)? {
+    for command in commands where command.name == name { return command }
+    return nil
+  }
+
   /// Lets the command apply itself.
+  @inlinable
   public mutating func apply(_ command: AnyTypedCommand<Self>, at context: ApplyContext) -> AnyTypedReply<
     Self
   > {
@@ -74,6 +91,7 @@ extension TypedStateMachine {
   }
 
   /// Returns the command's ``TypedCommand/minimumMachineVersion``, and at least the version of its type.
+  @inlinable
   public static func version(of command: AnyTypedCommand<Self>) -> Int {
     max(type(of: command.value).version, command.value.minimumMachineVersion)
   }
@@ -95,8 +113,9 @@ extension TypedStateMachine {
 
 extension TypedCommand {
   /// Throws unless the stored name leads back to this type.
+  @usableFromInline
   static func checkListing() throws(ReplicaOptionsError) {
-    if let listed = State.commands.first(where: { $0.name == name }), listed == Self.self { return }
+    if let listed = State.commandType(named: name), listed == Self.self { return }
     throw ReplicaOptionsError(faults: ["\(Self.self) is missing from \(State.self).commands"])
   }
 }

@@ -58,13 +58,11 @@ extension Applier: AnyApplier {
   package var snapshotLabel: SnapshotMachineHeader { SnapshotMachineHeader(of: self) }
 
   package var commandCheck: @Sendable (ByteReader) -> Bool {
-    { [checked] encoded in
+    { encoded in
       var reader = encoded
       do {
-        let command = try Machine.Command(from: &reader)
-        guard reader.remaining == 0 else { return false }
-        checked?.keep(command, from: encoded)
-        return true
+        _ = try Machine.Command(from: &reader)
+        return reader.remaining == 0
       } catch {
         return false
       }

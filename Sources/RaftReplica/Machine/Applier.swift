@@ -38,8 +38,6 @@ package struct Applier<Machine: StateMachine>: Sendable {
   var witness: CrashingCommandRecorder?
   /// The check of outcomes while a job runs; nil if there is none.
   var replayCheck: ReplayDeterminismCheck?
-  /// The commands that are decoded already, which all copies share; nil if decoding is cheap.
-  let checked = Machine.self is any MachineWithCommandCache.Type ? DecodedCommandCache() : nil
 
   /// It is kept so that commands needn't ask the runtime for it.
   private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
@@ -167,9 +165,6 @@ package struct Applier<Machine: StateMachine>: Sendable {
       sessions.close(operation.stamp)
       return .closed
     case .command:
-      if let kept = checked?.take(matching: operation.command) {
-        return try run(kept.command(as: Machine.Command.self), of: operation, as: next, at: index)
-      }
       var reader = operation.command
       let command = try Machine.Command(from: &reader)
       try reader.expectEnd()
@@ -220,12 +215,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
     let command: Machine.Command
     do throws(MalformedBytes) {
       stamp = try IdempotentCommandPrefix(from: &reader)
-      if let kept = checked?.take(matching: reader) {
-        command = kept.command(as: Machine.Command.self)
-      } else {
-        command = try Machine.Command(from: &reader)
-        try reader.expectEnd()
-      }
+      command = try Machine.Command(from: &reader)
+      try reader.expectEnd()
     } catch {
       // The leader can't check a large command, so it must not stop the replicas.
       if operation.kind == .keyedPart { return .unreadable }
