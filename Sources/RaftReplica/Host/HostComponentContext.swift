@@ -47,11 +47,6 @@ final class HostComponentContext {
 
   var isStopped: Bool { shutdown.isStopped }
 
-  /// Returns whether this node has a link to another node of its cluster.
-  func isLinked(_ node: NodeID) -> Bool {
-    linkedPeers.contains { $0.node == node && $0.cluster == identity.cluster }
-  }
-
   // MARK: - Updates from the host
 
   func attach(to host: any HostComponentDelegate) { inputs = host }

@@ -91,7 +91,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let clock: ClusterClockCorrector
   let driverFactory: DriverFactory
   let duplicates: DuplicateNodeDetector
-  let forks: ForkParticipant
+  let forks: ForkShell
   let frameHook: (any PeerFrameHook)?
   let longReads: BackgroundQueryRunner
   private let shedder: LowMemoryHandler
@@ -151,7 +151,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     clock = ClusterClockCorrector(context, machine: machine)
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
     duplicates = DuplicateNodeDetector(context)
-    forks = ForkParticipant(context) { [notable = observers.notable] in notable.send($0) }
+    forks = ForkShell(context) { [notable = observers.notable] in notable.send($0) }
     frameHook = PeerFrameLinks(context: context).makeHook(for: Machine.self)
     longReads = BackgroundQueryRunner(loop: loop, budget: memory.budget)
     shedder = LowMemoryHandler(context, budget: memory.budget)

@@ -11,7 +11,7 @@ final class StatusReporter {
   private let clock: ClusterClockCorrector
   private let health: MemberHealthExchange
   private let duplicates: DuplicateNodeDetector
-  private let forks: ForkParticipant
+  private let forks: ForkShell
   private let safeStop: SafeStopCoordinator
   private let certificates: CertificateMonitor
   private let timeouts: TimeoutTuner
@@ -20,7 +20,7 @@ final class StatusReporter {
     _ context: HostComponentContext, measurements: ReplicaMetricsStorage, disk: DiskQueue,
     space: DiskSpaceMonitor,
     clock: ClusterClockCorrector, health: MemberHealthExchange, duplicates: DuplicateNodeDetector,
-    forks: ForkParticipant, safeStop: SafeStopCoordinator, certificates: CertificateMonitor,
+    forks: ForkShell, safeStop: SafeStopCoordinator, certificates: CertificateMonitor,
     timeouts: TimeoutTuner
   ) {
     self.context = context
