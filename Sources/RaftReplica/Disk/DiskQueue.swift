@@ -36,6 +36,8 @@ final class DiskQueue: @unchecked Sendable {
   let reader: StateHashingThread?
   /// Whether long-running tasks should be aborted.
   private let isClosing = Atomic(false)
+  /// The bytes of all entries that were passed to the store's queue.
+  private let loggedBytes = Atomic(0)
   /// The number of tasks whose handlers haven't run yet, and the action that waits until there are none.
   private var pendingCount = 0
   private var whenIdle: (() -> Void)?
@@ -74,6 +76,7 @@ final class DiskQueue: @unchecked Sendable {
     let isSync = isLogSynced && task.onlyPersists
     let bytes = task.onlyPersists ? task.entries.reduce(0) { $0 + Int($1.bytes) } : Int.max
     let isShort = bytes <= Self.brief.bytes
+    if bytes < .max { loggedBytes.add(bytes, ordering: .relaxed) }
     let (task, begin) = (NoncopyableBox(task), loop.nanoseconds)
     pendingCount += 1
     loop.offload(to: queue, isBrief: isShort && usualNanoseconds < Self.brief.nanoseconds) { [self] in
@@ -132,8 +135,10 @@ final class DiskQueue: @unchecked Sendable {
   }
 
   /// Performs a long-running task, concurrently with other tasks. Calls the handler on the loop.
+  ///
+  /// - Parameter isAwaited: Whether a peer waits for a snapshot, which is then written at full speed.
   func beginBulk(
-    _ task: consuming DiskTask,
+    _ task: consuming DiskTask, isAwaited: Bool,
     then handler: @escaping @Sendable (consuming Result<DiskResult, StoreError>) -> Void
   ) {
     switch consume task {
@@ -158,6 +163,7 @@ final class DiskQueue: @unchecked Sendable {
       } then: { [self] draft in
         guard case .success(let draft) = draft else { return }
         draft.stopsIfGivenUp = true
+        if isDetached, !isAwaited, loop.world == nil { throttle(draft) }
         inBulk(draft, reading: view, as: nil) { draft throws(StoreError) in
           try applier.write(to: draft, configuration, reading: view)
         } then: { [self] written in
@@ -175,6 +181,16 @@ final class DiskQueue: @unchecked Sendable {
       write.abandon()
       preconditionFailure("a write is not done beside everything else")
     case .work(let work): beginCheck(work, then: handler)
+    }
+  }
+
+  private func throttle(_ draft: SnapshotDraft) {
+    var throttle = SnapshotThrottle(loggedBytes: loggedBytes.load(ordering: .relaxed), at: loop.nanoseconds)
+    draft.didAdd = { [self] bytes in
+      let pause = throttle.pause(
+        afterWriting: Int(bytes), loggedBytes: loggedBytes.load(ordering: .relaxed), at: loop.nanoseconds)
+      // The frozen state keeps every value that is replaced meanwhile, so the writer hurries when memory is short.
+      if pause > 0, MemoryBudget.shared.hasPlenty { usleep(UInt32(pause / 1_000)) }
     }
   }
 

@@ -117,7 +117,7 @@ extension ReplicaHost {
 
   /// Starts a long-running task in the background.
   private func beginBulk(_ task: consuming DiskTask) {
-    disk.beginBulk(task) { [weak self] result in
+    disk.beginBulk(task, isAwaited: running?.driver.core.node.wantsSnapshot ?? false) { [weak self] result in
       guard let self else { return Self.abandon(result) }
       didPerform(result)
     }

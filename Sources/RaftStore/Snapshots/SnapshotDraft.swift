@@ -14,6 +14,8 @@ public final class SnapshotDraft: @unchecked Sendable {
   /// Returns whether writing should end with an error because the node is stopping. Called before every
   /// chunk.
   public var isBroken: @Sendable () -> Bool = { false }
+  /// Called on the writing thread after every chunk, with the number of bytes so far.
+  package var didAdd: (UInt64) -> Void = { _ in }
   /// Whether ``isBroken`` has ended the writing.
   package private(set) var wasInterrupted = false
   /// The written bytes, if they stay in memory.
@@ -55,5 +57,6 @@ public final class SnapshotDraft: @unchecked Sendable {
     try put(bytes, piece)
     running.add(piece)
     bytes += UInt64(piece.count)
+    didAdd(bytes)
   }
 }
