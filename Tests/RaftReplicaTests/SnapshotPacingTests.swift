@@ -1,8 +1,11 @@
+import Foundation
+import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftReplica
 
-@Suite("The snapshots of the store log")
+@Suite("The snapshots of a state in memory")
 struct SnapshotPacingTests {
   private static let data = 400 << 20
 
@@ -40,5 +43,21 @@ struct SnapshotPacingTests {
     for pacing in [emptied, slow] {
       #expect(pacing.isDue(ReplicaOptions(), position: 0) && pacing.isDueAtStop)
     }
+  }
+
+  @Test("of any machine wait for a log as large as the last one", .realTime, .timeLimit(.minutes(1)))
+  func largeState() async throws {
+    let folder = try TemporaryDirectory()
+    defer { folder.remove() }
+    var options = ReplicaOptions.steady
+    options.snapshotEntries = 20
+    let replica = try await Replica.start(
+      Ledger(), at: reservedAddresses(1)[0], store: .folder(folder.path), options: options)
+    try await replica.propose(.add(String(repeating: "x", count: 2 << 20)))
+    for _ in 0..<200 { try await replica.propose(.add("small")) }
+    await replica.stop()
+    // The files are numbered. The first snapshot follows 20 entries, and the stop takes the second.
+    #expect(
+      try FileManager.default.contentsOfDirectory(atPath: "\(folder.path)/snapshots").max() == "2.chunks")
   }
 }

@@ -228,10 +228,7 @@ extension DriverCore {
     let last = disk.newest?.last.index ?? .zero
     guard node.appliedIndex > last, lastApplied.index == node.appliedIndex else { return false }
     if node.wantsSnapshot, !isWithdrawn { return true }
-    guard disk.startsFromSnapshots else { return false }
-    if options.isLogStore { return isSnapshotOfLogStoreDue() }
-    return last.distance(to: node.appliedIndex) >= options.snapshotEntries
-      || disk.bytesSinceSnapshot >= options.snapshotBytes
+    return disk.startsFromSnapshots && isPeriodicSnapshotDue()
   }
 
   /// Flushes the state if the log has grown enough since the last flush, because that part must be reapplied

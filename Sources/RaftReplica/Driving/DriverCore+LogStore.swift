@@ -1,6 +1,6 @@
 import RaftCore
 
-// The store `log`: the snapshots of a node that has it, and the members that have it.
+// The snapshots of a node that starts from them, and the members that have the store `log`.
 
 /// The durable peers that a node has met, and whether each has the store `log`. Only handshakes tell.
 struct PeerStores: Sendable {
@@ -19,15 +19,22 @@ extension DriverCore {
   /// The getter is `mutating` because each turn calls it, and would otherwise copy the driver.
   var snapshotPacing: SnapshotPacing {
     mutating get {
-      SnapshotPacing(
+      var pacing = SnapshotPacing(
         entries: (disk.newest?.last.index ?? .zero).distance(to: lastApplied.index),
-        payloadBytes: disk.bytesSinceSnapshot, applyMilliseconds: disk.applyMilliseconds,
-        dataBytes: machine.dataBytes, formerDataBytes: disk.peakBytes)
+        payloadBytes: disk.bytesSinceSnapshot, applyMilliseconds: disk.applyMilliseconds)
+      if options.isLogStore {
+        (pacing.dataBytes, pacing.formerDataBytes) = (machine.dataBytes, disk.peakBytes)
+      } else {
+        // Few machines tell their size. The first mebibyte is free, because it costs little more than the sync.
+        pacing.dataBytes = max(Int(disk.newest?.bytes ?? 0) - 1 << 20, 0)
+      }
+      return pacing
     }
   }
 
-  mutating func isSnapshotOfLogStoreDue() -> Bool {
-    if needsSnapshotForErasure { return true }
+  /// Whether a node that starts from snapshots takes the next one.
+  mutating func isPeriodicSnapshotDue() -> Bool {
+    if options.isLogStore, needsSnapshotForErasure { return true }
     let (pacing, id) = (snapshotPacing, id)
     return pacing.isDue(options, position: node.configuration.members.firstIndex { $0.id == id } ?? 0)
   }

@@ -47,7 +47,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// further receives a snapshot. Default 1,000,000.
   public var logEntriesMax = 1_000_000
   /// The number of applied entries after which a node with a durable store takes a snapshot, 1 or more.
-  /// Default 100,000.
+  /// With more than a mebibyte of state, it also waits until the log has grown by about that size. Default 100,000.
   public var snapshotEntries = 100_000
   /// The payload bytes of applied entries after which such a node takes a snapshot, 1 or more. Default 64
   /// MiB.

@@ -1,4 +1,4 @@
-/// The rules by which a node with the store `log` takes snapshots. Each one writes all data, so the log must have grown by as much.
+/// The rules by which a node that starts from snapshots takes them. Each one writes all data, so the log must have grown by as much.
 ///
 /// Counter-example to fixed intervals: a node with a gigabyte of data writes it again after every 64 MiB of log.
 struct SnapshotPacing {
@@ -10,7 +10,7 @@ struct SnapshotPacing {
   var payloadBytes = 0
   /// The time that applying them took.
   var applyMilliseconds = 0
-  /// The memory of the data, which is no less than its share of a snapshot: now, and at the last snapshot.
+  /// The size of the data, which is about that of a snapshot: now, and at the last snapshot.
   var dataBytes = 0
   var formerDataBytes = 0
 
