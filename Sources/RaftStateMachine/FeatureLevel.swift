@@ -57,6 +57,8 @@ extension FeatureLevel {
   @inlinable package static var ofChunkedValues: UInt8 { 9 }
   /// The level from which the limit of a namespace reserves its room.
   @inlinable package static var ofReservedRoom: UInt8 { 12 }
+  /// The level from which the snapshot of a `Codable` machine doesn't begin with its number of chunks.
+  @inlinable package static var ofUncountedChunks: UInt8 { 12 }
   /// The level from which a command may have an idempotency key.
   @inlinable package static var ofIdempotencyKeys: UInt8 { 9 }
 }

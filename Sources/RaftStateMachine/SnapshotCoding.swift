@@ -9,6 +9,8 @@ public struct SnapshotWriter: Sendable {
   package private(set) var writer = ByteWriter()
   private let outlet: SnapshotSink?
   private var bytesGone = 0
+  /// Whether a reader may be below ``FeatureLevel/ofUncountedChunks``.
+  package var countsChunks = true
 
   /// Creates a writer that writes to `outlet`, or to memory if that is nil.
   package init(to outlet: SnapshotSink? = nil) { self.outlet = outlet }

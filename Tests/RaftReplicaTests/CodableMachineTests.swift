@@ -64,8 +64,34 @@ struct CodableMachineTests {
     var writer = SnapshotWriter()
     try CodableSnapshotEncoder.write([value], into: &writer)
     var reader = SnapshotReader(writer.writer.bytes)
-    #expect(try CodableSnapshotEncoder.read(from: &reader).decode([Data].self).map(\.count) == [laterBytes])
+    #expect(try TableSnapshot.readFields(from: &reader).tree.decode([Data].self).map(\.count) == [laterBytes])
     try reader.expectEnd()
+  }
+
+  @Test(
+    "at the highest level, a state is encoded once, unless a type catches an error", arguments: [9, 3 << 20])
+  func encodedOnce(bytes: Int) throws {
+    final class Counted: Encodable {
+      var (bytes, calls) = (0, 0)
+      func encode(to encoder: any Encoder) throws {
+        calls += 1
+        try Data(count: bytes).encode(to: encoder)
+      }
+    }
+    struct Both: Encodable { var first: [Counted], second: Careless? }
+    for careless in [nil, Careless()] {
+      let counted = Counted()
+      counted.bytes = bytes
+      var writer = SnapshotWriter()
+      writer.countsChunks = false
+      let state = Both(first: [counted], second: careless)
+      try CodableSnapshotEncoder.write(state, into: &writer)
+      #expect(counted.calls == (careless == nil ? 1 : 2))
+      var reader = SnapshotReader(writer.writer.bytes)
+      let isEqual = try TableSnapshot.readFields(from: &reader).tree == CodableValueTree(encoding: state)
+      #expect(isEqual)
+      try reader.expectEnd()
+    }
   }
 
   /// Returns two old rows as a newer type, and the warnings about them.

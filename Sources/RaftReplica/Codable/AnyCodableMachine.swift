@@ -12,7 +12,9 @@ protocol AnyCodableMachine {
 
 extension CodableMachine: AnyCodableMachine {
   var fault: String? {
-    guard State.self is AnyClass else { return (State.self as? any TypedStateMachine.Type)?.faultOfCommands }
+    guard State.self is AnyClass else {
+      return (State.self as? any TypedStateMachine.Type)?.faultOfCommands ?? tables.fault
+    }
     return
       "\(State.self) is a class, so commands would change it while other threads read it; make it a struct"
   }
@@ -20,11 +22,13 @@ extension CodableMachine: AnyCodableMachine {
   static var commandSchema: CommandSchema { CommandSchema(of: State.Command.self) }
 
   var outline: MachineSchema? {
+    let state = tables.withoutRows(state)
     guard case .open(let draft)? = try? CodableTreeEncoder.part(state, at: .root, isDeferring: true),
       draft.whole == nil, draft.elements == nil
     else { return nil }
     // The encoding omits a field that is nil, and the mirror lacks the names in `CodingKeys`.
     let fields = draft.fields.map(\.name) + Mirror(reflecting: state).children.compactMap(\.label)
-    return fields.isEmpty ? nil : MachineSchema(type: "\(State.self)", fields: fields)
+    let versions = tables.slots.map { (name: $0.name, version: $0.firstVersion) }
+    return fields.isEmpty ? nil : MachineSchema(type: "\(State.self)", fields: fields, tables: versions)
   }
 }

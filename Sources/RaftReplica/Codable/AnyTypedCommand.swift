@@ -80,6 +80,8 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
 protocol StoredCommandResult: Encodable, Sendable, CustomStringConvertible {
   /// The name of the command.
   var name: String { get }
+  /// Whether the command has thrown.
+  var isRefusal: Bool { get }
 }
 
 @usableFromInline
@@ -97,6 +99,7 @@ struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodab
   }
 
   @usableFromInline var name: String { Command.name }
+  @inlinable var isRefusal: Bool { if case .failure = result { true } else { false } }
   @usableFromInline var description: String { "\(result)" }
 }
 

@@ -5,9 +5,12 @@ extension CodableMachine: DeepCopyableStateMachine {
   func unshared() -> Self {
     // If the state can't be encoded, the snapshot says why.
     guard Self.holdsObject(state, depth: 12),
-      let copy = try? CodableValueTree(encoding: state).decode(State.self)
+      var fields = try? CodableValueTree(encoding: tables.withoutRows(state)).decode(State.self)
     else { return self }
-    return Self(copy)
+    for slot in tables.slots { slot.set(slot.table(in: state).rows, in: &fields) }
+    var copy = self
+    copy.state = fields
+    return copy
   }
 
   /// Returns whether a value has an encodable object in it. One element stands for its collection, so this is quick.

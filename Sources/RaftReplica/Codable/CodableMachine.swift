@@ -4,11 +4,22 @@ import RaftCore
 /// you only meet this type inside ``CodableReplica``.
 public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   /// Your machine.
-  public private(set) var state: State
+  public internal(set) var state: State
   let emptiedFields = DefaultedMissingFields()
+  var tables: MachineTables
+  /// The place of the tables; nil if they are in memory.
+  var database: TableDatabase?
+  /// Returns whether a command has thrown; nil if no command can, or there is no table to roll back.
+  private let isRefusal: (@Sendable (State.Outcome) -> Bool)?
 
   /// Wraps a machine in its initial state.
-  public init(_ state: State) { self.state = state }
+  public init(_ state: State) {
+    var state = state
+    tables = MachineTables(of: &state)
+    self.state = state
+    let typed = tables.slots.isEmpty ? nil : State.self as? any TypedStateMachine.Type
+    isRefusal = typed?.refusalTest as? @Sendable (State.Outcome) -> Bool
+  }
 
   /// One of your commands, with its encoding.
   public struct Command: ByteCodable, CustomStringConvertible, NamedCommand {
@@ -70,39 +81,41 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
   public mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome {
     emptiedFields.add(command.emptied)
+    guard tables.slots.isEmpty else { return applyToTables(command, at: context) }
     return Outcome(state.apply(command.value, at: context))
   }
 
-  public func read(_ query: @Sendable (State) -> any Sendable) -> any Sendable { query(state) }
-
-  public func snapshot(into writer: inout SnapshotWriter) {
-    do {
-      try CodableSnapshotEncoder.write(state, into: &writer)
-    } catch {
-      writer.fail("the state of \(State.self) can't be encoded: \(error)")
+  private mutating func applyToTables(_ command: Command, at context: ApplyContext) -> Outcome {
+    database?.access.setInUse(true)
+    defer { database?.access.setInUse(false) }
+    withUnsafeMutablePointer(to: &state) { tables.beginCommand(in: $0) }
+    let outcome = state.apply(command.value, at: context)
+    let hasThrown = isRefusal?(outcome) ?? false
+    withUnsafeMutablePointer(to: &state) { state in
+      tables.endCommand(in: state, version: context.machineVersion, hasThrown: hasThrown)
+      database?.measureChanges(in: state)
     }
+    return Outcome(outcome)
   }
 
-  public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
-    let coded = try CodableSnapshotEncoder.read(from: &reader)
-    var attempt: SharedDecodingState? = SharedDecodingState()
-    let restored = try CodableValueCodec.decode(
-      State.self, from: coded, at: 0, defaults: try? CodableValueTree(encoding: state), in: &attempt)
-    // Counter-example to accepting whatever decodes: all fields of this machine are optional. It reads another
-    // machine's state as empty, and its next snapshot loses that state for good.
-    if case .fields(let fields) = coded, !fields.isEmpty, attempt?.knowsAnyField != true {
-      let names = fields.prefix(10).map(\.name).joined(separator: ", ")
-      throw MalformedBytes(
-        "the data belongs to another state machine, because \(State.self) has none of its fields (\(names))",
-        offset: 0)
-    }
-    state = restored
-    emptiedFields.add(attempt?.emptiedNames ?? [])
+  public func read(_ query: @Sendable (State) -> any Sendable) -> any Sendable {
+    database?.access.setInUse(true)
+    defer { database?.access.setInUse(false) }
+    return query(state)
+  }
+
+  /// The size of the database; 0 in memory.
+  public var dataBytes: Int { database?.bytes ?? 0 }
+}
+
+extension TypedStateMachine {
+  fileprivate static var refusalTest: Any {
+    { $0.stored.isRefusal } as @Sendable (AnyTypedReply<Self>) -> Bool
   }
 }
 
 /// The bytes of `Codable` values in logs and snapshots.
-private enum CodableValueCodec {
+enum CodableValueCodec {
   /// Writes a value. If it can't be encoded, writes bytes that can't be read, so a command never enters the log.
   static func write(_ value: some Encodable, into writer: inout ByteWriter) {
     do { try CodableByteEncoder.write(value, into: &writer) } catch {

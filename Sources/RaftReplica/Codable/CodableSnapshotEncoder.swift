@@ -3,15 +3,20 @@ import RaftCore
 /// Writes the bytes of a ``CodableValueTree`` into a snapshot, without building the whole tree. Arrays, dictionaries and sets
 /// are encoded one element at a time.
 ///
-/// A snapshot has the number of chunks, and then the chunks, because one array of bytes can't exceed 4 GiB. A state
-/// of several chunks is therefore encoded twice, first to count them. Counter-example to a format without that number:
-/// version 0.4 couldn't read it, and would compute another digest for an equal state.
+/// A snapshot has the number of chunks, and then the chunks, because one array of bytes can't exceed 4 GiB. Several chunks
+/// have a mark instead of their number, and end with an empty one. Below ``FeatureLevel/ofUncountedChunks``, such a state is
+/// encoded twice, first to count them. Otherwise, older versions couldn't read it, and would compute another digest.
 struct CodableSnapshotEncoder {
   private static let chunkBytes = 1 << 20
+  /// Stands for the number of chunks if they end with an empty one. A Boolean follows that, and says whether they are
+  /// complete. If not, the chunks begin again.
+  private static let uncounted = UInt64.max
 
   fileprivate var buffer = ByteWriter()
   /// The destination; nil while the chunks are counted.
   private var snapshot: SnapshotWriter?
+  /// Whether the first full chunk must be preceded by ``uncounted``.
+  private var needsMark = false
   private var chunksDone = 0
   private var chunksMax = Int.max
 
@@ -19,15 +24,19 @@ struct CodableSnapshotEncoder {
   ///
   /// - Throws: Whatever its `encode(to:)` throws.
   static func write(_ state: some Encodable, into writer: inout SnapshotWriter) throws {
-    var root = try CodableTreeEncoder.part(state, at: .root, isDeferring: true)
+    guard !writer.countsChunks else { return try writeCounted(state, into: &writer) }
     var stream = CodableSnapshotEncoder()
-    do {
-      try stream.write(root)
-    } catch {
-      // A type may catch the error of a collection, but only if the collection is encoded during its call.
-      (root, stream) = (.done(try CodableValueTree(encoding: state)), CodableSnapshotEncoder())
-      try stream.write(root)
-    }
+    (stream.snapshot, stream.needsMark) = (exchange(&writer, with: SnapshotWriter()), true)
+    defer { writer = stream.snapshot.take() ?? writer }
+    _ = try stream.writeRoot(of: state)
+    if stream.needsMark { stream.snapshot?.write(1) }
+    stream.snapshot?.write(stream.buffer.bytes)
+    if !stream.needsMark { stream.endChunks(isComplete: true) }
+  }
+
+  private static func writeCounted(_ state: some Encodable, into writer: inout SnapshotWriter) throws {
+    var stream = CodableSnapshotEncoder()
+    let root = try stream.writeRoot(of: state)
     let count = stream.chunksDone + 1
     writer.write(count)
     if count > 1 {
@@ -41,12 +50,39 @@ struct CodableSnapshotEncoder {
     for _ in stream.chunksDone + 1..<count { writer.write(Bytes()) }
   }
 
-  /// Reads what ``write(_:into:)`` has written.
-  static func read(from reader: inout SnapshotReader, depth: Int = .max) throws(MalformedBytes)
+  /// Writes a state, and returns the form in which that has worked.
+  private mutating func writeRoot(of state: some Encodable) throws -> CodableTreeEncoder.ChildValue {
+    var root = try CodableTreeEncoder.part(state, at: .root, isDeferring: true)
+    do {
+      try write(root)
+    } catch {
+      if snapshot?.isAbandoned == true { throw error }
+      // A type may catch the error of a collection, but only if the collection is encoded during its call.
+      root = .done(try CodableValueTree(encoding: state))
+      if chunksDone > 0 { endChunks(isComplete: false) }
+      (buffer, chunksDone) = (ByteWriter(), 0)
+      try write(root)
+    }
+    return root
+  }
+
+  private mutating func endChunks(isComplete: Bool) {
+    snapshot?.write(Bytes())
+    snapshot?.write(raw: isComplete ? 1 : 0)
+  }
+
+  /// Reads what ``write(_:into:)`` has written after its first number.
+  static func read(from reader: inout SnapshotReader, chunks: UInt64, depth: Int) throws(MalformedBytes)
     -> CodableValueTree
   {
     var bytes: Bytes = []
-    for _ in 0..<(try reader.read(UInt64.self)) { bytes += try reader.read(Bytes.self) }
+    for _ in 0..<chunks {
+      let chunk = try reader.read(Bytes.self)
+      bytes += chunk
+      guard chunks == uncounted, chunk.isEmpty else { continue }
+      guard try reader.readByte() == 0 else { break }
+      bytes = []
+    }
     var whole = ByteReader(bytes)
     let value = try CodableValueTree(from: &whole, depth: depth)
     try whole.expectEnd()
@@ -87,6 +123,7 @@ struct CodableSnapshotEncoder {
   /// Passes on the full chunks, except for the one that may be the last.
   fileprivate mutating func spill() throws {
     guard buffer.count > Self.chunkBytes else { return }
+    if exchange(&needsMark, with: false) { snapshot?.write(Self.uncounted) }
     var start = 0
     while buffer.count - start > Self.chunkBytes, chunksDone + 1 < chunksMax {
       snapshot?.write(Bytes(buffer.bytes[start..<start + Self.chunkBytes]))

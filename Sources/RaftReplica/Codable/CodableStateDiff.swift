@@ -10,8 +10,8 @@ package struct CodableStateDiff: CustomStringConvertible {
   /// Compares the snapshots of two machines. Returns nil if they are equal, or not of `Codable` machines.
   package init?(expected: Bytes, actual: Bytes) {
     var (one, other) = (SnapshotReader(expected), SnapshotReader(actual))
-    guard let expected = try? CodableSnapshotEncoder.read(from: &one, depth: 200),
-      let actual = try? CodableSnapshotEncoder.read(from: &other, depth: 200)
+    guard let expected = try? TableSnapshot.readTree(from: &one, depth: 200),
+      let actual = try? TableSnapshot.readTree(from: &other, depth: 200)
     else { return nil }
     compare(expected, actual, at: [])
     if count == 0 { return nil }

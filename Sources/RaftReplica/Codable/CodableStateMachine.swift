@@ -38,6 +38,11 @@ public protocol CodableStateMachine: Codable, Sendable {
   /// Even without a version, a command is rejected if it sets a field that some member is known to lack; see
   /// <doc:UpgradingYourMachine#Add-a-field>.
   static func version(of command: Command) -> Int
+
+  /// The fields that were a `Dictionary` and are now a ``Table``, each with the ``version`` that has changed it. A name is the
+  /// field's coding key, or a path of them, as in `bank.accounts`. Keep each entry for good; see
+  /// <doc:UpgradingYourMachine#Turn-a-dictionary-into-a-table>. By default, there are none.
+  static var convertedTables: [String: Int] { get }
 }
 
 extension CodableStateMachine {
@@ -46,4 +51,7 @@ extension CodableStateMachine {
 
   /// Returns the first version.
   public static func version(of command: Command) -> Int { 1 }
+
+  /// No fields.
+  public static var convertedTables: [String: Int] { [:] }
 }

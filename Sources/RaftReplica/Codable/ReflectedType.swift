@@ -47,6 +47,17 @@ struct ReflectedType {
       genericArguments: metadata + 2 * MemoryLayout<Int>.size)
   }
 
+  /// The stored properties of a struct, with their places in its memory; nil for an enum, or if a type is unknown.
+  var properties: [(name: String, type: Any.Type, offset: Int)]? {
+    guard !isEnum else { return nil }
+    let offsets =
+      metadata + Int(descriptor.load(fromByteOffset: 24, as: UInt32.self)) * MemoryLayout<Int>.size
+    let found = names.enumerated().compactMap { position, name in
+      type(of: name).map { (name, $0, Int(offsets.load(fromByteOffset: 4 * position, as: UInt32.self))) }
+    }
+    return found.count == names.count ? found : nil
+  }
+
   /// Returns the labels and types of a tuple; nil for any other type. An element without a label has an empty one.
   static func elements(ofTuple type: Any.Type) -> [(label: String, type: Any.Type)]? {
     guard let (metadata, kind) = metadata(of: type), kind == .tuple else { return nil }

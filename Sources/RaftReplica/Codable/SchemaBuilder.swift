@@ -99,12 +99,12 @@ protocol CompositeCommandType {
   static var commandTypes: [(name: String, type: Any.Type)] { get }
 }
 
-private protocol OptionalType {
+protocol OptionalType {
   static var wrappedType: Any.Type { get }
 }
 
 extension Optional: OptionalType {
-  fileprivate static var wrappedType: Any.Type { Wrapped.self }
+  static var wrappedType: Any.Type { Wrapped.self }
 }
 
 private protocol SchemaDictionary {

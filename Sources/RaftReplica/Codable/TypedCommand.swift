@@ -22,7 +22,8 @@ public protocol TypedCommand<State>: Codable, Sendable {
   /// Applies the command. It must be deterministic: no clock, no randomness, and no result that depends on the order of
   /// a `Dictionary` or `Set`.
   ///
-  /// - Throws: A refusal, which `propose` throws to its caller. It undoes nothing, so throw before you change the state.
+  /// - Throws: A refusal, which `propose` throws to its caller. The replica undoes the command's changes to each
+  ///   ``Table``. Other fields keep theirs, so throw before you change those.
   func apply(to state: inout State, at context: ApplyContext) throws(Failure) -> Reply
 
   /// Exists only for replies that can be stored. A constraint on ``Reply`` would exclude `Void`.

@@ -36,7 +36,7 @@ extension Applier: AnySnapshottableApplier {
     in store: inout some LogStore & SnapshotStore
   ) throws(StoreError) -> Applier {
     var applier = blank
-    if Machine.self is any StoredStateMachine.Type, let state = try store.openState() {
+    if Machine.canKeepState, let state = try store.openState() {
       try applier.keep(in: state)
       try applier.checkFit(recovered)
       recovered?.appliedIndex = applier.last.index
@@ -51,7 +51,7 @@ extension Applier: AnySnapshottableApplier {
     throws(StoreError) -> Applier
   {
     var applier = self
-    if Machine.self is any StoredStateMachine.Type, let state = try store.receivedState(snapshot) {
+    if Machine.canKeepState, let state = try store.receivedState(snapshot) {
       try applier.keep(in: state)
       guard applier.last == snapshot.last else {
         throw .corrupt(
@@ -60,14 +60,19 @@ extension Applier: AnySnapshottableApplier {
       }
       return applier
     }
-    if Machine.self is any StoredStateMachine.Type, let state = try store.newState() {
+    if Machine.canKeepState, let state = try store.newState() {
       try applier.keep(in: state)
     }
     try applier.restore(snapshot, from: store)
     applier.commit()
+    applier.prepareFlush()
     if let failure = applier.failure { throw failure }
     try applier.state?.flush()
     return applier
+  }
+
+  package mutating func prepareFlush() {
+    if state?.needsLateChanges == true { withMachine { $0.withTables { $0.prepareFlush() } } }
   }
 
   /// Checks that the log continues from the state. If the log ends earlier, it has lost synced entries. If it

@@ -25,6 +25,8 @@ package protocol AnyApplier: AnySnapshottableApplier {
   mutating func perform(_ work: inout ApplyBatch, until isOverdue: () -> Bool)
   /// Applies the rest of the current entry, if it can be read.
   mutating func finishEntry()
+  /// Call this right before the state is sealed or closed.
+  mutating func prepareFlush()
   /// Returns the memory of the idempotency keys at a time of the log.
   func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int) -> IdempotencyKeyUsage
   /// Decodes an outcome that a session has stored.

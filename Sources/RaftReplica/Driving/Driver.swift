@@ -331,6 +331,7 @@ package struct Driver: Sendable {
     core.disk.isWorksTurn = false
     while !core.isStateNext || isStorable, let work = core.disk.takeWork() {
       if case .flush = work, let state = freeApplier.state {
+        freeApplier.prepareFlush()
         let bytes = core.machine.dataBytes
         let hasShrunk = core.disk.didSeal(dataBytes: bytes)
         return .flush(state, state.seal(keeping: hasShrunk ? bytes : nil), through: freeApplier.last.index)

@@ -148,6 +148,7 @@ extension DriverCore {
 
   /// The size of the data. A `Codable` machine reports none, so its newest snapshot stands for it.
   var estimatedDataBytes: Int {
-    options.machineOutline == nil ? machine.dataBytes : Int(clamping: disk.newest?.bytes ?? 0)
+    options.machineOutline == nil || disk.flushed != nil
+      ? machine.dataBytes : Int(clamping: disk.newest?.bytes ?? 0)
   }
 }

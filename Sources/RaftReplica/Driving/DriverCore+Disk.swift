@@ -54,9 +54,10 @@ extension DriverCore {
   /// 9, but its log ends with entry 8.
   var isAheadOfDisk: Bool { lastApplied.index > node.durableIndex }
 
-  /// Whether every member that may need a snapshot can use database files, and those have nothing that must be erased.
+  /// Whether every member that may need a snapshot can use database files, and those have nothing that must be erased. A handshake
+  /// doesn't say whether a peer keeps its tables in a database, so their files are never sent.
   var sendsFiles: Bool {
-    !erasure.isActive
+    !erasure.isActive && !options.isCodableMachine
       && node.configuration.members.allSatisfy {
         $0.store == .durable && peerStores.isLogStore($0.id) != true
       }

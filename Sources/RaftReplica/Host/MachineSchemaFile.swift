@@ -28,7 +28,26 @@ struct MachineSchemaFile {
           + "or, if this state machine is meant to read that data, remove \(path)")
     }
     guard let outline else { return nil }
+    if let conflict = stored.flatMap(outline.tableConflict) { throw .failed(conflict) }
     (self.path, own, self.stored) = (path, outline, stored)
+  }
+
+  /// Throws if a table may be new only to this build, and would undo changes that the log's commands have kept.
+  func expectDeclaredTables(in recovered: RecoveredState<Bytes>?) throws(StoreError) {
+    guard let stored, let recovered else { return }
+    let reached = recovered.configuration(at: LogIndex(.max))?.configuration.machineVersion ?? 1
+    for (name, version) in own.tables where stored.mayHaveDictionary(named: name) {
+      if version > 1, version <= reached {
+        throw .failed(
+          "convertedTables has version \(version) for '\(name)', but the cluster has run version \(reached) with a "
+            + "Dictionary there. Raise the state machine's version, and use the new number")
+      }
+      // A snapshot or a stored state shows what a nested field was.
+      guard version == 1, recovered.appliedIndex == .zero else { continue }
+      throw .failed(
+        "the table '\(name)' may have been a Dictionary. If so, declare it in convertedTables. If it is new, start the "
+          + "previous build, and stop it cleanly")
+    }
   }
 
   /// Records this machine, once the store is open.

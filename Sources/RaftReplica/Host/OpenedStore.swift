@@ -31,7 +31,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.folder = folder
     var recovered: RecoveredState<Bytes>?
     if var sparing = store as? any PayloadSkippingLogStore {
-      recovered = try sparing.recover(isSparing: Machine.self is any StoredStateMachine.Type)
+      recovered = try sparing.recover(isSparing: Machine.canKeepState)
       store = sparing
     } else {
       recovered = try store.recover()

@@ -88,6 +88,7 @@ extension ReplicaHost {
     // that contains half an entry must not be kept either, since that entry would be reapplied as a whole.
     // The same goes for a state that is ahead of the log.
     let isKept = !isFailing && running?.driver.isStorableAtStop == true
+    if isKept { running?.driver.freeApplier.prepareFlush() }
     let state = isKept ? running?.driver.freeApplier.state : nil
     var snapshot: DiskQueue.LastSnapshot?
     if isKept, let running, let task = running.driver.makeLastSnapshot() {

@@ -25,17 +25,19 @@ extension ReplicaStore {
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     var options = options
     (options.hasMachineFiles, options.conversionLevel) = (Machine.hasOwnFiles, FeatureLevel.lowestServed)
+    let hasTables = Machine.self is any TableMachine.Type
+    if hasTables { options.isLogStore = !options.keepsTablesOnDisk || !Volume.isSupported }
     if options.isLogStore, VolumeSurvey(at: options.path)?.hasDatabase == true {
       try replaceDatabase(options, for: blank)
     }
-    let keepsState = Machine.self is any StoredStateMachine.Type && !options.isLogStore
+    let keepsState = Machine.canKeepState && !options.isLogStore
     var store = try Volume.open(options, keepsState: keepsState)
     let isKeyValue = Machine.knownBackups != nil
     let isPacked = try store.isPacked()
     guard !isKeyValue || !isPacked else {
       throw .failed("\(options.path) was restored for a custom state machine: start that program with it")
     }
-    let isOfLogStore = try store.startsWithoutState() && isKeyValue
+    let isOfLogStore = try store.startsWithoutState() && (isKeyValue || hasTables)
     if isPacked || isOfLogStore {
       try store.unpack { snapshot, store throws(StoreError) in
         let version = snapshot.configuration.configuration.machineVersion
@@ -132,6 +134,7 @@ extension ReplicaStore {
           for: replica.clusterName, isMember: opened.recovered != nil)
       }
       try opened.confirm(site: replica.site)
+      try machineFile?.expectDeclaredTables(in: opened.recovered)
       try machineFile?.claim(holding: opened.recovered)
       if case .durable(let volume) = self, let log = opened.recovered {
         opened.applier.witness = CrashingCommandRecorder(
@@ -164,7 +167,7 @@ extension ReplicaStore {
 
 extension RecoveredState {
   /// Returns the configuration that is in force at an index.
-  fileprivate func configuration(at index: LogIndex) -> IndexedConfiguration? {
+  func configuration(at index: LogIndex) -> IndexedConfiguration? {
     for entry in entries.reversed() where entry.id.index <= index {
       guard case .configuration(let configuration) = entry.content else { continue }
       return IndexedConfiguration(index: entry.id.index, configuration: configuration)

@@ -316,6 +316,7 @@ extension Applier {
     if !chains.isEmpty { chains.encode(into: &writer) }
     if let backups = backups.current { writer.write(backups) }
     if !idempotency.isEmpty { idempotency.encode(into: &writer) }
+    writer.countsChunks = level < FeatureLevel.ofUncountedChunks
     machine.snapshot(into: &writer)
   }
 
@@ -387,9 +388,9 @@ extension Applier {
   ///
   /// - Throws: `StoreError` if that data can't be read.
   package mutating func keep(in state: MachineState) throws(StoreError) {
-    guard var stored = machine as? any StoredStateMachine else { return }
+    guard Machine.canKeepState else { return }
     // A machine with its own files has the records in them.
-    if Machine.hasOwnFiles { stored.keep(in: state) }
+    if Machine.hasOwnFiles { machine.attach(to: state) }
     if let record = state.own(AppliedPositionRecord.key) {
       if let level = record.first, level > levelRead {
         throw .tooNew(AppliedPositionRecord.isTooOld(for: level, levelRead))
@@ -412,9 +413,8 @@ extension Applier {
     } else if state.failure == nil, !state.isEmpty {
       throw .corrupt("the record of the last applied entry is missing")
     }
-    if !Machine.hasOwnFiles { stored.keep(in: state) }
+    if !Machine.hasOwnFiles { machine.attach(to: state) }
     if let failure = state.failure { throw failure }
-    if let machine = stored as? Machine { self.machine = machine }
     machine.resume(after: revision.number)
     Machine.makeKnownShortcuts()?.resume(&machine, at: level)
     sessions.isTracked = true

@@ -157,6 +157,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   package var machineVersion: UInt32 = 1
   /// The names in the node's state machine; nil unless it is `Codable`. The shell sets them.
   var machineOutline: MachineSchema?
+  var isCodableMachine = false
   /// The names in its commands, in the same way.
   var commandSchema: Bytes?
   /// The options of the checks by which replicas prove that their states are equal. Set them on all replicas or

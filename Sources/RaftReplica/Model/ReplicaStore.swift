@@ -24,6 +24,14 @@ public enum ReplicaStore: Sendable {
   /// which other stores can't read.
   case custom(StoreKind, open: @Sendable () throws -> any LogStore & SnapshotStore)
 
-  /// On stable storage, in a directory that belongs to the node, with the default options.
+  /// On stable storage, in a directory that belongs to the node, with the default options. A ``Table`` is in memory too.
   public static func folder(_ path: String) -> Self { .durable(VolumeOptions(path: path)) }
+
+  /// Like ``folder(_:)``, but each ``Table`` is in RocksDB. Its rows can exceed memory, and a start doesn't load them. A start
+  /// converts the directory from one of the two stores to the other. Without the package trait `RocksDB`, the two are the same.
+  public static func database(_ path: String) -> Self {
+    var options = VolumeOptions(path: path)
+    options.keepsTablesOnDisk = true
+    return .durable(options)
+  }
 }

@@ -39,6 +39,18 @@ extension Replica {
       in: try await read(erased, consistency, timeout: timeout))
   }
 
+  /// Returns the state as it is now. Later commands don't change it, and any task may read it for as long as it likes.
+  ///
+  /// A ``Table`` isn't copied for that, whereas the next command that changes an array or a dictionary copies it. With
+  /// ``ReplicaStore/database(_:)``, a view keeps the directory open, also after ``stop()``.
+  ///
+  /// - Throws: ``ReplicaError``, always `.notExecuted`, so it can be retried.
+  public func view<State>(_ consistency: ReadConsistency = .linearizable, timeout: Duration? = nil)
+    async throws(ReplicaError) -> State where Machine == CodableMachine<State>
+  {
+    try await read(consistency, timeout: timeout) { (state: State) in state }
+  }
+
   /// Returns the commands that this replica applies from now on, with their outcomes. See ``AppliedCommand``
   /// for what happens to an observer that falls behind.
   public func changes<State>(

@@ -6,7 +6,7 @@ extension ReplicaOptions {
     let described = machine as? any AnyCodableMachine
     if let fault = described?.fault { throw ReplicaOptionsError(faults: [fault]) }
     var options = self
-    options.machineOutline = described?.outline
+    (options.machineOutline, options.isCodableMachine) = (described?.outline, described != nil)
     options.isCustomMachine = Machine.knownBackups == nil
     options.commandSchema = checksCommandFields ? described.map { type(of: $0).commandSchema.bytes } : nil
     let isChecked = described != nil ? checksCodableMachine : Machine.hasOwnFiles && checksDurableMachine

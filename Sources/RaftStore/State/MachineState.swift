@@ -32,7 +32,7 @@ public final class MachineState: @unchecked Sendable {
   private(set) var recent = UnflushedStateChanges()
   /// The changes being written to the device.
   private var sealed = UnflushedStateChanges()
-  private var isSealed = false
+  package private(set) var isSealed = false
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
   private var written = UnflushedStateChanges()
@@ -55,6 +55,11 @@ public final class MachineState: @unchecked Sendable {
   package var exemptIndexBytes = 0
   /// Whether a database may store long values in chunks, which releases before 0.7 can't read.
   package var mayChunkValues = false
+  /// Whether the state machine must set ``lateChanges`` before each flush.
+  package var needsLateChanges = false
+  package var lateChanges: LateChanges?
+  /// The memory and the number of the changes that the state machine holds back for those.
+  package var lateSize = (bytes: 0, records: 0)
   /// The failure that makes the device unreliable, or nil if there is none.
   public private(set) var failure: StoreError?
   /// The first failure to write sealed changes. Nothing is written after it. Otherwise, the record of the
@@ -64,6 +69,7 @@ public final class MachineState: @unchecked Sendable {
   /// Changes to write to the device.
   package struct ImmutableWriteBuffer: Sendable {
     fileprivate let changes: UnflushedStateChanges
+    fileprivate let late: LateChanges?
     fileprivate let mayChunk: Bool
     /// The values that were written before; nil if the state won't be read again.
     fileprivate var written: UnflushedStateChanges?
@@ -233,8 +239,8 @@ public final class MachineState: @unchecked Sendable {
   package func setOwn(_ value: Bytes?, for key: Bytes) { set(value, for: key, .node) }
 
   /// The approximate memory used by changes that are not being written to the device yet, in bytes.
-  package var recentBytes: Int { recent.bytes }
-  package var recentRecords: Int { recent.count }
+  package var recentBytes: Int { recent.bytes + lateSize.bytes }
+  package var recentRecords: Int { recent.count + lateSize.records }
 
   /// The memory that the state and its device hold, apart from unwritten changes.
   package var cachedBytes: Int { written.bytes + (cache?.records.bytes ?? 0) + (database?.memoryBytes ?? 0) }
@@ -251,8 +257,8 @@ public final class MachineState: @unchecked Sendable {
     recent = UnflushedStateChanges()
     defer { misses = 0 }
     return ImmutableWriteBuffer(
-      changes: sealed, mayChunk: mayChunkValues, written: written, liveBytes: liveBytes, filter: filter,
-      misses: misses)
+      changes: sealed, late: takeLateChanges(), mayChunk: mayChunkValues, written: written,
+      liveBytes: liveBytes, filter: filter, misses: misses)
   }
 
   /// Writes sealed changes to the device. Returns when everything is on stable storage. Can be called from
@@ -265,7 +271,8 @@ public final class MachineState: @unchecked Sendable {
     // This comes first, so that the scan needn't pass these changes.
     database?.build(&filter, afterMisses: sealed.misses)
     do throws(StoreError) {
-      if !sealed.changes.isEmpty { try write(sealed.changes, isFlush: true, mayChunk: sealed.mayChunk) }
+      let changes = try sealed.changes.adding(sealed.late)
+      if !changes.isEmpty { try write(changes, isFlush: true, mayChunk: sealed.mayChunk) }
       try device.flush()
     } catch {
       flushFailure.note(error)
@@ -299,7 +306,7 @@ public final class MachineState: @unchecked Sendable {
   /// sealed before.
   package func leftover() -> ImmutableWriteBuffer {
     storeCounts()
-    return ImmutableWriteBuffer(changes: recent, mayChunk: mayChunkValues)
+    return ImmutableWriteBuffer(changes: recent, late: takeLateChanges(), mayChunk: mayChunkValues)
   }
 
   /// Records that the sealed changes are on the device.
@@ -314,9 +321,11 @@ public final class MachineState: @unchecked Sendable {
     guard failure == nil, !recent.isEmpty else { return }
     precondition(database == nil || !isSealed, "the caches that a flush prepares would lack these changes")
     storeCounts()
-    let changes = recent
+    let (changes, late) = (recent, lateChanges.take())
     (recent, written, filter) = (UnflushedStateChanges(), UnflushedStateChanges(), KeyBloomFilter())
-    attempt { _ throws(StoreError) in try write(changes, isFlush: false, mayChunk: mayChunkValues) }
+    attempt { _ throws(StoreError) in
+      try write(changes.adding(late), isFlush: false, mayChunk: mayChunkValues)
+    }
   }
 
   /// Spills once the changes fill a file of the usual size. Counter-example to spilling each chunk of a snapshot: its
@@ -469,7 +478,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Runs an operation on the device, unless the device has failed before.
   @discardableResult
-  private func attempt<Result>(
+  func attempt<Result>(
     _ body: (any StateDevice) throws(StoreError) -> Result
   ) -> Result? {
     guard failure == nil else { return nil }

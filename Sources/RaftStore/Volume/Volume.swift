@@ -12,6 +12,8 @@ public struct VolumeOptions: Hashable, Sendable {
   /// Whether writes are on the device before they are proved durable. Default true. Use false only for
   /// disposable data. Terms and votes are synced in either case.
   public var isSynced = true
+  /// Whether a `Codable` state machine keeps its tables in a database instead of in memory. Default false.
+  public var keepsTablesOnDisk = false
   /// The feature level at which a volume of an earlier version gets its final format. If it is nil, the volume keeps
   /// its format.
   package var conversionLevel: UInt8?

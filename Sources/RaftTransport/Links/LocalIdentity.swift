@@ -174,6 +174,12 @@ extension LocalIdentity {
         "\(other.address) runs the state machine \(theirs), and \(address) runs \(mine): check the addresses of the peers"
       )
     }
+    // A node that replays their log would diverge.
+    if cluster == nil || other.cluster == nil, let theirs = other.machineOutline,
+      let conflict = machineOutline?.tableConflict(with: theirs)
+    {
+      return Refusal(.incompatibleVersion, conflict)
+    }
     if other.node == node {
       return sameNode(at: other.address)
     }

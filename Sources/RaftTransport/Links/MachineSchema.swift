@@ -7,21 +7,26 @@ package struct MachineSchema: Hashable, Sendable, CustomStringConvertible {
 
   private let type: String
   private let fields: [String]
+  /// The words for tables, as in `table:2:accounts`. Older versions take them for fields.
+  private let tableWords: [String]
 
   /// Returns nil if the names are too long. A part of them could miss the field that another version shares.
-  package init?(type: String, fields: [String]) {
-    self.init(([type.filter { !$0.isWhitespace }] + Set(fields).sorted()).joined(separator: " "))
+  package init?(type: String, fields: [String], tables: [(name: String, version: Int)] = []) {
+    let words =
+      Set(fields).sorted() + tables.map { "table:\($0.version):\($0.name.filter { !$0.isWhitespace })" }
+    self.init(([type.filter { !$0.isWhitespace }] + words).joined(separator: " "))
   }
 
   /// Reads a ``text``. Returns nil if it is empty or too long.
   package init?(_ text: String) {
     let names = text.split(whereSeparator: \.isWhitespace).map(String.init)
     guard let first = names.first, text.utf8.count <= Self.bytesMax else { return nil }
-    (type, fields) = (first, Array(names.dropFirst()))
+    (type, fields) = (first, names.dropFirst().filter { !$0.hasPrefix("table:") })
+    tableWords = names.dropFirst().filter { $0.hasPrefix("table:") }
   }
 
   /// The type and the fields, separated by blanks.
-  package var text: String { ([type] + fields).joined(separator: " ") }
+  package var text: String { ([type] + fields + tableWords).joined(separator: " ") }
 
   /// The beginning of the names, short enough for a refusal to hold two.
   package var description: String {
@@ -32,5 +37,36 @@ package struct MachineSchema: Hashable, Sendable, CustomStringConvertible {
   /// Returns whether the machines share the name of their type, or that of a field.
   package func fits(_ other: MachineSchema) -> Bool {
     type == other.type || !Set(fields).isDisjoint(with: other.fields)
+  }
+
+  /// The name of each table, and the first version of the machine in which it is one.
+  package var tables: [(name: String, version: Int)] {
+    tableWords.map { $0.split(separator: ":", maxSplits: 2) }.compactMap { parts in
+      parts.count == 3 ? Int(parts[1]).map { (String(parts[2]), $0) } : nil
+    }
+  }
+
+  /// Returns whether a path of fields is no table here, although its first field exists.
+  package func mayHaveDictionary(named name: String) -> Bool {
+    !tables.contains { $0.name == name } && fields.contains { name == $0 || name.hasPrefix($0 + ".") }
+  }
+
+  /// Returns the reason why the machines would give a command that throws different effects; nil if there is none.
+  package func tableConflict(with other: MachineSchema) -> String? {
+    for (one, second) in [(self, other), (other, self)] {
+      for (name, version) in one.tables {
+        if let known = second.tables.first(where: { $0.name == name })?.version {
+          guard known != version else { continue }
+          return
+            "'\(name)' is a table from version \(version) in one build of \(type), and from version \(known) in "
+            + "another. An entry of convertedTables must never change"
+        }
+        guard version == 1, second.fields.contains(name) else { continue }
+        return
+          "'\(name)' is a Table in one build of \(type), and not in another. To convert a Dictionary, raise "
+          + "\(type).version, and declare the new number in convertedTables, as in [\"\(name)\": 2]"
+      }
+    }
+    return nil
   }
 }

@@ -61,10 +61,12 @@ package struct TestProcessLocation: @unchecked Sendable {
     guard folder != nil || !Machine.hasOwnFiles else {
       throw run.error("a DurableMachine needs `in: folder`")
     }
+    // Every other node keeps its tables in a database, so that a test meets both stores.
+    let hasDatabase = (machine as? any TableMachine)?.hasTables == true && system.host % 2 == 1
     let disk =
       system.machine.disk
       ?? SimulatedDisk(
-        seed: system.random.next(), keepsState: Machine.self is any StoredStateMachine.Type,
+        seed: system.random.next(), keepsState: hasDatabase || Machine.self is any StoredStateMachine.Type,
         folder: Machine.hasOwnFiles ? folder : nil)
     system.machine.disk = disk
     var options = options

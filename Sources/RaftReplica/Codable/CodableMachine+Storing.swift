@@ -1,0 +1,105 @@
+import RaftCore
+import RaftStore
+
+// The state in snapshots, and in a database.
+
+extension CodableMachine {
+  public func snapshot(into writer: inout SnapshotWriter) {
+    let apart = zip(tables.slots, tables.isDictionary).filter { !$1 && $0.table(in: state).count > 0 }.map(
+      \.0)
+    do {
+      if !apart.isEmpty { writer.write(TableSnapshot.mark) }
+      try CodableSnapshotEncoder.write(tables.withoutRows(state, keepsDictionaries: true), into: &writer)
+      if !apart.isEmpty { writer.write(UInt64(apart.count)) }
+      for slot in apart { try TableSnapshot.write(slot.table(in: state), named: slot.name, into: &writer) }
+    } catch let error as StoreError {
+      writer.fail("\(error)")
+    } catch {
+      writer.fail("the state of \(State.self) can't be encoded: \(error)")
+    }
+  }
+
+  public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
+    let (tree, count) = try TableSnapshot.readFields(from: &reader)
+    var unread = try restoreFields(from: tree)
+    for _ in 0..<count {
+      let heading = try TableSnapshot.Heading(from: &reader)
+      guard let place = unread.firstIndex(where: { tables.slots[$0].name == heading.name }) else {
+        // The machine no longer has this field.
+        try TableSnapshot.readRows(from: &reader) { _, _ in }
+        continue
+      }
+      try restoreRows(of: unread.remove(at: place), after: heading, from: &reader)
+    }
+  }
+
+  /// Replaces the state, and returns the positions of the tables whose rows are stored apart.
+  private mutating func restoreFields(from tree: CodableValueTree) throws(MalformedBytes) -> [Int] {
+    var attempt: SharedDecodingState? = SharedDecodingState()
+    let defaults = try? CodableValueTree(encoding: tables.withoutRows(state))
+    var restored = try CodableValueCodec.decode(
+      State.self, from: tree, at: 0, defaults: defaults, in: &attempt)
+    // Counter-example to accepting whatever decodes: all fields of this machine are optional. It reads another
+    // machine's state as empty, and its next snapshot loses that state for good.
+    if case .fields(let fields) = tree, !fields.isEmpty, attempt?.knowsAnyField != true {
+      let names = fields.prefix(10).map(\.name).joined(separator: ", ")
+      throw MalformedBytes(
+        "the data belongs to another state machine, because \(State.self) has none of its fields (\(names))",
+        offset: 0)
+    }
+    let apart = try tables.adopt(&restored, from: tree, initial: state)
+    state = restored
+    emptiedFields.add(attempt?.emptiedNames ?? [])
+    return apart
+  }
+
+  /// Decodes each row, also for a database, so that no command meets one that this build can't read.
+  private mutating func restoreRows(
+    of position: Int, after heading: TableSnapshot.Heading, from reader: inout SnapshotReader
+  ) throws(MalformedBytes) {
+    let (slot, target) = (tables.slots[position], database?.state)
+    try slot.expect(keyFormat: heading.keyFormat)
+    let (rows, records) = (TableRows(slot.type), RowRecords(of: slot.name))
+    var attempt: SharedDecodingState?
+    try TableSnapshot.readRows(from: &reader) { key, encoded throws(MalformedBytes) in
+      var encoded = encoded
+      do {
+        let row = try slot.type.decode(&encoded, &attempt)
+        rows.addToCount(1)
+        guard let target else { return rows.apply(RowEntry(key: key, value: row)) }
+        target.put(try slot.type.encoded(row), for: records.key(key))
+      } catch {
+        let cause = error as? MalformedBytes ?? MalformedBytes("\(error)", offset: 0)
+        throw MalformedBytes(slot.type.fault(cause, in: slot.name, at: key), offset: 0)
+      }
+    }
+    emptiedFields.add(attempt?.emptiedNames ?? [])
+    guard let database else { return slot.set(rows, in: &state) }
+    database.state.spill()
+    do throws(StoreError) { try database.attach(position, count: rows.count, to: &state) } catch {
+      throw MalformedBytes("\(error)", offset: 0)
+    }
+  }
+}
+
+extension CodableMachine: TableMachine {
+  package var hasTables: Bool { !tables.slots.isEmpty }
+
+  package mutating func keepTables(in stored: MachineState) {
+    let database = TableDatabase(in: stored, for: tables.slots)
+    self.database = database
+    do {
+      guard let tree = try database.readFields() else { return }
+      let apart = try restoreFields(from: tree)
+      emptiedFields.add(try database.open(apart, of: &tables, in: &state))
+    } catch {
+      let reason = (error as? MalformedBytes)?.reason ?? "\(error)"
+      stored.fail(error as? StoreError ?? .failed(FatalFailureCause.machine.label(reason)))
+    }
+  }
+
+  package mutating func prepareFlush() {
+    database?.prepareFlush(
+      of: &state, fields: tables.withoutRows(unshared().state), isDictionary: tables.isDictionary)
+  }
+}
