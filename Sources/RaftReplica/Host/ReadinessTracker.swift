@@ -128,6 +128,13 @@ final class ReadinessTracker {
     return leaderlessBeats > 2 * election / PeerLinkTable.beatMilliseconds && leaderlessReason != nil
   }
 
+  /// Whether the node knows that it can't serve data. Unlike ``unreadyReason(in:)``, this stays false during an election or a backlog.
+  func isOutOfService(in lifecycle: NotReadyFlags) -> Bool {
+    guard let running = context.running else { return true }
+    return lifecycle.isJoining || lifecycle.isReplaying || lifecycle.isRemoved || isCutOff
+      || running.driver.isWithdrawn || !running.driver.isLevelServed
+  }
+
   func countBeat() {
     leaderlessBeats = leaderlessReason == nil ? 0 : leaderlessBeats + 1
     if isCutOff { for handler in cutOffHandlers { handler() } }

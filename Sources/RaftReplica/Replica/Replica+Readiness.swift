@@ -47,6 +47,18 @@ extension Replica {
   /// Whether the replica has been without a leader for some seconds.
   package var isCutOff: Bool { onLoop { host.readiness.isCutOff } }
 
+  /// Whether the replica knows that it can't serve data, for longer than an election takes.
+  package var isOutOfService: Bool { onLoop { host.readiness.isOutOfService(in: host.lifecycle) } }
+
+  /// Tells the other members for some milliseconds that this one ``isCutOff``. Call this on ``loop``.
+  package func reportLossOfLeader(for milliseconds: UInt64) {
+    let address = host.context.address
+    let problem = Problem(
+      .knowsNoLeader, at: address, "\(address) has not heard from a leader for some seconds.",
+      advice: "Check its connections to the active site.")
+    host.measurements.board.raise(problem, for: milliseconds, at: loop.milliseconds)
+  }
+
   /// Adds a handler that runs several times a second while the replica ``isCutOff``. Call this on ``loop``.
   package func whileCutOff(_ handler: @escaping () -> Void) { host.readiness.whileCutOff(handler) }
 }

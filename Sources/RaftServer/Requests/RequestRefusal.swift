@@ -84,6 +84,8 @@ package struct RequestRefusal: Error, Hashable, Sendable {
     case refused
     /// The node doesn't know the users yet, or its data is in doubt.
     case notReady = "not_ready"
+    /// The user has moved to another cluster, together with its namespace.
+    case namespaceClosed = "namespace_closed"
     /// This version doesn't support the request.
     case notSupported = "not_supported"
     /// The node's clients use too much memory, and this one uses the most. The connection closes.
