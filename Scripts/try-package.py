@@ -132,11 +132,11 @@ class Client(threading.Thread):
         self.is_over = threading.Event()
 
     @staticmethod
-    def ask(address, request):
+    def ask(address, request, source=None):
         """Sends one request, and returns the response, or None if there is none."""
         host, port = address.split(":")
         try:
-            with socket.create_connection((host, int(port)), timeout=15) as connection:
+            with socket.create_connection((host, int(port)), timeout=15, source_address=source) as connection:
                 connection.sendall(json.dumps(request).encode() + b"\n")
                 connection.shutdown(socket.SHUT_WR)
                 answer = b"".join(iter(lambda: connection.recv(65536), b""))
@@ -189,7 +189,7 @@ def found(machines, package):
             shutil.copy(machines[0].folder / "root" / key, machine.folder / "root" / key)
         machine.run(f"install -g raftnode -m 640 /root/{key} /etc/raftnode/{key}")
         peers = ",".join(address for address in ADDRESSES if address != machine.address)
-        options = f"--ip {machine.address} --peers {peers} --store database --key /etc/raftnode/{key} --plain-clients local"
+        options = f"--ip {machine.address} --peers {peers} --key /etc/raftnode/{key} --plain-clients all"
         (machine.folder / "etc/default/raftnode").write_text(f'RAFTNODE_OPTIONS="{options}"\n')
         machine.run("systemctl restart raftnode")
     for machine in machines:
@@ -197,6 +197,17 @@ def found(machines, package):
     machines[0].run("systemctl reload raftnode")
     until("a reload reads the key again", lambda: "on SIGHUP" in machines[0].run("journalctl --unit raftnode"))
     print("installed, and started:", machines[0].run("systemctl status raftnode | grep -E 'Active|Status'"))
+
+
+def refuse_stranger():
+    """Reads from this machine's address in its network, which the nodes on loopback have no reason to trust."""
+    source = subprocess.run(["hostname", "-I"], capture_output=True, text=True, check=True).stdout.split()[0]
+    until("a write succeeds", lambda: Client.ask(ADDRESSES[0], {"type": "put", "key": "a", "value": "secret"})["data"])
+    for address in ADDRESSES:
+        answer = Client.ask(address, {"type": "get", "key": "a"}, (source, 0))
+        if not answer or "secret" in str(answer):
+            raise Failure(f"{address} has answered a stranger with {answer}")
+    print("a stranger is refused:", answer)
 
 
 def disturb(machines, package):
@@ -241,6 +252,7 @@ def main():
             for number, address in enumerate(ADDRESSES, 1):
                 machines.append(Machine(folder / f"machine{number}", base, address))
             found(machines, arguments.package)
+            refuse_stranger()
             client = Client()
             client.start()
             disturb(machines, next_version(arguments.package, folder))
