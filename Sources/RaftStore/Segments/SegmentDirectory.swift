@@ -72,8 +72,14 @@ package struct FileSystemSegmentDirectory: SegmentDirectory {
     guard RaftSystem.rename(from, to) == 0 else { throw .file(from, cannotBe: "renamed") }
   }
 
+  /// Removes the name at once. Freeing a large snapshot takes a tenth of a second, for which the log must not wait. The
+  /// system does that when the last descriptor is closed, so another thread closes one.
   package func remove(_ name: String) throws(StoreError) {
     let file = "\(path)/\(name)"
+    var status = stat()
+    let isLarge = lstat(file, &status) == 0 && status.st_size >= 32 << 20
+    let held = isLarge ? RaftSystem.open(file, O_RDONLY | O_CLOEXEC) : -1
+    defer { if held >= 0 { SystemAllocator.releaseLater(DiskSegmentFile(held, path: file)) } }
     guard unlink(file) == 0 || errno == ENOENT else { throw .file(file, cannotBe: "removed") }
   }
 
