@@ -26,9 +26,10 @@ struct JSONSnapshotTests {
   func refusals() {
     let answers = lines(
       #"{"type":"snapshot"}"#, #"{"type":"snapshot","id":"ac","offset":0}"#,
-      #"{"type":"snapshot","id":"nope","offset":0}"#, #"{"type":"snapshot","id":"ab"}"#)
-    let codes = ["busy", "no_snapshot", "bad_snapshot", "bad_snapshot"]
-    #expect(answers.count == 4)
+      #"{"type":"snapshot","id":"nope","offset":0}"#, #"{"type":"snapshot","id":"ab"}"#,
+      #"{"type":"snapshot","release":true}"#)
+    let codes = ["busy", "no_snapshot", "bad_snapshot", "bad_snapshot", "bad_snapshot"]
+    #expect(answers.count == 5)
     for (answer, code) in zip(answers, codes) {
       #expect(answer.hasPrefix(#"{"type":"snapshot","data":false,"error":{"code":"\#(code)""#), "\(answer)")
     }

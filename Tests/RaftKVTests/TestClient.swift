@@ -166,13 +166,12 @@ struct TestClient {
     case .backup: connection.answer(number, with: .backup(.success(.done)))
     case .verify: connection.answer(number, with: .verify(.success(.bool(true))))
     case .authenticated(_, let operation): carryOut(operation, number)
-    case .snapshot(.take):
-      connection.answer(number, with: .snapshot(.failure(.notExecuted(.busy))))
     case .snapshot(.read(let id, let offset)):
       // A snapshot of seven bytes.
       let piece = Bytes("foobar!".utf8.dropFirst(Int(min(offset, 7))))
       connection.answer(
         number, with: .snapshot(.success(id == 0xAB ? .piece(id: id, offset: offset, piece) : .unknown)))
+    case .snapshot: connection.answer(number, with: .snapshot(.failure(.notExecuted(.busy))))
     case .administer:
       connection.answer(number, with: .administered(.failure(.notLeader(address: "127.0.0.1:7002"))))
     }

@@ -97,10 +97,6 @@ def test_lengths(raftnode: Path) -> None:
             assert (b"x\x7f\xff" in file.read_bytes()) == bool(flags)
             if bool(flags) == is_later_server(redis):
                 same_after_loading(file, redis)
-            # A node counts equal copies as one.
-            for side in (redis, node.redis()):
-                side.insist("INCR", "exports")
-        assert "two snapshots" in run(node, "export", cluster.folder / "third.rdb", status=75)
 
 
 def test_dumps(raftnode: Path) -> None:

@@ -1,4 +1,4 @@
-"""Every subcommand goes on to the next listed node if the first is fenced or busy, and repeats no change that may have run."""
+"""Every subcommand goes on if the first listed node is fenced or busy, and repeats no change that may have run."""
 
 import json
 import socket
@@ -15,11 +15,11 @@ from test_failing_over import diverge, insist, pair  # noqa: F401
 from test_sites import add_node
 
 # These ask no listed node.
-LOCAL = {"run", "help", "manual", "completions", "check", "recover", "snapshot inspect", "snapshot restore"}
+LOCAL = {"manual", "completions", "check", "recover", "snapshot inspect", "snapshot restore"}
 LOCAL |= {"backup list", "key new", "key renew", "key authority", "key node", "key client"}
 
-# Each row has a script, and a part of its output. They run in this order, in the cluster that has taken over, which has the
-# members $FIRST and $SECOND, the standby `east`, and a new node at $THIRD.
+# Each row has a script, and a part of its output. They run in this order, in the cluster that has taken over, which
+# has the members $FIRST and $SECOND, the standby `east`, and a new node at $THIRD.
 ROWS = {
     "status": ("raftnode status --json || test $? = 1", '"leader":"$FIRST"'),
     "put": ("raftnode put k 1 -n team; printf '\\xff' | raftnode put binary --file -; raftnode put k 2", "done"),
@@ -30,7 +30,7 @@ ROWS = {
     "lock": ("raftnode lock job -- raftnode lock job --show", "held by"),
     "register": ("raftnode register service 7 -- raftnode get service", "7"),
     "bench": ("raftnode bench --clients 1 --requests 20 --keys 1 --json", '"succeeded"'),
-    "export": ("raftnode export -  --namespace default >all.rdb", "exported: "),
+    "export": ("raftnode export - --namespace default >all.rdb", "exported: "),
     "import": ("raftnode import all.rdb --into copy; raftnode get new -n copy", "1"),
     "snapshot save": ("raftnode snapshot save saved --json", '"cluster":"$CLUSTER"'),
     "config set": ("raftnode config set maxmemory 1MiB -n team", "is now"),
@@ -79,7 +79,10 @@ ROWS = {
 # These need the old site to be a member still, or a key.
 ROWS_OF_TWO_SITES = {
     "site failover": ("raftnode site failover west --yes", "the site west is active"),
-    "key retire": ("raftnode key renew $RAFTNODE_KEY; until raftnode key retire $RAFTNODE_KEY; do sleep 1; done", "no longer"),
+    "key retire": (
+        "raftnode key renew $RAFTNODE_KEY; until raftnode key retire $RAFTNODE_KEY; do sleep 1; done",
+        "no longer trusts",
+    ),
     "site rejoin": ("raftnode site rejoin main", "are members, and up to date"),
 }
 
@@ -105,18 +108,20 @@ class BusyNode(SlowLink):
                     near.sendall(json.dumps({"type": kind, "data": False, "error": error}).encode() + b"\n")
 
 
-def subcommands(description, path=()):
+def subcommands(description, path):
     if not description.get("subcommands"):
         return {" ".join(path)}
     return {name for each in description["subcommands"] for name in subcommands(each, (*path, each["commandName"]))}
 
 
 def test_the_tables_have_every_subcommand(raftnode):
-    def described(*words):
-        command = [raftnode, *words, "--experimental-dump-help"]
-        return json.loads(subprocess.run(command, capture_output=True, check=True).stdout)["command"]
+    def output(*words):
+        return subprocess.run([raftnode, *words], capture_output=True, text=True, check=False)
 
-    assert subcommands(described()) | {"help"} == LOCAL | ROWS.keys() | ROWS_OF_TWO_SITES.keys()
+    commands = output("nonsense").stderr.partition("the commands are ")[2].partition(" (")[0].split(", ")
+    described = [json.loads(output(name, "--experimental-dump-help").stdout) for name in commands if name != "run"]
+    found = {name for each in described for name in subcommands(each["command"], [each["command"]["commandName"]])}
+    assert found == LOCAL | ROWS.keys() | ROWS_OF_TWO_SITES.keys()
     for name, (script, _) in (ROWS | ROWS_OF_TWO_SITES).items():
         assert f"raftnode {name}" in script
 
@@ -161,6 +166,9 @@ def test_every_subcommand_goes_on_to_the_next_node(raftnode, pair, obstacle):  #
             TMPDIR=str(cluster.folder),
         )
         names = list(ROWS)
+        if obstacle == "busy":
+            # It measures all nodes that can serve, so it names one that refuses.
+            assert f"{busy.address} refuses a read" in shell.run(ROWS[names.pop(names.index("bench"))][0], 69)
         middle = names.index("member replace")
         run_rows(shell, {name: ROWS[name] for name in names[:middle]})
         third.start()
@@ -172,6 +180,7 @@ def test_the_subcommands_for_two_sites_go_on_to_the_next_node(raftnode, tmp_path
     key = tmp_path / "cluster.key"
     subprocess.run([raftnode, "key", "new", key], check=True, capture_output=True)
     monkeypatch.setenv("RAFTNODE_KEY", str(key))
+    monkeypatch.setenv("RAFTNODE_PLAIN_CLIENTS", "all")
     with Cluster(raftnode, 1) as cluster:
         main = cluster.nodes[0]
         west = add_node(cluster, "--site", "west", "--join", main.address)
@@ -188,6 +197,30 @@ def test_stale_data_comes_from_the_first_node_even_if_it_is_fenced(raftnode, pai
     with Shell(raftnode, cluster.folder, [main.port, west.port]) as shell:
         assert main.status()["cluster"] in shell.run("raftnode snapshot save --stale --json saved")
         assert "one node" in shell.run("raftnode snapshot save --stale other --ip $RAFTNODE_ADDRS", 64)
+
+
+def test_finished_downloads_free_their_slots(raftnode, tmp_path):
+    with Cluster(raftnode, 1, store="memory") as cluster, Shell(raftnode, tmp_path, [cluster.nodes[0].port]) as shell:
+        # A node counts equal copies as one.
+        shell.run("for n in 1 2 3 4 5; do raftnode put k $n; raftnode export $n.rdb; done")
+        shell.run("for n in 1 2 3; do raftnode put k $n; raftnode snapshot save $n.snapshot; done")
+        for number in range(3):
+            shell.run(f"raftnode put k {number}; raftnode snapshot save - >/dev/full", 74)
+
+
+def test_a_download_leaves_a_node_whose_slots_are_taken(raftnode, tmp_path):
+    with Cluster(raftnode, 2, store="memory") as cluster:
+        first, second = cluster.nodes
+        with first.json() as client, Shell(raftnode, tmp_path, [first.port, second.port]) as shell:
+            for number in range(2):
+                client.insist({"type": "put", "key": "k", "value": number})
+                held = client.insist({"type": "snapshot"})["data"]["id"]
+            assert "two snapshots" in shell.run(f"raftnode export refused.rdb --ip {first.address}", 75)
+            shell.run("raftnode export all.rdb; raftnode snapshot save all.snapshot")
+            assert client.insist({"type": "snapshot", "id": held, "offset": 0})["data"]["piece"]
+            assert client.insist({"type": "snapshot", "id": held, "release": True})["data"] is True
+            assert client.ask({"type": "snapshot", "id": held, "offset": 0})["error"]["code"] == "no_snapshot"
+            shell.run(f"raftnode export again.rdb --ip {first.address}")
 
 
 @pytest.fixture(scope="module")

@@ -8,6 +8,8 @@ package enum SnapshotRequest: Hashable, Sendable {
   case take(isStale: Bool)
   /// Reads a chunk of the snapshot with this id.
   case read(id: UInt64, offset: UInt64)
+  /// Ends the use of the snapshot with this id, which makes room for another.
+  case release(id: UInt64)
 }
 
 /// The reply to a request about snapshots.
@@ -16,6 +18,8 @@ package enum SnapshotReply: Hashable, Sendable {
   case taken(HeldSnapshot)
   /// The chunk at an offset; empty at the end of the snapshot.
   case piece(id: UInt64, offset: UInt64, Bytes)
+  /// The client no longer holds the snapshot.
+  case released
   /// There is no snapshot with this id, or it has expired.
   case unknown
   /// No majority has confirmed that the node's data is current.
@@ -26,7 +30,8 @@ extension SnapshotRequest {
   /// Reads the fields of a request.
   package init(_ request: some JSONRequestFields) throws(RequestRefusal) {
     let (id, offset, type) = (request.document["id"], request.document["offset"], request.type)
-    if id == nil, offset == nil {
+    let isRelease = offset == nil && request.document["release"]?.bool == true
+    if id == nil, offset == nil, !isRelease {
       self = .take(isStale: try request.isStale())
       return
     }
@@ -34,6 +39,10 @@ extension SnapshotRequest {
       throw RequestRefusal(
         .badSnapshot, "an 'id' must be a snapshot id from this node, of up to 16 hexadecimal digits",
         type: type)
+    }
+    if isRelease {
+      self = .release(id: number)
+      return
     }
     guard let start = offset?.integer(), start < 1 << 53 else {
       throw RequestRefusal(
@@ -63,6 +72,9 @@ extension SnapshotRequest {
       replica.readSnapshot(id, from: offset) { result in
         handler(result.map { $0.map { .piece(id: id, offset: offset, $0) } ?? .unknown })
       }
+    case .release(let id):
+      replica.releaseSnapshot(id)
+      handler(.success(.released))
     }
   }
 }
@@ -85,6 +97,7 @@ extension JSONWriter {
         $0.field("bytes", UInt64(bytes.count))
         $0.field("piece", plain: bytes.base64)
       }
+    case .success(.released): writeDone(type: "snapshot")
     case .success(.unconfirmed(let reason)):
       writeError(
         type: Bytes(#""snapshot""#.utf8), code: reason.rawValue,

@@ -114,7 +114,7 @@ struct BenchCommand: OperatorCommand {
     return plan
   }
 
-  /// Returns the listed nodes without those that would fail every request. A node that is down may come back during the run.
+  /// Returns the listed nodes without those that would fail every request. Any other failure is part of the measurement.
   private func servingNodes() throws -> [Endpoint] {
     let all = try NodeAddressParser.endpoints(givenIP)
     guard all.count > 1 else { return all }
