@@ -115,7 +115,7 @@ def test_empty_initial_members_wait_for_the_recovery_of_survivors(pods: Pods) ->
     pods.await_problem(kept, "no_quorum")
     pods.start(*empty)
     for node in pods.nodes:
-        advice = pods.await_problem(node, "no_quorum", "recover --force-new-cluster")["do"]
+        advice = pods.await_problem(node, "no_quorum", "recover --force-new-cluster --volume DIR")["do"]
         assert f"survives only on {kept.address} and {other.address}" in advice
     assert [kept.stop(), other.stop()] == [0, 0]
     pods.await_problem(empty[0], "not_founded", "raftnode recover")

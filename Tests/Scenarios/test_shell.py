@@ -119,7 +119,8 @@ def test_a_finished_job_keeps_its_status(shell: Shell) -> None:
 
 
 def test_leftovers_end_before_the_release(shell: Shell) -> None:
-    shell.run("raftnode lock job --linger 0.2 -- flock exclusive setsid -f sleep 600; flock -n exclusive true")
+    shell.run("raftnode lock job --linger 0.2 -- flock exclusive setsid -f sleep 600", 75)
+    shell.run("flock -n exclusive true")
 
 
 def test_a_removed_lock_ends_the_command(shell: Shell) -> None:

@@ -72,7 +72,7 @@ def test_remaining_processes_have_the_lock(shell: Shell) -> None:
 
 def test_a_terminated_daemon_is_named(shell: Shell) -> None:
     start = "sleep 600 & echo $! > daemon; until grep -q sleep /proc/$!/comm; do :; done"
-    output = shell.run(f"raftnode lock job --linger 0.2 -- sh -c '{start}'")
+    output = shell.run(f"raftnode lock job --linger 0.2 -- sh -c '{start}'", 75)
     assert f'{shell.lines("daemon")[0]} "sleep"' in output and "--leave-running" in output
 
 

@@ -65,7 +65,8 @@ def test_a_stranger_gets_nothing_and_status_names_the_remedy(network: Network) -
     assert say(member, "GET color") == "$4\r\nblue\r\n"
 
     status = " ".join(member.insist(f"status --ip {B}:5000").split())
-    assert f"--trust {STRANGER} " in status and "gateway or proxy" in status
+    assert f"from {STRANGER}. If you don't know them, do nothing" in status and "gateway or proxy" in status
+    assert f"--trust {STRANGER}" not in status
     assert f"refused a client at {STRANGER}" in nodes[0].log
     nodes[0].stop()
     nodes[0].start(extra=["--trust", STRANGER])

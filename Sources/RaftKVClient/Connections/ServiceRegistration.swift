@@ -17,8 +17,10 @@ package struct ServiceRegistration: Sendable {
   /// Whether the key was last seen with the write of another client.
   private var isDisplaced = false
   /// Whether this owner has ever set the key, and whether that may still exist.
-  private var isSet = false
+  package private(set) var isSet = false
   private var mayBeSet = false
+  /// The error of the latest write that has failed by itself, and not by a cancellation.
+  package private(set) var lastFailure: KeyValueError?
 
   /// Describes a key with a JSON text.
   package init(_ key: String, json value: Bytes, lifetime: Duration, in store: KeyValueStore) {
@@ -92,6 +94,7 @@ package struct ServiceRegistration: Sendable {
         failure = error
       }
       guard !Task.isCancelled else { return current }
+      current.lastFailure = failure ?? current.lastFailure
       if exchange(&reported, with: failure?.code) != failure?.code { report(failure) }
     }
   }

@@ -24,7 +24,7 @@ extension Problem {
     }
     let revival =
       store == .memory
-      ? "snapshot restore with the saved file" : "recover --force-new-cluster on its --volume"
+      ? "snapshot restore with the saved file" : "recover --force-new-cluster --volume DIR on its directory"
     return Problem(
       .conflictingHistory, at: address,
       "\(address) has stopped serving, and keeps its data: from about entry \(index) on, the other voters have committed "
@@ -42,7 +42,7 @@ extension Problem {
       "From about entry \(index) on, \(address) has committed different entries than \(TextFormatting.list(others)), so they ignore each other.",
       advice:
         "Keep all directories, and start and connect all members: those in the minority then stop serving. If no side has a "
-        + "majority, stop all nodes, run raftnode recover --force-new-cluster on the one whose data you keep, and start the others "
+        + "majority, stop all nodes, run raftnode recover --force-new-cluster --volume DIR on the one whose data you keep, and start the others "
         + "with empty directories.")
   }
 

@@ -43,6 +43,15 @@ package enum SnapshotFile {
   /// Returns whether the first bytes of a file, at least eight, are those of a snapshot file.
   package static func begins(_ start: Bytes) -> Bool { start.starts(with: mark) }
 
+  /// Returns whether a file is sound as far as it goes, but lacks its end.
+  package static func endsEarly(_ path: String) -> Bool {
+    guard let reader = try? SnapshotFileReader(path) else {
+      return FileSystemCalls.contents(of: path, upTo: headBytes).map { $0.count < headBytes } ?? false
+    }
+    do { while try reader.next() != nil {} } catch { return error == reader.cutOff }
+    return false
+  }
+
   /// Reads a whole file and checks everything in it.
   ///
   /// - Throws: ``StoppedNodeDirectoryError`` if it cannot be read or is incomplete.
@@ -211,7 +220,7 @@ package final class SnapshotFileReader {
     .unfit("\(path) is damaged after byte \(offset) of the snapshot: use another copy")
   }
 
-  private var cutOff: StoppedNodeDirectoryError {
+  fileprivate var cutOff: StoppedNodeDirectoryError {
     .unfit("\(path) is truncated after byte \(offset) of \(head.bytes) of the snapshot: use another copy")
   }
 

@@ -7,6 +7,10 @@ package enum StandardInput {
   /// The first bytes, which tell the format. A pipe can't be read twice, so a reader continues after them.
   package static let start: Bytes = FileSystemCalls.read(8, from: STDIN_FILENO) ?? []
 
+  /// What to do if the input ends too early. Without `pipefail`, a shell hides the failure that has caused it.
+  package static let adviceOnEarlyEnd =
+    "The command that writes to the pipe has probably failed, or its own input is incomplete; check its errors and its exit status"
+
   private static let isTaken = Atomic(false)
 
   /// Reserves the input for one file, and returns its ``start``. A second file would silently be empty.

@@ -3,6 +3,7 @@ import RaftKVClient
 import RaftKVSupport
 import RaftOperator
 import RaftProcess
+import RaftRDB
 import RaftStore
 import RaftSystem
 
@@ -13,6 +14,7 @@ struct InputFile {
   let read: (_ offset: UInt64) throws -> Bytes
 
   static let chunkBytes = 1 << 20
+  private static let standardInputName = "standard input"
 
   /// Opens a file, or standard input for `-`.
   static func open(_ path: String) throws -> InputFile {
@@ -24,7 +26,7 @@ struct InputFile {
       }
       throw .noVolume("the file \(path) cannot be read: \(systemReason())")
     }
-    var file = InputFile(name: path == "-" ? "standard input" : path) { try piece(at: $0) }
+    var file = InputFile(name: path == "-" ? standardInputName : path) { try piece(at: $0) }
     if descriptor >= 0, lseek(descriptor, 0, SEEK_CUR) < 0 {
       let copy = try ScratchFile()
       try copy.append(start[...])
@@ -45,7 +47,10 @@ struct InputFile {
 
   /// Returns the error for a file that is refused as a whole.
   func refusal(_ reason: String) -> StoppedNodeDirectoryError {
-    .unfit("\(name) can't be imported: \(reason). Nothing was written")
+    let isCut = name == Self.standardInputName && reason.hasPrefix(RDBError.truncated.description)
+    return .unfit(
+      "\(name) can't be imported: \(reason). \(isCut ? StandardInput.adviceOnEarlyEnd + ". " : "")Nothing was written"
+    )
   }
 }
 

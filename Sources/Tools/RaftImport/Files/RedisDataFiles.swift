@@ -1,5 +1,6 @@
 import RaftCore
 import RaftOperator
+import RaftProcess
 import RaftRDB
 import RaftStore
 
@@ -26,6 +27,8 @@ final class RedisDataFiles {
   private var base: InputFile?
   private var baseBytes: UInt64 = 0
   private var replay: InMemoryAOFReplay?
+  /// Whether the commands end within one.
+  private var isCutOff = false
 
   convenience init(path: String, database: UInt64? = nil, _ line: ProgressLine) throws {
     let parts = try AppendOnlyDirectory.parts(at: path)
@@ -41,6 +44,11 @@ final class RedisDataFiles {
         "\(path) is only one part of an appendonlydir, so keys may be old or "
           + "missing; import the whole directory with --flush"
       )
+    }
+    // A crash cuts a file only within its last command, but a pipe may have lost any number of them.
+    if path == "-", isCutOff {
+      isPartial = true
+      warnings.append(StandardInput.adviceOnEarlyEnd)
     }
   }
 
@@ -147,6 +155,7 @@ final class RedisDataFiles {
       guard index == logs.count - 1, base != nil || logs[0].end > 0 else {
         throw logs[index].file.refusal("it is truncated")
       }
+      isCutOff = true
       warnings.append(
         "\(logs[index].file.name) ends with an incomplete command or transaction, which is left out: "
           + "\(logs[index].cutBytes) bytes from byte \(logs[index].end)")

@@ -148,7 +148,7 @@ extension ClusterReport {
     return
       "There is no data on \(Words.list(lost)). If the directories still exist, start those nodes with the right --volume. "
       + "Otherwise, the data survives only on \(survivors), perhaps without the latest writes. Stop the survivors, and leave the empty "
-      + "nodes running. On the survivor for which raftnode check shows the newest entry, run raftnode recover --force-new-cluster, and "
+      + "nodes running. On the survivor for which raftnode check shows the newest entry, run raftnode recover --force-new-cluster --volume DIR, and "
       + "start it. Start other survivors with empty directories. Restart each node with that survivor in --peers, unless it has it there or in "
       + "--other-peers, and admit it with raftnode member add."
   }

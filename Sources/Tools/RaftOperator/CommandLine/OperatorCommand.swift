@@ -44,6 +44,16 @@ package struct NodeConnectionOptions: ParsableArguments {
     }
   }
 
+  /// Returns the status of a node that knows the cluster's members. Any other would pass none, or former ones, for all of them.
+  func statusOfMember() throws(NodeError) -> (reply: NodeReply, view: NodeStatus) {
+    let reply = try ask(.status)
+    let view = try NodeStatus(reply, of: ip)
+    guard view.isFenced || view.members.isEmpty else { return (reply, view) }
+    throw .notInTime(
+      "\(view.address) is \(view.isFenced ? "fenced" : "not in a cluster yet"), so it does not know the members; name another "
+        + "node in --ip, or see \(TextFormatting.command("raftnode", "status", "--ip", ip))")
+  }
+
   /// Sends a write of one key, which runs once even if a node fails meanwhile.
   func write(_ request: NodeRequest) throws(NodeError) -> NodeReply {
     try send(request) { () throws(NodeError) in

@@ -157,7 +157,7 @@ struct BackupCommand: ParsableCommand {
     }
 
     func perform() throws {
-      let status = try NodeStatus(try node.ask(.status), of: node.ip)
+      let status = try node.statusOfMember().view
       let findings = test(status.members.map(\.address).sorted())
       if node.json {
         let nodes = findings.map { JSONValue(["addr": $0.address, "problem": $0.problem ?? ""]) }

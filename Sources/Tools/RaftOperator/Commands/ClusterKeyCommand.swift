@@ -74,7 +74,7 @@ struct ClusterKeyCommand: ParsableCommand {
     private func check(_ key: ClusterKey) throws {
       let context = try key.context(hosts: [])
       NodeTLSSettings { [context] in context }.use()
-      let view = try NodeStatus(try node.ask(.status), of: node.ip)
+      let view = try node.statusOfMember().view
       for address in view.members.map(\.address) {
         let issuer = try NodeRequestClient.issuer(at: address, seconds: node.patience)
         guard issuer == key.name else {

@@ -70,11 +70,11 @@ struct ExportCommand: OperatorCommand {
 
   /// Names the namespaces that a split has closed. In the file, they would look like namespaces without keys.
   private func checkOwners(of only: Bytes?, on line: ProgressLine) throws {
-    guard let owners = (try? node.ask(.usage)).map(NamespaceOwners.init) else { return }
     guard let only else {
-      for text in owners.lines { line.warn(text) }
+      for text in (try? node.ask(.usage)).map(NamespaceOwners.init)?.lines ?? [] { line.warn(text) }
       return
     }
+    let owners = NamespaceOwners(try node.ask(.usage))
     guard let owner = owners.owner(of: String(decoding: only, as: UTF8.self)) else { return }
     throw NodeError.senseless(
       "the namespace \(only.quotedName) belongs to the site '\(owner)' since a split; export it there")

@@ -23,10 +23,8 @@ struct MemberCommand: ParsableCommand {
     @OptionGroup var node: NodeConnectionOptions
 
     func perform() throws {
-      let reply = try node.ask(.status)
-      let view = try NodeStatus(reply, of: node.ip)
-      node.show(
-        reply, view.members.isEmpty ? "\(view.address) is not in a cluster yet" : view.memberTable)
+      let (reply, view) = try node.statusOfMember()
+      node.show(reply, view.memberTable)
     }
   }
 

@@ -21,7 +21,8 @@ struct NamespacesCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "list", abstract: "Show the size, limit and traffic of each namespace.",
       discussion:
-        "Requests and hits are the sums of all members that answer. All counts begin when a node starts. A size with ~ is an estimate."
+        "Requests and hits are the sums of all members. All counts begin when a node starts. A size with ~ is an estimate. "
+        + "Exits with status 1 if a member does not answer, or if namespaces are left out."
     )
 
     @OptionGroup var node: NodeConnectionOptions
@@ -32,11 +33,11 @@ struct NamespacesCommand: ParsableCommand {
         address throws(NodeError) in
         (address, try NodeRequestClient.askOnce(.usage, at: address, seconds: node.patience))
       }
-      var uses = NamespaceUsageRow.list(in: reply) ?? []
-      let silent = addOtherMembers(of: address, to: &uses)
+      guard var uses = NamespaceUsageRow.list(in: reply) else { throw NodeError.unreadable(address) }
+      let silent = try addOtherMembers(of: address, to: &uses)
       let isIncomplete = reply["data"]?["more"]?.bool == true
       show(uses, NamespaceOwners(reply), silent: silent, isIncomplete: isIncomplete)
-      if isIncomplete { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+      if isIncomplete || !silent.isEmpty { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
     }
 
     private func show(
@@ -65,10 +66,10 @@ struct NamespacesCommand: ParsableCommand {
     }
 
     /// Adds the counts of the other members, and returns the addresses of those that don't answer.
-    private func addOtherMembers(of address: String, to uses: inout [NamespaceUsageRow]) -> [String] {
-      guard let status = try? NodeRequestClient.ask(.status, anyOf: [address], seconds: node.patience) else {
-        return []
-      }
+    private func addOtherMembers(of address: String, to uses: inout [NamespaceUsageRow]) throws(NodeError)
+      -> [String]
+    {
+      let status = try NodeRequestClient.askOnce(.status, at: address, seconds: node.patience)
       let others = (status["members"]?.elements ?? []).filter { $0["id"]?.string != status["id"]?.string }
       return others.prefix(ClusterProbe.membersMax).compactMap { member -> String? in
         guard let other = member["addr"]?.string else { return nil }

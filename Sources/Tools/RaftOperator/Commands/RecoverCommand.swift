@@ -95,7 +95,7 @@ struct RecoverCommand: OperatorCommand {
     let cut = try before.map { try self.cut(before: UInt64(clamping: $0), in: report) }
     // At an address of its own, a copy of the directory may become a separate cluster.
     if (members + [known.address]).contains(new.address) {
-      try Self.checkMajorityIsLost(among: members.filter { $0 != known.address })
+      try RunningMajorityCheck(of: report.configuration?.configuration, without: known.address).run()
     }
     if !json {
       print(report.text)
@@ -137,34 +137,6 @@ struct RecoverCommand: OperatorCommand {
       "cluster": known.cluster.map { "\($0)" } ?? "", "repeated": true,
     ]
     print(json ? JSONLine.text(fields) : "done: \(text)")
-  }
-
-  /// Refuses if the other members serve clients, even as a cluster that an earlier recovery has made.
-  private static func checkMajorityIsLost(among others: [String]) throws(StoppedNodeDirectoryError) {
-    var asked: [ClusterID] = []
-    let findings = ClusterProbe.views(of: others, seconds: ClusterProbe.secondsMax)
-    for finding in findings.sorted(by: { $0.address < $1.address }) {
-      switch finding.result {
-      case .success(let view):
-        guard let cluster = view.clusterID, !asked.contains(cluster),
-          let report = try? ClusterProbe.report(
-            askingAnyOf: [finding.address], seconds: ClusterProbe.secondsMax)
-        else { continue }
-        asked.append(cluster)
-        guard report.aliveVoters.count >= report.quorum else { continue }
-        throw .unfit(
-          "a majority of the cluster \(cluster) is running, on \(Words.list(report.aliveVoters.map(\.address).sorted())), "
-            + "so a recovery would make a second cluster beside it; nothing was changed. Start this node as it is, or "
-            + "replace it. To discard that cluster, stop its nodes first")
-      case .failure(let error):
-        if case .unreachable(_, let obstacle) = error, obstacle == .refused || obstacle.isOfNetwork {
-          continue
-        }
-        StandardError.write(
-          "raftnode: warning: \(finding.address) doesn't say whether it belongs to a running majority: \(error)"
-        )
-      }
-    }
   }
 
   private func cut(before revision: UInt64, in report: VolumeReport) throws -> CrashingCommandLogSplit {

@@ -70,16 +70,11 @@ struct UserCommand: ParsableCommand {
     }
 
     private func presentUsers() throws(NodeError) -> [UserRow] {
-      do {
-        return try UserRow.list(of: node.ask(UserCommand.listRequest), from: node.ip)
-      } catch {
-        // A user may have the right to change users, but not to list them. Any other error would fail the change too.
-        guard case .refused(let failure) = error, failure.code == "bad_user" else { throw error }
-        guard !replace else { return [] }
-        throw .senseless(
-          "this login may not list users, so it can't see whether \(account.name) exists. To add it regardless, add --replace"
-        )
-      }
+      if let users = try UserCommand.usersIfPermitted(at: node) { return users }
+      guard !replace else { return [] }
+      throw .senseless(
+        "this login may not list users, so it can't see whether \(account.name) exists. To add it regardless, add --replace"
+      )
     }
   }
 
@@ -133,9 +128,7 @@ struct UserCommand: ParsableCommand {
 
     /// A namespace is closed to clients without a login only while it has an owner.
     private func expectNothingOpens() throws(NodeError) {
-      // A user may have the right to remove users, but not to list them.
-      guard let reply = try? node.ask(UserCommand.listRequest) else { return }
-      let users = try UserRow.list(of: reply, from: node.ip)
+      guard let users = try UserCommand.usersIfPermitted(at: node) else { return }
       guard users.contains(where: { $0.name == "default" && $0.isOn && !$0.needsPassword }),
         let namespace = users.first(where: { $0.name == name })?.ownedNamespace,
         users.count(where: { $0.ownedNamespace == namespace }) == 1
@@ -148,6 +141,16 @@ struct UserCommand: ParsableCommand {
   }
 
   fileprivate static var listRequest: NodeRequest { NodeRequest("user", [("action", "list")]) }
+
+  /// Returns nil for a login that may change users, but not list them. Any other error must not pass for an empty list.
+  fileprivate static func usersIfPermitted(at node: NodeConnectionOptions) throws(NodeError) -> [UserRow]? {
+    do {
+      return try UserRow.list(of: node.ask(listRequest), from: node.ip)
+    } catch {
+      guard case .refused(let failure) = error, failure.code == "bad_user" else { throw error }
+      return nil
+    }
+  }
 
   fileprivate static func change(_ name: String, _ rules: [String]) -> NodeRequest {
     var request = NodeRequest("user", [("action", "set"), ("user", name)])
@@ -201,11 +204,19 @@ package enum PasswordInput {
       guard !line.isEmpty else {
         throw .senseless("standard input has no password for \(name)")
       }
-      return line
+      return try whole(line)
     }
     let password = ask("Password for \(name): ")
     guard !password.isEmpty, password == ask("Repeat the password: ") else {
       throw .senseless("the password is empty, or the two entries differ")
+    }
+    return try whole(password)
+  }
+
+  /// Refuses a password whose bytes weren't all text. The user would get another one than its clients send.
+  private static func whole(_ password: String) throws(NodeError) -> String {
+    guard !password.unicodeScalars.contains("\u{FFFD}") else {
+      throw .senseless("the password is not valid UTF-8; nothing was changed. For any bytes, use ACL SETUSER")
     }
     return password
   }

@@ -3,6 +3,7 @@ import RaftCore
 import RaftJSON
 import RaftProcess
 import RaftServer
+import RaftSystem
 
 /// Makes all members compare their data, and names the first keys that differ.
 struct VerifyCommand: OperatorCommand {
@@ -111,7 +112,8 @@ extension MemberCommand {
       discussion: """
         Use this if raftnode verify has found a difference, and you have decided which node is right. The member keeps its \
         log and its vote, so no acknowledged write is lost. It serves no clients in the meantime, and saves its former data \
-        as a snapshot file in its --volume. The command waits until a new verification has compared all nodes.
+        as a snapshot file in its --volume. The command waits until a new verification has compared all nodes, \
+        and exits with status 75 unless it finds these two equal.
         """)
 
     @OptionGroup var node: MemberWaitOptions
@@ -146,6 +148,14 @@ extension MemberCommand {
           "addr": target.address, "from": source.address, "index": index, "aside": aside,
           "check": JSONValue(report.fields),
         ])
+      // Other members may differ still, because they are repaired one at a time.
+      let pair = [target.address, source.address]
+      guard checks.latest?.groups.contains(where: { pair.allSatisfy($0.contains) }) == true else {
+        fflush(nil)
+        throw NodeError.notInTime(
+          "the verification does not confirm that \(Words.list(pair)) have the same data; run raftnode verify"
+        )
+      }
     }
 
     private func awaitRepair(of address: String) throws(NodeError) -> (index: LogIndex, aside: String?) {

@@ -41,6 +41,9 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
     case notSecure(String)
     case other(String)
 
+    /// The reason of ``notSecure(_:)`` that a proxy before a stopped node causes too.
+    static let closedInHandshake = "it closed the connection"
+
     init(_ failure: BlockingStream.Failure, seconds: Int) {
       self =
         switch failure {
@@ -52,7 +55,7 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
         case .noConnection(let number): .other(systemReason(number))
         case .silent: .silent(seconds: seconds)
         case .broken, .cut: .closed
-        case .closedInHandshake: .notSecure("it closed the connection")
+        case .closedInHandshake: .notSecure(Self.closedInHandshake)
         case .notSecure(let session): .notSecure(session.failure ?? "")
         }
     }

@@ -82,7 +82,7 @@ package enum NodeRequestClient {
 
   /// Sends bytes, and returns the lines that answer them. The sending side stays open, because some proxies take its end
   /// for the end of the whole connection.
-  private static func exchange(
+  static func exchange(
     _ bytes: Bytes, lines: Int = 1, with endpoint: Endpoint, seconds: Int
   ) throws(NodeError) -> Bytes {
     let stream = try open(endpoint, NodeTLSSettings.session(to: endpoint), seconds: seconds)

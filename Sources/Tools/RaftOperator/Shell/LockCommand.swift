@@ -39,7 +39,8 @@ struct LockCommand: OperatorCommand {
     discussion: """
       Waits for its turn, and runs the command with the fencing token in \(tokenVariable). If the lock can't be renewed, \
       the command and all its processes get SIGTERM and then SIGKILL, before the lock can expire.
-      Exits with the command's status, with 1 if --wait has passed, and with 75 if the lock was lost.
+      Exits with the command's status, with 1 if --wait has passed, and with 75 if the lock was lost, or if \
+      processes of the command were terminated after --linger.
       """)
 
   static let tokenVariable = "RAFTNODE_FENCING_TOKEN"

@@ -48,9 +48,11 @@ struct OrphanProcessPolicy {
     }
   }
 
-  /// Returns the status of the whole job. It hasn't succeeded if a signal or the loss of the lock has interrupted the wait.
+  /// Returns the status of the whole job. It hasn't succeeded if some of its processes were terminated, unless the user
+  /// has asked for that.
   func status(after command: Int32?) -> Int32? {
-    guard command == 0, wereCutShort, !victims.isEmpty else { return command }
+    guard command == 0, !victims.isEmpty else { return command }
+    guard wereCutShort else { return linger == 0 ? 0 : ExitStatus.refused.rawValue }
     guard let stop else { return nil }
     return stop.isLate ? 128 + stop.signal : 0
   }

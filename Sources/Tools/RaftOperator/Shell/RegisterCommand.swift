@@ -11,7 +11,8 @@ struct RegisterCommand: OperatorCommand {
     usage: "raftnode register [<options>] <key> <value> -- <command> ...",
     discussion: """
       Sets the key, and renews it while the command runs. It deletes the key when the command exits, and before it passes on \
-      SIGTERM or SIGINT. The command keeps running through an outage of the cluster. Exits with the command's status.
+      SIGTERM or SIGINT. The command keeps running through an outage of the cluster. Exits with the command's status, \
+      or with 75 instead of 0 if the service was healthy, but the key could never be set.
       """)
 
   @OptionGroup var node: NodeConnectionOptions
@@ -59,7 +60,7 @@ struct RegisterCommand: OperatorCommand {
         }
         let withdraw: @Sendable () async -> Void = {
           keeper.cancel()
-          await keeper.value
+          _ = await keeper.value
         }
         // Otherwise, new clients would find a service that is already draining.
         foreground.beforeStop {
@@ -72,22 +73,25 @@ struct RegisterCommand: OperatorCommand {
         guarded.whenExited { keeper.cancel() }
         let result = await Result(awaiting: { try await guarded.run(in: foreground) })
         await withdraw()
-        return try result.get() ?? ExitStatus.refused.rawValue
+        let status = try result.get() ?? ExitStatus.refused.rawValue
+        guard status == 0, let failure = await keeper.value else { return status }
+        throw NodeError.notInTime("\(key.debugDescription) was never registered: \(failure.message)")
       }
     }
   }
 
-  /// Keeps the key while the service is healthy, until the task is cancelled.
+  /// Keeps the key while the service is healthy, until the task is cancelled. Returns the error if every attempt to set it has failed.
   private static func keep(
     _ registration: ServiceRegistration, of key: String, while health: RegisteredServiceHealthCheck?,
     in foreground: MainThreadSignalLoop
-  ) async {
+  ) async -> KeyValueError? {
     var registration = registration
     let note: @Sendable (String) -> Void = { StandardError.write("raftnode: \(key.debugDescription) \($0)") }
     let report: @Sendable (KeyValueError?) -> Void = { note(words(for: $0)) }
     guard let health else {
-      return await registration.keep(
+      await registration.keep(
         during: { while !Task.isCancelled { try? await Task.sleep(for: .seconds(86_400)) } }, report: report)
+      return nil
     }
     var isReported = false
     func noteFailure(_ failure: String?) {
@@ -102,6 +106,7 @@ struct RegisterCommand: OperatorCommand {
       await registration.keep(during: { failure = await health.awaitFailure(in: foreground) }, report: report)
       noteFailure(failure)
     }
+    return registration.isSet ? nil : registration.lastFailure
   }
 
   private static func words(for failure: KeyValueError?) -> String {

@@ -35,7 +35,7 @@ struct FirstNodeCheck {
     let rejoin =
       options.isDurable
       ? "Then stop it, move its --volume aside, and start it with --peers \(claimant). To keep it as a cluster of its own "
-        + "instead, stop it, and run raftnode recover --force-new-cluster."
+        + "instead, stop it, and run raftnode recover --force-new-cluster --volume DIR."
       : "Then restart it with --peers \(claimant), or with another --cluster-name for a cluster of its own."
     return Problem(
       .claimed, at: options.address,
