@@ -1,17 +1,28 @@
 """No command widens a user unless it is told to, and no advice asks for more permissions than the task needs."""
 
+from contextlib import contextmanager
+
 import pytest
 from harness.cluster import Cluster, eventually
 from harness.shell import Shell
 
 
-@pytest.fixture
-def single(raftnode, tmp_path):
+@contextmanager
+def with_admin(raftnode, directory, *arguments):
     """A node with the admin `root`, as whom the shell logs in."""
-    with Cluster(raftnode, 1) as cluster, Shell(raftnode, tmp_path, [cluster.nodes[0].port]) as shell:
+    with (
+        Cluster(raftnode, 1, arguments=arguments) as cluster,
+        Shell(raftnode, directory, [cluster.nodes[0].port]) as shell,
+    ):
         shell.run("echo secret | raftnode user add root --role admin")
         shell.environment.update(RAFTNODE_USER="root", RAFTNODE_PASSWORD="secret")
         yield cluster.nodes[0], shell
+
+
+@pytest.fixture
+def single(raftnode, tmp_path):
+    with with_admin(raftnode, tmp_path) as pair:
+        yield pair
 
 
 def set_user(node, name, rules):
@@ -29,16 +40,75 @@ def may(node, password, *words):
         return not any(client.call(*each).raw.startswith(b"-") for each in (("AUTH", "app", password), words))
 
 
-def test_removing_the_last_owner_opens_its_namespace_only_if_told_to(single):
-    node, shell = single
-    for name in ("app", "job"):
-        shell.run(f"echo old | raftnode user add {name} --role owner --namespace shop")
-    shell.run("raftnode user remove job")
-    assert "last owner of shop" in shell.run("! raftnode user remove app 2>&1")
+def without_login(node, *words):
     with node.redis() as client:
-        assert client.call("SELECT", "shop").is_error
-    shell.run("raftnode user remove app --force")
-    assert not may(node, "old", "PING")
+        return client.call(*words).raw
+
+
+def restart(node, *arguments):
+    node.stop()
+    node.start(extra=arguments)
+    node.await_ready()
+
+
+AS_ROOT = "REDISCLI_AUTH=secret redis-cli -e --user root -p {port}"
+LOSSES_OF_OWNER = [
+    "raftnode user remove app",
+    "echo new | raftnode user add app --role write",
+    AS_ROOT + " ACL DELUSER app",
+    AS_ROOT + " ACL SETUSER app resetdbs db=blog",
+]
+
+
+@pytest.mark.parametrize("loss", [*LOSSES_OF_OWNER, "provision"])
+def test_a_namespace_that_loses_its_last_owner_opens_only_if_told_to(single, loss):
+    node, shell = single
+    shell.run("echo old | raftnode user add app --role owner --namespace shop")
+    if loss == "provision":
+        (node.folder / "cluster.conf").write_text("user remove app\n")
+        restart(node, "--provision", "cluster.conf")
+        assert not may(node, "old", "PING")
+    else:
+        shell.run(loss.format(port=node.port))
+    assert without_login(node, "SELECT", "shop").startswith(b"-NOPERM")
+    restart(node)
+    assert without_login(node, "SELECT", "shop").startswith(b"-NOPERM")
+    shell.run("raftnode namespaces reopen shop --yes")
+    assert without_login(node, "SELECT", "shop") == b"+OK\r\n"
+
+
+def test_a_held_level_keeps_the_last_owner(raftnode, tmp_path):
+    with with_admin(raftnode, tmp_path, "--hold-level", "11") as (node, shell):
+        shell.run("echo old | raftnode user add app --role owner --namespace shop")
+        for loss in LOSSES_OF_OWNER:
+            assert "last owner" in shell.run(f"! ({loss.format(port=node.port)}) 2>&1")
+        shell.run("raftnode user remove default && raftnode user remove app")
+        set_user(node, "default", "on")
+        shell.run("echo old | raftnode user add app --role owner --namespace shop")
+        (node.folder / "cluster.conf").write_text("user remove app\n")
+        node.stop()
+        node.start(extra=["--provision", "cluster.conf"])
+        eventually("the file is refused", lambda: "last owner" in node.log)
+        restart(node)
+        assert may(node, "old", "PING")
+
+
+def test_no_script_without_a_login_reaches_an_owner_at_a_held_level(raftnode, tmp_path):
+    script = "redis.call('SELECT', 'shop') return redis.call('GET', 'card')"
+    with with_admin(raftnode, tmp_path, "--hold-level", "11") as (node, shell):
+        assert without_login(node, "EVAL", "return 1", 0) == b":1\r\n"
+        shell.run("echo old | raftnode user add app --role owner --namespace shop")
+        assert may(node, "old", "SET", "card", "4711") and may(node, "old", "EVAL", "return 1", 0)
+        with node.redis() as client:
+            digest = client.insist("SCRIPT", "LOAD", script).text
+            for words in ["EVAL", script], ["EVALSHA", digest], ["EVAL_RO", script], ["EVALSHA_RO", digest]:
+                for lines in [[*words, 0]], [["MULTI"], ["SET", "a", 1], [*words, 0], ["EXEC"]]:
+                    replies = b"".join(reply.raw for reply in client.pipeline(lines))
+                    assert b"NOPERM" in replies and b"4711" not in replies
+        del node.arguments[-2:]
+        restart(node)
+        eventually("scripts run at level 12", lambda: without_login(node, "EVAL", "return 1", 0) == b":1\r\n")
+        assert b"NOPERM" in without_login(node, "EVAL", script, 0)
 
 
 @pytest.mark.parametrize("first", ["write", "read", "owner"])

@@ -82,6 +82,7 @@ extension KeyValueMachine {
     do throws(CommandError) { try remove(users: confined) } catch {
       try? remove(users: confined.filter { users[$0.name]?.userPermissions.isAdministrator != true })
     }
+    users.reopen(in: &keyspace.backend) { claims[$0]?.state == .moved }
     recordOwnedNamespaces()
     let names = keyspace.namespaces.records.filter { !$0.settings.isEmpty && isMoved($0.name) }.map(\.name)
     let changes = names.flatMap { name in
@@ -98,10 +99,16 @@ extension KeyValueMachine {
     return names.first(where: frozen.contains).flatMap { keyspace.claims.refusal(of: $0) }
   }
 
-  /// Serves a closed namespace again. Returns the error if that isn't possible now.
+  /// Serves a closed namespace again. If no split has closed it, it is opened to clients without a login, unless it has an owner.
+  /// Returns the error if that isn't possible now.
   mutating func reopen(_ namespace: Bytes) -> CommandError? {
     var claims = keyspace.claims
-    guard let claim = claims[namespace] else { return nil }
+    guard let claim = claims[namespace] else {
+      guard users.ownerlessNamespaces.contains(namespace) else { return nil }
+      users.reopen(in: &keyspace.backend) { $0 == namespace }
+      keyspace.notableActions.add(.users, "reopened namespace \(namespace.quotedName), which had owners")
+      return nil
+    }
     guard claim.state != .frozen else {
       return CommandError(
         "ERR the split has not finished; to give it up: raftnode site split \(claim.site) --abandon")

@@ -26,6 +26,9 @@ extension KeyValueMachine {
     }
   }
 
+  /// The users by which a node checks requests before it proposes them.
+  var usersForNodes: UserTable { keyspace.rules.limitsDefault ? users : users.belowLimitedDefault }
+
   /// Applies the parts of a command that its user has the permission to run.
   mutating func perform(_ command: KeyValueCommand, by login: Login) -> KeyValueOutcome {
     // Time passes regardless of permissions.
@@ -50,7 +53,8 @@ extension KeyValueMachine {
   mutating func change(users changes: [UserChange]) -> KeyValueOutcome {
     do throws(CommandError) {
       if keyspace.hasClaims, let error = closure(of: changes) { throw error }
-      let isMade = try users.make(changes, at: keyspace.revision, in: &keyspace.backend)
+      let isMade = try users.make(
+        changes, at: keyspace.revision, keepsClosed: keyspace.rules.limitsDefault, in: &keyspace.backend)
       for change in changes where isMade {
         let isNew = change.expected == 0 && change.name != User.defaultName
         let verb = change.user == nil ? "removed" : isNew ? "added" : "changed"
@@ -63,14 +67,14 @@ extension KeyValueMachine {
     }
   }
 
-  /// Removes users, except `default`, which is switched off. Removing it would bring back its initial rules, which allow everything.
+  /// Removes the users of namespaces whose data goes too. `default` is switched off instead, because removing it would bring back its initial rules, which allow everything.
   mutating func remove(users gone: [User]) throws(CommandError) {
     let changes = gone.map { user in
       UserChange(
         name: user.name, expected: user.generation,
         user: user.name == User.defaultName ? User(name: user.name) : nil)
     }
-    _ = try users.make(changes, at: keyspace.revision, in: &keyspace.backend)
+    _ = try users.make(changes, at: keyspace.revision, keepsClosed: false, in: &keyspace.backend)
   }
 
   /// Gives the namespaces of owners a ``NamespaceRecord``, so that `INFO` knows their sizes at once.

@@ -14,7 +14,7 @@ package struct NamespaceOperation: ByteCodable, Hashable {
     case load
     /// Deletes the library whose name is the argument.
     case unload
-    /// Serves a namespace again that a split has closed.
+    /// Serves a namespace again that a split has closed, or that has lost its last owner.
     case reopen
   }
 
@@ -105,6 +105,7 @@ extension KeyValueMachine {
     keyspace.history.forget(namespace, before: keyspace.revision)
     keyspace.activity.forget(namespace)
     keyspace.removeCode(of: namespace)
+    users.reopen(in: &keyspace.backend) { $0 == namespace }
     recordOwnedNamespaces()
     _ = change(
       namespaces: NamespaceSettings.supported.map { NamespaceSettingChange($0, of: namespace, to: nil) },

@@ -1,4 +1,6 @@
 import RaftCore
+import RaftStateMachine
+import RaftText
 
 /// All users of the cluster, with compiled rules. The table is part of the replicated state, and cheap to
 /// copy.
@@ -39,6 +41,10 @@ public struct UserTable: Sendable {
   package private(set) var isOpen = true
   /// The namespaces that have an owner, in the order of their bytes.
   package private(set) var ownedNamespaces: [Bytes] = []
+  /// The namespaces that have lost their last owner, in the same order. They stay closed to clients without a login.
+  private(set) var ownerlessNamespaces: [Bytes] = []
+  /// Whether this is a copy for a node whose log doesn't limit `default` yet. See ``belowLimitedDefault``.
+  private(set) var isBelowLimitedDefault = false
 
   /// Creates the initial table, in which no user has been changed.
   package init() {}
@@ -60,6 +66,7 @@ public struct UserTable: Sendable {
       bytes += record.count
       return true
     }
+    ownerlessNamespaces = backend.get(StoredSettings.ownerlessKey).flatMap(Self.namespaces(in:)) ?? []
     noteDefault()
   }
 
@@ -147,20 +154,53 @@ public struct UserTable: Sendable {
     // As an owner, `default` is confined already, and must reach its own namespace.
     if isDefaultOpen, !isDefaultExplicit, defaultEntry.user.ownedNamespace == nil, hasAdministrator {
       let user = defaultEntry.user
-      guestEntry = Entry(
-        user, UserPermissions(asGuest: user, defaultEntry.userPermissions, owned: ownedNamespaces))
+      let permissions = UserPermissions(
+        asGuest: user, defaultEntry.userPermissions, closed: ownedNamespaces + ownerlessNamespaces,
+        runsScripts: !isBelowLimitedDefault)
+      guestEntry = Entry(user, permissions)
     }
     isOpen = isDefaultUnrestricted && guestEntry == nil
+  }
+
+  /// The table by which a node checks requests below ``FeatureLevel/ofLimitedDefault``. Its log would let a script without a login
+  /// into every namespace, and can't record that one stays closed. So the node proposes neither.
+  var belowLimitedDefault: UserTable {
+    var table = self
+    table.isBelowLimitedDefault = true
+    table.noteDefault()
+    return table
+  }
+
+  /// Returns the error for changes that would open a namespace to clients without a login; nil if a node may propose them.
+  package func refusal(of changes: [UserChange]) -> CommandError? {
+    guard isBelowLimitedDefault else { return nil }
+    var changed = self
+    for change in changes { _ = changed.replace(change, at: 1) }
+    changed.noteDefault()
+    guard let guest = changed.guestEntry?.userPermissions,
+      let name = namespaces(losingOwnersIn: changed).first(where: { guest.allows(namespace: $0) })
+    else { return nil }
+    return CommandError(
+      "ERR namespace \(name.quotedName) would lose its last owner, which below feature level \(FeatureLevel.ofLimitedDefault) opens it "
+        + "to clients without a login; switch the owner off instead, or first finalize the upgrade, or remove the user default"
+    )
+  }
+
+  /// A namespace that `default` owns isn't closed to it, so that one doesn't count.
+  private func namespaces(losingOwnersIn changed: UserTable) -> [Bytes] {
+    let kept = Set(changed.ownedNamespaces)
+    return ownedNamespaces.filter { !kept.contains($0) && $0 != defaultEntry.user.ownedNamespace }
   }
 
   // MARK: - Changing
 
   /// Applies changes at a revision, either all of them or none.
   ///
+  /// - Parameter keepsClosed: Whether namespaces that lose their last owner become ``ownerlessNamespaces``.
   /// - Returns: Whether all users were as expected.
   /// - Throws: ``CommandError`` if there would be too many users, or no administrator.
   mutating func make(
-    _ changes: [UserChange], at index: UInt64, in backend: inout NodeBackend
+    _ changes: [UserChange], at index: UInt64, keepsClosed: Bool, in backend: inout NodeBackend
   ) throws(CommandError) -> Bool {
     guard changes.allSatisfy({ expectedGeneration(of: $0.name) == $0.expected }) else { return false }
     // Compiled rules take a hundred times as much memory as their text.
@@ -173,8 +213,15 @@ public struct UserTable: Sendable {
     }
     guard changed.bytes <= max(Self.bytesMax, bytes) else { throw .tooManyUsers }
     changed.noteDefault()
-    guard changed.ownedNamespaces.count <= NamespaceTable.ownedCountMax else {
-      throw CommandError("ERR at most \(NamespaceTable.ownedCountMax) namespaces can have owners")
+    var ownerless = Set(ownerlessNamespaces + (keepsClosed ? namespaces(losingOwnersIn: changed) : []))
+      .subtracting(changed.ownedNamespaces).sorted(by: LexicographicMemberOrder.precedes)
+    let room = NamespaceTable.ownedCountMax - changed.ownedNamespaces.count
+    // Otherwise, a program that gives each of its runs an owner would fill the table.
+    if ownerless.count > room { ownerless.removeAll { NamespaceKeyCounts.count(of: $0, in: backend) == 0 } }
+    guard ownerless.count <= room else {
+      throw CommandError(
+        "ERR at most \(NamespaceTable.ownedCountMax) namespaces can have owners"
+          + (ownerless.isEmpty ? "" : ", or the keys of former ones; see raftnode namespaces remove --help"))
     }
     // In Redis, a connection can switch `default` off first and create an administrator afterwards. Here,
     // that would permanently lock everyone out.
@@ -183,8 +230,24 @@ public struct UserTable: Sendable {
       if let record { backend.put(record, for: key) } else { backend.delete(key) }
     }
     changed.identity = TableVersionToken()
+    changed.store(ownerless: ownerless, in: &backend)
     self = changed
     return true
+  }
+
+  /// Opens some of the ``ownerlessNamespaces`` to clients without a login.
+  mutating func reopen(in backend: inout NodeBackend, where isOpened: (Bytes) -> Bool) {
+    store(ownerless: ownerlessNamespaces.filter { !isOpened($0) }, in: &backend)
+  }
+
+  private mutating func store(ownerless names: [Bytes], in backend: inout NodeBackend) {
+    guard names != ownerlessNamespaces else { return }
+    (ownerlessNamespaces, identity) = (names, TableVersionToken())
+    noteDefault()
+    guard !names.isEmpty else { return backend.delete(StoredSettings.ownerlessKey) }
+    var writer = ByteWriter()
+    User.write(names, into: &writer)
+    backend.put(writer.bytes, for: StoredSettings.ownerlessKey)
   }
 
   /// Returns the generation that a change to this user must expect.
@@ -236,6 +299,13 @@ extension CommandError {
 extension UserTable {
   /// Returns the stored key of a user.
   private static func key(of name: Bytes) -> Bytes { StoredTable.users.prefix + name }
+
+  /// Reads the record of the ``ownerlessNamespaces``. Returns nil if it's invalid.
+  static func namespaces(in record: Bytes) -> [Bytes]? {
+    var reader = ByteReader(record)
+    guard let names = try? User.list(from: &reader), reader.remaining == 0 else { return nil }
+    return names.count <= NamespaceTable.ownedCountMax ? names : nil
+  }
 
   /// Whether a pair of a snapshot is a user that this version can read.
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {

@@ -206,8 +206,9 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.10
 
-  /// Whether an admin's existence keeps `default` from managing the cluster, and out of the namespaces of owners.
-  var limitsDefault: Bool { level >= 12 }
+  /// Whether an admin's existence keeps `default` from managing the cluster, and out of the namespaces of owners, even
+  /// former ones. Reads follow the log in this, so that nodes know what they may propose.
+  var limitsDefault: Bool { logLevel >= 12 }
   /// Whether the scripts of a namespace's owners count toward its size, and have to fit into its room.
   var countsScripts: Bool { level >= 12 }
   /// Whether limits have their ``ReservedRoom``, and a raise beyond the capacity is refused. Reads follow the log in this, as in

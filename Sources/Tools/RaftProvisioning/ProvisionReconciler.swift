@@ -34,6 +34,8 @@ actor ProvisionReconciler {
 
   /// The changes that the cluster needs to match the file.
   private struct Changes {
+    /// The users before the changes.
+    var table = UserTable()
     var users: [UserChange] = []
     var settings: [SettingChange] = []
     var namespaces: [NamespaceSettingChange] = []
@@ -128,6 +130,7 @@ actor ProvisionReconciler {
         return plan.outcome
       }
       if plan.appliesUsers {
+        if let error = plan.changes.table.refusal(of: plan.users) { throw error }
         if !plan.users.isEmpty, try await !cluster.make(.users(plan.users)) { continue }
         (usersAppliedTo, isStarting, late) = (node.cluster, false, [])
         await afterUsers()
@@ -273,7 +276,7 @@ actor ProvisionReconciler {
   private func userChanges(_ consistency: ReadConsistency) async throws -> Changes {
     var changes = Changes()
     let table = try await users(consistency)
-    changes.isOpen = table.isDefaultUnrestricted
+    (changes.table, changes.isOpen) = (table, table.isDefaultUnrestricted)
     // This is read last, because a split closes a namespace before it removes its users. The file would bring those back.
     let claims = try await figures(consistency).claims
     for user in file.users {

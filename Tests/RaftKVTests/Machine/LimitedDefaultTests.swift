@@ -18,6 +18,13 @@ extension MachineLog {
     #expect(apply(.by(.keyHolder, command)) == .made(version: revision, []))
   }
 
+  @discardableResult
+  fileprivate mutating func removeUser(_ name: String) -> KeyValueOutcome {
+    let name = Bytes(name.utf8)
+    let change = UserChange(name: name, expected: machine.users.expectedGeneration(of: name), user: nil)
+    return apply(.by(.keyHolder, .users([change])))
+  }
+
   fileprivate mutating func addAdministrator() throws {
     try manage("root", "on ~* &* +@all #\(String(repeating: "a", count: 96))")
   }
@@ -60,6 +67,45 @@ struct LimitedDefaultTests {
       #expect(log.machine.users.isDefaultExplicit == expected, "level \(level)")
       #expect(log.machine.users.entry(for: .anonymous)?.userPermissions.isGuest != expected)
     }
+  }
+
+  @Test(
+    "a namespace without its last owner stays closed, until an admin opens or removes it",
+    arguments: [NamespaceOperation.Action.reopen, .remove])
+  func formerOwner(action: NamespaceOperation.Action) throws {
+    var log = MachineLog()
+    try log.addOwner(of: "shop")
+    log.removeUser("shop")
+    try log.addAdministrator()
+    log = try log.restored()
+    #expect("\(log.run("@shop GET a"))".contains("NOPERM"))
+    log.apply(.by(.keyHolder, NamespaceOperation(action, of: Bytes("shop".utf8)).command))
+    #expect(log.run("@shop GET a") == .null)
+    #expect(try log.restored().machine.users.ownerlessNamespaces.isEmpty)
+  }
+
+  @Test("an entry of level 11 stores nothing about a former owner")
+  func formerOwnerAtLevel11() throws {
+    var log = MachineLog(level: 11)
+    try log.addOwner(of: "shop")
+    log.removeUser("shop")
+    #expect(log.machine.keyspace.backend.get(StoredSettings.ownerlessKey) == nil)
+  }
+
+  @Test("former owners give their places to new ones only if they have left no keys")
+  func formerOwnersAreBounded() throws {
+    var log = MachineLog()
+    var writer = ByteWriter()
+    let names = (0..<NamespaceTable.ownedCountMax).map { "n\(10_000 + $0)" }
+    User.write(names.map { Bytes($0.utf8) }, into: &writer)
+    for name in names { log.run("@\(name) SET a 1") }
+    log.machine.keyspace.backend.put(writer.bytes, for: StoredSettings.ownerlessKey)
+    log = try log.restored()
+    #expect("\(try log.setUser("shop", "db=shop owner"))".contains("former ones"))
+    log.run("@\(names[0]) DEL a")
+    try log.addOwner(of: "shop")
+    #expect(log.machine.users.ownedNamespaces.count == 1)
+    #expect(log.machine.users.ownerlessNamespaces == names.dropFirst().map { Bytes($0.utf8) })
   }
 
   @Test("its limits grant nothing that its rules deny")

@@ -97,7 +97,7 @@ package struct User: ByteCodable, Hashable {
     Self.write(databases, into: &writer)
   }
 
-  private static func write(_ list: [Bytes], into writer: inout ByteWriter) {
+  static func write(_ list: [Bytes], into writer: inout ByteWriter) {
     writer.write(UInt32(list.count))
     for item in list { writer.write(item) }
   }
@@ -132,7 +132,7 @@ package struct User: ByteCodable, Hashable {
     databases = try Self.list(from: &reader)
   }
 
-  private static func list(from reader: inout ByteReader) throws(MalformedBytes) -> [Bytes] {
+  static func list(from reader: inout ByteReader) throws(MalformedBytes) -> [Bytes] {
     var list: [Bytes] = []
     for _ in 0..<(try reader.readCount(elementBytes: 4)) { list.append(try reader.readBytes()) }
     return list

@@ -120,11 +120,11 @@ extension NamespacesCommand {
 
   struct Reopen: OperatorCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Serve a namespace that a split has closed in this cluster.",
+      abstract: "Open a namespace that a split has closed, or that has lost its last owner.",
       discussion: """
-        The other cluster goes on serving its namespace of that name, and the two have nothing in common from then on. The namespace \
+        After a split, the other cluster goes on serving its namespace of that name, and the two have nothing in common from then on. The namespace \
         is empty here, unless this cluster has kept its copy, as after a restore. A cluster that has split off needs this for each \
-        new namespace.
+        new namespace. A namespace that has lost its last owner is opened to clients without a login.
         """)
 
     @OptionGroup var node: NodeConnectionOptions
@@ -134,7 +134,8 @@ extension NamespacesCommand {
     func perform() throws {
       if confirmation.isNeeded {
         try confirmation.ask(
-          "This opens the \(scope.title) here. A client that has missed the split then gets other data instead of an error."
+          "This opens the \(scope.title) here. After a split, a client that has missed it then gets other data instead of an error. "
+            + "After the removal of its last owner, clients without a login can then use its keys."
         )
       }
       let reply = try node.ask(.namespace("reopen", scope.name))

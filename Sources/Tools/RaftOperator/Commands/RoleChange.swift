@@ -40,17 +40,9 @@ struct RoleChange {
     }
   }
 
-  static func user(with rules: [String]) -> User? {
+  private static func user(with rules: [String]) -> User? {
     var user = User(name: [])
     return (try? user.apply(rules.map { Bytes($0.utf8) })).map { user }
-  }
-}
-
-extension UserRow {
-  /// The namespace that the user owns; nil if it is no owner.
-  var ownedNamespace: String? {
-    RoleChange.user(with: rules.split(separator: " ").map(String.init))?.ownedNamespace
-      .map { String(decoding: $0, as: UTF8.self) }
   }
 }
 

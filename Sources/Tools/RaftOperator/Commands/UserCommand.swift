@@ -114,29 +114,13 @@ struct UserCommand: ParsableCommand {
 
     @OptionGroup var node: NodeConnectionOptions
     @Argument(help: "The name.") var name: String
-    @Flag(help: "Remove a namespace's last owner, even if clients without a login can then use its keys.")
-    var force = false
 
     func perform() throws {
       guard name == "default" else {
-        if !force { try expectNothingOpens() }
         let reply = try node.ask(NodeRequest("user", [("action", "remove"), ("user", name)]))
         return node.show(reply, "\(name) was removed")
       }
       node.show(try node.ask(UserCommand.change(name, ["off"])), "default is off: all clients have to log in")
-    }
-
-    /// A namespace is closed to clients without a login only while it has an owner.
-    private func expectNothingOpens() throws(NodeError) {
-      guard let users = try UserCommand.usersIfPermitted(at: node) else { return }
-      guard users.contains(where: { $0.name == "default" && $0.isOn && !$0.needsPassword }),
-        let namespace = users.first(where: { $0.name == name })?.ownedNamespace,
-        users.count(where: { $0.ownedNamespace == namespace }) == 1
-      else { return }
-      throw .senseless(
-        "\(name) is the last owner of \(namespace), whose keys would then be open to clients without a login. To replace a leaked "
-          + "password: \(TextFormatting.command("raftnode", "user", "password", name)). Otherwise, first remove the user default "
-          + "or the namespace, or add --force. Nothing was changed")
     }
   }
 
