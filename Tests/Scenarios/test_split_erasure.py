@@ -3,7 +3,7 @@
 import json
 import os
 import subprocess
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 import pytest
 from harness.cluster import Cluster, eventually
@@ -118,7 +118,9 @@ def test_a_node_that_joins_during_the_split_never_gets_them(raftnode):
         assert files_with(foreign, newcomer) == []
 
 
-def test_the_command_names_a_node_that_was_down_and_that_one_erases_later(raftnode):
+@contextmanager
+def split_without_a_node(raftnode):
+    """Yields the sites and the foreign markers, once the site `west` has split off while its last node was down."""
     # The link is so long that the node is down before the site can leave.
     with TwoSites(raftnode, 300) as sites:
         main, west = sites.leader, sites.sites["west"]
@@ -131,6 +133,26 @@ def test_the_command_names_a_node_that_was_down_and_that_one_erases_later(raftno
             eventually("the split begins", lambda: client.ask(request).get("data"))
         west[2].kill()
         eventually("the split ends", lambda: main.status()["split"]["state"] == "moved")
+        yield sites, foreign
+
+
+def test_a_node_that_returns_after_a_second_split_erases_too(raftnode):
+    with split_without_a_node(raftnode) as (sites, foreign):
+        first, _, late = sites.sites["west"]
+        queue = add_node(sites.cluster, "-d", "--site", "queue", "--join", first.address)
+        queue.start()
+        queue.await_ready()
+        insist(first, *SPLIT)
+        assert files_with(foreign, late)
+        late.start()
+        eventually("it has erased", lambda: (late.volume / "ERASED").exists())
+        late.kill()
+        assert files_with(foreign, late) == []
+
+
+def test_the_command_names_a_node_that_was_down_and_that_one_erases_later(raftnode):
+    with split_without_a_node(raftnode) as (sites, foreign):
+        west = sites.sites["west"]
         words = ("site", "split", "west", "--namespace", "2", "--json")
         early = sites.operate(*words, "--patience", "1")
         assert early.returncode == 75 and f"{west[2].address} does not answer" in early.stderr

@@ -95,20 +95,33 @@ extension Driver {
   }
 }
 
+extension Configuration {
+  /// The split by which this cluster began; nil if it began otherwise.
+  fileprivate var originSplit: Split? {
+    if let split = sites.split, split.phase == .taken { return split }
+    // A later split has replaced the record, but the fork remains. The voters stand in for the site's nodes: any others among them
+    // are past the old cluster's entries.
+    guard let fork = sites.forks.last(where: \.isSplit) else { return nil }
+    var split = Split(
+      id: fork.split, of: fork.parent, by: fork.site, from: fork.formerSite, namespaces: [],
+      members: members.filter { isVoter($0.id) })
+    (split.phase, split.index) = (.taken, fork.base.index)
+    return split
+  }
+}
+
 extension DriverCore {
   /// Begins to erase if the newest configuration shows that this node's site has split off.
   @inline(never)
   mutating func noteSplit() {
     erasure.configurationIndex = node.configurationIndex
-    guard erasure.isSupported, !disk.startsFromSnapshots || options.isLogStore,
-      let split = node.configuration.sites.split
-    else { return }
-    guard split.phase == .taken else {
-      // The entry that began the child was replaced. A later split, with this cluster as the parent, ends nothing.
-      if split.id == erasure.split?.id { (erasure.split, erasure.isActive) = (nil, false) }
+    guard erasure.isSupported, !disk.startsFromSnapshots || options.isLogStore else { return }
+    guard let split = node.configuration.originSplit, split.id != erasure.finished else {
+      // The entry that began the child may have been replaced.
+      (erasure.split, erasure.isActive) = (nil, false)
       return
     }
-    guard split.id != erasure.finished, split.id != erasure.split?.id else { return }
+    guard split.id != erasure.split?.id else { return }
     (erasure.split, erasure.isActive, erasure.stage) = (split, true, .pruning)
     // No member sends such data to a new node.
     if erasure.beganEmpty, !split.includes(id) { finishErasure() }
