@@ -89,7 +89,8 @@ extension ReplicaError.Reason {
     case .notReady:
       "the node is in no cluster yet, is still catching up, or has data that differs from the others' and needs repair; use another node"
     case .dataFull:
-      "the data has reached its limit, which is the lower of maxmemory and its share of the memory or the disks, or --data-bytes-max; delete something, or see raftnode status"
+      "the data has reached its limit, which is the lower of maxmemory and its share of the memory or the disks, or --data-bytes-max. "
+        + "The unused maxmemory of other namespaces counts as data; delete something, or see raftnode status"
     case .diskFull: "the disk of this node has no room for a copy of its data"
     }
   }

@@ -95,6 +95,37 @@ def test_every_kind_of_write_finds_its_reserved_room_and_no_other(raftnode: Path
         assert (sessions.get("a"), third.exists("a", "b", "json")) == (b"3", 0)
 
 
+@pytest.mark.parametrize("database", [2, 3])
+def test_a_script_that_deletes_first_takes_no_reserved_room(raftnode: Path, tmp_path: Path, database: int) -> None:
+    script = "redis.call('LPOP', 'jobs') redis.call('SELECT', 3) return redis.call('SET', ARGV[1], ARGV[2])"
+    with teams(raftnode, tmp_path) as (node, _):
+        worker, third = connect(node, database), connect(node, 3)
+        worker.rpush("jobs", *range(2000))
+        assert fill(third, 1000) < 1000
+        done = 0
+        with pytest.raises(redis.OutOfMemoryError, match="limits of other namespaces reserve"):
+            while done < 2000:
+                worker.eval(script, 0, f"result{done}", VALUE)
+                done += 1
+        # The margin holds about 32 values.
+        assert 20 < done < 40 and worker.llen("jobs") == 2000 - done
+        assert worker.eval("return redis.call('DEL', 'jobs')", 0) == 1
+        assert [fill(connect(node, number), COUNT) for number in (1, 2)] == [COUNT, COUNT]
+        assert connect(node, 1).dbsize() == COUNT
+
+
+def test_data_full_says_that_limits_reserve_room(raftnode: Path, tmp_path: Path) -> None:
+    with teams(raftnode, tmp_path) as (node, shell):
+        shell.run("raftnode config reset --namespace 1 && raftnode config reset --namespace 2")
+        assert fill(connect(node, 3), 1000) < 1000
+        shell.run("raftnode config set maxmemory 8MiB --namespace 2")
+        assert "except into room" in eventually("status warns", lambda: problems(shell).get("data_full"))
+        with node.json() as client:
+            put = {"type": "put", "key": "json", "value": 1}
+            client.insist({**put, "namespace": "2"})
+            assert "maxmemory of other namespaces" in client.ask({**put, "namespace": "3"})["error"]["message"]
+
+
 def test_a_cache_without_a_limit_evicts_only_its_own_keys(raftnode: Path, tmp_path: Path) -> None:
     with teams(raftnode, tmp_path) as (node, shell):
         shell.run("raftnode config reset maxmemory-policy -n 1 && raftnode config set maxmemory-policy allkeys-lru")

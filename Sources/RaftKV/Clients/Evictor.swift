@@ -80,6 +80,11 @@ final class Evictor: @unchecked Sendable {
     return size.limit ?? .max >= target || size.bytes <= size.limit ?? .max
   }
 
+  /// Whether scripts must not add data to namespaces without a limit any more, whatever they have deleted before.
+  var isBeyondMargin: Bool {
+    summary?.room.isBeyondMargin(dataBytes: size?.bytes ?? 0, in: target) == true
+  }
+
   /// Whether evictions bring the data within all limits. They don't follow a limit that may soon rise again.
   /// Counter-example: another program fills the disk for ten seconds, and an idle cache loses most of its keys.
   var makesRoom: Bool {

@@ -79,8 +79,10 @@ final class MaxmemoryEnforcer: @unchecked Sendable {
 
   @inline(never)
   private func admissibleWhileFull(_ command: KeyValueCommand) -> KeyValueCommand? {
-    if spares(command) { return command.withOnlyReservedRoom }
-    return command.mayGrowData || command.managesScripts ? command.whileFull : command
+    let isSpared = spares(command)
+    guard isSpared || command.mayGrowData || command.managesScripts else { return command }
+    let marked = isSpared ? command.withOnlyReservedRoom : command.whileFull
+    return evictor.isBeyondMargin ? marked?.adding(.beyondMargin) : marked
   }
 
   /// Returns whether calls may be proposed now with those of other clients, and therefore without marks.

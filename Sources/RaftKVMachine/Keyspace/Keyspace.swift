@@ -68,6 +68,8 @@ package struct Keyspace: Sendable {
   var isFull = false
   /// Whether they were sent to a node that had only ``ReservedRoom`` left.
   var hasOnlyReservedRoom = false
+  /// Whether that node was beyond the margin of that room.
+  var isBeyondSharedMargin = false
   /// The keys that the current log entry or query has used.
   var touched = KeyAccessesForEviction()
   /// The revision after which no key under the cluster's policy was given an expiry. It only avoids searches for keys to evict.

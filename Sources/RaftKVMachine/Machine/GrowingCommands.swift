@@ -40,12 +40,15 @@ extension KeyValueCommand {
 
   /// The command in the form that a node with only ``ReservedRoom`` may propose. The state machine then checks each call, because
   /// a call can reach other namespaces than its own.
-  package var withOnlyReservedRoom: KeyValueCommand {
-    if case .by(let login, let command) = self { return .by(login, command.withOnlyReservedRoom) }
+  package var withOnlyReservedRoom: KeyValueCommand { adding(.onlyReservedRoom) }
+
+  /// Returns the command with further marks, if it is a list of calls.
+  package func adding(_ added: CallListFlags) -> KeyValueCommand {
+    if case .by(let login, let command) = self { return .by(login, command.adding(added)) }
     guard case .run(let calls, let watched) = self,
       case .commands(let first, let marks) = CommandsOrInternalCall(calls)
     else { return self }
-    let (rest, all) = (Array(calls[first...]), marks.union(.onlyReservedRoom))
+    let (rest, all) = (Array(calls[first...]), marks.union(added))
     guard let ceiling = calls.first?.ceiling else { return .run(rest, watched: watched, marks: all) }
     return .retry(rest, watched: watched, marks: all, ceiling: ceiling)
   }

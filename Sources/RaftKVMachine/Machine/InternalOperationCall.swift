@@ -65,7 +65,7 @@ package enum InternalOperationCall: Hashable, Sendable {
     if kind == memoryKind { return FeatureLevel.ofBackpressure }
     if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedGroups }
     if let marks = call.marks {
-      if marks.contains(.onlyReservedRoom) { return FeatureLevel.ofReservedRoom }
+      if !marks.isDisjoint(with: [.onlyReservedRoom, .beyondMargin]) { return FeatureLevel.ofReservedRoom }
       if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
     }
@@ -221,6 +221,9 @@ package struct CallListFlags: OptionSet, Hashable, Sendable {
   /// The node that received them had only ``ReservedRoom`` left, so namespaces without a limit count as full. It needs feature
   /// level 12.
   package static let onlyReservedRoom = CallListFlags(rawValue: 64)
+  /// That node was also beyond the margin of the ``ReservedRoom``, so scripts must not add data to a namespace without a limit even
+  /// after their first write. It needs feature level 12.
+  package static let beyondMargin = CallListFlags(rawValue: 128)
 }
 
 extension KeyValueCall {

@@ -94,10 +94,11 @@ extension KeyValueMachine {
     keyspace.isFull = marks.contains(.whileFull)
     keyspace.hasOnlyReservedRoom =
       marks.contains(.onlyReservedRoom) && keyspace.rules.reservesRoom && keyspace.namespaces.hasSettings
+    keyspace.isBeyondSharedMargin = marks.contains(.beyondMargin) && keyspace.rules.reservesRoom
     defer {
       keyspace.reclaimExpired(limit: reclaimedWithCommand)
       if !keyspace.rules.ownsGarbage { keyspace.reclaimGarbage(limit: membersWithCommand) }
-      (keyspace.isFull, keyspace.hasOnlyReservedRoom) = (false, false)
+      (keyspace.isFull, keyspace.hasOnlyReservedRoom, keyspace.isBeyondSharedMargin) = (false, false, false)
       if isResumable, keyspace.meter.heldBytes >= ReplicatedCommandMemoryBudget.countedBytesMin {
         memory.note(keyspace.createdBytes, of: calls, in: &keyspace.backend)
       }

@@ -35,7 +35,8 @@ extension NodeStatus {
     guard let limit = dataBytesMax, isDataFull else { return nil }
     return Problem(
       .dataFull, at: address,
-      "The data of \(address) has reached its limit of \(TextFormatting.bytes(UInt64(clamping: limit))): writes that add data are rejected.",
+      "The data of \(address) has reached its limit of \(TextFormatting.bytes(UInt64(clamping: limit))): writes that add data are rejected, "
+        + "except into room that a namespace's own maxmemory reserves.",
       advice: space == nil
         ? "Delete some data, raise maxmemory if it is set, or restart the node with a larger --data-bytes-max."
         : isLogStore

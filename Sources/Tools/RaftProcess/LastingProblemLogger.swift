@@ -59,7 +59,8 @@ package struct LastingProblemLogger {
     let before = fullLooks
     fullLooks = status.isDataFull ? before + 1 : 0
     if fullLooks == Self.looksUntilFull {
-      return [(.warning, "the data has reached its limit of \(words): writes that add data are rejected")]
+      let effect = "writes that add data are rejected, except into reserved room"
+      return [(.warning, "the data has reached its limit of \(words): \(effect)")]
     }
     return before >= Self.looksUntilFull && fullLooks == 0
       ? [(.info, "the data is below its limit again: writes are accepted")] : []

@@ -88,6 +88,23 @@ struct ReservedRoomTests {
       KeyValueMachine.level(of: KeyValueCommand.run([MachineLog.call("SET a 1")]).withOnlyReservedRoom) == 12)
   }
 
+  @Test(
+    "beyond the margin, a script that adds data to a namespace without a limit is undone",
+    arguments: [
+      "redis.call('SET','a',1)", "pcall(redis.pcall,'SET','a',1)", "redis.call('COPY','k1','a','DB',3)",
+    ])
+  func margin(addition: String) {
+    var log = filled()
+    let script = "EVAL redis.call('DEL','k0')_\(addition) 0"
+    let marks: CallListFlags = [.onlyReservedRoom, .beyondMargin]
+    #expect(log.run(["@2 \(script)", "@2 EXISTS k0 a"], marks: marks) == [refused, .integer(1)])
+    #expect(
+      log.run(["@2 \(script)", "@2 EXISTS k0"], marks: marks.union(.transaction)) == [refused, .integer(1)])
+    #expect(log.run(["@1 \(script)"], marks: marks) == [addition.contains("COPY") ? refused : .null])
+    #expect(log.run(["@2 \(script)"], marks: .onlyReservedRoom) == [.null])
+    #expect(log.run(["@2 EVAL return_redis.call('DEL','k2') 0"], marks: marks) == [.integer(1)])
+  }
+
   @Test("only a raise of the sum is checked against the capacity", arguments: [11, 12])
   func raise(level: Int) {
     var log = filled(level: UInt8(level))

@@ -21,6 +21,8 @@ final class ScriptHost: LuaMemoryHost {
   /// Whether the script may run commands that add data without a check. On a full node or namespace, that holds only after its first write, as in
   /// Redis. Counter-example to rejecting a later command: the script has taken a job, and can't store it elsewhere.
   var mayAddData: Bool
+  /// Whether the script has ended, and must be undone, because it would add data beyond the margin of the ``ReservedRoom``.
+  private var lacksRoom = false
   /// The number of times that the script has called `os.clock`.
   var clockReadings = 0
   /// Whether registered functions get their descriptions. Each FCALL registers all functions, and needs none.
@@ -139,6 +141,7 @@ final class ScriptHost: LuaMemoryHost {
     do throws(LuaError) {
       reply = try body(run)
     } catch {
+      if lacksRoom { throw .onlyReservedRoom }
       guard case .thrown(let value) = error else {
         if run.bytesLeft < 0 { try keyspace.meter.refuseScript(isOfTotal: grant.isLowered) }
         keyspace.meter.leave(0)
@@ -237,6 +240,7 @@ final class ScriptHost: LuaMemoryHost {
       return .error("ERR Write commands are not allowed from read-only scripts.")
     }
     if !mayAddData, let refusal = refusalOfData(by: words, info) { return refusal }
+    if keyspace.isBeyondSharedMargin { try checkSharedMargin(for: words, info) }
     let (mark, hasTotal) = (keyspace.mark, keyspace.meter.hasTotal)
     if hasTotal { shareMemory(with: run) }
     do throws(CommandError) {
@@ -267,6 +271,17 @@ final class ScriptHost: LuaMemoryHost {
     }
     mayAddData = info.flags.contains("write")
     return nil
+  }
+
+  /// Ends the script if a command adds data to a namespace without a limit. An error for that command alone would keep the
+  /// script's earlier changes, such as the removal of a job that it meant to move.
+  @inline(never)
+  private func checkSharedMargin(for words: Words, _ info: CommandInfo) throws(LuaError) {
+    guard let growing = info.growingNamespace(for: words, in: namespace, context, keyspace.databaseCount),
+      !keyspace.namespaces.summary.directory.hasLimit(growing)
+    else { return }
+    lacksRoom = true
+    throw .exhausted
   }
 
   private static var notAllowed: Reply { .error("ERR This Redis command is not allowed from script") }

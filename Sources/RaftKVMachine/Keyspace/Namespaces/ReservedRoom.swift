@@ -41,6 +41,15 @@ package struct ReservedRoom: Hashable, Sendable {
     return max(storedBytes - capacity - Self.tolerance(of: capacity) / 2, 0)
   }
 
+  /// Returns whether scripts have used up the margin of the namespaces without a limit. It ends before caches with a limit lose keys.
+  ///
+  /// Counter-example to no margin: a script may add data after its first deletion, so a rate limiter takes all reserved room.
+  ///
+  /// - Parameter dataBytes: The size of the node's data.
+  package func isBeyondMargin(dataBytes: Int, in capacity: Int) -> Bool {
+    holds(in: capacity) && dataBytes &+ unusedBytes &- capacity > max(capacity / 32, 1 << 20)
+  }
+
   /// Returns the excess that a node is sized for anyway, because accepted writes still run.
   private static func tolerance(of capacity: Int) -> Int { max(capacity / 8, 32 << 20) }
 }
