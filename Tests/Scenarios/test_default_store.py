@@ -334,6 +334,30 @@ def test_a_held_level_keeps_the_way_back(raftnode: Path) -> None:
         assert "feature level 12" in refusal(node)
 
 
+@pytest.mark.parametrize("held", [0, 2])
+def test_a_new_cluster_with_one_held_node_stays_in_memory(raftnode: Path, held: int) -> None:
+    with Cluster(raftnode, store=None, starts=False) as cluster:
+        # The lowest address bootstraps.
+        sorted(cluster.nodes, key=lambda node: node.address)[held].arguments += ["--hold-level", "11"]
+        cluster.start()
+        eventually("all vote", cluster.is_settled)
+        assert [(node.status()["store"], node.status()["level"]) for node in cluster.nodes] == [("memory", 11)] * 3
+
+
+def test_a_new_cluster_with_a_held_database_waits_for_other_stores(raftnode: Path) -> None:
+    with Cluster(raftnode, 2, store=None, starts=False) as cluster:
+        held, other = cluster.nodes
+        held.arguments += ["--store", "database", "--hold-level", "11"]
+        for node in cluster.nodes:
+            node.start()
+        eventually("one says why", lambda: "--hold-level to all" in str(held.status()["join_obstacle"]))
+        eventually("the other too", lambda: "--store database" in str(other.status()["join_obstacle"]))
+        assert other.stop() == 0
+        other.start(extra=["--store", "database"])
+        other.await_ready()
+        assert other.status()["level"] == 11
+
+
 def test_backups_restores_and_recoveries_work(raftnode: Path, tmp_path: Path) -> None:
     with Cluster(raftnode, store=None) as cluster:
         first, *others = cluster.nodes

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStateMachine
 import RaftTransport
 
 /// The process by which empty nodes bootstrap a cluster, as a value. Its input is the nodes that this one has
@@ -40,6 +41,9 @@ struct ClusterBootstrap: Sendable {
   let peerAddresses: [String]
   /// Those among them that the node's options name.
   let contacts: [String]
+  /// Whether this node has the store `log`, and the feature level that it announces.
+  private let isLogStore: Bool
+  private let ownLevel: UInt8
   private var peers: [Peer] = []
   /// Whether the node isn't a permanent member of its elastic cluster, and so only joins.
   private let isExtra: Bool
@@ -71,9 +75,10 @@ struct ClusterBootstrap: Sendable {
   init(
     own: Member, peers: [String], note: MemoryNodeSavedMembership? = nil, mustJoin: Bool = false,
     joining: [String] = [],
-    automation: AutomaticMembershipPolicy = AutomaticMembershipPolicy()
+    automation: AutomaticMembershipPolicy = AutomaticMembershipPolicy(), isLogStore: Bool = false,
+    level: UInt8 = FeatureLevel.highest
   ) {
-    (self.own, joinAddresses) = (own, joining)
+    (self.own, joinAddresses, self.isLogStore, ownLevel) = (own, joining, isLogStore, level)
     isExtra = automation.isExtra(own.address)
     let given = Self.sorted([own.address] + peers)
     let initial = isExtra ? Self.sorted(automation.permanentMembers) : given
@@ -156,6 +161,19 @@ struct ClusterBootstrap: Sendable {
     peers.reduce(version) { min($0, $1.identity.machineVersion) }
   }
 
+  /// An initial member that would keep the new cluster below the level of the store `log`; nil if there is none.
+  private var heldPeer: Peer? {
+    peers.first { founders.contains($0.address) && $0.identity.level < FeatureLevel.ofLogStore }
+  }
+
+  /// The initial members that have the store `log`, although the cluster would start below its level. Version 0.9 couldn't take
+  /// over their directories.
+  private var earlyLogStores: [String] {
+    guard heldPeer != nil || ownLevel < FeatureLevel.ofLogStore else { return [] }
+    let others = peers.filter { founders.contains($0.address) && $0.identity.isLogStore }
+    return (isLogStore ? [own.address] : []) + others.map(\.address)
+  }
+
   /// Returns the next step.
   func decide() -> Decision {
     let members = peers.filter { $0.identity.cluster != nil }
@@ -167,6 +185,7 @@ struct ClusterBootstrap: Sendable {
     }
     guard survivors.isEmpty else { return .wait(for: survivors) }
     guard !isExtra else { return .wait(for: founders) }
+    guard earlyLogStores.isEmpty else { return .wait(for: earlyLogStores) }
     let (missing, initial) = (missing, initialMembers)
     guard missing.isEmpty, own.address == initial.first else { return .wait(for: missing) }
     return .found(
@@ -246,6 +265,14 @@ struct ClusterBootstrap: Sendable {
     guard !isExtra else {
       return
         "with --elastic, only the nodes in --peers bootstrap a cluster, and \(own.address) is not among them"
+    }
+    if isLogStore, let heldPeer {
+      return NodeStatus.obstacleToLogStore(isInMemory: heldPeer.identity.store == .memory)
+    }
+    guard earlyLogStores.isEmpty else {
+      return
+        "the store log of \(TextFormatting.list(earlyLogStores)) needs feature level \(FeatureLevel.ofLogStore): "
+        + "give --hold-level to all initial nodes, or to none"
     }
     guard !isFresh, let former, let cluster = former.ids.first else { return nil }
     let missing = missing

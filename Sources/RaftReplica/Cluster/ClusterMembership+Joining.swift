@@ -28,20 +28,13 @@ extension ClusterMembership {
     if around.attempts % 10 == 0 { (around.leaderAddress, around.refusingCluster) = (nil, nil) }
     // An older leader would take this node for one with a database.
     if identity.isLogStore, target.identity.level < FeatureLevel.ofLogStore {
-      let reason = Self.obstacleToLogStore(isInMemory: target.store == .memory)
+      let reason = NodeStatus.obstacleToLogStore(isInMemory: target.store == .memory)
       around.joinObstacle = reason
       return report(.joinWaits(reason: reason))
     }
     var request = JoinRequest(member: options.member(identity.node, at: address, identity.store))
     request.predecessor = options.predecessor
     send(request, .join, to: target.node)
-  }
-
-  private static func obstacleToLogStore(isInMemory: Bool) -> String {
-    guard !isInMemory else { return NodeStatus.obstacleInMemory }
-    return
-      "the store log needs feature level \(FeatureLevel.ofLogStore), which the cluster hasn't reached: "
-      + "finish its upgrade, or start this node with --store database"
   }
 
   mutating func receiveJoinReply(_ frame: Frame) throws(MalformedBytes) {
@@ -165,7 +158,7 @@ extension ClusterMembership {
     }
     if configuration.level < FeatureLevel.ofLogStore, around.hasLogStore(newcomer.id) {
       let isInMemory = configuration.members.contains { $0.store == .memory }
-      return .wait(reason: Self.obstacleToLogStore(isInMemory: isInMemory))
+      return .wait(reason: NodeStatus.obstacleToLogStore(isInMemory: isInMemory))
     }
     // The newcomer would serve the data in this node's place.
     guard !around.isClaimed else {

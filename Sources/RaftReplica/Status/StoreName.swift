@@ -32,6 +32,14 @@ extension NodeStatus {
       + "start this node without --store, or with --store memory"
   }
 
+  /// Returns the ``joinObstacle`` of a node with the store `log`, if its cluster is below the level of that store.
+  static func obstacleToLogStore(isInMemory: Bool) -> String {
+    guard !isInMemory else { return obstacleInMemory }
+    return
+      "the store log needs feature level \(FeatureLevel.ofLogStore), which the cluster hasn't reached: "
+      + "finish its upgrade, or start this node with --store database"
+  }
+
   /// Names the restart that gives this node the default store. It is a problem as soon as that restart would work.
   mutating func addAdviceOnProvisionalMemory() {
     guard clusterID != nil else { return }
