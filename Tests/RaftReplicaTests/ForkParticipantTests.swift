@@ -150,7 +150,7 @@ struct ForkParticipantTests {
   @Test("only the nodes of the leaving site follow a split, and they refuse a failover then")
   func split() throws {
     let split = Split(
-      id: 9, of: Node.parent, by: "west", from: "main", namespaces: ["1"],
+      id: 9, of: Node.parent, by: "west", from: "main", labels: ["1"],
       members: Array(Node.members.suffix(3))
     ).entering(.forking)
     var (voter, leaver) = (try Node(1, split: split), try Node(4, split: split))

@@ -30,7 +30,7 @@ struct JoinRuleTests {
   ) throws -> String? {
     var policy = SitePolicy()
     policy.split = split.map {
-      Split(id: 1, of: Self.cluster, by: "west", from: "main", namespaces: ["1"], members: []).entering($0)
+      Split(id: 1, of: Self.cluster, by: "west", from: "main", labels: ["1"], members: []).entering($0)
     }
     let rule = JoinRule(
       admission: admission, hasKey: hasKey, cluster: Self.cluster,

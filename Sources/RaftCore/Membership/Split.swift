@@ -4,25 +4,25 @@
 /// commands, and any leader can go on.
 package struct Split: Hashable, Sendable {
   package enum Phase: UInt8, Sendable {
-    /// Nobody serves the namespaces. The site waits until every standby knows that.
+    /// Nobody serves the data that moves. The site waits until every standby knows that.
     case frozen = 1
     /// The site leaves. Its logs end with this entry, so all its nodes begin the child with the same state.
     case forking
     /// Another site has failed over meanwhile, and doesn't know whether this one has left.
     case orphaned
-    /// The site can't leave any more, and the namespaces are served again.
+    /// The site can't leave any more, and the data is served again.
     case abandoned
-    /// An operator has given up a site that may have left, and the namespaces are served again.
+    /// An operator has given up a site that may have left, and the data is served again.
     case forced
-    /// The child has committed, and the parent deletes the namespaces.
+    /// The child has committed, and the parent deletes the data.
     case moved
-    /// The child has committed, although the parent has gone on with the namespaces. The parent closes them, and keeps their data.
+    /// The child has committed, although the parent has gone on with the data. The parent stops serving its copy, and keeps it.
     case contested
     /// This cluster is the child.
     case taken
   }
 
-  package static var namespacesMax: Int { 64 }
+  package static var labelsMax: Int { 64 }
 
   /// The cluster's time at the beginning, in milliseconds since 1970.
   package let id: UInt64
@@ -30,7 +30,8 @@ package struct Split: Hashable, Sendable {
   /// The site that leaves, and the one that was active at the beginning.
   package let site: String
   package let formerSite: String
-  package let namespaces: [String]
+  /// The state machine's names for the data that moves. The protocol only carries them.
+  package let labels: [String]
   /// The members of the site. They can't change before the end, or two majorities of them could disagree.
   package let members: [Member]
   package var phase = Phase.frozen
@@ -38,16 +39,16 @@ package struct Split: Hashable, Sendable {
   package var index = LogIndex.zero
 
   package init(
-    id: UInt64, of parent: ClusterID, by site: String, from formerSite: String, namespaces: [String],
+    id: UInt64, of parent: ClusterID, by site: String, from formerSite: String, labels: [String],
     members: [Member]
   ) {
     (self.id, self.parent, self.site, self.formerSite) = (id, parent, site, formerSite)
-    (self.namespaces, self.members) = (namespaces, members)
+    (self.labels, self.members) = (labels, members)
   }
 
   package var fork: Fork { Fork(of: parent, by: site, from: formerSite, split: id) }
 
-  /// Whether the namespaces are frozen.
+  /// Whether the data that moves is frozen.
   package var isOpen: Bool { phase == .frozen || phase == .forking || phase == .orphaned }
   /// Whether the site is known to be a cluster of its own.
   package var isCommitted: Bool { phase == .moved || phase == .contested || phase == .taken }
@@ -93,8 +94,8 @@ extension Split: ByteCodable {
     writer.write(phase.rawValue)
     writer.write(site)
     writer.write(formerSite)
-    writer.write(UInt32(namespaces.count))
-    for name in namespaces { writer.write(name) }
+    writer.write(UInt32(labels.count))
+    for label in labels { writer.write(label) }
     writer.write(UInt32(members.count))
     for member in members { member.encode(into: &writer) }
   }
@@ -106,12 +107,12 @@ extension Split: ByteCodable {
       throw MalformedBytes("a split needs an ID, and a phase from 1 to 8", offset: reader.offset)
     }
     (self.phase, site, formerSite) = (phase, try reader.readString(), try reader.readString())
-    var (namespaces, members) = ([String](), [Member]())
-    for _ in 0..<(try reader.readCount(elementBytes: 4)) { namespaces.append(try reader.readString()) }
+    var (labels, members) = ([String](), [Member]())
+    for _ in 0..<(try reader.readCount(elementBytes: 4)) { labels.append(try reader.readString()) }
     for _ in 0..<(try reader.readCount(elementBytes: 14)) { members.append(try Member(from: &reader)) }
-    guard namespaces.count <= Self.namespacesMax, members.count <= Configuration.memberLimit else {
-      throw MalformedBytes("a split has too many namespaces or members", offset: reader.offset)
+    guard labels.count <= Self.labelsMax, members.count <= Configuration.memberLimit else {
+      throw MalformedBytes("a split has too many labels or members", offset: reader.offset)
     }
-    (self.namespaces, self.members) = (namespaces, members)
+    (self.labels, self.members) = (labels, members)
   }
 }

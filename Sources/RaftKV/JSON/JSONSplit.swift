@@ -12,10 +12,10 @@ extension JSONRequestFieldReader {
       let names = fields.compactMap(\.string).filter {
         (1...NamespaceSettings.nameBytesMax).contains($0.utf8.count)
       }
-      guard names.count == fields.count, (1...Split.namespacesMax).contains(names.count) else {
+      guard names.count == fields.count, (1...Split.labelsMax).contains(names.count) else {
         throw refusal(
           .badAction,
-          "'namespaces' must be a list of 1 to \(Split.namespacesMax) names, each of 1 to \(NamespaceSettings.nameBytesMax) bytes"
+          "'namespaces' must be a list of 1 to \(Split.labelsMax) names, each of 1 to \(NamespaceSettings.nameBytesMax) bytes"
         )
       }
       // Strings with the same letters compare as equal, even if their bytes differ.
@@ -33,7 +33,7 @@ extension JSONHandler {
       let claims = (replica.shortcuts as? KeyValueFastPaths)?.claims
     else { return nil }
     // A repeated request finds its own claims.
-    if let split = replica.committedSplit, split.site == site, split.namespaces == names { return nil }
+    if let split = replica.committedSplit, split.site == site, split.labels == names { return nil }
     return names.lazy.compactMap { claims.refusal(of: Bytes($0.utf8))?.refusalOfSplit }.first.map {
       .waiting(reason: $0.message)
     }

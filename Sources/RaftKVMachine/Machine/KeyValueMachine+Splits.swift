@@ -17,7 +17,7 @@ extension KeyValueMachine {
     let former = claims.latestStep
     guard former?.id != split.id || former?.phase != split.phase else { return }
     func close(as state: NamespaceClaims.Claim.State) {
-      for name in split.namespaces.map({ Bytes($0.utf8) }) where claims[name] == nil {
+      for name in split.labels.map({ Bytes($0.utf8) }) where claims[name] == nil {
         claims[name] = NamespaceClaims.Claim(state: state, site: split.site, cluster: split.fork.child)
       }
     }

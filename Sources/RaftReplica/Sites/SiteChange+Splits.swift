@@ -13,7 +13,7 @@ extension SiteChange {
   ) throws(MembershipError) -> Step? {
     var policy = configuration.sites
     let members = configuration.members.filter { $0.site == site }
-    if let split = policy.split, split.site == site, split.namespaces == namespaces,
+    if let split = policy.split, split.site == site, split.labels == namespaces,
       split.isOpen || split.phase == .moved && members.isEmpty || split.phase == .taken
     {
       return nil
@@ -24,7 +24,7 @@ extension SiteChange {
     guard let cluster = status.clusterID else { throw .failed(.notExecuted(.notReady)) }
     policy.split = Split(
       id: max(time, (policy.split?.id ?? 0) &+ 1, 1), of: cluster, by: site, from: status.activeSite,
-      namespaces: namespaces, members: members)
+      labels: namespaces, members: members)
     return Step(policy: policy)
   }
 

@@ -22,7 +22,7 @@ package struct SplitStatus: Hashable, Sendable {
   package init() {}
 
   init(_ split: Split) {
-    (id, site, cluster, namespaces) = (split.id, split.site, split.fork.child, split.namespaces)
+    (id, site, cluster, namespaces) = (split.id, split.site, split.fork.child, split.labels)
     addresses = split.members.map(\.address).sorted()
     state =
       switch split.phase {

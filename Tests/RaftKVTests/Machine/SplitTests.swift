@@ -5,7 +5,7 @@ import Testing
 @testable import RaftKVMachine
 
 private let split = Split(
-  id: 7, of: ClusterID(1), by: "queue", from: "main", namespaces: ["2", "billing"], members: [])
+  id: 7, of: ClusterID(1), by: "queue", from: "main", labels: ["2", "billing"], members: [])
 
 extension MachineLog {
   /// Four namespaces, each with a key of every kind of storage, an owner, a function, a script and a limit.
@@ -196,7 +196,7 @@ struct SplitTests {
   func secondSplit() throws {
     var log = try MachineLog.teams()
     log.follow(.frozen, .moved)
-    let second = Split(id: 8, of: ClusterID(1), by: "blog", from: "main", namespaces: ["3"], members: [])
+    let second = Split(id: 8, of: ClusterID(1), by: "blog", from: "main", labels: ["3"], members: [])
     for phase in [Split.Phase.frozen, .taken] { log.machine.follow(second.entering(phase)) }
     log.settle()
     #expect(log.run("@2 DBSIZE").isError(naming: "'queue'") && log.run("DBSIZE").isError(naming: "'main'"))

@@ -169,7 +169,7 @@ package struct PointInTimeRestoreSource {
   func withSnapshotToRestore<Value>(_ body: (SavedSnapshot) throws -> Value) throws -> Value {
     let splits = try recordedSplits()
     for split in splits {
-      let names = TextFormatting.list(split.namespaces.map { Bytes($0.utf8).quotedName })
+      let names = TextFormatting.list(split.labels.map { Bytes($0.utf8).quotedName })
       StandardError.write(
         "raftnode: the site '\(split.site)' has split off with \(names), which the restored cluster therefore does not serve; "
           + "see raftnode namespaces reopen --help")

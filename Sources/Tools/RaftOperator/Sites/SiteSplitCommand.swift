@@ -54,8 +54,8 @@ extension SiteCommand {
         guard !dryRun else { throw ValidationError("--dry-run excludes --abandon") }
         return
       }
-      guard (1...Split.namespacesMax).contains(names.count) else {
-        throw ValidationError("name 1 to \(Split.namespacesMax) namespaces, each with --namespace")
+      guard (1...Split.labelsMax).contains(names.count) else {
+        throw ValidationError("name 1 to \(Split.labelsMax) namespaces, each with --namespace")
       }
       guard names.allSatisfy({ (1...NamespaceSettings.nameBytesMax).contains($0.utf8.count) }) else {
         throw ValidationError("a namespace must have 1 to \(NamespaceSettings.nameBytesMax) bytes")
