@@ -27,6 +27,8 @@ public enum FeatureLevel {
   package static var ofLogStore: UInt8 { 12 }
   /// The level from which the terms of a new in-memory cluster follow the calendar.
   package static var ofDatedBootstraps: UInt8 { 12 }
+  /// The level from which each failover makes a cluster with an ID of its own.
+  package static var ofForkNonces: UInt8 { 12 }
 }
 
 // The levels that applying an entry or opening a file has to know. `Rules` has those of single commands.

@@ -19,12 +19,14 @@ private struct Node {
   /// The effects so far, except for the reminders of the next turn, which have run.
   var effects: [ForkParticipant.Effect] = []
 
-  init(_ number: Int, silentFor ticks: UInt64 = 1_000, split: Split? = nil) throws {
+  init(
+    _ number: Int, silentFor ticks: UInt64 = 1_000, split: Split? = nil, level: UInt8 = FeatureLevel.highest
+  ) throws {
     var policy = SitePolicy()
     (policy.designatedSite, policy.split) = ("west", split)
     let (member, ids) = (Self.members[number - 1], Self.members.map(\.id))
     let configuration = try Configuration(
-      members: Self.members, voters: Array(ids.prefix(3)), learners: Array(ids.suffix(3))
+      members: Self.members, voters: Array(ids.prefix(3)), learners: Array(ids.suffix(3)), level: level
     ).with(policy)
     var state = RecoveredState<Bytes>.founding(configuration)
     state.commitIndex = LogIndex(1)
@@ -69,6 +71,9 @@ private struct Node {
   var phase: ForkStanding.Phase? { view.standing?.phase }
   var holdsCampaigns: Bool? {
     effects.compactMap { if case .holdCampaigns(let holds) = $0 { holds } else { nil } }.last
+  }
+  var campaignedFork: Fork? {
+    effects.compactMap { if case .campaign(let fork, _) = $0 { fork } else { nil } }.last
   }
   var campaigns: Int { effects.count { if case .campaign = $0 { true } else { false } } }
   var answers: [String] {
@@ -134,6 +139,46 @@ struct ForkParticipantTests {
     // Nobody is invited once the request has ended.
     try node.continueFailover(at: 20_000)
     #expect(node.phase == .sealed && node.answers.count == 1 && node.answers[0].contains("unfinished"))
+  }
+
+  /// Returns the fork that a sealed node campaigns for.
+  private func campaign(at now: UInt64, level: UInt8 = FeatureLevel.highest) throws -> Fork {
+    var node = try Node(4, level: level)
+    node.meet(ForkStanding(.inviting, after: [], Node.fork), at: "n5")
+    node.view.now = now
+    node.input { $0.receive(.campaign(after: .zero), from: NodeID(5), $1) }
+    return try #require(node.campaignedFork)
+  }
+
+  @Test("two failovers of one site campaign in one cluster, and end in two")
+  func identity() throws {
+    let (drill, real) = (try campaign(at: 1), try campaign(at: 2))
+    #expect(drill.provisionalChild == real.provisionalChild)
+    #expect(Set([drill.child, real.child, real.provisionalChild]).count == 3)
+    let standing = ForkStanding(.committed, after: [Node.fork], real)
+    #expect(try ForkStanding(decoding: standing.encoded()) == standing)
+  }
+
+  @Test("below level 12, a failover has the ID and the bytes that version 0.9 knows")
+  func formerIdentity() throws {
+    let fork = try campaign(at: 1, level: 11)
+    #expect(fork.child == fork.provisionalChild)
+    #expect(ForkStanding(.sealed, after: [], fork).encoded().starts(with: [1, 1]))
+  }
+
+  @Test("a sealed node takes the lasting ID from its log, or from any node that has it")
+  func lastingID() throws {
+    var (fork, sites) = (try campaign(at: 1), SitePolicy())
+    fork.committed = LogIndex(1)
+    sites.forks = [fork]
+    var (follower, absent) = (try Node(5), try Node(6))
+    follower.meet(ForkStanding(.inviting, after: [], Node.fork), at: "n4")
+    absent.meet(ForkStanding(.inviting, after: [], Node.fork), at: "n4")
+    follower.input { $0.note(committed: sites, $1) }
+    absent.meet(ForkStanding(.committed, after: [], fork), at: "a later member")
+    for node in [follower, absent] {
+      #expect(node.phase == .committed && node.view.identity.cluster == fork.child)
+    }
   }
 
   @Test("a failover changes nothing while a leader is heard, and two requests get one answer")

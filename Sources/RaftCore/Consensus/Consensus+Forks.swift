@@ -5,7 +5,9 @@
 
 extension Consensus {
   /// Whether this node has entered a fork's child, and has only entries of the parent.
-  var lacksForkEntry: Bool { forkChild != nil && configuration.sites.forks.last?.child != forkChild }
+  var lacksForkEntry: Bool {
+    forkChild != nil && configuration.sites.forks.last?.provisionalChild != forkChild
+  }
 
   /// The configuration whose voters decide this node's campaign.
   var electorate: Configuration { takeover ?? configuration }
@@ -19,7 +21,7 @@ extension Consensus {
 
   /// Campaigns to lead a fork's child, in a term after `term`. A node that has the entry of an earlier attempt continues that one.
   mutating func takeOver(_ fork: Fork, after term: Term, into outputs: inout Outputs) {
-    guard forkChild == fork.child, !isLeader, !isWriteOverdue, !writes.isInstalling else { return }
+    guard forkChild == fork.provisionalChild, !isLeader, !isWriteOverdue, !writes.isInstalling else { return }
     var fork = fork
     (fork.committed, fork.base) = (commitIndex, log.last)
     guard let first = lacksForkEntry ? try? configuration.forking(fork) : configuration, first.isVoter(id)
@@ -54,7 +56,7 @@ extension RaftNode {
     set { engine.holdsCampaigns = newValue }
   }
 
-  /// The fork's child that this node belongs to; nil if its cluster has never forked. Set this before any message of the child.
+  /// The provisional ID of the fork's child that this node belongs to; nil if its cluster has never forked. Set this before any message of the child.
   package var forkChild: ClusterID? {
     get { engine.forkChild }
     set { engine.forkChild = newValue }
@@ -62,7 +64,8 @@ extension RaftNode {
 
   /// Whether this node belongs to a fork's child, and doesn't know of any entry that the child has committed.
   package var awaitsFork: Bool {
-    forkChild != nil && configuration(at: commitIndex)?.configuration.sites.forks.last?.child != forkChild
+    forkChild != nil
+      && configuration(at: commitIndex)?.configuration.sites.forks.last?.provisionalChild != forkChild
   }
 
   package var lacksForkEntry: Bool { engine.lacksForkEntry }

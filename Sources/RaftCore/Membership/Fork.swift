@@ -13,6 +13,9 @@ package struct Fork: Hashable, Sendable {
   package var base = EntryID.zero
   /// The cluster's time at the election, in milliseconds since 1970.
   package var time: UInt64 = 0
+  /// That leader's random number, which tells a failover from a drill of the same site. It is 0 in a split, whose ID does that,
+  /// below feature level 12, and until a node knows which attempt has committed.
+  package var nonce: UInt64 = 0
 
   /// The number of forks that a cluster remembers. It can't fence an older ancestor.
   package static var rememberedMax: Int { 8 }
@@ -23,10 +26,16 @@ package struct Fork: Hashable, Sendable {
 
   package var isSplit: Bool { split != 0 }
 
-  /// All attempts of one site have the same child. They are thereby campaigns in one cluster, of which Raft lets only one commit.
-  package var child: ClusterID {
+  /// The child's ID until the fork has committed. All attempts of one site have the same. They are thereby campaigns in one
+  /// cluster, of which Raft lets only one commit.
+  package var provisionalChild: ClusterID {
     let seed = RandomSource.mix(parent.rawValue) &+ split
     return ClusterID(max(RandomSource.mix(site.utf8, into: seed), 1))
+  }
+
+  /// The child's lasting ID.
+  package var child: ClusterID {
+    nonce == 0 ? provisionalChild : ClusterID(max(RandomSource.mix(provisionalChild.rawValue ^ nonce), 1))
   }
 
   /// Returns whether the child's log is known to have an entry that the parent has committed.
@@ -66,8 +75,11 @@ package struct ForkStanding: Hashable, Sendable {
   package var isUnfinished: Bool { phase == .sealed || phase == .inviting }
 }
 
-extension Fork: ByteCodable {
-  package func encode(into writer: inout ByteWriter) {
+extension Fork {
+  /// The bit in the count of a list that says that each fork ends with its nonce.
+  private static var noncesFlag: UInt8 { 0x80 }
+
+  private func encode(into writer: inout ByteWriter) {
     writer.write(parent.rawValue)
     writer.write(site)
     writer.write(formerSite)
@@ -77,7 +89,7 @@ extension Fork: ByteCodable {
     writer.write(time)
   }
 
-  package init(from reader: inout ByteReader) throws(MalformedBytes) {
+  private init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(
       of: ClusterID(try reader.readUInt64()), by: try reader.readString(), from: try reader.readString(),
       split: try reader.readUInt64())
@@ -87,17 +99,26 @@ extension Fork: ByteCodable {
   }
 
   static func write(_ forks: [Fork], into writer: inout ByteWriter) {
-    writer.write(UInt8(forks.count))
-    for fork in forks { fork.encode(into: &writer) }
+    let hasNonces = forks.contains { $0.nonce != 0 }
+    writer.write(UInt8(forks.count) | (hasNonces ? noncesFlag : 0))
+    for fork in forks {
+      fork.encode(into: &writer)
+      if hasNonces { writer.write(fork.nonce) }
+    }
   }
 
   static func readList(from reader: inout ByteReader) throws(MalformedBytes) -> [Fork] {
-    let count = try reader.readUInt8()
+    let head = try reader.readUInt8()
+    let count = head & ~noncesFlag
     guard count <= rememberedMax else {
       throw MalformedBytes("\(count) forks are too many", offset: reader.offset)
     }
     var forks: [Fork] = []
-    for _ in 0..<count { forks.append(try Fork(from: &reader)) }
+    for _ in 0..<count {
+      var fork = try Fork(from: &reader)
+      if head & noncesFlag != 0 { fork.nonce = try reader.readUInt64() }
+      forks.append(fork)
+    }
     return forks
   }
 }

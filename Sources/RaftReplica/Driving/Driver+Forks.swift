@@ -18,7 +18,7 @@ extension Driver {
     // The parent goes on, and may have run the writes that it got. And the indexes that it gave to reads mean nothing in the child.
     if isLeaving, standing.latest.isSplit { core.endClientRequests(with: .leaderChanged) }
     guard standing.phase == .fenced else {
-      core.node.forkChild = standing.latest.child
+      core.node.forkChild = standing.latest.provisionalChild
       return
     }
     core.isFenced = true

@@ -113,6 +113,11 @@ struct ForkParticipant {
     guard let peer, let witness = view.witness else {
       return view.standing?.phase == .fenced || peer?.fork?.phase == .fenced
     }
+    // A node that lags may know none of its site's present members.
+    if let notice = peer.fork, notice.phase == .committed, witness.isProvisional(in: notice) {
+      consider(notice, view)
+      return true
+    }
     guard witness.isRelated(to: peer.id, with: peer.fork) else { return false }
     // A former member, or a copy of a standby's directories elsewhere, must not stop a cluster.
     guard view.member(at: address) != nil else {
@@ -141,7 +146,8 @@ struct ForkParticipant {
   /// Returns whether committed forks lead to the node's cluster, and the node has yet to store that.
   private static func finishes(_ forks: [Fork], _ view: ForkView) -> Bool {
     guard let latest = forks.last else { return false }
-    return latest.child == view.identity.cluster && view.standing?.isUnfinished != false
+    return [latest.provisionalChild, latest.child].contains(view.identity.cluster)
+      && view.standing?.isUnfinished != false
   }
 
   private mutating func consider(_ notice: ForkStanding, _ view: ForkView) {
@@ -216,7 +222,11 @@ struct ForkParticipant {
   }
 
   private mutating func campaign(after term: Term, _ view: ForkView) {
-    if let fork = view.unfinished { effects.append(.campaign(fork, after: term)) }
+    guard var fork = view.unfinished, let level = view.log?.configuration.level else { return }
+    if !fork.isSplit, level >= FeatureLevel.ofForkNonces {
+      fork.nonce = max(RandomSource.mix(view.identity.boot &+ view.now), 1)
+    }
+    effects.append(.campaign(fork, after: term))
   }
 }
 

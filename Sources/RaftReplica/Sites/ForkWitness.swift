@@ -30,6 +30,8 @@ struct ForkWitness {
         notice.phase == .inviting && notice.latest.parent == cluster && notice.latest.site == site
       return isInvited && mayLeave ? sealing(notice.latest, after: notice.forks.dropLast()) : nil
     }
+    // This node has joined the child before that had its lasting ID.
+    if standing == nil, isProvisional(in: notice), notice.phase == .committed { return notice }
     guard let fork = notice.forks.last(where: { $0.parent == cluster || $0.parent == unfinished?.parent })
     else {
       return nil
@@ -39,10 +41,16 @@ struct ForkWitness {
     var next = notice
     // What a node has applied can't be undone. The former voters may also hold writes that they acknowledged just before a crash.
     let fits =
-      unfinished.map { fork.child == cluster && fork.includes($0.base) }
+      unfinished.map { fork.provisionalChild == cluster && fork.includes($0.base) }
       ?? (site != fork.formerSite && fork.includes(committed))
     next.phase = fits && fork == notice.latest ? .committed : .fenced
     return next
+  }
+
+  /// Returns whether another node's cluster is this node's own, under its lasting ID.
+  func isProvisional(in notice: ForkStanding) -> Bool {
+    standing?.isUnfinished != false && cluster == notice.latest.provisionalChild
+      && cluster != notice.latest.child
   }
 
   /// Returns whether another cluster is one that a fork has left or made.

@@ -65,7 +65,12 @@ extension NodeStatus {
 
   /// Returns whether the node's cluster is another one, or has taken over or split off from it.
   package func continues(_ cluster: String) -> Bool {
-    ([clusterID, fork?.splitFrom] + (fork?.formerClusters ?? [])).contains { $0?.description == cluster }
+    let former = fork?.formerClusters ?? []
+    // A client may have connected while the failover was unfinished.
+    let provisional = fork.flatMap { fork in
+      former.last.map { Fork(of: $0, by: fork.site, from: fork.formerSite).provisionalChild }
+    }
+    return ([clusterID, fork?.splitFrom, provisional] + former).contains { $0?.description == cluster }
   }
 }
 

@@ -221,7 +221,9 @@ extension LocalIdentity {
     guard hello.claims(address), let cluster, let theirs = dialer.cluster, cluster != theirs else {
       return false
     }
-    return dialer.clusterName == clusterName && dialer.fork?.forks.contains { $0.parent == cluster } != true
+    let isSameChild = fork != nil && fork?.latest.provisionalChild == dialer.fork?.latest.provisionalChild
+    return dialer.clusterName == clusterName && !isSameChild
+      && dialer.fork?.forks.contains { $0.parent == cluster } != true
   }
 
   private func sameNode(at other: String) -> Refusal {
