@@ -115,11 +115,8 @@ extension EndToEnd {
         #expect(
           status.end == .exited(1) && status.output.contains("! The last backup to s3://default failed"))
         let missing = try operate(["backup", "schedule", "file:///no/such/folder"] + ip)
-        #expect(missing.end == .exited(0) && missing.errors.contains("The directory has to exist"))
-        let reason = try eventually("the folder is missing") {
-          try BackupFacts(of: cluster.nodes[0]).failure.flatMap { $0.contains("/no/such") ? $0 : nil }
-        }
-        #expect(reason.hasSuffix("The directory has to exist on every node"))
+        #expect(missing.end == .exited(64) && missing.errors.contains("The directory has to exist"))
+        #expect(try operate(["backup"] + ip).output.contains("s3://default"))
       }
       let arguments: [([String], String)] = [
         (["schedule", "http://x"], "'http://x' is not a backup destination"),

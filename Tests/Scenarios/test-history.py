@@ -243,7 +243,10 @@ def rotation(options: argparse.Namespace) -> None:
         for _ in range(4):
             place.run("backup", "now")
             spread(place)
-        place.run("backup", "schedule", place.address + "-mistyped")
+        # The command would refuse that directory.
+        with cluster.await_leader().json() as operator:
+            mistyped = {"to": place.address + "-mistyped", "every": 3_600, "copies": 3}
+            operator.insist({"type": "backup", "action": "schedule", **mistyped})
         elsewhere = place.run("backup").stdout
         place.schedule("--keep", "3", "--log-lag", "1s")
         sizes = json.loads(place.run("backup", "list", place.address, "--json").stdout)["bytes"]

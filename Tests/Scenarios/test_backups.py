@@ -77,6 +77,7 @@ def test_omitted_options_stay(place: Place) -> None:
     place.run("backup", "schedule", "off")
     place.schedule()
     assert options() == (7_200, 500, 5)
+    Path(f"{place.folder}-other").mkdir()
     place.run("backup", "schedule", place.address + "-other", "--keep", "3")
     place.schedule()
     assert options() == (7_200, 4, 5)
@@ -92,6 +93,7 @@ def test_the_rest_is_stored(place: Place, ending: str) -> None:
             node.process.terminate()
         assert [node.await_end() for node in place.cluster.nodes] == [0, 0, 0]
     else:
+        Path(f"{place.folder}-other").mkdir()
         place.run("backup", "schedule", *ending.format(place.address).split())
         place.cluster.kill()
     assert any(b"last-write" in piece.read_bytes() for piece in place.pieces())

@@ -8,7 +8,6 @@ import urllib.request
 
 import pytest
 from harness.cluster import Cluster, eventually
-from harness.place import Place
 from harness.shell import Shell
 from harness.sites import TwoSites
 from losing_a_site import is_fenced, lose_and_regain
@@ -210,26 +209,6 @@ def test_fencing_tokens_of_the_new_site_exceed_those_of_the_old_one(pair):
     highest = max(token(main) for _ in range(3))
     diverge(main, west)
     assert token(west) > highest
-
-
-def test_backups_of_both_histories_restore_and_a_new_cluster_takes_the_surviving_one(pair):
-    cluster, main, west = pair
-    place = Place(cluster)
-    place.schedule()
-    former = main.status()["cluster"]
-    diverge(main, west)
-    eventually("the new site makes a backup by itself", lambda: list(place.folder.glob("*/*.replaced")))
-    eventually("that is complete", lambda: not place.state().get("running"))
-    place.run("backup", "now")
-    west.kill()
-    # The old site knows of nothing, and makes the newest backup of all.
-    main.start()
-    main.await_ready()
-    place.run("backup", "now")
-    for source, expected in [(place.address, ["color", "new"]), (f"{place.address}/{former}", ["color", "lost"])]:
-        with Cluster(main.executable, 1, arguments=["--restore-from", source]) as restored:
-            assert keys(restored.nodes[0]) == expected
-            assert "fork" not in restored.nodes[0].status()
 
 
 def test_max_lag_stops_the_cluster_until_it_is_lifted(pair):

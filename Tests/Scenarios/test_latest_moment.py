@@ -54,12 +54,44 @@ def test_an_import_of_the_own_archive_needs_a_moment(place: Place) -> None:
     assert place.run("get", "stage", "--namespace", "copy").stdout == '"archived"\n'
 
 
-def test_a_gap_fails_the_restore_and_no_archive_does_not(place: Place) -> None:
+def restore(place: Place, *moment: object, status: int) -> str:
+    words = ["snapshot", "restore", place.address, "--volume", place.cluster.folder / "new", "--ip", "127.0.0.1:1"]
+    return place.run(*words, *moment, status=status).stderr
+
+
+def test_the_loss_of_one_segment_or_of_all_fails_the_restore(raftnode: Path, place: Place) -> None:
     place.cluster.kill()
     place.pieces()[-1].unlink()
-    words = ["snapshot", "restore", place.address, "--volume", place.cluster.folder / "new", "--ip", "127.0.0.1:1"]
-    assert backup(place) in place.run(*words, status=1).stderr
+    assert backup(place) in restore(place, status=1)
     for path in place.folder.glob("*/*.log"):
         path.unlink()
-    with place.restored() as node:
-        assert stage(node) == b"backed up"
+    assert backup(place) in restore(place, status=1)
+    with Cluster(raftnode, 1, starts=False, arguments=["--restore-from", place.address]) as new:
+        new.nodes[0].start()
+        assert new.nodes[0].await_end(20) != 0 and backup(place) in new.nodes[0].log
+    with Cluster(raftnode, 1, store="memory") as other:
+        assert backup(place) in place.run("import", place.address, "--ip", other.nodes[0].address, status=1).stderr
+
+
+def test_a_schedule_without_an_archive_restores_its_newest_backup(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, store="memory") as cluster:
+        place = Place(cluster)
+        place.run("put", "stage", "backed up")
+        place.schedule("--log-lag", "off")
+        with place.restored() as node:
+            assert stage(node) == b"backed up"
+
+
+def test_only_the_running_cluster_can_vouch_for_a_time_after_the_archive(place: Place) -> None:
+    place.run("backup", "verify", "--at", "now")
+    place.cluster.kill()
+    assert "ends earlier" in restore(place, "--at", "now", status=1)
+    restore(place, "--at", "latest", status=0)
+
+
+def test_an_unusable_directory_replaces_no_schedule(place: Place) -> None:
+    assert "has to exist" in place.run("backup", "schedule", place.address + "-mistyped", status=64).stderr
+    assert place.run("backup", "list").stdout.split() == [backup(place)]
+    place.folder.rename(place.cluster.folder / "away")
+    assert "is set, but" in place.run("backup", "schedule", place.address, "--keep", "500", status=64).stderr
+    assert place.state()["options"]["copies"] == 500

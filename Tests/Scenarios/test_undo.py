@@ -410,21 +410,17 @@ def test_an_import_outlasts_its_node_and_a_signal_leaves_nothing(place: Place, c
         assert result(place, "import", saved, "--match", "?", "--ip", proxy)["keys"] == 5
 
 
-def test_times_and_what_a_restore_leaves_out(place: Place, client: RedisClient) -> None:
+def test_times_of_a_restore(place: Place, client: RedisClient) -> None:
     def restore(*moment: object) -> Any:
         shutil.rmtree(volume := place.cluster.folder / "new", ignore_errors=True)
         return result(place, "snapshot", "restore", place.address, "--volume", volume, "--ip", "127.0.0.1:1", *moment)
 
-    assert restore()["left_out"] is None
     client.insist("SET", "a", 1)
     # The import waits until that change is stored.
     assert result(place, "import", place.address, "--at", "now")["unchanged"] == 1
     [backup] = place.folder.glob("*/*.snapshot")
     named, latest = restore("--at", backup.name.split("-")[0]), restore("--at", "latest")
-    assert (latest["left_out"], latest["keys"] > named["keys"]) == (None, True)
-    place.cluster.kill()
-    idle = restore("--at", time.time_ns() // 1_000_000)
-    assert (idle["keys"], "idle" in idle["left_out"]) == (latest["keys"], True)
+    assert latest["keys"] > named["keys"]
     for text, said in (
         ("2025-10-26 02:30", "ambiguous, because the clocks went back; write 2025-10-26T00:30:00.000Z or"),
         ("2025-03-30 02:30", "skipped"),

@@ -8,7 +8,7 @@ package struct BackupTable: Sendable {
   private static var key: Bytes { [4] }
 
   /// The state; nil before the first change.
-  private(set) var current: BackupState?
+  package private(set) var current: BackupState?
 
   /// Reads the body of an operation.
   static func change(in body: ByteReader, at level: UInt8) throws(MalformedBytes) -> BackupChange {

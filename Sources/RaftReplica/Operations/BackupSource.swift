@@ -9,6 +9,8 @@ package protocol BackupSource: AppliedEntryNotifier {
   var initialPeers: [String] { get }
   /// The latest split, as far as it is committed.
   var committedSplit: Split? { get }
+  /// The node's part in the latest failover or split that it knows.
+  var forkStanding: ForkStanding? { get }
   var proposalTime: UInt64 { get }
   var timeOffset: LogToWallClockOffset { get }
   var isLeader: Bool { get }
@@ -27,6 +29,8 @@ package protocol BackupSource: AppliedEntryNotifier {
 
   /// The backup schedule and results, as far as this node has applied them.
   var appliedBackups: Result<BackupState, ReplicaError> { get }
+  /// The same at a fenced node, which serves no other read.
+  var backupsBeforeFence: BackupState? { get }
   var appliedLog: any LogArchiveSource { get }
   func changeBackups(
     _ change: BackupChange, within milliseconds: UInt64?,

@@ -19,6 +19,7 @@ extension Replica: OperatorReplicaAccess {
   package var isStopped: Bool { host.isStopped }
   package var isStateInDoubt: Bool { host.snapshots.isStateInDoubt }
   package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups(of: access) }
+  package var backupsBeforeFence: BackupState? { host.backupsBeforeFence(of: access) }
   package var appliedLog: any LogArchiveSource { host.archivableLog }
   package var awaitsSpace: Bool { host.space.isAwaited }
 

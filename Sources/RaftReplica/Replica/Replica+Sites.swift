@@ -97,6 +97,8 @@ extension Replica {
 
   package var committedSplit: Split? { host.cluster.standing?.committed?.configuration.sites.split }
 
+  package var forkStanding: ForkStanding? { host.identity.fork }
+
   /// The cluster whose changes this replica has, and its latest failover; nil unless there are or were sites.
   package var history: (cluster: ClusterID, fork: ForkStatus?)? {
     guard let cluster = host.identity.cluster, let running = host.running,

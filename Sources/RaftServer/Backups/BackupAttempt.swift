@@ -21,7 +21,7 @@ final class BackupAttempt: @unchecked Sendable {
   private let address: String
   private let clusterName: String?
   private let peers: [String]
-  private let formerClusters: [ClusterID]
+  private let forks: [Fork]
   /// The latest committed split, and the clusters whose backups have its namespaces.
   private let split: (record: Split, clusters: [ClusterID])?
   /// The time of day at which the run began.
@@ -37,8 +37,9 @@ final class BackupAttempt: @unchecked Sendable {
     _ address: String
   ) {
     (self.replica, loop, clusterName) = (replica, replica.loop, replica.backupName)
-    (peers, formerClusters) = (replica.initialPeers, replica.currentStatus.fork?.formerClusters ?? [])
-    let lineage = formerClusters + [replica.currentStatus.clusterID].compactMap { $0 }
+    (peers, forks) = (replica.initialPeers, replica.forkStanding?.forks ?? [])
+    let lineage =
+      (replica.currentStatus.fork?.formerClusters ?? []) + [replica.currentStatus.clusterID].compactMap { $0 }
     split = replica.committedSplit.flatMap {
       $0.phase == .taken ? ($0, [$0.parent]) : $0.isCommitted ? ($0, lineage) : nil
     }
@@ -81,7 +82,7 @@ final class BackupAttempt: @unchecked Sendable {
   /// Records the cluster's name, the clusters that it has replaced, and its split. If that fails, it returns the reason.
   private func recordName(in store: any BackupStore) -> String {
     do throws(BackupError) {
-      try ReplacedClusterMarker.record(formerClusters, for: name, in: store)
+      try ReplacedClusterMarker.record(forks, for: name, in: store)
       if let clusterName { try ClusterNameMarker.record(clusterName, peers: peers, for: name, in: store) }
       if let split { try SplitMarker.record(split.record, for: split.clusters, in: store) }
       return ""

@@ -25,6 +25,7 @@ package final class BackupScheduler: @unchecked Sendable {
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
   private let uploader: LogUploader
   private let checker: BackupChecker
+  private let fence: FenceRecorder
   /// The schedule at the last look.
   private var known: BackupState.Schedule?
   private var task: ThrottledTask?
@@ -49,6 +50,7 @@ package final class BackupScheduler: @unchecked Sendable {
     self.tell = tell
     uploader = LogUploader(of: replica, tell: tell)
     checker = BackupChecker(of: replica, tell: tell)
+    fence = FenceRecorder(beside: replica.loop, tell: tell)
     replica.loop.async { [weak self] in
       guard let self, let replica = self.replica else { return }
       replica.appliedLog.keeper = uploader
@@ -61,7 +63,9 @@ package final class BackupScheduler: @unchecked Sendable {
       task = nil
       return
     }
-    guard let state = replica.latestBackups else { return }
+    fence.look(at: replica)
+    // Until a fork has committed, the node's cluster lacks the ID under which its objects belong.
+    guard replica.forkStanding?.isUnfinished != true, let state = replica.latestBackups else { return }
     uploader.look(at: state)
     announce(state.schedule)
     guard state.schedule != nil || work != nil else { return }

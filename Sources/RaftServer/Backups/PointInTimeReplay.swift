@@ -100,7 +100,9 @@ package final class PointInTimeReplay {
         ? .corrupt("the log archive is unreadable after \(reachedText): \(error); \(advice)")
         : .failed("\(error)")
     }
-    throw .corrupt("the log archive ends earlier, at \(reachedText); \(advice)")
+    throw .corrupt(
+      "the log archive ends earlier, at \(reachedText), and can't tell whether anything was written since; \(advice). "
+        + "For the newest state, give 'latest' as the time")
   }
 
   /// Applies the commands of an entry that come before the moment. Returns whether later ones may do so too.

@@ -15,6 +15,8 @@ package struct SavedSnapshot {
   package var replay: PointInTimeReplay?
   /// The splits that the destination records. A restore closes their namespaces.
   package var splits: [Split] = []
+  /// The address of the backup, if it stands for the latest moment of a destination that has no log archive.
+  package var latestWithoutArchive: String?
   /// The options of the cluster, whose limits on sessions decide what an entry does.
   var options = ReplicaOptions()
   /// The label; nil for the key-value machine, and for a state that a program or a repair has copied as it is.
@@ -161,6 +163,14 @@ package struct SavedSnapshot {
       throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")
     }
     if let failure = source.failure { throw failure }
+    if let backup = latestWithoutArchive,
+      (Machine.knownBackups.map { $0.state(applier.machine.read($0.query)) } ?? applier.backups.current)?
+        .storesLog == true
+    {
+      throw .corrupt(
+        "the backup's schedule archives the log, but the destination has no log segments, so later writes may be lost. "
+          + "To do without the log archive, name the backup: \(backup)")
+    }
     guard let replay else { return applier }
     applier.commit()
     try replay.run(on: &applier, observe: observe, preview: preview)

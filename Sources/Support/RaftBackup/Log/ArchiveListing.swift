@@ -30,6 +30,8 @@ struct ArchiveListing {
   private(set) var pieces: [ArchiveSegment] = []
   private(set) var ends: [ArchiveEndMarker] = []
   private(set) var hasOldEnd = false
+  /// The latest claim of another cluster to have replaced this one.
+  private(set) var lastFailover: FailoverMarker?
 
   init(_ names: [String], in folder: String) {
     self.folder = folder
@@ -53,6 +55,7 @@ struct ArchiveListing {
     pieces = pieces.filter { $0.first < index } + names.compactMap { ArchiveSegment($0, in: folder) }
     pieces.sort { ($0.last, $0.first) < ($1.last, $1.first) }
     ends = ends.filter { $0.last < index } + names.compactMap { ArchiveEndMarker($0, in: folder) }
+    lastFailover = FailoverMarker.listed(in: names).max { $0.time < $1.time }
     hasOldEnd = names.contains(folder + ArchiveEndMarker.oldName)
   }
 

@@ -22,8 +22,10 @@ package struct LogArchive {
   }
 
   /// Lists a store. In errors, the prefix comes before the directories of clusters.
-  package init(in store: any BackupStore, at prefix: String = "") throws(BackupError) {
-    let names = try store.names(below: "")
+  ///
+  /// - Parameter id: The cluster to take, if the store may have several.
+  package init(in store: any BackupStore, at prefix: String = "", of id: String = "") throws(BackupError) {
+    let names = try store.names(below: id)
     backups = try BackupName.ofOneCluster(in: names, at: prefix)
     let cluster = backups[0].name.split(separator: "/").dropLast().joined()
     let folder = cluster.isEmpty ? "" : cluster + "/"

@@ -187,6 +187,13 @@ package final class RestorabilityScan {
       (finding.failure, finding.needsBackup) = ("\(claim.backup) is missing", true)
     } else if claim.stored != nil, listing.end == nil, !listing.hasOldEnd {
       (finding.failure, finding.needsBackup) = ("the end marker of the log archive is missing", true)
+    } else if let failover = listing.lastFailover, let newest = backups.last,
+      try position(of: newest, in: store)?.logTime ?? .max <= failover.time
+    {
+      // An idle cluster stores nothing by itself, so after a drill it would pass for lost.
+      finding.failure =
+        "a standby has failed over as the cluster \(failover.successor), which a restore may choose until the next backup"
+      finding.needsBackup = true
     }
     return finding
   }

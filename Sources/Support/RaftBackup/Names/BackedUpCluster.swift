@@ -10,15 +10,13 @@ package struct BackedUpCluster: Hashable, Sendable {
   /// The start of its first known backup, in seconds since 1970.
   package let firstSeconds: UInt64
   package let lastBackup: BackupName
-  /// The cluster that has taken over from it in a failover; nil if none has a backup here.
-  package let successor: String?
+  /// The clusters that it descends from through failovers.
+  package let ancestors: [String]
 
   /// Returns the clusters among the names of a destination, in the order in which they began their backups.
   package static func listed(in names: [String]) -> [BackedUpCluster] {
     let (backups, labels) = (BackupName.listed(in: names).map(\.backup), ClusterNameMarker.listed(in: names))
-    let replaced = ReplacedClusterMarker.listed(in: names).filter { marker in
-      backups.contains { $0.cluster == marker.successor }
-    }
+    let replaced = ReplacedClusterMarker.listed(in: names)
     var seen = Set<String>()
     return backups.reversed().filter { seen.insert($0.cluster).inserted }.map { last in
       let own = labels.filter { $0.cluster == last.cluster }
@@ -26,8 +24,13 @@ package struct BackedUpCluster: Hashable, Sendable {
       return BackedUpCluster(
         id: last.cluster, name: own.last?.name, peersDigest: own.last?.peersDigest,
         firstSeconds: times.min() ?? last.seconds, lastBackup: last,
-        successor: replaced.last { $0.former == last.cluster }?.successor)
+        ancestors: replaced.filter { $0.successor == last.cluster }.map(\.former))
     }.sorted { ($0.firstSeconds, $0.lastBackup.index, $0.id) < ($1.firstSeconds, $1.lastBackup.index, $1.id) }
+  }
+
+  /// Returns whether failovers connect it with another cluster.
+  package func isRelated(to other: BackedUpCluster) -> Bool {
+    id != other.id && !Set(ancestors + [id]).isDisjoint(with: other.ancestors + [other.id])
   }
 
   /// Returns its line in a list from which the operator chooses.
@@ -35,6 +38,6 @@ package struct BackedUpCluster: Hashable, Sendable {
     let (first, last) = (CalendarTime(seconds: firstSeconds), CalendarTime(seconds: lastBackup.seconds))
     return "\(prefix)\(id)  last backup \(last.text()), first \(first.text()), "
       + (name.map { "named \($0)" } ?? "without a name")
-      + (successor.map { ", replaced by \($0) in a failover" } ?? "")
+      + (ancestors.isEmpty ? "" : ", failed over from \(ancestors.joined(separator: " and "))")
   }
 }

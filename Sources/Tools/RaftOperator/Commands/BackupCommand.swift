@@ -108,16 +108,25 @@ struct BackupCommand: ParsableCommand {
         restore.
         """)
 
-    @Argument(help: "s3://BUCKET/PREFIX, or file:///DIRECTORY.") var place: String
-    @Flag(help: "Print a JSON object.") var json = false
+    @Argument(help: "s3://BUCKET/PREFIX, or file:///DIRECTORY. (default: the backups of the cluster at --ip)")
+    var place: String?
+    @OptionGroup var node: NodeConnectionOptions
     @Flag(help: "Print the time of each backup before its address.") var times = false
     @Flag(help: "Print the size of each backup before its address. On a terminal, this is the default.")
     var sizes = false
 
     func perform() throws {
+      let own = place == nil ? try ClusterBackupDestination(of: node) : nil
+      let (place, json) = (self.place ?? own?.view.place ?? "", node.json)
       do throws(BackupError) {
         let address = try BackupLocation(place)
-        let (found, store) = (try address.backups(), try address.open())
+        let store = try address.open()
+        let found = try address.backups().filter {
+          own == nil || own?.address == "\(address)/\($0.backup.cluster)"
+        }
+        if own == nil, let dispute = try? BackedUpClusterCatalog(address).dispute() {
+          StandardError.write("raftnode: warning: \(dispute)")
+        }
         let (addresses, dates) = (found.map { "\(address)/\($0.name)" }, found.map(\.backup.time))
         // Scripts read one address from each line.
         let isTerminal = isatty(STDOUT_FILENO) == 1

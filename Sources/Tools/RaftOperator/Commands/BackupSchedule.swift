@@ -36,15 +36,24 @@ extension BackupCommand {
         ?? 3_600
       let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
       // This comes second, because a node that still tests a slow directory refuses to count the backups there.
-      warnOfUnusableDirectory()
+      let failure = failureOfDirectory()
+      // While the present destination fails, the operator must still be able to raise --keep.
+      if let failure, view.place != (try? BackupLocation(place))?.description {
+        throw NodeError.senseless(
+          "the schedule is unchanged, because the test of the directory failed: \(failure)")
+      }
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", seconds)
       request.add("copies", count)
       let lag = try timetable.lagSeconds() ?? (view.options["lag"] ?? view.log["lag"])?.integer(UInt64.self)
       if let lag { request.add("lag", lag) }
       let interval = timetable.every ?? (seconds % 3_600 == 0 ? "\(seconds / 3_600)h" : "\(seconds)s")
+      let reply = try node.ask(request)
+      if let failure {
+        throw NodeError.senseless("the schedule is set, but the test of its directory failed: \(failure)")
+      }
       node.show(
-        try node.ask(request),
+        reply,
         "backing up to \(place) now, and every \(interval), keeping the last \(count); see raftnode backup")
     }
 
@@ -65,15 +74,16 @@ extension BackupCommand {
       return max(count, min(found, most - 1) + 1)
     }
 
-    /// Tests a directory from one node. A failure doesn't prevent the schedule, because a drive may be mounted later.
-    private func warnOfUnusableDirectory() {
-      guard case .folder? = try? BackupLocation(place) else { return }
+    /// Tests a directory from one node, and returns the reason why that can't use it.
+    private func failureOfDirectory() -> String? {
+      guard case .folder? = try? BackupLocation(place) else { return nil }
       do throws(NodeError) {
         let request = NodeRequest("backup", [("action", "test"), ("to", place)])
-        _ = try NodeRequestClient.ask(request, anyOf: node.addresses, seconds: min(node.patience, 3))
+        _ = try NodeRequestClient.ask(request, anyOf: node.addresses, seconds: node.patience)
+        return nil
       } catch {
-        guard case .refused(let failure) = error, failure.code == "bad_backup" else { return }
-        StandardError.write("raftnode: warning: the test of the directory failed: \(failure.message)")
+        if case .refused(let failure) = error { return failure.code == "bad_backup" ? failure.message : nil }
+        return "\(error)"
       }
     }
   }

@@ -69,7 +69,7 @@ struct SnapshotCommand: ParsableCommand {
       let saved = try SavedSnapshot(file: file)
       if saved.label != nil { try past.forgoReplay() }
       let paused = try past.withSnapshotToRestore { try fill(from: $0, identity) }
-      let leftOut = past.tellMoment()
+      past.tellMoment()
       let index = past.replay?.reached.index
       if let place = paused {
         let resume = Words.command("raftnode", "backup", "now", "--ip", address)
@@ -80,7 +80,7 @@ struct SnapshotCommand: ParsableCommand {
         return print(
           JSONLine.text([
             "volume": volume, "index": index ?? head.last.index.rawValue, "keys": report.stateKeys,
-            "addr": address, "left_out": leftOut.json,
+            "addr": address,
             "id": "\(identity.node)", "cluster": identity.cluster.map { "\($0)" } ?? "",
           ]))
       }

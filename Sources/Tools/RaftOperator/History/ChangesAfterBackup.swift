@@ -11,6 +11,8 @@ struct ChangesAfterBackup {
   /// The last entry that was read, and the time of day of the last change.
   private(set) var index: UInt64
   private(set) var time: UInt64
+  /// The time of the log at the last entry of any kind.
+  private(set) var logTime: UInt64
   /// The corrections of the cluster's time: the time of day just after each, and its offset from the time of the log.
   private(set) var corrections: [(time: UInt64, offset: Int64)] = []
   /// The reason why the log can't be read any further.
@@ -19,7 +21,7 @@ struct ChangesAfterBackup {
   /// Reads to the end of the log, or until it has passed the entry `limit`.
   init(in log: LogArchive, after base: BackupPosition, through limit: UInt64 = .max, isKeyValue: Bool = true)
   {
-    (index, time) = (base.index, base.time)
+    (index, time, logTime) = (base.index, base.time, base.logTime)
     do throws(BackupError) {
       while index < limit, case let entries = try log.entries(after: index, of: base.cluster),
         let last = entries.last
@@ -27,6 +29,7 @@ struct ChangesAfterBackup {
         index = last.id.index.rawValue
         for case .payload(let payload) in entries.map(\.content) {
           guard var batch = try? WriteBatchReader(payload) else { continue }
+          logTime = max(logTime, batch.time)
           while let operation = try? batch.next() {
             var body = operation.command
             if operation.kind == .timeOffset, let offset = try? LogToWallClockOffset(from: &body) {

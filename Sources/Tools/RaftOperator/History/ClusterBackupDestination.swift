@@ -67,7 +67,7 @@ struct ClusterBackupDestination {
     let own = clusters[position]
     let isRestored = oldest.cluster.isSuccessor(in: oldest.term)
     return clusters.indices.filter {
-      clusters[$0].successor == own.id || isRestored && $0 < position && clusters[$0].name == own.name
+      own.ancestors.contains(clusters[$0].id) || isRestored && $0 < position && clusters[$0].name == own.name
     }.map { "\(destination)/\(clusters[$0].id)" }
   }
 

@@ -12,8 +12,8 @@ package struct PointInTimeRestoreSource {
   package let copy: FetchedBackup
   var replay: PointInTimeReplay?
   private let source: String
-  /// The time that was asked for, if no cluster has confirmed that the log archive has all changes up to it.
-  private var unconfirmedTime: UInt64?
+  /// The address of the backup, if it stands for the latest moment of a destination that has no log archive.
+  private var latestWithoutArchive: String?
   /// The time that was asked for, in the cluster's time; nil for any other kind of moment.
   private var wantedTime: UInt64?
   /// Whether no option has named the moment.
@@ -45,12 +45,29 @@ package struct PointInTimeRestoreSource {
           "the cluster's latest changes are not archived; see raftnode backup, or choose an earlier moment with --at"
         )
       }
-      let (log, point) = (try Self.log(at: source), moment.before.map { RestorePoint.before(revision: $0) })
-      // A schedule without a log archive has no later moment than its newest backup.
-      let replay = moment.isGiven || log.hasSegments ? try PointInTimeReplay(log, to: point ?? .latest) : nil
-      return try Self(source, replay: replay, beside: volume)
+      guard moment.isGiven else { return try Self.latestState(of: source, beside: volume) }
+      let point = moment.before.map { RestorePoint.before(revision: $0) } ?? .latest
+      return try Self(source, replay: PointInTimeReplay(Self.log(at: source), to: point), beside: volume)
     }
     isMomentImplied = !moment.isGiven
+  }
+
+  /// A schedule without a log archive has no later moment than its newest backup. Only that backup tells whether the schedule has none.
+  private static func latestState(of place: String, beside volume: String?) throws -> Self {
+    var log = try log(at: place)
+    // A cluster stores its first segment and end marker a moment after its first backup.
+    let newest = try log.lastIndex > 0 ? nil : BackupLocation(place).backups().last
+    for _ in 0..<20
+    where log.lastIndex == 0 && Timestamp.now.sinceEpoch / 1_000 <= (newest?.backup.seconds ?? 0) + 2 {
+      usleep(100_000)
+      log = try Self.log(at: place)
+    }
+    var past = try Self(
+      place, replay: log.hasSegments ? PointInTimeReplay(log, to: .latest) : nil, beside: volume)
+    if !log.hasSegments, let newest {
+      past.latestWithoutArchive = "\(try BackupLocation(place))/\(newest.name)"
+    }
+    return past
   }
 
   private static func isDestination(_ source: String) -> Bool {
@@ -104,12 +121,11 @@ package struct PointInTimeRestoreSource {
       return try Self("\(place)/\(backups[chosen].name)", replay: nil, beside: volume)
     }
     let replay = try PointInTimeReplay(log, to: .at(milliseconds: time))
-    // An idle cluster stores nothing, so its log ends early. Counter-example to accepting every end: the log was turned
-    // off, and only a later backup has the changes.
+    // An idle cluster stores nothing, so its log ends early. Only that cluster can confirm that no change is missing, and not
+    // even it if the log was turned off, and a later backup has the changes.
     replay.mayEndEarly =
-      try lacksChanges != true && log.hasSegments && log.newestBackup { _, _ in true } == replay.base
+      try lacksChanges == false && log.hasSegments && log.newestBackup { _, _ in true } == replay.base
     var past = try Self(place, replay: replay, beside: volume)
-    if lacksChanges == nil { past.unconfirmedTime = time }
     past.wantedTime = time
     return past
   }
@@ -151,7 +167,7 @@ package struct PointInTimeRestoreSource {
     var saved = try SavedSnapshot(file: copy.file)
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
-    saved.replay = replay
+    (saved.replay, saved.latestWithoutArchive) = (replay, latestWithoutArchive)
     if showsProgress { replay?.progress = { line.tell("replaying: \(CalendarTime.text(milliseconds: $0))") } }
     do { return try body(saved) } catch {
       if let failure = replay?.failure, failure.code != LogArchive.gapCode {
@@ -249,20 +265,13 @@ package struct PointInTimeRestoreSource {
 
   var momentText: String { replay?.reachedText ?? CalendarTime.text(milliseconds: time) }
 
-  /// Says which moment was reached, and what the data lacks. Returns the latter.
-  @discardableResult
-  package func tellMoment() -> String? {
+  /// Says which moment was reached.
+  package func tellMoment() {
     if source.contains("://") { StandardError.write("raftnode: the data is as of \(momentText)") }
     if let replay, let wantedTime, let log = try? Self.log(at: source),
       let skew = try? ClusterTimeOffset(at: wantedTime, reachedBy: replay, in: log)
     {
       skew.warnOfCorrection(after: wantedTime, of: "--at")
     }
-    guard replay?.isAtEndOfLog == true, let unconfirmedTime, unconfirmedTime > time else { return nil }
-    let omission =
-      "any change in the following \(TextFormatting.time(unconfirmedTime - time)), for which the log archive has none; "
-      + "the cluster was idle, or had not archived it yet"
-    StandardError.write("raftnode: left out: \(omission)")
-    return omission
   }
 }

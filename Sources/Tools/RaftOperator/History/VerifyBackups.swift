@@ -30,7 +30,13 @@ extension BackupCommand {
     func perform() throws {
       let scheduled = place == nil ? try ClusterBackupDestination(of: node) : nil
       var rehearsal = RestoreTestReport(place: place ?? scheduled?.address ?? "", promise: scheduled?.view)
-      try rehearsal.run(at: moment)
+      try rehearsal.run(at: moment, awaiting: scheduled == nil ? nil : node)
+      // A user may be permitted to list only the cluster's own directory.
+      if let destination = scheduled?.view.place,
+        let dispute = try? BackedUpClusterCatalog(BackupLocation(destination)).dispute()
+      {
+        rehearsal.notes.append("a restore from \(destination) may need a choice: \(dispute)")
+      }
       let (problems, restored) = (rehearsal.problems, rehearsal.restored)
       if node.json {
         print(
@@ -61,26 +67,23 @@ private struct RestoreTestReport {
   var problems: [String] = []
   var notes: [String] = []
 
-  mutating func run(at moment: PointInTimeOptions) throws {
+  mutating func run(at moment: PointInTimeOptions, awaiting node: NodeConnectionOptions?) throws {
     do {
       guard !moment.isGiven, try BackupLocation(place).splitName == nil else {
-        return try restore(PointInTimeRestoreSource(place, at: moment, beside: nil))
+        return try restore(PointInTimeRestoreSource(place, at: moment, beside: nil, awaiting: node))
       }
-      let log = try readAll()
-      if !log.hasSegments {
+      try readAll()
+      let past = try PointInTimeRestoreSource(place, at: moment, beside: nil)
+      if past.replay == nil {
         notes.append("there is no log archive, so only the moments of the backups can be restored")
       }
-      try restore(
-        PointInTimeRestoreSource(
-          place, replay: log.hasSegments ? PointInTimeReplay(log, to: .latest) : nil, beside: nil),
-        lacksLog: !log.hasSegments && promise == nil)
+      try restore(past)
     } catch  where !(error is UsageError) {
       problems.append("\(error)")
     }
   }
 
-  /// - Parameter lacksLog: Whether there is no log, and only the backup can tell whether there should be one.
-  private mutating func restore(_ past: PointInTimeRestoreSource, lacksLog: Bool = false) throws {
+  private mutating func restore(_ past: PointInTimeRestoreSource) throws {
     defer { past.copy.remove() }
     _ = try SnapshotCommand.verified(past.copy.file)
     backupCount = max(backupCount, 1)
@@ -88,18 +91,12 @@ private struct RestoreTestReport {
       return notes.append("the data belongs to a custom state machine, so only its checksums were verified")
     }
     var keys = 0
-    try past.examine(observe: nil) {
-      keys = $0.keyspace.figures.keys
-      guard lacksLog, case .backups(let state) = $0.read(.backups), state.storesLog else {
-        return
-      }
-      problems.append("the backup's schedule archives the log, but the destination has no log segments")
-    }
+    try past.examine(observe: nil) { keys = $0.keyspace.figures.keys }
     restored = "\(TextFormatting.count(keys, "key")), as of \(past.momentText)"
   }
 
-  /// Reads each backup, and the log up to the next one. Returns the log as it is afterwards.
-  private mutating func readAll() throws -> LogArchive {
+  /// Reads each backup, and the log up to the next one.
+  private mutating func readAll() throws {
     let address = try BackupLocation(place)
     let names = try address.backupsOfOneCluster().map(\.name)
     let log = try LogArchive(at: address)
@@ -131,7 +128,6 @@ private struct RestoreTestReport {
           + "on, but the oldest backup is \(oldest.name)"
       )
     }
-    return try LogArchive(at: address)
   }
 
   private var promisedFrom: UInt64? { promise?.log["from"]?.integer(UInt64.self) }

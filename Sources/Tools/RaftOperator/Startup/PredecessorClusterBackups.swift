@@ -43,8 +43,10 @@ package struct PredecessorClusterBackups: Sendable {
       guard let id = try source.cluster() else { return nil }
       // The source of the last restore may still be in the options, while the cluster that it made has newer data.
       let restored = own.first { $0.id == id }
+      // Among histories that went on side by side, the source is the operator's choice.
+      let rivals = try restored.map(catalog.rivals) ?? []
       own = try own.filter { other in
-        guard other.id != id, try catalog.isSuccessor(other) else { return false }
+        guard other.id != id, !rivals.contains(other), try catalog.isSuccessor(other) else { return false }
         // One that ran beside a source of the same name is a copy of it. Under another name, it may have replaced the source.
         return try restored.map { try !catalog.isActive($0, after: other.firstSeconds) } ?? true
       }
@@ -63,15 +65,17 @@ package struct PredecessorClusterBackups: Sendable {
 
   /// Returns the warning for a cluster that has just started empty.
   package func warning(for cluster: ClusterID) throws -> Problem? {
-    let last = try BackedUpClusterCatalog(try BackupLocation(destination)).clusters.last {
-      $0.id != "\(cluster)" && mayBeOwn($0)
-    }
-    guard let last, last.id != ignored else { return nil }
+    let catalog = try BackedUpClusterCatalog(try BackupLocation(destination))
+    guard let last = catalog.clusters.last(where: { $0.id != "\(cluster)" && mayBeOwn($0) }),
+      last.id != ignored
+    else { return nil }
+    // The newest cluster may be that of a drill.
+    let sources = try (catalog.rivals(of: last) + [last]).map { "--restore-from \(destination)/\($0.id)" }
     return Problem(
       .startedEmpty, at: nil, "This cluster has started empty, although \(description(of: last)).",
       advice:
         "If that is your data, stop all nodes, move their directories aside, and start durable nodes with "
-        + "--restore-from \(destination)/\(last.id) --restore-at latest; or load its keys with raftnode import. "
+        + "\(sources.joined(separator: " or ")) --restore-at latest; or load its keys with raftnode import. "
         + "Otherwise, this warning ends after a day, or with a rolling restart.")
   }
 

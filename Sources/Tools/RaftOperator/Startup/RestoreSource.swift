@@ -42,7 +42,9 @@ package struct RestoreSource: Hashable, Sendable {
     TemporaryFileCleanup.leaveSignalsAlone()
     // Without a choice, the next step lists the candidates.
     let source = try PointInTimeRestoreSource.reading(self.source) {
-      guard let catalog = try catalog(), let chosen = try catalog.choice(for: name) else {
+      guard let catalog = try catalog() else { return self.source }
+      guard let chosen = try catalog.choice(for: name) else {
+        if let dispute = try catalog.dispute() { throw BackupError(dispute) }
         return self.source
       }
       // The node expects its own backups there, but those of a staging copy may be all that is left.
