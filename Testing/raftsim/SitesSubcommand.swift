@@ -12,7 +12,9 @@ struct SitesSubcommand: ParsableCommand {
   @OptionGroup var series: SequentialSeedRunner
   @Option(help: "Run only this part of each seed.") var only: Part?
 
-  enum Part: String, CaseIterable, ExpressibleByArgument { case switches, failovers, splits, chains }
+  enum Part: String, CaseIterable, ExpressibleByArgument {
+    case switches, failovers, splits, chains, restores
+  }
 
   func run() throws {
     var incidents: [SitePlan.Incident] = []
@@ -20,7 +22,14 @@ struct SitesSubcommand: ParsableCommand {
     var failovers: [(plan: FailoverPlan, outcome: FailoverReport.Outcome)] = []
     var splits: [(plan: SplitPlan, outcome: SplitReport.Outcome)] = []
     var steps: [ChainPlan.Step] = []
+    var episodes: [RestorePlan.Episode] = []
     let result = series.run("sites") { seed, log in
+      if only ?? .restores == .restores {
+        let plan = RestorePlan(seed: seed)
+        let violations = RestoreSimulation.run(plan, log: log)
+        episodes += plan.episodes
+        if only == .restores || !violations.isEmpty { return violations.first }
+      }
       if only ?? .chains == .chains {
         let report = ChainSimulation.run(ChainPlan(seed: seed), log: log)
         steps += report.steps
@@ -62,6 +71,9 @@ struct SitesSubcommand: ParsableCommand {
       print("\(outcome.rawValue): \(splits.count { $0.outcome == outcome })")
     }
     for step in ChainPlan.Step.allCases { print("\(step.rawValue) in chains: \(steps.count { $0 == step })") }
+    for episode in RestorePlan.Episode.allCases {
+      print("restores after \(episode.rawValue): \(episodes.count { $0 == episode })")
+    }
     print("checked operations: \(operations), installed snapshots: \(snapshots)")
     print(result.summary)
     if result.hasFailed { throw ExitCode(1) }

@@ -9,9 +9,12 @@ import RaftSystem
 struct RestoreChecker {
   let stage: BackupRunContext
   /// The file for a downloaded backup. Its name affects no run.
-  private let path =
+  private let path = RestoreChecker.temporaryPath()
+
+  static func temporaryPath() -> String {
     (getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp")
-    + "/raftsim-\(UInt64.random(in: 0 ... .max)).snapshot"
+      + "/raftsim-\(UInt64.random(in: 0 ... .max)).snapshot"
+  }
 
   init(on stage: BackupRunContext) { self.stage = stage }
 
