@@ -64,15 +64,17 @@ final class Evictor: @unchecked Sendable {
 
   /// Whether the data, with the room that is reserved, exceeds any limit.
   var isOverLimit: Bool {
+    // This comes first, so that the size needn't be retained across a call.
+    let heldBytes = heldBytes
     guard let size else { return false }
     return size.bytes &+ heldBytes > min(bytesMax, size.limit ?? .max)
   }
 
   @inline(__always)
-  private var heldBytes: Int {
-    guard let room = summary?.room, room.holds(in: .max) else { return 0 }
-    return room.heldBytes(in: target)
-  }
+  private var heldBytes: Int { summary?.hasLimits == true ? heldBytesOfLimits() : 0 }
+
+  @inline(never)
+  private func heldBytesOfLimits() -> Int { summary?.room.heldBytes(in: target) ?? 0 }
 
   /// Whether namespaces with a limit may add data although the node is over its own. A disk that other files fill has no tolerance.
   var sparesLimited: Bool {

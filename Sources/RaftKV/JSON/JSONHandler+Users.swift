@@ -5,6 +5,18 @@ import RaftTransport
 extension JSONHandler {
   /// Runs an operation if the connection's user has the permission to request it.
   func admit(_ operation: ClientOperation, _ number: UInt64) {
+    if let known = knownPermissions, known.edition == access.edition, operation.isOfApplication,
+      case .none = known.permissions.denial(ofApplication: operation)
+    {
+      return carryOut(operation, number, as: login)
+    }
+    admitByUsers(operation, number)
+  }
+
+  @inline(never)
+  private func admitByUsers(_ request: ClientOperation, _ number: UInt64) {
+    let isAdministrative = request.isAdministrative
+    let operation = isAdministrative ? request.checked(against: replica.dataSize.lastingLimit) : request
     switch operation {
     case .logIn(let credentials):
       return logIn(credentials, number) { $0.answer(number, .loggedIn) }
@@ -13,7 +25,6 @@ extension JSONHandler {
     default: break
     }
     if let refusal = accessRefusal(as: login), refuses(operation, number, because: refusal) { return }
-    let isAdministrative = operation.isAdministrative
     let users =
       isAdministrative ? access.source?.users() : access.users(for: login)
     if isAdministrative, let refusal = managementRefusal(knowsUsers: users != nil) {
@@ -22,8 +33,18 @@ extension JSONHandler {
     guard let users, users.isTouched || !login.isAnonymous else {
       return carryOut(operation, number, as: .anonymous)
     }
-    let owned = users.ownedNamespaces.isEmpty ? nil : users.userPermissions(of: login).ownedNamespace
-    let operation = owned.map { place(operation, number, in: JSONOwnerView(namespace: $0)) } ?? operation
+    let permissions = users.userPermissions(of: login)
+    guard let owned = permissions.ownedNamespace else {
+      if operation.isOfApplication, !permissions.needsLogin {
+        knownPermissions = (access.edition, permissions)
+      }
+      return admit(operation, number, by: users)
+    }
+    admit(place(operation, number, in: JSONOwnerView(namespace: owned)), number, by: users)
+  }
+
+  private func admit(_ operation: ClientOperation, _ number: UInt64, by users: UserTable) {
+    let isAdministrative = operation.isAdministrative
     let denial = users.denial(of: operation, by: login)
     // Administrative requests are checked against the latest users, even if this node would allow them.
     guard denial != nil || isAdministrative else {
@@ -208,8 +229,18 @@ extension ClientOperation {
   /// Whether the operation reads or changes keys or sessions. An operator needs none of these to repair a cluster.
   var isOfApplication: Bool {
     switch self {
-    case .write, .writeOnce, .read, .readStale, .watch, .session: !isAdministrative
+    case .write, .writeOnce: !isAdministrative
+    case .read, .readStale, .watch, .session: true
     default: false
+    }
+  }
+
+  /// Returns the operation with this node's capacity, if it changes the limits of namespaces.
+  fileprivate func checked(against capacity: Int?) -> ClientOperation {
+    switch self {
+    case .write(let command): .write(command.checked(against: capacity))
+    case .writeOnce(let command, let stamp): .writeOnce(command.checked(against: capacity), stamp)
+    default: self
     }
   }
 
@@ -235,36 +266,38 @@ extension UserTable {
   fileprivate func denial(of operation: ClientOperation, by login: Login) -> PermissionDenial? {
     if case .ping = operation { return nil }
     guard let entry = entry(for: login) else { return .loginRequired }
+    let permissions = entry.userPermissions
+    guard !operation.isOfApplication else { return permissions.denial(ofApplication: operation) }
+    switch operation {
+    case .backup(.show): return permissions.ownedNamespace == nil ? nil : .command("admin")
+    case .usage: return permissions.allows("dbsize") ? nil : .command("dbsize")
+    case .write, .writeOnce, .administer, .snapshot, .backup, .verify:
+      return permissions.isAdministrator && !entry.user.hasNoPassword ? nil : .command("admin")
+    case .users:
+      // If no administrator can log in, any client with all permissions can create the first one.
+      let mayChange = permissions.isAdministrator && (!entry.user.hasNoPassword || !hasAdministrator)
+      return mayChange ? nil : .command("admin")
+    case .read, .readStale, .watch, .session, .leases, .status, .ping, .unwatch, .logIn, .authenticated:
+      return nil
+    }
+  }
+}
+
+extension UserPermissions {
+  /// Returns the reason why they don't allow an operation that ``ClientOperation/isOfApplication``; nil if they do.
+  fileprivate func denial(ofApplication operation: ClientOperation) -> PermissionDenial? {
     var meter = WorkMeter.forPermissions
     do throws(PermissionDenial) {
       switch operation {
-      case .write(.run), .writeOnce(.run, _):
-        guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword else {
-          return .command("admin")
-        }
-      case .write(let command), .writeOnce(let command, _): try entry.userPermissions.check(command, &meter)
-      case .read(let query), .readStale(let query): try entry.userPermissions.check(query, &meter)
+      case .write(let command), .writeOnce(let command, _): try check(command, &meter)
+      case .read(let query), .readStale(let query): try check(query, &meter)
       case .watch(let request):
         let position = HistoryPosition(index: 0)
-        try entry.userPermissions.check(
-          .changes(ChangeQuery(filter: request.filter, position: position, bytesMax: 0)), &meter)
-      case .backup(.show): guard entry.userPermissions.ownedNamespace == nil else { return .command("admin") }
-      case .usage: guard entry.userPermissions.allows("dbsize") else { return .command("dbsize") }
-      case .administer, .snapshot, .backup, .verify:
-        guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword else {
-          return .command("admin")
-        }
-      case .users:
-        // If no administrator can log in, any client with all permissions can create the first one.
-        guard entry.userPermissions.isAdministrator, !entry.user.hasNoPassword || !hasAdministrator else {
-          return .command("admin")
-        }
+        try check(.changes(ChangeQuery(filter: request.filter, position: position, bytesMax: 0)), &meter)
       case .session(closing: nil):
         // Because sessions are limited, a new one may close another user's session.
-        guard ["set", "del", "incrby"].contains(where: { entry.userPermissions.allows($0) }) else {
-          return .command("session")
-        }
-      case .leases, .status, .ping, .unwatch, .session, .logIn, .authenticated: break
+        guard ["set", "del", "incrby"].contains(where: { allows($0) }) else { return .command("session") }
+      default: break
       }
       return nil
     } catch {

@@ -13,7 +13,12 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   let number: UInt64
   var client: JSONConnection
   /// The user who is logged in on the connection.
-  var login = Login.anonymous
+  var login = Login.anonymous {
+    didSet { knownPermissions = nil }
+  }
+  /// The permissions of that login, and the ``ClientAuthenticator/edition`` for which they hold; nil for an owner, and for a client
+  /// that isn't served. Otherwise, each request would copy the table of users, and search it.
+  var knownPermissions: (edition: Int, permissions: UserPermissions)?
   /// The running requests of an owner whose answers it must see in its own view. A later request may log another user in.
   var ownerViews: [(number: UInt64, view: JSONOwnerView)] = []
   /// The number of the first request that arrived after the node last made sure that it knows the users.
@@ -258,14 +263,12 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
     switch operation {
     case .write(let command):
       count(requestIn: command.firstNamespace)
-      propose(author.marking(command.checked(against: replica.dataSize.lastingLimit)), for: .request(number))
+      propose(author.marking(command), for: .request(number))
     case .writeOnce(let command, let stamp):
       count(requestIn: command.firstNamespace)
       var stamp = stamp
       stamp.owner = login.owner
-      propose(
-        author.marking(command.checked(against: replica.dataSize.lastingLimit)), once: stamp,
-        for: .request(number))
+      propose(author.marking(command), once: stamp, for: .request(number))
     case .session where dismissesRequest(): answer(number, .session(.failure(.notExecuted(.noLeader))))
     case .session(nil): openSession(number)
     case .session(let id?):

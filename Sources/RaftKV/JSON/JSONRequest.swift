@@ -100,13 +100,13 @@ struct JSONRequest: Hashable, Sendable {
 
   init(_ document: JSONDocument, options: JSONProtocolOptions) throws(RequestRefusal) {
     let fields = JSONRequestFieldReader(document: document, options: options)
-    guard document.kind == .object else {
+    guard case .object = document.kind else {
       throw fields.refusal(.notAnObject, "a request is a JSON object")
     }
     guard let field = document["type"] else {
       throw fields.refusal(.badType, "the request has no 'type'")
     }
-    guard field.kind == .string else {
+    guard case .string = field.kind else {
       throw fields.refusal(.badType, "'type' must be a string")
     }
     guard let kind = Self.kinds.first(where: { field.hasText($0.name) })?.kind else {
@@ -117,13 +117,15 @@ struct JSONRequest: Hashable, Sendable {
           + "config, namespace, site, clock, verify and repair"
       )
     }
-    operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
+    let operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
     let bytes =
       document.text.count + document.members.count * JSONDocument.memberBytes + operation.overheadBytes
-    template = JSONReplyContext(kind: kind, document: document, bytes: bytes)
+    let template = JSONReplyContext(kind: kind, document: document, bytes: bytes)
     if let text = MisspelledFieldDetector.refusal(of: document, kind, hasWarning: template.warning != nil) {
       throw fields.refusal(.misspelledField, text)
     }
+    self.operation = operation
+    self.template = template
   }
 
   /// Returns the request, or the reason why the document isn't one.

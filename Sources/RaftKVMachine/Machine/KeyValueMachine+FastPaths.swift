@@ -25,6 +25,8 @@ package final class KeyValueFastPaths: MachineFastPaths {
   package private(set) var historyBytes = 0
   package private(set) var namespaces = NamespaceSettingsCache.empty
   package private(set) var room = ReservedRoom()
+  /// Whether any limit may reserve room, which each write asks.
+  package private(set) var hasLimits = false
   package private(set) var claims = NamespaceClaims()
   /// Whether those close any namespace, or did so before. It spares each write a comparison.
   package private(set) var hadClaims = false
@@ -68,6 +70,7 @@ package final class KeyValueFastPaths: MachineFastPaths {
       hasExcess = !namespaces.excesses.isEmpty
     }
     room = machine.keyspace.reservedRoom
+    hasLimits = room.limitBytes > 0
     if hadClaims || machine.keyspace.hasClaims { (claims, hadClaims) = (machine.keyspace.claims, true) }
     if !hasTenants, machine.keyspace.namespaces.isShared { beginTurns(machine.work) }
     if hasExcess { namespacesWithGarbage = machine.keyspace.legacyGarbage.owners.map(\.namespace) }
