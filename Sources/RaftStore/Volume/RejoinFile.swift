@@ -43,16 +43,8 @@ package struct RejoinFile: Hashable, Sendable {
 
   package static func remove(in directory: String) { unlink("\(directory)/\(name)") }
 
-  /// Without RECOVERIES, a recovery that is still in the node's options would run again. A file such as `cluster.key` is the
-  /// operator's, and the next start needs it.
-  private static func isData(_ name: String) -> Bool {
-    guard ![Self.name, "LOCK", "RECOVERIES", "lost+found"].contains(name), !name.hasPrefix(asidePrefix) else {
-      return false
-    }
-    return !name.contains(".") || [".snapshot", ".jsonl", ".new"].contains(where: name.hasSuffix)
-  }
-
   /// Moves the data of a stopped node into a subdirectory, which is then a data directory itself. After a crash, it goes on.
+  /// All else stays, because the next start may need it, and the operator will delete the subdirectory.
   package mutating func moveDataAside(in directory: String) throws(StoreError) {
     guard isPending else { return }
     let lock = try VolumeDirectory.takeLock(directory)
@@ -64,7 +56,7 @@ package struct RejoinFile: Hashable, Sendable {
     guard try Self(in: directory) == self else { return }
     let aside = "\(directory)/\(Self.asideName(of: predecessor))"
     try VolumeDirectory.makeDirectory(aside)
-    for name in try VolumeDirectory.names(in: directory) where Self.isData(name) {
+    for name in try VolumeDirectory.names(in: directory) where VolumeContents.isData(name) {
       guard rename("\(directory)/\(name)", "\(aside)/\(name)") == 0 else {
         throw .file("\(directory)/\(name)", cannotBe: "moved aside")
       }
