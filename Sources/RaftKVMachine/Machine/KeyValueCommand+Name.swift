@@ -32,10 +32,24 @@ extension KeyValueCommand: NamedCommand {
 }
 
 extension KeyValueCall {
+  /// The words of a client's call, or of an operator's change of a namespace; nil for any other call.
+  package var inWords: (namespace: Bytes, words: [Bytes])? {
+    guard info == nil else { return (namespace, Array(arguments)) }
+    guard case .namespace(let operation) = InternalOperationCall(self) else { return nil }
+    func words(_ names: String...) -> [Bytes] { names.map { Bytes($0.utf8) } }
+    return switch operation.action {
+    case .show: nil
+    case .remove: (operation.namespace, words("namespaces", "remove") + [operation.namespace])
+    case .reopen: (operation.namespace, words("namespaces", "reopen") + [operation.namespace])
+    case .load: (operation.namespace, words("FUNCTION", "LOAD", "REPLACE") + [operation.argument])
+    case .unload: (operation.namespace, words("FUNCTION", "DELETE") + [operation.argument])
+    }
+  }
+
   /// The settings that it changes, each with its stored number.
   package var settingChangesInWords: [String] {
     switch InternalOperationCall(self) {
-    case .set(let changes): changes.map { "\($0.setting.name) \($0.number)" }
+    case .set(let changes), .start(let changes): changes.map { "\($0.setting.name) \($0.number)" }
     case .configure(let changes):
       changes.map {
         "\($0.setting.name) \($0.number?.description ?? "unset") in the namespace \($0.namespace.quotedName)"

@@ -1,20 +1,20 @@
 import RaftCore
 
 /// A part of a command that is larger than an entry. The parts of one attempt form a *chain*.
-struct LargeCommandPart: Sendable {
+package struct LargeCommandPart: Sendable {
   /// The number of the chain, which its node never uses again.
   let chain: UInt64
   /// The size of the whole command, and the place of this part in it, in bytes.
-  let total: Int
+  package let total: Int
   let offset: Int
   /// A reader for the bytes of this part.
-  var content: ByteReader
+  package var content: ByteReader
 
   /// Whether the command ends with this part.
-  var isLast: Bool { offset + content.remaining == total }
+  package var isLast: Bool { offset + content.remaining == total }
 
   /// Reads the body of an operation.
-  init(_ body: ByteReader) throws(MalformedBytes) {
+  package init(_ body: ByteReader) throws(MalformedBytes) {
     content = body
     chain = try content.readUInt64()
     total = Int(try content.readUInt32())

@@ -335,6 +335,9 @@ struct PendingClientWrites: Sendable {
   /// Ends all writes.
   mutating func endAll() -> [AbandonedWrite] { end(in: batches.indices) { _ in true } }
 
+  /// Ends the writes that have been sent.
+  mutating func endSent() -> [AbandonedWrite] { end(in: 0..<sentCount) { _ in true } }
+
   /// Ends the writes that haven't been sent.
   mutating func endWaiting() -> [AbandonedWrite] { end(in: sentCount..<batches.count) { _ in true } }
 

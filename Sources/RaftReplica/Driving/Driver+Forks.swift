@@ -17,6 +17,8 @@ extension Driver {
     if isLeaving { core.node.leaveCluster(into: &core.outputs) }
     // The parent goes on, and may have run the writes that it got. And the indexes that it gave to reads mean nothing in the child.
     if isLeaving, standing.latest.isSplit { core.endClientRequests(with: .leaderChanged) }
+    // A write that the parent may have run must not run here too, or the list of lost writes would have one that is kept.
+    if isLeaving { core.endSentWrites(with: .leaderChanged) }
     guard standing.phase == .fenced else {
       core.node.forkChild = standing.latest.provisionalChild
       return

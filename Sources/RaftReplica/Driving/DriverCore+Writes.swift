@@ -378,6 +378,9 @@ extension DriverCore {
     for ticket in reads.takeAll() { readQueue.fail(ticket, .stopping) }
   }
 
+  /// Completes the writes that a leader may have received. They are never sent again.
+  mutating func endSentWrites(with reason: ReplicaError.Reason) { end(writes.endSent(), with: reason) }
+
   /// Completes all writes and reads.
   mutating func endClientRequests(with reason: ReplicaError.Reason) {
     end(writes.endAll(), with: reason)

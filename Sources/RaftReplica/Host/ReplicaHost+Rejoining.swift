@@ -16,19 +16,29 @@ extension ReplicaHost {
   private static var lostBytesMax: Int { 4 << 20 }
 
   /// Reads the lost entries after an index, or from their beginning.
+  ///
+  /// - Parameter includesShared: Whether to read earlier entries too, which may have the first parts of a lost command. A node of the
+  ///   new cluster then answers too, with the entries that it has from the former one.
   func readLostEntries(
-    after index: LogIndex, then handler: @escaping (Result<LostEntries, MembershipError>) -> Void
+    after index: LogIndex, includesShared: Bool,
+    then handler: @escaping (Result<LostEntries, MembershipError>) -> Void
   ) {
     loop.preconditionOnLoop()
-    guard let standing = identity.fork, standing.phase == .fenced, let node = running?.driver.node else {
+    guard let standing = identity.fork, let node = running?.driver.node,
+      standing.phase == .fenced || includesShared && standing.phase == .committed && !standing.latest.isSplit
+    else {
       return handler(.failure(.waiting(reason: "\(address) is not fenced")))
     }
     let fork = standing.forks.first { $0.parent == identity.cluster } ?? standing.latest
-    let shared = node.term(at: fork.base.index) == fork.base.term ? fork.base.index : fork.committed
-    let (lost, after) = (
-      LostEntries(shared: shared, last: node.lastEntry), max(index, shared, node.baseIndex)
-    )
-    let through = node.lastStoredIndex(after: after, bytesAtMost: Self.lostBytesMax)
+    let isFenced = standing.phase == .fenced
+    // The parent of a split goes on, and keeps all its entries.
+    let shared =
+      fork.isSplit
+      ? node.lastEntry.index : isFenced ? Self.lastIndex(of: node, within: fork) : fork.base.index
+    let lost = LostEntries(shared: shared, last: node.lastEntry)
+    let after = max(index, includesShared ? .zero : shared, node.baseIndex)
+    let through = min(
+      node.lastStoredIndex(after: after, bytesAtMost: Self.lostBytesMax), isFenced ? LogIndex(.max) : shared)
     guard after < through else { return handler(.success(lost)) }
     nonisolated(unsafe) let handler = handler
     disk.use { store throws(StoreError) in
@@ -41,6 +51,16 @@ extension ReplicaHost {
       lost.entries = entries
       handler(.success(lost))
     }
+  }
+
+  /// Returns the last entry of a log that a fork's child is known to have. The log may end before the child's, or part from it.
+  private static func lastIndex(of node: borrowing RaftNode<Bytes>, within fork: Fork) -> LogIndex {
+    var index = min(fork.base.index, node.lastEntry.index)
+    while index > fork.committed, let term = node.term(at: index) {
+      if fork.includes(EntryID(term: term, index: index)) { return index }
+      index = LogIndex(index.rawValue - 1)
+    }
+    return fork.committed
   }
 
   /// Makes the next start move this node's data aside, and join anew. The caller stops the replica.

@@ -5,7 +5,7 @@ import RaftStore
 /// on every node.
 ///
 /// A node sends one chain at a time, so it has one buffer, and its next chain replaces an abandoned one.
-struct LargeCommandAssembler: Sendable {
+package struct LargeCommandAssembler: Sendable {
   /// The log time after its latest part at which a buffer expires, in milliseconds. Counter-example to keeping
   /// it: a node dies in the middle of a chain, and its parts stay in every snapshot.
   static let lifeMilliseconds: UInt64 = 60_000
@@ -50,6 +50,8 @@ struct LargeCommandAssembler: Sendable {
   /// The buffers, in ascending order of their nodes.
   private var buffers: [Buffer] = []
 
+  package init() {}
+
   var isEmpty: Bool { buffers.isEmpty }
   /// The size of all parts.
   var bytes: Int { buffers.reduce(0) { $0 + $1.bytes } }
@@ -66,7 +68,7 @@ struct LargeCommandAssembler: Sendable {
   ///
   /// - Parameter state: The stored state, which gets the same changes.
   /// - Returns: The parts of the command, if this one has completed it.
-  mutating func add(
+  package mutating func add(
     _ part: LargeCommandPart, from node: NodeID, at time: UInt64, in state: MachineState?
   ) throws(MalformedBytes) -> [Bytes]? {
     let place = buffers.firstIndex { $0.head.node >= node.rawValue } ?? buffers.count

@@ -28,7 +28,8 @@ package protocol OperatorReplicaAccess: BackupSource {
   func failOver(to site: String, then handler: @escaping (Result<Void, MembershipError>) -> Void)
   func rejoin(site: String, then handler: @escaping (Result<Void, MembershipError>) -> Void)
   func readLostEntries(
-    after index: LogIndex, then handler: @escaping (Result<LostEntries, MembershipError>) -> Void)
+    after index: LogIndex, includesShared: Bool,
+    then handler: @escaping (Result<LostEntries, MembershipError>) -> Void)
 
   /// Takes and holds a snapshot for a file, of what this node has applied. It needs no majority.
   func holdStaleSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void)

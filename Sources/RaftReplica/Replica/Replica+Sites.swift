@@ -7,7 +7,8 @@ extension Replica {
   /// When the method returns, the switch is committed, and a replica of that site is about to lead. After any error, you can
   /// repeat the call on the current leader. It succeeds if the site is active already.
   ///
-  /// - Throws: ``MembershipError``; ``MembershipError/waiting(reason:)`` unless a majority of the site is up to date.
+  /// - Throws: ``MembershipError``; ``MembershipError/waiting(reason:)`` unless a majority of the site is up to date, and its
+  ///   replicas reach each other.
   public func switchSite(to site: String) async throws(MembershipError) { try await change(.activate(site)) }
 
   /// Removes all members of a standby. Call this on the leader. It succeeds if the site has no members.
@@ -19,7 +20,7 @@ extension Replica {
   /// switch, the former active site.
   ///
   /// - Throws: ``MembershipError``; ``MembershipError/waiting(reason:)`` unless a majority of this site, and of the one that is
-  ///   designated so far, is up to date.
+  ///   designated so far, is up to date, or if this site has in-memory replicas.
   public func designateSite(_ site: String) async throws(MembershipError) {
     try await change(.designate(site))
   }
@@ -90,9 +91,10 @@ extension Replica {
   }
 
   package func readLostEntries(
-    after index: LogIndex, then handler: @escaping (Result<LostEntries, MembershipError>) -> Void
+    after index: LogIndex, includesShared: Bool,
+    then handler: @escaping (Result<LostEntries, MembershipError>) -> Void
   ) {
-    host.readLostEntries(after: index, then: handler)
+    host.readLostEntries(after: index, includesShared: includesShared, then: handler)
   }
 
   package var committedSplit: Split? { host.cluster.standing?.committed?.configuration.sites.split }

@@ -28,7 +28,7 @@ package enum Administration: Hashable, Sendable {
   /// Stops this fenced node of a site, so that it joins anew at its next start.
   case rejoin(String)
   /// Returns the entries after an index that this fenced node has, and the new cluster lacks.
-  case lostEntries(after: LogIndex)
+  case lostEntries(after: LogIndex, includesShared: Bool)
 
   /// Whether it is meant for a cluster that can't confirm a read, and so can't confirm its users.
   package var isForOutage: Bool {
@@ -96,7 +96,10 @@ extension JSONRequestFields {
       return .site(.limitLag(name, milliseconds: limit == 0 ? nil : limit))
     case "failover": return .failOver(name)
     case "rejoin": return .rejoin(name)
-    case "lost": return .lostEntries(after: LogIndex(document["after"]?.integer(UInt64.self) ?? 0))
+    case "lost":
+      return .lostEntries(
+        after: LogIndex(document["after"]?.integer(UInt64.self) ?? 0),
+        includesShared: document["shared"]?.bool == true)
     default:
       throw refusal(
         .badAction,
@@ -163,8 +166,8 @@ extension OperatorReplicaAccess {
     _ change: Administration, as user: Bytes?, from address: String,
     then handler: @escaping (Result<JSONValue, MembershipError>) -> Void
   ) {
-    if case .lostEntries(let index) = change {
-      return readLostEntries(after: index) { handler($0.map(\.json)) }
+    if case .lostEntries(let index, let includesShared) = change {
+      return readLostEntries(after: index, includesShared: includesShared) { handler($0.map(\.json)) }
     }
     let text = Self.line(of: change.notableAction ?? "", as: user, from: address)
     administer(change) { [weak self] result in

@@ -19,19 +19,18 @@ struct FailoverJudge {
     if let listed, let write = lost.first(where: { $0.write.map(listed.contains) == false }) {
       world.fail("a lost write isn't listed: \(write)")
     }
+    if let listed, let write = list.first(where: listed.contains) {
+      world.fail("a kept write is listed as lost: \(write)")
+    }
     if let limit = world.plan.lagMillisecondsMax { checkLimit(limit, lost) }
     return lost.count
   }
 
-  /// Behind the first write that the new cluster lacks, it has only those that a node of its own has sent again.
+  /// Behind the first write that the new cluster lacks, it has no other one of the old cluster.
   private func checkPrefix(_ list: [Int], _ kept: Set<Int>) {
     let history = workload.firstHistory.sorted { $0.key < $1.key }
     let rest = history.drop { $0.key < list.count && list[$0.key] == $0.value }
-    if let write = rest.first(where: {
-      kept.contains($0.value) && world.site(of: workload.hostOfWrite[$0.value]) == "main"
-    }),
-      world.fork?.status.site != "main"
-    {
+    if let write = rest.first(where: { kept.contains($0.value) }) {
       world.fail("the new state is no prefix of the old log: write \(write.value)")
     }
   }

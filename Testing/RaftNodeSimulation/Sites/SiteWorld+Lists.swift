@@ -20,14 +20,16 @@ extension SiteWorld {
     return list
   }
 
-  /// Returns the writes that `raftnode site rejoin` lists for the fenced sites; nil if it says that the list is incomplete.
+  /// Returns the writes that `raftnode site rejoin` lists for the fenced sites; nil if it says that the list may be wrong.
   func readLostWrites() -> Set<Int>? {
     var writes: Set<Int> = []
+    let survivor = cluster.leader.map(cluster.address)
     for name in ["main", "west", "east"] {
       let fenced = hosts(of: name).filter { cluster.status(of: $0)?.isFenced == true }
       do {
-        guard let lost = try LostWrites(at: fenced.map(cluster.address), from: page) else { continue }
-        guard lost.gap == nil else { return nil }
+        guard let lost = try LostWrites(at: fenced.map(cluster.address), survivor: survivor, from: page)
+        else { continue }
+        guard lost.gap == nil, !lost.mayHaveKeptWrites else { return nil }
         var isComplete = true
         try lost.forEachLine { line in
           let commands = JSONDocument(Bytes(line.utf8)).flatMap { JSONValue($0)?["commands"]?.elements } ?? []
@@ -45,9 +47,8 @@ extension SiteWorld {
     return writes
   }
 
-  private func page(at address: String, after index: UInt64) -> JSONValue? {
-    cluster.hosts.network.host(at: address).flatMap {
-      ask("lost", site(of: $0), #","after":\#(index)"#, at: $0)
-    }?["data"]
+  private func page(at address: String, after index: UInt64, includesShared: Bool) -> JSONValue? {
+    guard let host = cluster.hosts.network.host(at: address) else { return nil }
+    return ask("lost", site(of: host), #","after":\#(index),"shared":\#(includesShared)"#, at: host)?["data"]
   }
 }

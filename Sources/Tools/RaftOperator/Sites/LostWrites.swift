@@ -11,7 +11,8 @@ import RaftText
 /// They come from the node with the newest log. Among a majority of the site, that has every write that was acknowledged.
 package struct LostWrites {
   /// Returns the `data` of a node's answer to the action `lost`.
-  package typealias Source = (_ address: String, _ after: UInt64) throws(NodeError) -> JSONValue?
+  package typealias Source = (_ address: String, _ after: UInt64, _ includesShared: Bool) throws(NodeError) ->
+    JSONValue?
 
   private struct Page {
     let address: String
@@ -36,23 +37,39 @@ package struct LostWrites {
   /// The file; nil if there are no writes.
   private var path: String?
   private var count = 0
+  /// The entries that the new cluster has from a deposed leader. Their writes may have been sent to the next leader too.
+  private var inherited: [Entry<Bytes>] = []
+  /// Whether there are such entries, and the new cluster no longer holds them.
+  package private(set) var mayHaveKeptWrites = false
 
   /// Returns nil if there are no addresses.
-  init?(at addresses: [String], seconds: Int) throws(NodeError) {
-    try self.init(at: addresses) { (address, index) throws(NodeError) in
+  ///
+  /// - Parameter survivor: The address of a node of the new cluster.
+  init?(at addresses: [String], survivor: String, seconds: Int) throws(NodeError) {
+    try self.init(at: addresses, survivor: survivor) { (address, index, includesShared) throws(NodeError) in
       var request = NodeRequest("site", [("action", "lost"), ("site", Member.defaultSite)])
       request.add("after", index)
+      request.add("shared", includesShared)
       return try NodeRequestClient.askOnce(request, at: address, seconds: seconds).fields["data"]
     }
   }
 
-  package init?(at addresses: [String], from source: @escaping Source) throws(NodeError) {
+  package init?(at addresses: [String], survivor: String?, from source: @escaping Source) throws(NodeError) {
     var pages: [Page] = []
-    for address in addresses { pages.append(try Page(try source(address, 0), of: address)) }
+    for address in addresses { pages.append(try Page(try source(address, 0, false), of: address)) }
     // Among equal logs, the one that reaches back furthest.
     func start(_ page: Page) -> LogIndex { page.entries.first?.id.index ?? page.last.index }
     guard let best = pages.max(by: { ($0.last, start($1)) < ($1.last, start($0)) }) else { return nil }
     (first, self.source) = (best, source)
+    // Version 0.9 doesn't answer that.
+    guard let survivor, !best.entries.isEmpty,
+      let end = try? Page(try source(survivor, 1 << 53, true), of: survivor).shared,
+      end > best.shared
+    else { return }
+    let rest = try entries(after: LogIndex(best.shared), before: LogIndex(end + 1), at: survivor)
+    mayHaveKeptWrites = rest.first?.id.index.rawValue != best.shared + 1
+    // Later terms are those of the new cluster, which has failed over once more.
+    inherited = rest.filter { $0.id.term <= best.last.term }
   }
 
   /// The lost entries that the log no longer holds.
@@ -64,9 +81,24 @@ package struct LostWrites {
   /// Calls `body` with the line of each entry that has writes.
   package func forEachLine(_ body: (String) throws -> Void) throws {
     var page = first
+    var file = TruncatedCommandsFile(kept: inherited) {
+      try entries(after: $0, before: $1, at: first.address)
+    }
     while let last = page.entries.last {
-      try page.entries.compactMap(TruncatedCommandsFile.line(ofWritesIn:)).forEach(body)
-      page = try Page(try source(first.address, last.id.index.rawValue), of: first.address)
+      for entry in page.entries { try file.line(ofWritesIn: entry).map(body) }
+      page = try Page(try source(first.address, last.id.index.rawValue, false), of: first.address)
+    }
+  }
+
+  private func entries(after start: LogIndex, before end: LogIndex, at address: String) throws(NodeError)
+    -> [Entry<Bytes>]
+  {
+    var entries: [Entry<Bytes>] = []
+    while true {
+      let after = entries.last?.id.index ?? start
+      let page = try Page(try source(address, after.rawValue, true), of: address).entries
+      entries += page.filter { $0.id.index < end }
+      guard let last = page.last, last.id.index.next < end else { return entries }
     }
   }
 
@@ -108,6 +140,11 @@ package struct LostWrites {
         "the log no longer holds the lost entries \(gap.lowerBound) to \(gap.upperBound); their effects are in the data that "
           + "\(first.address) moves aside")
     }
+    if mayHaveKeptWrites {
+      lines.append(
+        "the old site changed its leader just before the failover, so the new one may have some of the first of those writes"
+      )
+    }
     if !isOfMajority {
       lines.append("no majority of the site was asked, so another node may have further lost writes")
     }
@@ -117,7 +154,7 @@ package struct LostWrites {
   var json: JSONValue {
     JSONValue([
       "node": first.address, "entries": count, "file": path,
-      "missing": gap.map { [$0.lowerBound, $0.upperBound] },
+      "may_have_kept_writes": mayHaveKeptWrites, "missing": gap.map { [$0.lowerBound, $0.upperBound] },
     ])
   }
 }

@@ -31,7 +31,7 @@ extension SiteCommand {
         try SiteCommand.awaitReplay(at: finding.address, of: site, seconds: node.patience)
       }
       let fenced = stranded.filter { $0.view?.isFenced == true }
-      let lost = try LostWrites(at: fenced.map(\.address), seconds: min(node.patience, 30))?
+      let lost = try LostWrites(at: fenced.map(\.address), survivor: active, seconds: min(node.patience, 30))?
         .saving(as: report ?? "lost-writes-\(fenced.first?.view?.clusterID?.description ?? "").jsonl")
       let isOfMajority = fenced.compactMap(\.view).allSatisfy { view in
         let voters = view.members.filter(\.isVoter).map(\.id)
