@@ -16,6 +16,29 @@ struct SiteTests {
     #expect(report.operations > 100)
   }
 
+  @Test(
+    "a standby that is said to be ready takes over, whatever has happened to it",
+    arguments: ChainPlan.Handicap.allCases)
+  func handicaps(_ handicap: ChainPlan.Handicap) {
+    var plan = ChainPlan(seed: 3)
+    (plan.steps, plan.handicap, plan.hasThirdSite) = ([.failover], handicap, handicap == .interruptedSwitch)
+    #expect(ChainSimulation.run(plan).violations == [])
+  }
+
+  @Test("a site that has been through a drill splits off twice with the same namespace")
+  func chain() {
+    var plan = ChainPlan(seed: 1)
+    (plan.steps, plan.hasThirdSite) = ([.drill, .split, .split], false)
+    let report = ChainSimulation.run(plan)
+    #expect(report.violations == [] && report.steps == plan.steps)
+  }
+
+  @Test("a cluster in memory switches, and claims no standby that may fail over")
+  func chainInMemory() {
+    let plan = ChainPlan(seed: 24)
+    #expect(plan.isInMemory && ChainSimulation.run(plan).violations == [])
+  }
+
   private func cluster(hasDisks: Bool, standby: [Int]) -> SimulatedCluster {
     let cluster = SimulatedCluster(hosts: 4, hasDisks: hasDisks)
     let active = (0..<4).filter { !standby.contains($0) }
@@ -65,7 +88,7 @@ struct SiteTests {
     #expect(reply?["error"]?["message"]?.string?.contains("is being replaced") == true)
   }
 
-  @Test("a standby that has restarted without a leader reports the age of its data")
+  @Test("a standby that has restarted without a leader knows no lag, but the age of its data")
   func lagAfterRestart() {
     let cluster = cluster(hasDisks: true, standby: [3])
     #expect(
@@ -75,7 +98,8 @@ struct SiteTests {
     cluster.skip(days: 1)
     cluster.start([3])
     cluster.pass(4_000)
-    #expect(cluster.status(of: 3)?.sites.last?.lagMilliseconds ?? 0 >= 86_400_000)
+    let site = cluster.status(of: 3)?.sites.last
+    #expect(site?.lagMilliseconds == .max && site?.overdueMilliseconds ?? 0 >= 86_400_000)
   }
 
   @Test("an elastic standby can shrink by more than half, and keeps its nodes through a broken link")

@@ -29,4 +29,12 @@ struct ShortSiteRunTests {
     let report = SplitSimulation.run(plan)
     #expect(plan.fault.party == .leader && report.violations == [] && report.outcome == .moved)
   }
+
+  @Test("a failover right after a cut loses no more than the reported lag, and exactly the listed writes")
+  func shortChain() {
+    var plan = ChainPlan(seed: 7)
+    (plan.steps, plan.hasThirdSite, plan.hasShortLog) = ([.failover], false, false)
+    let report = ChainSimulation.run(plan)
+    #expect(report.violations == [] && report.steps == [.failover])
+  }
 }

@@ -84,6 +84,22 @@ struct EmbeddedSiteTests {
     }
   }
 
+  @Test(
+    "a disk-backed cluster whose designated standby is in memory has a problem, and is told to choose another"
+  )
+  func inMemoryStandby() {
+    var status = NodeStatus()
+    status.members = ["main", "west", "east"].map { site in
+      var member = NodeStatus.MemberStatus()
+      (member.site, member.address, member.isReachable) = (site, "\(site):1", true)
+      (member.isVoter, member.store) = (site == "main", site == "west" ? .memory : .durable)
+      return member
+    }
+    status.designatedSite = "west"
+    let problem = ClusterHealthVerdict(status).problems.first { $0.kind == .noFailover }
+    #expect(problem?.commands == ["raftnode site designate east"])
+  }
+
   @Test("a member's site survives its encoding and an update, and the default one costs no byte")
   func members() throws {
     let first = Member(id: NodeID(1), address: "a:1", store: .durable)
@@ -103,7 +119,7 @@ struct EmbeddedSiteTests {
   func lags(seed: UInt64) throws {
     var (tracker, random) = (StandbyLagTracker(), RandomSource(seed: seed))
     let member = NodeID(1)
-    tracker.follow([member], at: 0)
+    tracker.follow([member], designated: nil, at: 0)
     var match = 0
     for index in 1...2_000 {
       // Entry `index` is committed just before this beat.
@@ -111,8 +127,23 @@ struct EmbeddedSiteTests {
       if random.oneIn(400) { match = random.draw(match...index) }
       tracker.note(commit: LogIndex(UInt64(index)), at: now)
       tracker.note(member, holds: LogIndex(UInt64(match)), heardAt: now, at: now)
-      let (lag, age) = (try #require(tracker.lag(of: member, at: now)), UInt64(index - match) * 200)
-      #expect(lag <= now && (lag >= age || age <= 2_500))
+      let (lag, age) = (tracker.lag(of: member, at: now), UInt64(index - match) * 200)
+      #expect(lag.map { (age...now).contains($0) } ?? (match == 0))
     }
+  }
+
+  @Test("a figure ages from the time at which it was sent, and gives no lag if that time is unknown")
+  func agingLags() {
+    var tracker = StandbyLagTracker()
+    let member = NodeID(1)
+    tracker.follow([member], designated: "west", at: 1_000)
+    tracker.take(0, of: member, sentAfter: nil, at: 1_200)
+    #expect(tracker.lag(of: member, at: 1_200) == nil)
+    tracker.take(5_000, of: member, sentAfter: 1_300, at: 1_400)
+    #expect(
+      tracker.lag(of: member, at: 1_400) == 5_100 && !tracker.knowsOfDesignation("west", members: [member]))
+    tracker.take(100, of: member, sentAfter: 1_500, at: 3_000)
+    #expect(tracker.lag(of: member, at: 3_200) == 1_800 && tracker.overdue(member, at: 3_200) == 100)
+    #expect(tracker.knowsOfDesignation("west", members: [member]))
   }
 }

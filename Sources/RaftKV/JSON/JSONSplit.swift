@@ -33,7 +33,7 @@ extension JSONHandler {
       let claims = (replica.shortcuts as? KeyValueFastPaths)?.claims
     else { return nil }
     // A repeated request finds its own claims.
-    if let split = replica.committedSplit, split.site == site, split.labels == names { return nil }
+    if replica.currentStatus.repeatsSplit(of: site, namespaces: names) { return nil }
     return names.lazy.compactMap { claims.refusal(of: Bytes($0.utf8))?.refusalOfSplit }.first.map {
       .waiting(reason: $0.message)
     }

@@ -179,6 +179,9 @@ extension Driver {
 
   var ageOfState: UInt64 { mutating get { core.time.ageOfLastApplied } }
 
+  /// Returns whether a member is this node, or is connected and was heard from lately.
+  mutating func reaches(_ member: NodeID) -> Bool { core.reaches(member) }
+
   /// The milliseconds by which the cluster's time is ahead of its members' clocks; nil if unknown.
   var timeError: Int64? { mutating get { core.time.error } }
 

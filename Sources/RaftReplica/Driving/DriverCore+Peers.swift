@@ -133,7 +133,7 @@ extension DriverCore {
     status.isRegaining = node.isRegaining
     status.activeSite = known.configuration.activeSite
     let policy = known.configuration.sites
-    status.failoverSite = policy.isRevoked ? nil : policy.designatedSite
+    status.designatedSite = policy.designatedSite
     status.split = node.configuration(at: known.commitIndex)?.configuration.sites.split.map(SplitStatus.init)
     if let split = status.split, split.state == .taken, erasure.isSupported {
       status.split?.isErased = erasure.finished == split.id
@@ -142,6 +142,11 @@ extension DriverCore {
       status.lagMillisecondsMax = UInt64(policy.lagTicksMax) * UInt64(options.tickMilliseconds)
     }
     status.members = known.configuration.members.map { self.status(of: $0, known, situation) }
+    if let site = policy.designatedSite, policy.permitsFailover(to: site),
+      status.memoryNodes(of: site).isEmpty
+    {
+      status.failoverSite = site
+    }
     addLevel(to: &status)
     status.problems += problemsOfHistory + problemsOfSnapshots(in: status)
     if let reason = admission.reasonOfLongWaits(at: now.ticks) {
@@ -151,6 +156,8 @@ extension DriverCore {
     return status
   }
 
+  func reaches(_ member: NodeID) -> Bool { member == id || links.isReachable(member, now: now.ticks) }
+
   private func status(of member: Member, _ known: RaftStatus, _ situation: ConsistencyCheckInputs)
     -> NodeStatus.MemberStatus
   {
@@ -159,7 +166,7 @@ extension DriverCore {
     status.address = member.address
     status.site = member.site
     status.isVoter = known.configuration.isVoter(member.id)
-    status.isReachable = member.id == id || links.isReachable(member.id, now: now.ticks)
+    status.isReachable = reaches(member.id)
     status.store = member.store
     status.isLogStore = member.store == .durable && (peerStores.isLogStore(member.id) ?? options.isLogStore)
     if member.priority > 0 { status.priority = member.priority }

@@ -8,8 +8,7 @@ final class MemberHealthExchange {
   private let measurements: ReplicaMetricsStorage
   private let space: DiskSpaceMonitor
   private let readiness: ReadinessTracker
-  private var hasKnownLeader = false
-  private var beatsAsLeader = 0
+  let standbys: StandbyMonitor
 
   init(
     _ context: HostComponentContext, measurements: ReplicaMetricsStorage, space: DiskSpaceMonitor,
@@ -19,6 +18,7 @@ final class MemberHealthExchange {
     self.measurements = measurements
     self.space = space
     self.readiness = readiness
+    standbys = StandbyMonitor(context, measurements: measurements)
   }
 
   /// Sends this node's health figures and problems to the other members. Call this once a second.
@@ -37,7 +37,6 @@ final class MemberHealthExchange {
         caughtUp: status.role == .leader ? caughtUp : nil)
       context.send(.health, to: member.id) { health.encode(into: &$0) }
     }
-    if status.role == .leader { shareStandbyLags(status) }
     measurements.harm.look(
       at: status, refused: context.transport.refusals.limit, now: context.loop.milliseconds,
       on: &measurements.board)
@@ -58,6 +57,7 @@ final class MemberHealthExchange {
   /// Adds the data reported by the other members to a status.
   func addHealth(to status: inout NodeStatus) {
     status.traffic = measurements.traffic
+    standbys.add(to: &status)
     let now = context.loop.nanoseconds
     let leader = status.members.first { $0.address == status.leaderAddress }
     let told = leader.flatMap { measurements.health.latest(of: $0.id, now: now) }
@@ -69,8 +69,6 @@ final class MemberHealthExchange {
       if let caughtUp = told?.caughtUp, member.id != leader?.id {
         status.members[position].isCaughtUp = caughtUp.contains(member.id)
       }
-      status.members[position].lagMilliseconds = measurements.standbyLags.lag(
-        of: member.id, at: now / 1_000_000)
       status.members[position].roundTripMicroseconds =
         member.isReachable ? measurements.health.peer(member.id)?.roundTrip.map { $0 / 1_000 } : nil
       // A reading that has waited on a narrow link looks like that of a slow clock.
@@ -83,65 +81,6 @@ final class MemberHealthExchange {
       guard let health = measurements.health.latest(of: member.id, now: now) else { continue }
       status.members[position].traffic = health.traffic
       status.members[position].space = health.space
-    }
-  }
-
-  // MARK: - The lag of standbys
-
-  /// Call this at each beat.
-  func measureStandbyLags(_ running: DriverBox) {
-    let (standbys, now) = (running.driver.configuration.standbys, context.loop.milliseconds)
-    measurements.standbyLags.follow(standbys, at: now)
-    guard !standbys.isEmpty else { return }
-    if running.driver.hasLeader { hasKnownLeader = true }
-    // A standby that has started without a leader knows only how old its own data is.
-    measurements.standbyLags.assumedLag =
-      standbys.contains(context.identity.node) && !hasKnownLeader ? running.driver.ageOfState : 0
-    guard running.driver.isLeader else {
-      beatsAsLeader = 0
-      return
-    }
-    let known = running.driver.node.status
-    measurements.standbyLags.note(commit: known.commitIndex, at: now)
-    for peer in known.peers where peer.matchIndex > .zero {
-      let heard = peer.lastHeard.rawValue * UInt64(context.options.tickMilliseconds)
-      measurements.standbyLags.note(peer.id, holds: peer.matchIndex, heardAt: heard, at: now)
-    }
-    // The others still have figures that include the election. A standby that is cut off now would keep those for good.
-    beatsAsLeader += 1
-    guard beatsAsLeader <= 5 else { return }
-    share(lags: standbys.compactMap { id in measurements.standbyLags.lag(of: id, at: now).map { (id, $0) } })
-  }
-
-  private func shareStandbyLags(_ status: NodeStatus) {
-    share(lags: status.members.compactMap { member in member.lagMilliseconds.map { (member.id, $0) } })
-  }
-
-  private func share(lags: [(NodeID, UInt64)]) {
-    guard !lags.isEmpty else { return }
-    context.broadcast(.standbyLags) { writer in
-      writer.write(UInt32(lags.count))
-      for (member, lag) in lags {
-        writer.write(member.rawValue)
-        writer.write(lag)
-      }
-    }
-  }
-
-  func receiveStandbyLags(_ frame: Frame, from peer: NodeID) {
-    guard context.running?.driver.leader == peer else { return }
-    var reader = frame.bodyReader()
-    // The figures may have waited behind entries, for as long as a round trip takes.
-    let delay =
-      context.running?.driver.configuration.standbys.contains(context.identity.node) == true
-      ? measurements.health.peer(peer)?.recent.current ?? 0 : 0
-    do throws(MalformedBytes) {
-      for _ in 0..<(try reader.readCount(elementBytes: 16)) {
-        let (member, lag) = (NodeID(try reader.readUInt64()), try reader.readUInt64())
-        measurements.standbyLags.take(max(lag, delay), of: member, at: context.loop.milliseconds)
-      }
-    } catch {
-      context.report(error, from: peer)
     }
   }
 

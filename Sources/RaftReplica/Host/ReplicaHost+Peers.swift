@@ -66,7 +66,8 @@ extension ReplicaHost: TransportDelegate {
     guard cluster.isFellow(peer) else { return receive(frame, fromStranger: peer) }
     switch frame.header.kind {
     case .health: health.receiveHealth(frame, from: peer)
-    case .standbyLags: health.receiveStandbyLags(frame, from: peer)
+    case .standbyLags: health.standbys.receiveLags(frame, from: peer)
+    case .unreachedMembers: health.standbys.receiveUnreached(frame, from: peer)
     case .problems: health.receiveProblems(frame, from: peer)
     case .processLoad, .author: recorder.receive(frame, from: peer)
     case .placement: timeouts.receive(frame, from: peer)
@@ -164,7 +165,7 @@ extension ReplicaHost {
     guard let running else { return }
     appliedNote?.update(to: running.driver.lastApplied, at: latestTime / 1_000_000)
     schemas?.note(running.driver.configuration)
-    health.measureStandbyLags(running)
+    health.standbys.measure(running)
     heartbeats.noteOwnRoom()
     readiness.countBeat()
     heartbeats.send()

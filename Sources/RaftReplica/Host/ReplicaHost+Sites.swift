@@ -38,7 +38,13 @@ extension ReplicaHost {
       loop.schedule(after: UInt64(options.tickMilliseconds)) { [self] in
         awaitStandby(for: change, toStore: probe, until: deadline, then: handler)
       }
-    case .failure(let error): handler(.failure(error))
+    case .failure(let error):
+      guard case .waiting = error,
+        let step = running.flatMap({ change.undoing(in: $0.driver.configuration.sites) })
+      else {
+        return handler(.failure(error))
+      }
+      members.changeMembers([], sites: step.policy, within: nil) { _ in handler(.failure(error)) }
     }
   }
 
@@ -48,9 +54,11 @@ extension ReplicaHost {
     Result { () throws(MembershipError) in
       if let obstacle = members.obstacleToLeading { throw obstacle }
       guard let running else { throw .failed(.notExecuted(.notReady)) }
+      // Another request may have revoked a site's right since the probe, and that site must have stored this too.
+      let needed = max(probe, running.driver.node.configurationIndex)
       return try change.step(
         in: status, running.driver.configuration, tickMilliseconds: options.tickMilliseconds,
-        storedThrough: probe, at: running.driver.proposalTime)
+        storedThrough: needed, at: running.driver.proposalTime)
     }
   }
 

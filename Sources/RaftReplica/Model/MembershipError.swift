@@ -11,7 +11,8 @@ public enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible 
   case unknownMember
   /// Leadership can't be transferred this way. Nothing has changed.
   case notTransferred(TransferError)
-  /// The member can't be replaced or promoted yet, or the site can't take over, for the given reason. Nothing has changed.
+  /// The member can't be replaced or promoted yet, or the site can't take over, for the given reason. Nothing has changed,
+  /// except that a switch or a designation may have passed on the right to fail over.
   case waiting(reason: String)
   /// The node can't respond now, or it is unknown whether the change was made.
   case failed(ReplicaError)

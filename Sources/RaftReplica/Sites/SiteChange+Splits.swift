@@ -13,11 +13,7 @@ extension SiteChange {
   ) throws(MembershipError) -> Step? {
     var policy = configuration.sites
     let members = configuration.members.filter { $0.site == site }
-    if let split = policy.split, split.site == site, split.labels == namespaces,
-      split.isOpen || split.phase == .moved && members.isEmpty || split.phase == .taken
-    {
-      return nil
-    }
+    if status.repeatsSplit(of: site, namespaces: namespaces) { return nil }
     if let obstacle = policy.split?.obstacleToChanges ?? obstacle(toSplitOf: members, in: status, probe) {
       throw .waiting(reason: obstacle)
     }
@@ -65,8 +61,14 @@ extension NodeStatus {
   /// Returns the reason why a site can't split off, even if it is up to date.
   package func obstacle(toSplitOf site: String) -> String? {
     guard site != activeSite else { return "the site '\(site)' is active, and only a standby can split off" }
-    guard members.allSatisfy({ $0.site != site || $0.store == .durable }) else {
+    guard memoryNodes(of: site).isEmpty else {
       return "in-memory nodes cannot split off; start the site's nodes without --store memory"
+    }
+    let running = members.filter { $0.site == site && $0.isReachable }
+    for member in running {
+      guard let other = member.unreached.first(where: running.map(\.address).contains) else { continue }
+      return
+        "the nodes of the site '\(site)' must reach each other, but \(member.address) does not reach \(other)"
     }
     guard failoverSite == site else { return nil }
     if lagMillisecondsMax != nil {
@@ -74,7 +76,7 @@ extension NodeStatus {
         + TextFormatting.command("raftnode", "site", "max-lag", site, "off")
     }
     // Otherwise, nobody could take over if the active site were lost during the split.
-    return sites.first { !$0.isActive && $0.name != site }.map {
+    return sites.first { !$0.isActive && $0.name != site && memoryNodes(of: $0.name).isEmpty }.map {
       "the site '\(site)' is the one that may fail over; pass that on first: "
         + TextFormatting.command("raftnode", "site", "designate", $0.name)
     }

@@ -78,11 +78,18 @@ package enum SiteChange: Hashable, Sendable {
     }
     if case .remove = self { return members.isEmpty ? nil : Step(changes: members.map { .remove($0.id) }) }
     guard !members.isEmpty else { throw .waiting(reason: status.description(ofUnknownSite: site)) }
-    if needsProbe, let reason = Self.obstacle(of: members, storedThrough: probe) {
+    if case .designate = self, !status.memoryNodes(of: site).isEmpty {
+      throw .waiting(
+        reason: "in-memory nodes cannot fail over; start the site's nodes without --store memory")
+    }
+    if needsProbe,
+      let reason = Self.obstacle(of: members, storedThrough: probe)
+        ?? Self.obstacle(ofMajority: members, by: status.obstacle(toElectionOf:))
+    {
       throw .waiting(reason: "the site '\(site)' has no majority that can take over: \(reason)")
     }
     if case .limitLag(_, let milliseconds) = self {
-      return try limit(milliseconds, in: policy, of: members, tickMilliseconds: tickMilliseconds)
+      return try limit(milliseconds, in: policy, status, tickMilliseconds: tickMilliseconds)
     }
     guard policy.permitsFailover(to: site) else {
       return try designation(in: status, policy, storedThrough: probe)
@@ -100,7 +107,7 @@ package enum SiteChange: Hashable, Sendable {
   }
 
   private func limit(
-    _ milliseconds: UInt64?, in policy: SitePolicy, of members: [NodeStatus.MemberStatus],
+    _ milliseconds: UInt64?, in policy: SitePolicy, _ status: NodeStatus,
     tickMilliseconds: Int
   ) throws(MembershipError) -> Step? {
     guard policy.permitsFailover(to: site) else {
@@ -112,7 +119,7 @@ package enum SiteChange: Hashable, Sendable {
       guard Self.lagMillisecondsAllowed.contains(milliseconds) else {
         throw .waiting(reason: "the limit must be between 1 second and 10 minutes")
       }
-      guard members.allSatisfy({ $0.store == .durable }) else {
+      guard status.memoryNodes(of: site).isEmpty else {
         throw .waiting(reason: "in-memory nodes cannot fail over, so a limit would protect nothing")
       }
     }
@@ -143,11 +150,26 @@ package enum SiteChange: Hashable, Sendable {
     return Step(policy: next, isLast: false)
   }
 
+  /// Returns the entry that gives a site its right to fail over back, once this change is refused; nil if it hasn't lost it. That is
+  /// safe, because no other site has got the right yet.
+  func undoing(in policy: SitePolicy) -> Step? {
+    guard needsProbe, policy.isRevoked, policy.split?.isOpen != true else { return nil }
+    var restored = policy
+    restored.isRevoked = false
+    return Step(policy: restored)
+  }
+
   /// Returns the reasons why a site has no majority that is up to date; nil if it has one.
   static func obstacle(of members: [NodeStatus.MemberStatus], storedThrough probe: LogIndex)
     -> String?
   {
-    let obstacles = members.compactMap { obstacle(of: $0, storedThrough: probe) }.sorted()
+    obstacle(ofMajority: members) { obstacle(of: $0, storedThrough: probe) }
+  }
+
+  private static func obstacle(
+    ofMajority members: [NodeStatus.MemberStatus], by rule: (NodeStatus.MemberStatus) -> String?
+  ) -> String? {
+    let obstacles = members.compactMap(rule).sorted()
     return 2 * obstacles.count < members.count ? nil : TextFormatting.list(obstacles)
   }
 
@@ -161,7 +183,8 @@ package enum SiteChange: Hashable, Sendable {
       return "the disk of \(address) is too small"
     }
     guard member.isCaughtUp != true || member.matchIndex ?? .zero < probe else { return nil }
-    return "\(address) is not keeping up (\(TextFormatting.time(member.lagMilliseconds ?? 0)) behind)"
+    return "\(address) is not keeping up"
+      + (member.lagMilliseconds.map { " (\(TextFormatting.time($0)) behind)" } ?? "")
   }
 }
 

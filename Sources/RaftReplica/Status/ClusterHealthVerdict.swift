@@ -22,6 +22,10 @@ package struct ClusterHealthVerdict: Hashable, Sendable {
     problems = problemsOfQuorum + problemsOfLeader + status.members.compactMap(problem)
     problems +=
       problemsOfData + problemsOfMachines + status.sites.compactMap { [status] in $0.problem(in: status) }
+    // A cluster that keeps its own data in memory has chosen to do without failovers.
+    if let problem = status.problemOfFailover, status.memoryNodes(of: status.activeSite).isEmpty {
+      problems.append(problem)
+    }
     problems.merge(status.problems)
     for member in status.members { problems.merge(member.problems ?? []) }
     problems.dropEffects()

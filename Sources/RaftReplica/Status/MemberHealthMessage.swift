@@ -4,8 +4,6 @@ import RaftTransport
 extension FrameKind {
   /// The health figures of a node, sent to the others once a second.
   static let health = FrameKind(rawValue: 27)
-  /// The leader's figures of ``StandbyLagTracker``, sent once a second if there are standbys.
-  static let standbyLags = FrameKind(rawValue: 59)
 }
 
 /// A node's condition, for operators who look at another node. It also measures round trips.

@@ -99,6 +99,10 @@ public struct NodeStatus: Hashable, Sendable {
   /// The standby that may fail over, and the time by which it may lag before the cluster stops serving.
   package var failoverSite: String?
   package var lagMillisecondsMax: UInt64?
+  /// The standby that was chosen for a failover, even if it may not or cannot fail over now.
+  package var designatedSite: String?
+  /// True if the standby that may fail over hasn't been seen up to date since it got that right, and nil otherwise.
+  package var isFailoverUnconfirmed: Bool?
   /// The latest fork; nil if the node knows of none.
   package var fork: ForkStatus?
   /// The latest split, as far as it is committed.
@@ -158,6 +162,8 @@ extension NodeStatus: JSONRecord {
     fields.pass("notes", ifAny: &notes)
     fields.pass("active_site", site: &activeSite)
     fields.pass("failover_site", ifAny: &failoverSite)
+    fields.pass("failover_unconfirmed", ifAny: &isFailoverUnconfirmed)
+    fields.pass("designated_site", ifAny: &designatedSite)
     fields.pass("max_lag_ms", ifAny: &lagMillisecondsMax)
     fields.pass("fork", ifAny: &fork)
     fields.pass("split", ifAny: &split)
@@ -213,9 +219,13 @@ extension NodeStatus {
     /// The number of committed entries that the member lacks, according to the leader; nil for the leader
     /// itself.
     public var lag: UInt64?
-    /// The time since the member was last known to have all committed entries, in milliseconds; nil unless it belongs to a
-    /// standby.
+    /// The time since the member was last known to have all committed entries, in milliseconds; nil if that is unknown,
+    /// or the member belongs to no standby.
     public var lagMilliseconds: UInt64?
+    /// The lag as the leader has measured it, or the time without such news; nil unless the member belongs to a standby.
+    package var overdueMilliseconds: UInt64?
+    /// The addresses of the members of its own site that a standby's member doesn't reach.
+    package var unreached: [String] = []
     /// The round-trip time to the member, in microseconds; nil if unknown.
     public var roundTripMicroseconds: UInt64?
     /// The member's client requests in the last second; nil if it hasn't reported them recently, and for the
@@ -282,6 +292,8 @@ extension NodeStatus.MemberStatus: JSONRecord {
     fields.pass("snapshot", ifAny: &snapshot)
     fields.pass("lag", ifAny: &lag)
     fields.pass("lag_ms", ifAny: &lagMilliseconds)
+    fields.pass("overdue_ms", ifAny: &overdueMilliseconds)
+    fields.pass("unreached", ifAny: &unreached)
     fields.pass("round_trip_us", ifAny: &roundTripMicroseconds)
     fields.pass("traffic", ifAny: &traffic)
     fields.pass("disk", ifAny: &space)

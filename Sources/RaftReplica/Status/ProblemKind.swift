@@ -25,6 +25,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   // Sites
   case standbyBehind = "standby_behind"
   case standbyTooSmall = "standby_too_small"
+  case noFailover = "no_failover"
   case maxLagExceeded = "max_lag_exceeded"
   case forkUnfinished = "fork_unfinished"
   case fenced

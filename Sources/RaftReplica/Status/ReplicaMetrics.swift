@@ -68,7 +68,6 @@ final class ReplicaMetricsStorage {
   /// Returns whether clients must log in; nil without a server that has users.
   var needsLogin: (() -> Bool?)?
   var health = MemberHealthTable()
-  var standbyLags = StandbyLagTracker()
   var clientAddresses = AdvertisedClientAddresses()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?

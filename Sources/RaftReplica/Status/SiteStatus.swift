@@ -12,11 +12,16 @@ public struct SiteStatus: Hashable, Sendable {
   /// The number of members that the node hears from.
   public var reachableCount = 0
   /// The time since a majority of its members was last known to have all committed entries, in milliseconds; 0 for the active
-  /// site. It also grows while a standby is cut off from an idle cluster.
+  /// site. It is never less than the truth, so it is `UInt64.max` while it is unknown. It also grows while a standby is cut off from
+  /// an idle cluster.
   public var lagMilliseconds: UInt64 = 0
+  /// The same without the delay of the news. While the lag is unknown, it is the time for which there has been none.
+  package var overdueMilliseconds: UInt64 = 0
 
-  /// Whether it is the standby that may fail over.
+  /// Whether it is the standby that may fail over, and the node knows of nothing that would make it refuse.
   public var mayFailOver = false
+  /// Whether it would be, but hasn't been seen to know that.
+  package var isFailoverUnconfirmed = false
   /// The lag at which the cluster stops serving, in milliseconds; nil if there is no limit.
   public var lagMillisecondsMax: UInt64?
 
@@ -26,31 +31,42 @@ public struct SiteStatus: Hashable, Sendable {
   /// The lag from which a standby is a problem.
   private static var behindMilliseconds: UInt64 { 10_000 }
 
-  var isLagExceeded: Bool { lagMilliseconds >= lagMillisecondsMax ?? .max }
+  var isLagExceeded: Bool { overdueMilliseconds >= lagMillisecondsMax ?? .max }
+
+  /// The lag in milliseconds; nil if it is unknown.
+  package var knownLag: UInt64? { lagMilliseconds == .max ? nil : lagMilliseconds }
+
+  /// The lag, rounded up.
+  package var lagInWords: String {
+    knownLag.map { ($0 + 99) / 100 }.map { "\($0 / 10).\($0 % 10) s" } ?? "unknown"
+  }
+
+  /// The lag as a predicate.
+  package var behindInWords: String { knownLag == nil ? "behind by an unknown time" : "\(lagInWords) behind" }
 
   /// The problem of a standby that couldn't take over.
   func problem(in status: NodeStatus) -> Problem? {
     if let limit = lagMillisecondsMax, isLagExceeded {
       return Problem(
         .maxLagExceeded, at: nil,
-        "The standby '\(name)' is \(TextFormatting.time(lagMilliseconds)) behind, and its max-lag is \(TextFormatting.time(limit)), so "
+        "The standby '\(name)' is \(behindInWords), and its max-lag is \(TextFormatting.time(limit)), so "
           + "the cluster serves no reads or writes.",
         advice:
           "Get the standby or its link back, or fail over to it. To go on without it, make sure that nobody fails over, or both "
           + "sites would take writes. Then lift the limit at the active site:",
         commands: [TextFormatting.command("raftnode", "site", "max-lag", name, "off")])
     }
-    guard lagMilliseconds >= Self.behindMilliseconds else { return nil }
+    guard overdueMilliseconds >= Self.behindMilliseconds else { return nil }
     guard status.leaderAddress != nil else {
       return Problem(
         .standbyBehind, at: nil,
-        "The standby '\(name)' was last up to date \(TextFormatting.time(lagMilliseconds)) ago. A failover would lose the writes since then.",
+        "The standby '\(name)' is \(behindInWords). A failover would lose the writes of that time.",
         advice: "It catches up by itself once it hears from a leader again.")
     }
     let rejoining = status.adviceOnRejoining(name)
     return Problem(
       .standbyBehind, at: nil,
-      "The standby '\(name)' is \(TextFormatting.time(lagMilliseconds)) behind, so a switch to it is refused. The active site is not affected.",
+      "The standby '\(name)' is \(behindInWords), so a switch to it is refused. The active site is not affected.",
       advice: (rejoining.isEmpty ? "It" : rejoining + "After that, it")
         + " catches up by itself once a majority of its nodes run, and the link to them works. If the lag keeps growing "
         + "although they do, the link or their disks are too slow for the writes. If the site is gone for good, see raftnode site remove --help."
@@ -60,15 +76,15 @@ public struct SiteStatus: Hashable, Sendable {
 
 extension SiteStatus: JSONRecord {
   package mutating func pass(_ fields: inout JSONFields) {
-    var role = isActive ? "active" : "standby"
+    var (role, lag) = (isActive ? "active" : "standby", knownLag)
     fields.pass("name", &name)
     fields.pass("role", &role)
     fields.pass("nodes", &addresses)
     fields.pass("reachable", &reachableCount)
-    fields.pass("lag_ms", &lagMilliseconds)
+    fields.pass("lag_ms", &lag)
     fields.pass("may_fail_over", &mayFailOver)
     fields.pass("max_lag_ms", ifAny: &lagMillisecondsMax)
-    isActive = role == "active"
+    (isActive, lagMilliseconds) = (role == "active", lag ?? .max)
   }
 }
 
@@ -81,8 +97,16 @@ extension NodeStatus {
       var site = SiteStatus()
       (site.name, site.isActive) = (name, name == activeSite)
       (site.addresses, site.reachableCount) = (own.map(\.address).sorted(), own.count(where: \.isReachable))
-      site.lagMilliseconds = own.map { $0.lagMilliseconds ?? 0 }.sorted()[own.count / 2]
-      if name == failoverSite { (site.mayFailOver, site.lagMillisecondsMax) = (true, lagMillisecondsMax) }
+      guard !site.isActive else { return site }
+      site.lagMilliseconds = own.map { $0.lagMilliseconds ?? .max }.sorted()[own.count / 2]
+      site.overdueMilliseconds =
+        own.map { $0.overdueMilliseconds ?? $0.lagMilliseconds ?? 0 }.sorted()[own.count / 2]
+      if name == designatedSite ?? failoverSite { site.lagMillisecondsMax = lagMillisecondsMax }
+      if name == failoverSite, obstacle(toElectionIn: name) == nil {
+        (site.mayFailOver, site.isFailoverUnconfirmed) = (
+          isFailoverUnconfirmed != true, isFailoverUnconfirmed == true
+        )
+      }
       return site
     }
   }

@@ -111,7 +111,7 @@ package struct PrometheusText: Sendable {
     write(
       "raftnode_site_lag_seconds", .gauge, "Time since a majority of a site last had all committed entries.",
       by: "site",
-      sites.map { ($0.name, Double($0.lagMilliseconds) / 1_000) })
+      sites.map { ($0.name, $0.knownLag.map { Double($0) / 1_000 } ?? .infinity) })
     write("raftnode_data_bytes", .gauge, "Size of the data.", status.dataBytes)
     write(
       "raftnode_data_limit_bytes", .gauge, "Size beyond which clients cannot make the data grow.",

@@ -17,7 +17,7 @@ function state(member, status) {
   if (member.withdrawn) return "serves no clients";
   if (member.stopped) return `stopped: ${member.stopped.reason}`;
   if (!member.reachable) return "not reachable";
-  const role = member.addr === status.leader ? "leader" : member.role === "voter" ? "follower" : member.lag_ms == null ? "learner" : "standby";
+  const role = member.addr === status.leader ? "leader" : member.role === "voter" ? "follower" : member.overdue_ms == null ? "learner" : "standby";
   return status.sites ? `${role} at ${member.site ?? "main"}` : role;
 }
 function showMembers(members, status) {
@@ -65,7 +65,7 @@ function showHealth({ error, ready, reason, status, backup, verdict }) {
     Leader: status.leader ?? "unknown", Term: status.term, "Writes/s": sum("writes"), "Reads/s": sum("reads"),
     "Write p99": latency("write_us"), "Read p99": latency("read_us"), Data: size(status.data_bytes),
     "Active site": status.sites?.[0].name ?? null,
-    "Standby lag": status.sites?.slice(1).map(site => `${site.name}: ${(site.lag_ms / 1000).toFixed(1)} s`).join(", ") || null,
+    "Standby lag": status.sites?.slice(1).map(site => `${site.name}: ${site.lag_ms == null ? "unknown" : `${(Math.ceil(site.lag_ms / 100) / 10).toFixed(1)} s`}`).join(", ") || null,
     "Last backup": backupText(backup), Restorable: restorableText(backup),
     "Data compared": checkText(status.checks), Version: status.version || null,
   });

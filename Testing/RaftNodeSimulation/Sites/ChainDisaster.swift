@@ -44,16 +44,12 @@ struct ChainDisaster {
   private func readySite(afterHandicapOf site: String) -> String? {
     switch handicap {
     case .brokenMesh: world.breakMesh(of: site)
-    case .memoryStore:
-      world.rebuild(site, hasDisks: false)
-      if let leader = world.activeLeader { world.ask("designate", site, at: leader) }
-      world.pass(1_000)
     case .interruptedSwitch: interruptSwitch(from: site)
     case .nothing, .restart, .flickeringLink, .deposedLeader: break
     }
     if let ready = world.readySite { return ready }
-    if handicap != .interruptedSwitch { world.expectProblem() }
-    if handicap == .memoryStore { world.rebuild(site) } else { world.regroup() }
+    if handicap == .brokenMesh { world.expectProblem() }
+    world.regroup()
     return world.awaitReadySite()
   }
 

@@ -17,7 +17,6 @@ package struct ChainPlan: Sendable {
     case nothing
     /// Its nodes reach the active site, but not each other.
     case brokenMesh
-    case memoryStore
     /// A link or the leader fails while the right to fail over passes to another standby.
     case interruptedSwitch
     /// Its nodes restart after the link has broken.
@@ -30,9 +29,11 @@ package struct ChainPlan: Sendable {
 
   package var seed: UInt64
   package var steps: [Step]
-  /// The handicap of the first failover. Any 7 seeds in a row have each. Later ones are random.
+  /// The handicap of the first failover. Any 6 seeds in a row have each. Later ones are random.
   package var handicap: Handicap
   package var hasThirdSite: Bool
+  /// Whether all nodes keep their data in memory. They can only switch then, and must not claim more.
+  package var isInMemory: Bool
   package var roundTrip: Int
   package var usesLeases: Bool
   package var hasShortLog: Bool
@@ -44,6 +45,8 @@ package struct ChainPlan: Sendable {
     let second = random.pick(Step.allCases)
     steps = [.failover, second, second == .split ? .split : random.pick(Step.allCases)].shuffled(
       using: &random)
+    isInMemory = seed % 25 == 24
+    if isInMemory { steps = [.drill, .switchover, .drill] }
     hasThirdSite = handicap == .interruptedSwitch || random.oneIn(4)
     roundTrip = random.pick([20, 60, 120])
     (usesLeases, hasShortLog) = (random.oneIn(3), random.oneIn(4))

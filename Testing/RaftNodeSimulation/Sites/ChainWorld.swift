@@ -29,6 +29,7 @@ final class ChainWorld: SiteWorld {
     adjust = { $0.commandBytesMax = SimulatedProcess.commandBytesMax }
     workload.paddingBytes = 2 * SimulatedProcess.commandBytesMax
     build(roundTrip: plan.roundTrip)
+    for machine in cluster.machines where plan.isInMemory { machine.disk = nil }
   }
 
   var standbys: [String] { (["main", "west"] + (plan.hasThirdSite ? ["east"] : [])).filter { $0 != active } }
@@ -42,7 +43,7 @@ final class ChainWorld: SiteWorld {
   override func look() {
     for host in members {
       guard let status = cluster.status(of: host), status.clusterID == clusterID else { continue }
-      for site in status.sites where !site.isActive && site.lagMilliseconds < 1 << 48 {
+      for site in status.sites where !site.isActive && site.knownLag != nil {
         let time = cluster.hosts.processes[host].statusTime - Int(site.lagMilliseconds)
         if time > lagReports[site.name]?.currentAt ?? .min {
           lagReports[site.name] = LagReport(host: host, currentAt: time)
@@ -57,6 +58,8 @@ final class ChainWorld: SiteWorld {
   func regroup() {
     cluster.isolate([])
     start(members)
+    // Until then, the status may be from before the last change, or be missing.
+    pass(200)
     settle()
     guard isSound, let status = cluster.leader.flatMap(cluster.status) else { return }
     (active, clusterID, lagReports) = (status.activeSite, status.clusterID, [:])
@@ -65,6 +68,7 @@ final class ChainWorld: SiteWorld {
   /// Returns the standby that may fail over. If there is none, the status must say so, and the operator designates one.
   func awaitReadySite() -> String? {
     if wait(atMost: 3_000, until: { readySite != nil }) { return readySite }
+    guard !plan.isInMemory else { return nil }
     expectProblem()
     insist("designate", random.pick(standbys))
     if !wait(atMost: 3_000, until: { readySite != nil }) { fail("a designated standby doesn't become ready") }
@@ -89,16 +93,16 @@ final class ChainWorld: SiteWorld {
   }
 
   /// Destroys a standby, and adds a new one of the same name.
-  func rebuild(_ name: String, hasDisks: Bool = true) {
+  func rebuild(_ name: String) {
     cluster.crash(hosts(of: name))
     cluster.isolate([])
     insist("remove", name)
-    add(name, joining: activeHosts, hasDisks: hasDisks)
+    add(name, joining: activeHosts)
     regroup()
   }
 
   /// Starts the stopped nodes of a site with empty stores, as a standby of other nodes.
-  func add(_ name: String, joining others: [Int], hasDisks: Bool = true) {
+  func add(_ name: String, joining others: [Int]) {
     for host in hosts(of: name) {
       let request = #"{"type":"member","action":"add","addr":"\#(cluster.address(of: host))"}"#
       cluster.require(within: 10_000) {
@@ -106,7 +110,7 @@ final class ChainWorld: SiteWorld {
           ? nil : "a node can't be added"
       }
       cluster.machines[host].peers = []
-      renew(host, joining: others, hasDisk: hasDisks)
+      renew(host, joining: others)
     }
   }
 

@@ -67,10 +67,10 @@ class SiteWorld {
   }
 
   /// Starts a node with an empty volume, as after it has moved its data aside.
-  func renew(_ host: Int, joining others: [Int]? = nil, hasDisk: Bool = true) {
+  func renew(_ host: Int, joining others: [Int]? = nil) {
     configure(host, joining: others ?? members, replacing: cluster.status(of: host)?.id)
     cluster.crash([host])
-    if hasDisk { cluster.emptyVolume(of: host) } else { cluster.machines[host].disk = nil }
+    cluster.emptyVolume(of: host)
     cluster.start([host])
     if !members.contains(host) { members.append(host) }
   }

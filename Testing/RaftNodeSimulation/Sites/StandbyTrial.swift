@@ -115,7 +115,7 @@ struct StandbyTrial {
     }
     guard stopsStandby else { return }
     for host in sites.active.hosts + (trouble == .cutOff ? hosts : []) {
-      let lag = Int(cluster.status(of: host)?.sites.last?.lagMilliseconds ?? 0)
+      let lag = Int(cluster.status(of: host)?.sites.last?.knownLag ?? 0)
       if abs(lag - milliseconds) > 2_000 {
         sites.fail("a standby's lag is wrong: node \(host) says \(lag) ms after \(milliseconds) ms")
       }

@@ -4,9 +4,9 @@ extension ClusterReport {
   var notesOfSites: [String] {
     guard newest.hasSites, !newest.isStranded else { return [] }
     var notes = newest.sites.map { site in
-      "The site '\(site.name)' is \(site.isActive ? "active" : "a standby, \(site.lagInWords) behind"): \(Words.list(site.addresses))."
+      "The site '\(site.name)' is \(site.isActive ? "active" : "a standby, \(site.behindInWords)"): \(Words.list(site.addresses))."
     }
-    if let site = newest.failoverSite, let limit = newest.lagMillisecondsMax {
+    if let site = newest.designatedSite ?? newest.failoverSite, let limit = newest.lagMillisecondsMax {
       notes.append(
         "The max-lag of '\(site)' is \(Words.time(limit)): a failover loses no more than that, but the cluster stops "
           + "serving while that site lags by more, or is lost.")

@@ -23,7 +23,8 @@ struct SiteCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "List each site's role, nodes and lag, as one node knows them.",
       discussion:
-        "LAG is the time since a majority of a standby's nodes last had all committed writes. FAILOVER says which standby may fail over."
+        "LAG is the time since a majority of a standby's nodes last had all committed writes, at most. FAILOVER says which standby "
+        + "may fail over. It is unconfirmed until that standby has been seen up to date."
     )
 
     @OptionGroup var node: NodeConnectionOptions
@@ -33,10 +34,10 @@ struct SiteCommand: ParsableCommand {
       // Its table would show the sites as they were before the failover.
       if view.isFenced { try SiteCommand.refuse(stranded: [view.address], in: view) }
       print(node.json ? JSONLine.text(["sites": view.sites]) : view.siteTable)
-      for problem in view.problems where problem.isOfFailover {
+      for problem in view.problems.filter(\.isOfFailover) + [view.problemOfFailover].compactMap(\.self) {
         StandardError.write("raftnode: \(problem.what)")
       }
-      // Its lag counts from the failover, so the table alone would show it as a fresh standby.
+      // The table alone would show it as a standby that is merely down.
       for site in view.sites where site.reachableCount == 0 {
         let advice = TextFile.trimmed(view.adviceOnRejoining(site.name))
         if !advice.isEmpty { StandardError.write("raftnode: \(advice)") }
@@ -84,7 +85,7 @@ struct SiteCommand: ParsableCommand {
     @Argument(help: "The name of the standby.", transform: SiteCommand.name) var site: String
 
     func perform() throws {
-      _ = try SiteCommand.change("designate", site, node, until: nil)
+      _ = try SiteCommand.change("designate", site, node) { $0.mayFailOver(site) }
       print(node.json ? JSONLine.text(["site": site]) : "the site \(site) may fail over")
     }
   }
@@ -112,7 +113,8 @@ struct SiteCommand: ParsableCommand {
     }
 
     func perform() throws {
-      _ = try SiteCommand.change("max_lag", site, milliseconds: limit, node, until: nil)
+      _ = try SiteCommand.change(
+        "max_lag", site, milliseconds: limit, node, until: limit == 0 ? nil : { $0.mayFailOver(site) })
       guard !node.json else {
         return print(JSONLine.text(["site": site, "max_lag_ms": limit == 0 ? nil : limit]))
       }
@@ -139,8 +141,12 @@ struct SiteCommand: ParsableCommand {
     @Flag(help: "Don't ask for confirmation if the standby can't be reached.") var yes = false
 
     func perform() throws {
-      let standby = try SiteCommand.view(node).sites.first { $0.name == site }
-      if let standby, standby.mayFailOver, 2 * standby.reachableCount <= standby.addresses.count, !yes {
+      let view = try SiteCommand.view(node)
+      // A site that has lost its right to fail over may not know that.
+      if let standby = view.sites.first(where: { $0.name == site }),
+        site == view.designatedSite ?? view.failoverSite,
+        2 * standby.reachableCount <= standby.addresses.count, !yes
+      {
         print(
           """
           The site \(site) cannot be reached. If it has failed over, or ever does, it will no longer fence this cluster, and both will \
@@ -200,9 +206,11 @@ struct SiteCommand: ParsableCommand {
     // The queried node may fail meanwhile.
     let addresses = node.addresses + view.members.map(\.address).filter { !node.addresses.contains($0) }
     let deadline = SystemClock.milliseconds + node.patience * 1_000
+    let before = view
     var isMade = false
     while true {
-      var obstacle = "the site \(site) has no leader yet"
+      var obstacle =
+        action == "switch" ? "the site \(site) has no leader yet" : "the site \(site) is not seen up to date"
       do throws(NodeError) {
         if !isMade {
           var request = NodeRequest("site", [("action", action), ("site", site)])
@@ -215,7 +223,8 @@ struct SiteCommand: ParsableCommand {
         if isDone(view) { return view }
       } catch {
         if case .refused(let failure) = error, !passingCodes.contains(failure.code) {
-          throw failure.code == "waiting" ? .notInTime("\(failure.message). Nothing has changed") : error
+          guard failure.code == "waiting" else { throw error }
+          throw .notInTime("\(failure.message). \(remark(onRefusalAfter: before, at: addresses))")
         }
         obstacle = error.description
       }
@@ -228,6 +237,26 @@ struct SiteCommand: ParsableCommand {
     }
   }
 
+  /// Returns what a refused change has left behind. It takes several steps, and an earlier leader may have taken some.
+  private static func remark(onRefusalAfter before: NodeStatus, at addresses: [String]) -> String {
+    let leaders = ClusterProbe.views(of: addresses, seconds: 2) {
+      $0.isLeader && $0.clusterID == before.clusterID
+    }
+    guard
+      let after = leaders.compactMap(\.view).first(where: { $0.isLeader && $0.clusterID == before.clusterID })
+    else {
+      return "To see which standby may fail over now, run raftnode site"
+    }
+    let isConfirmed = after.isFailoverUnconfirmed != true
+    if after.failoverSite == before.failoverSite, isConfirmed || before.isFailoverUnconfirmed == true {
+      return "Nothing has changed"
+    }
+    guard let site = after.failoverSite else { return "No standby may fail over now: see raftnode status" }
+    return isConfirmed
+      ? "The site \(site) is now the one that may fail over"
+      : "The site \(site) is the one that may fail over, but only once it has heard from the leader again"
+  }
+
   /// The errors that end with an election, or with another change of the members.
   static let passingCodes = [
     "refused", "no_leader", "not_leader", "not_ready", "leader_changed", "stopping", "deadline", "snapshot",
@@ -235,13 +264,16 @@ struct SiteCommand: ParsableCommand {
 }
 
 extension NodeStatus {
+  fileprivate func mayFailOver(_ site: String) -> Bool {
+    sites.contains { $0.name == site && $0.mayFailOver }
+  }
+
   var siteTable: String {
     let rows = sites.map { site in
       [
         site.name, site.isActive ? "active" : "standby", "\(site.reachableCount) of \(site.addresses.count)",
         site.isActive ? "-" : site.lagInWords,
-        site.mayFailOver
-          ? site.lagMillisecondsMax.map { "max-lag \(Words.time($0))" } ?? "yes" : site.isActive ? "-" : "no",
+        site.isActive ? "-" : site.failoverInWords,
         site.addresses.joined(separator: ","),
       ]
     }
@@ -250,5 +282,9 @@ extension NodeStatus {
 }
 
 extension SiteStatus {
-  var lagInWords: String { "\(lagMilliseconds / 1_000).\(lagMilliseconds % 1_000 / 100) s" }
+  fileprivate var failoverInWords: String {
+    let answer = mayFailOver ? "yes" : isFailoverUnconfirmed ? "unconfirmed" : "no"
+    return lagMillisecondsMax.map { (mayFailOver ? "" : "\(answer), ") + "max-lag \(Words.time($0))" }
+      ?? answer
+  }
 }

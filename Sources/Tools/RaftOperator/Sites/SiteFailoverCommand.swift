@@ -50,8 +50,13 @@ extension SiteCommand {
     }
 
     private func consequences(_ view: NodeStatus, replacing old: String) -> String {
-      let lag =
-        view.sites.first { $0.name == site && !$0.isActive }.map { ", about \($0.lagInWords) ago" } ?? ""
+      let standby = view.sites.first { $0.name == site && !$0.isActive }
+      var lag = ". How long ago that was is unknown"
+      if let standby, standby.knownLag != nil {
+        lag = ", at most \(standby.lagInWords) ago"
+      } else if let silence = standby?.overdueMilliseconds, silence > 0 {
+        lag += ": \(view.address) has had no news for \(Words.time(silence))"
+      }
       guard let limit = view.lagMillisecondsMax.map(Words.time) else {
         return """
           The site \(site) will take over from \(old). Every write is lost that \(old) has taken since \(site) was last up to date\(lag).

@@ -67,9 +67,7 @@ extension SiteCommand {
       let parents = view.members.filter { $0.site != site }.map(\.address)
       if abandon { return try giveUp(in: view, at: parents) }
       let leaving = view.members.filter { $0.site == site }.map(\.address)
-      if let split = view.split, split.site == site, split.namespaces == names,
-        ![.abandoned, .forced].contains(split.state)
-      {
+      if let split = view.split, view.repeatsSplit(of: site, namespaces: names) {
         guard !dryRun else {
           return print("the split of the site \(site) has \(split.isOpen ? "begun" : "finished") already")
         }

@@ -82,9 +82,9 @@ struct SplitPreview {
       if standby.name == site ? reachable < count : 2 * reachable <= count {
         obstacles.append(
           "\(standby.name == site ? "all nodes" : "a majority") of the site '\(standby.name)' must run")
-      } else if standby.lagMilliseconds > Self.lagMillisecondsMax {
+      } else if standby.overdueMilliseconds > Self.lagMillisecondsMax {
         obstacles.append(
-          "the site '\(standby.name)' is \(standby.lagInWords) behind; wait until it has caught up")
+          "the site '\(standby.name)' is \(standby.behindInWords); wait until it has caught up")
       }
     }
   }
