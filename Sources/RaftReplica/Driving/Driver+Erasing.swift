@@ -103,7 +103,7 @@ extension Configuration {
     // are past the old cluster's entries.
     guard let fork = sites.forks.last(where: \.isSplit) else { return nil }
     var split = Split(
-      id: fork.split, of: fork.parent, by: fork.site, from: fork.formerSite, namespaces: [],
+      id: fork.split, of: fork.parent, by: fork.site, from: fork.formerSite, labels: [],
       members: members.filter { isVoter($0.id) })
     (split.phase, split.index) = (.taken, fork.base.index)
     return split
