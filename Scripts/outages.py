@@ -155,8 +155,9 @@ def lost_majority(raftnode: str, store: str, seconds: float, is_idle: bool = Fal
     """The other nodes freeze, because in-memory nodes that restart together would lose the data."""
     with Cluster(raftnode, store=store) as cluster:
         leader = cluster.await_leader()
+        # A busy worker may have a write in doubt.
         with leader.json() as operator:
-            operator.insist({"type": "config", "name": "outage-replies", "value": "loading"})
+            operator.insist({"type": "config", "name": "outage-replies", "value": "tryagain" if is_idle else "loading"})
         others = [node.process for node in cluster.nodes if node.process and node is not leader]
 
         def disturb(wait: Wait) -> None:

@@ -110,6 +110,7 @@ class TwoSites:
             node.arguments += ["--peers", first] if node in self.sites["main"] else ["--site", "west", "--join", first]
             node.arguments += ["--election-timeout", "1"] * is_steady
             node.arguments += [] if node in self.sites["main"] else standby_options
+        self.relays: dict[Node, SiteRelay] = {}
         self.stack = ExitStack()
 
     def __enter__(self) -> Self:
@@ -117,7 +118,8 @@ class TwoSites:
             stack.enter_context(self.cluster)
             for node, port in zip(self.nodes, self.relay_ports, strict=True):
                 distant = [each.address for site in self.sites.values() if node not in site for each in site]
-                stack.callback(SiteRelay(port, node.port, distant, self.link).close)
+                self.relays[node] = SiteRelay(port, node.port, distant, self.link)
+                stack.callback(self.relays[node].close)
             stack.callback(setattr, self.link, "is_cut", False)
             self.cluster.start()
             self.await_standby()

@@ -330,7 +330,7 @@ struct NodeCommandOptions: ParsableArguments {
     \.firstSettings, .redisMode, "the kind of Redis that clients see: standalone, sentinel, cluster or mixed")
   var redisMode: Setting?
 
-  @Option(\.firstSettings, .outageReplies, "how Redis clients learn of an outage: tryagain or loading")
+  @Option(\.firstSettings, .outageReplies, "tryagain, or loading to let Redis clients repeat writes")
   var outageReplies: Setting?
 
   @Option(\.firstSettings, .databases, "the number of numbered databases")

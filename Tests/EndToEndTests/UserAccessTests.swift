@@ -29,7 +29,7 @@ extension EndToEnd {
         if answer.hasPrefix(":") {
           (writer.lastBegin, writer.writes) = (begin, writer.writes + 1)
           if writer.writes == 11 { acknowledged.count.withLock { $0 += 1 } }
-        } else if !answer.hasPrefix("-TRYAGAIN") {
+        } else if !answer.hasPrefix("-LOADING") {
           writer.ending = answer
         }
       }

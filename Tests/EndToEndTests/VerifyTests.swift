@@ -88,7 +88,7 @@ extension EndToEnd {
           refusal?.code == "not_ready" && refusal?.message.contains("data differs") == true, "\(request)")
       }
       let reply = try RedisSocket(to: wrong.port.number).ask("GET", "balance")
-      #expect(reply.hasPrefix("-TRYAGAIN") && reply.contains("needs repair"), "\(reply)")
+      #expect(reply.hasPrefix("-LOADING") && reply.contains("needs repair"), "\(reply)")
       let ready = try HTTPAnswer(of: "/readyz", at: wrong.port.number)
       #expect(ready.status == "503" && ready.body.contains("data differs"))
       #expect(try HTTPAnswer(of: "/metrics", at: wrong.port.number).body.contains("\nraftnode_outvoted 1\n"))

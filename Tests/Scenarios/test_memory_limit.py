@@ -158,7 +158,7 @@ def test_postponed_writes_fail_at_the_request_timeout(small):
         other.insist("SETBIT", "long", BIT, 1)
         for client in crowd:
             client.send([["EVAL", create, 1, "long"]])
-        rejected = sum(client.read().raw.startswith(b"-TRYAGAIN") for client in crowd)
+        rejected = sum(client.read().raw.startswith(b"-LOADING") for client in crowd)
         assert rejected > 0
         assert int(other.insist("GET", "copies").text) <= len(crowd) - rejected
 

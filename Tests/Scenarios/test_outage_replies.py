@@ -62,9 +62,9 @@ def alone(cluster, node):
     node.await_ready()
 
 
-def is_cut_off(node):
-    with node.redis() as client:
-        return client.call("SUBSCRIBE", "news").is_error
+def is_loading(port):
+    with RedisClient(port) as client:
+        return b"\nloading:1" in client.insist("INFO", "persistence").text
 
 
 @pytest.mark.parametrize("style", ["tryagain", "loading"])
@@ -83,22 +83,22 @@ def test_a_node_without_a_majority(raftnode, style):
             writer.send([["ECHO", "before"], ["INCR", "n"], ["ECHO", "after"]])
             leaver.close()
             assert blocked.input.readline() == b""
-            eventually("the node is cut off", lambda: is_cut_off(leader))
-            refusal = f"-{style.upper()} not executed: ".encode()
+            eventually("the node is cut off", lambda: is_loading(leader.port))
+            refusal = b"-LOADING not executed: "
             for command in (["SET", "a", 1], ["GET", "a"], ["WATCH", "a"], ["BRPOP", "jobs", 0], ["AUTH", "a", "b"]):
                 with leader.redis() as client:
                     assert client.call(*command).raw.startswith(refusal), command
             with leader.redis() as client:
                 assert client.pipeline([*SWIFT_GREETING, ["SET", "a", 1]])[-1].raw.startswith(b"-TRYAGAIN")
+            # A leader that has stepped down by then hasn't appended the write.
+            assert writer.read().text == b"before"
+            assert taker.input.readline()[: len(refusal)] in (b"", refusal)
             if style == "tryagain":
-                # A leader that has stepped down by then hasn't appended the write.
-                assert writer.read().text == b"before"
-                assert all(client.read().raw.startswith((b"-UNKNOWN", refusal)) for client in (writer, taker))
+                assert writer.read().raw.startswith((b"-UNKNOWN", refusal)) and writer.read().text == b"after"
             else:
-                assert writer.read().text == b"before"
-                assert {client.input.readline()[: len(refusal)] for client in (writer, taker)} <= {b"", refusal}
-                with pytest.raises(redis.BusyLoadingError):
-                    redis.Redis(port=leader.port, retry=Retry(NoBackoff(), 0)).set("a", 1)
+                assert writer.input.readline()[: len(refusal)] in (b"", refusal)
+            with pytest.raises(redis.BusyLoadingError):
+                redis.Redis(port=leader.port, retry=Retry(NoBackoff(), 0)).set("a", 1)
         # This write follows the two pops, so they have run.
         eventually("a write succeeds", lambda: not witness.call("SET", "a", 1).is_error)
         jobs = ["LRANGE", "jobs", 0, -1]

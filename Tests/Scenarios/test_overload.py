@@ -83,7 +83,7 @@ def test_write_that_waits_in_vain_names_the_reason(raftnode, protocol):
         if protocol == "redis":
             with leader.redis(60) as client:
                 text = client.call("SET", "large", bytes(3 * MIB)).raw.decode()
-            assert text.startswith("-TRYAGAIN not executed: ")
+            assert text.startswith("-LOADING not executed: ")
         else:
             with leader.json(60) as client:
                 error = client.ask({"type": "put", "key": "large", "value": "v" * 3 * MIB})["error"]

@@ -157,7 +157,8 @@ def test_a_node_whose_file_is_refused_serves_no_data(raftnode: Path) -> None:
         declare(cluster, "user remove root\nconfig set maxmemory 1gb")
         node.start()
         eventually("the file is refused", lambda: "nobody could change" in node.log)
-        assert call(node, "SET a 1", "app").startswith(b"-TRYAGAIN")
+        assert call(node, "SET a 1", "app").startswith(b"-LOADING")
+        assert call(node, "PING").startswith(b"-LOADING")
         with node.json() as client:
             client.insist({"type": "login", "user": "app", "password": "secret"})
             assert client.ask({"type": "put", "key": "a", "value": "1"})["error"]["code"] == "not_ready"
@@ -224,10 +225,10 @@ def test_former_credentials_fail_until_the_file_is_applied(raftnode: Path) -> No
         declare(cluster, f"{SECURE}{''.join(lines)}user remove removed")
 
         def admitted() -> list[str]:
-            return [name for name in users if call(node, "PING", name, passwords.get(name, "secret")) == b"+PONG\r\n"]
+            return [name for name in users if call(node, "SELECT 0", name, passwords.get(name, "secret")) == b"+OK\r\n"]
 
         node.start()
-        eventually("an unchanged user logs in", lambda: call(node, "PING") == b"+PONG\r\n")
+        eventually("an unchanged user logs in", lambda: call(node, "SELECT 0") == b"+OK\r\n")
         assert admitted() == ["root", "undeclared"]
         start(others)
         eventually("the file is applied", lambda: probe(node))
@@ -245,13 +246,13 @@ def test_an_outdated_default_user_excludes_only_anonymous_clients(raftnode: Path
 
         declare(cluster, SECURE, password="mistyped")
         node.start()
-        eventually("the node knows the users", lambda: call(node, "PING", "default").startswith(b"-TRYAGAIN"))
+        eventually("the node knows the users", lambda: call(node, "SELECT 0", "default").startswith(b"-LOADING"))
         assert not probe(node, "/metrics")
         with node.redis() as client:
             assert client.call("GET", "a").text.startswith(b"NOAUTH")
-        assert call(node, "PING").startswith(b"-TRYAGAIN")
+        assert call(node, "SELECT 0").startswith(b"-LOADING")
         declare(cluster, SECURE)
-        eventually("the corrected file counts without a majority", lambda: call(node, "PING") == b"+PONG\r\n")
+        eventually("the corrected file counts without a majority", lambda: call(node, "SELECT 0") == b"+OK\r\n")
 
 
 def test_certificates_of_changed_users_fail_until_the_file_is_applied(raftnode: Path) -> None:
@@ -291,7 +292,7 @@ def test_a_file_that_leaves_the_cluster_open_warns(raftnode: Path) -> None:
         declare(cluster, SECURE.replace("default", "defualt"))
         node.start()
         eventually("the node answers", lambda: call(node, "PING"))
-        assert call(node, "PING").startswith((b"+PONG", b"-TRYAGAIN"))
+        assert call(node, "PING").startswith((b"+PONG", b"-LOADING"))
         eventually("the node warns", lambda: "still need no login" in node.log)
 
 

@@ -206,7 +206,7 @@ def test_a_forced_abandonment_asks_first_and_closes_again_on_contact(raftnode):
         eventually("the site has left", lambda: any("fork" in node.status() for node in west))
         sites.link.is_cut = True
         await_color(west[0], 2, "red")
-        await_color(main, 2, "TRYAGAIN")
+        await_color(main, 2, "LOADING")
         eventually("status says why", lambda: "split_unfinished" in troubles(main))
         assert "--force" in run(main, "site", "split", "west", "--abandon").stderr
         assert "--abandon" in run(main, "site", "remove", "west", "--yes").stderr

@@ -135,7 +135,7 @@ def test_only_explicit_rules_of_default_apply_from_anywhere(network: Network) ->
 
 def test_a_node_without_a_cluster_serves_members_and_sends_sentinel_clients_on(network: Network) -> None:
     network.machine(A).start_node("--peers", f"{B}:5000")
-    eventually("the node answers its peer's machine", lambda: say(network.machine(B), "PING") == "+PONG\r\n")
+    eventually("the node answers its peer's machine", lambda: say(network.machine(B), "SELECT 0") == "+OK\r\n")
     reply = say(network.machine(STRANGER), "SENTINEL MASTERS")
     assert reply.startswith("-LOADING") and f"--trust {STRANGER}" in reply
 

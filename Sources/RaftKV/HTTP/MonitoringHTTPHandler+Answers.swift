@@ -95,7 +95,7 @@ extension MonitoringHTTPHandler {
       case .failure(.notReady), .failure(.unconfirmed):
         send(HTTPResponse(.unavailable, "the node has not loaded the users yet"), to: request)
       case .failure(.busy): send(HTTPResponse(.unavailable, "too many logins are waiting"), to: request)
-      case .failure(.wrong), .failure(.notNeeded):
+      case .failure(.wrong), .failure(.notNeeded), .failure(.moved):
         send(HTTPResponse(.unauthorized, "wrong user or password"), to: request)
       }
     }

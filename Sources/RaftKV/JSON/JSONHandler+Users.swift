@@ -208,6 +208,7 @@ extension RequestRefusal {
     switch refusal {
     case .wrong, .notNeeded:
       self.init(.wrongPassword, "there is no such user, it is off, or has another password")
+    case .moved(let error): self.init(.namespaceClosed, error.reasonOfClosure ?? error.text)
     case .busy: self.init(.busy, "too many logins are waiting; try again later")
     case .notReady, .unconfirmed:
       self.init(.notReady, "this node does not know the current users; try again later")

@@ -15,6 +15,8 @@ package struct NodeInfoFields: Sendable {
   package var isLeader = false
   /// The leader's address, if known.
   package var leaderAddress: String?
+  /// Whether the node knows that it can't serve data.
+  var isLoading = false
   /// The number of voters besides this node.
   package var otherVoters = 0
   /// The number of members.
@@ -224,8 +226,10 @@ extension NodeInfoFields {
   /// Returns the section in which a scheduled backup is a save, and the log is the append-only file. A node never rewrites
   /// its log, and stops if it can't write it.
   func persistence(_ details: Details, changes: UInt64) -> Lines {
-    [
-      ("loading", "0"), ("async_loading", "0"),
+    // Libraries ask again after this time.
+    let loading = isLoading ? [("loading", "1"), ("loading_eta_seconds", "1")] : [("loading", "0")]
+    return loading + [
+      ("async_loading", "0"),
       ("rdb_changes_since_last_save", "\(changes)"),
       ("rdb_bgsave_in_progress", details.savingSeconds == nil ? "0" : "1"),
       ("rdb_last_save_time", "\(details.savedAt)"),

@@ -16,6 +16,8 @@ final class PipelineResultHandler {
   var waitStart: UInt64 = 0
   /// Whether the client has ended its input.
   var isInputOver = false
+  /// Whether the next reply is a rejection that a write has overtaken.
+  private var isOvertaken = false
 
   init(_ state: RESPRequestDispatcher) {
     (self.state, pipeline) = (state, state.pipeline)
@@ -147,6 +149,7 @@ final class PipelineResultHandler {
         let reply = replies[next]
         tally.note(isWrite: work.isWrite)
         if !work.isWrite { tally.noteValues(in: reply, of: pipeline.calls[next + distance].info) }
+        if case .error = reply { noteLaterWrites(from: place, replies[next..<range.upperBound]) }
         if work.mayWait {
           guard let last = lastReply(to: pipeline.calls[next + distance], after: reply) else { break writing }
           write(result: last)
@@ -158,13 +161,16 @@ final class PipelineResultHandler {
         } else {
           write(result: reply)
         }
+        if work.isWrite, !reply.isAboutFreeze { state.progress.noteWrite() }
         next += 1
       case .transaction(let work, let details):
         guard next + work.callCount <= range.upperBound else { break writing }
         tally.note(isWrite: work.isWrite)
         if case .error(let text) = replies[next] {
+          noteLaterWrites(from: place, replies[next..<range.upperBound])
           discard(because: text)
         } else {
+          if work.isWrite { state.progress.noteWrite() }
           state.conclude(details, with: replies[next + 1..<next + work.callCount])
         }
         next += work.callCount
@@ -190,8 +196,26 @@ final class PipelineResultHandler {
   @inline(never)
   private func write(error text: String) {
     guard let reason = CommandError(text).reasonOfMove else { return state.writer.write(.error(text)) }
-    let style = TransientFailure.Circumstances(style: state.server.settings.cluster().outageReplies)
-    state.writer.write(.error(TransientFailure.notExecuted(reason).text(in: style) ?? text))
+    let failure: TransientFailure =
+      exchange(&isOvertaken, with: false) ? .unknown(reason) : .notExecuted(reason)
+    state.writer.write(.error(state.report(failure) ?? failure.text))
+  }
+
+  /// Looks for writes that have run behind the first rejection of a pipeline, such as in another namespace. go-redis sends a whole
+  /// pipeline again if its first reply is `LOADING` or `TRYAGAIN`.
+  ///
+  /// - Parameter replies: The replies from the slot at `place` on.
+  @inline(never)
+  private func noteLaterWrites(from place: Int, _ replies: ArraySlice<Reply>) {
+    isOvertaken = false
+    guard replies.first?.isAboutFreeze == true, !state.progress.hasWritten, state.progress.rejection == nil,
+      !state.session.isOfKeyValueStore
+    else { return }
+    var rest = replies
+    for work in pipeline.slots[place..<group.end].lazy.map(\.work) where work.callCount > 0 {
+      if work.isWrite, rest.first?.isAboutFreeze == false { isOvertaken = true }
+      rest = rest.dropFirst(work.callCount)
+    }
   }
 
   /// Answers a transaction that hasn't run. Libraries don't repeat one after EXECABORT.
@@ -219,6 +243,7 @@ final class PipelineResultHandler {
       {
         discard(because: text)
       } else {
+        if work.isWrite { state.progress.noteWrite() }
         state.conclude(details, with: replies[...])
       }
     case .changed: state.writer.write(.nullArray)
@@ -240,17 +265,21 @@ final class PipelineResultHandler {
     let isRepeated = isWaiting
     if keepsWaiting(after: error) { return tally.note(isWrite: group.work.isWrite) }
     waiting = nil
-    // Reads after the last write run again as queries. Reads between writes certainly had no effect.
+    // Reads after the last write run again as queries.
     if let last = places.last(where: { pipeline.slots[$0].work.isWrite }) {
       places = places.lowerBound..<last + 1
     }
-    let refusal = group.work.isWrite ? .notExecuted(error.reason) : error
+    let isUndone = group.work.callCount == 1 && ReturnedElements.isPop(pipeline.calls[pipeline.firstCall])
     var count = 0
     for place in places where !answerIfReady(at: place) {
       let work = pipeline.slots[place].work
       if work.callCount > 0 { tally.note(isWrite: work.isWrite) }
-      let failure = work.isWrite ? failure(ofWriteWith: error) : RequestFailure(refusal)
-      guard let text = state.errorText(for: failure, isBlocked: isRepeated) else { return }
+      // A read certainly had no effect. But if the first reply says so, go-redis repeats the writes behind it.
+      let isHarmless = !work.isWrite && state.progress.hasWritten
+      let failure = failure(with: isHarmless ? .notExecuted(error.reason) : error)
+      guard let text = state.errorText(for: failure, isBlocked: isRepeated, isUndone: isUndone) else {
+        return
+      }
       state.writer.write(.error(text))
       count += work.callCount
     }
@@ -298,10 +327,19 @@ final class PipelineResultHandler {
     return true
   }
 
-  /// Returns the error for a write, with the cause that only the shell knows.
-  private func failure(ofWriteWith error: ReplicaError) -> RequestFailure {
+  /// Returns the error for a request of the group, with the cause that the replica doesn't know.
+  private func failure(with error: ReplicaError) -> RequestFailure {
+    guard group.work.isWrite else { return RequestFailure(error) }
+    if !error.mayHaveRun, let rejection = state.progress.rejection { return .transient(rejection) }
     if error == .notExecuted(.dataFull) { return .final(state.dataFullText) }
     guard error == .notExecuted(.deadline), let wait = state.expiredWait else { return RequestFailure(error) }
     return .transient(.notExecuted(wait.explanation))
+  }
+}
+
+extension Reply {
+  /// Whether the command hasn't run, because its namespace is frozen.
+  @inline(__always) fileprivate var isAboutFreeze: Bool {
+    if case .error(let text) = self { CommandError(text).reasonOfMove != nil } else { false }
   }
 }

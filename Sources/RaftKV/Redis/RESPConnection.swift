@@ -90,6 +90,7 @@ package final class RESPConnection {
   package func received(_ bytes: Bytes, at now: UInt64) {
     guard !state.isClosing else { return }
     (hasNewInput, isInputLate) = (true, isInputLate || isUnderway)
+    state.progress.noteInput(bytes: bytes.count, at: now, isAtRest: isAtRest)
     reader.append(bytes, at: now)
   }
 
@@ -144,6 +145,18 @@ package final class RESPConnection {
   var isIdle: Bool {
     !isUnderway && pipeline.isEmpty && !hasOutput
   }
+  /// Whether all input is answered, and no request or transaction is incomplete.
+  private var isAtRest: Bool {
+    !isUnderway && pipeline.isEmpty && reader.isEmpty && !state.transaction.isOpen
+  }
+
+  /// Whether closing the connection now could make a library repeat a write, and the cluster's settings forbid that.
+  var mayRepeatWrite: Bool {
+    let isUnfinished = state.followsWrite && (!isAtRest || state.progress.mayContinue)
+    return (isUnfinished || isUnderway && group.work.isWrite)
+      && state.server.settings.cluster().outageReplies == .tryAgain
+  }
+
   /// Whether the shell should read more requests.
   ///
   /// - Parameter isBlocked: Whether the client isn't reading its answers. Counter-example to not reading either: a
@@ -210,7 +223,12 @@ package final class RESPConnection {
     }
     hasMore = false
     if let group = pipeline.nextGroup(isLate: isLate && !state.isDataFull) {
-      return begin(group)
+      let operation = begin(group)
+      guard group.work.isWrite, case .some = state.progress.rejection else { return operation }
+      // The client will send the whole pipeline again.
+      answer(.failure(.notExecuted(.busy)))
+      hasMore = true
+      return nil
     }
     underway = .watch
     return .watch(pipeline.keysToWatch)
@@ -333,6 +351,7 @@ package final class RESPConnection {
     sharedFrom start: Int? = nil, nanoseconds: UInt64 = 0
   ) {
     var tally = CompletedRequestCounts(outcome: RequestOutcomeMetricLabel(result), nanoseconds: nanoseconds)
+    state.progress.advance(to: answerTime)
     switch endOperation() {
     case nil: return
     case .slots?:
@@ -343,6 +362,7 @@ package final class RESPConnection {
       state.take(result, of: change)
     case .watch?, .namespaces?, .backup?, .access?: state.writer.write(.unreadable)
     }
+    state.progress.noteAnswers(count: tally.reads + tally.writes)
     statistics.count(tally)
     state.owned?.count(tally)
   }
@@ -409,10 +429,11 @@ extension RESPConnection {
     return true
   }
 
-  /// Closes the connection after the answers so far, without later requests and retries. If an operation is in progress, the
-  /// caller must call this again after its answer.
+  /// Closes the connection after the answers so far, without later requests and retries. If an operation is in progress, or
+  /// while ``mayRepeatWrite``, the caller must call this again after each answer.
   func dismiss(because reason: String) {
     if isWaiting, !isUnderway { replies.abandonWaiting(because: reason) }
+    guard !mayRepeatWrite else { return }
     if !isUnderway { pipeline.removeAll() }
     state.close()
   }

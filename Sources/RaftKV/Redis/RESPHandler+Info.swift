@@ -19,6 +19,7 @@ extension RESPHandler {
     facts.users = { [context] in context.access.knownUsers }
     facts.isLeader = status.role == .leader
     facts.leaderAddress = status.leaderAddress.map { port.address(of: $0, in: status) }
+    facts.isLoading = isOutOfService
     facts.members = status.members.count
     facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
     facts.clientsMax = replica.clientConnectionsMax
@@ -36,7 +37,7 @@ extension RESPHandler {
     facts.usage = { [self] in usage() }
     facts.details = { [self] in details(status) }
     facts.lifetimes = { [self] in clients.lifetimes.current(of: replica, count: $0) }
-    facts.topology = { [self] in clients.topology(status, for: port, at: connection.loop.milliseconds) }
+    facts.topology = { [self] in clients.topology(status, of: replica, for: port) }
     facts.channels = clients.channels
     facts.waitingClients = clients.waiting.count
     let table = clients.tracking.table

@@ -23,6 +23,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   private var eventTime: UInt64 = 0
   /// Whether the connection closes instead of running another command; see ``SiteSwitchDisconnector``.
   var isRetired = false
+  private(set) var beganInOutage = false
   private var isPumping = false
   private var transfer: RDBTransfer?
   private var waiter: BlockedClients.Waiter?
@@ -54,6 +55,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     state.session.login = login ?? access.login(of: connection)
     state.slots = self
+    beganInOutage = outage.isOn
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
     clients.attach(to: replica)
@@ -137,7 +139,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
           sendMessages()
           return end(telling: [], .permissions)
         }
-        guard message.channel.name == LastKnownLeader.channel else { return }
+        guard message.channel.name == NamedMaster.channel else { return }
       }
       if let event, !userPermissions.maySee(event) { return }
     }
@@ -158,9 +160,9 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
   /// Whether the client is subscribed to channels, or blocked until a key changes.
   var awaitsChanges: Bool { state.subscriptions.count > 0 || waiter != nil }
 
-  /// Closes the connection of a client that awaits changes.
+  /// Closes the connection of a client that awaits changes, once its writes are answered.
   func dismiss(because reason: String) {
-    guard waiter != nil else { return end(telling: [], .unavailable) }
+    guard waiter != nil || client.mayRepeatWrite else { return end(telling: [], .unavailable) }
     // If its command is in progress and finds nothing, it must not wait again.
     isDismissed = true
     client.dismiss(because: reason)
@@ -331,7 +333,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
 
   /// Tells the connection what it needs to know about the node to check requests.
   private func updateConditions() {
-    (state.isDataFull, state.isCutOff) = (limiter.staysFull, outage.isOn)
+    state.isDataFull = limiter.staysFull
     if state.isDataFull {
       (state.dataFullText, state.sparedNamespaces) = (limiter.errorText, limiter.sparedNamespaces)
     }

@@ -26,6 +26,9 @@ final class RESPRequestBuffer {
     parser = RESPParser(wordBytesMax: options.valueBytesMax)
   }
 
+  /// Whether it has no request, nor a part of one.
+  var isEmpty: Bool { isDrained && !parser.isInRequest }
+
   /// The memory use of the bytes that aren't parsed yet.
   var unparsedBytes: Int { parser.heldBytes }
 

@@ -16,6 +16,7 @@ final class RESPRequestDispatcher {
   /// The server of the user's namespace; nil unless the user is an owner.
   var owned: OwnedServer?
   let pipeline: RESPPipeline
+  var progress = PipelineProgress()
   var writer = RESPWriter()
   var session = RESPSession() {
     didSet {
@@ -46,8 +47,6 @@ final class RESPRequestDispatcher {
   var sparedNamespaces: NamespaceSettingsCache?
   /// The reason for which the latest write that has failed had waited until its deadline.
   var expiredWait: AdmissionWaitReason?
-  /// Whether the node is in a ``LeaderOutageMonitor``.
-  var isCutOff = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
   /// The reason for that, unless the client has asked for it.
@@ -256,10 +255,10 @@ final class RESPRequestDispatcher {
       pipeline.unwatch()
       respond(.ok)
     case .reset: reset()
-    // Counter-example to accepting it and closing later: libraries subscribe again and again, and report nothing.
-    case .subscribing where isCutOff && !info.name.hasSuffix("unsubscribe"):
-      if let text = errorText(for: .transient(.notExecuted(LeaderOutageMonitor.reason))) { refuse(text) }
-      close(because: .unavailable)
+    // Health checks go by this reply.
+    case .ping where slots?.isOutOfService == true:
+      let failure = TransientFailure.notExecuted("this node can't serve data now; see raftnode status")
+      if let text = errorText(for: .transient(failure)) { respond(.error(text)) }
     case .subscribing:
       writer.chunkBytes = .max
       subscriptions.change(request, info.name, &writer)

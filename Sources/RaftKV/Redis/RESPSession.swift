@@ -30,6 +30,10 @@ struct RESPSession: Hashable, Sendable {
   /// Whether the client is a `KeyValueStore`.
   var isOfKeyValueStore: Bool { name.elementsEqual(KeyValueStore.clientName.utf8) }
 
+  /// Whether the library is known to send only the unanswered commands again after a reconnect. It shares one connection among all
+  /// callers, so an error after an earlier write would reach some caller in every restart.
+  var resendsOnlyUnanswered: Bool { ["ioredis", "Lettuce"].contains { library.starts(with: $0.utf8) } }
+
   /// The memory use of these settings in bytes.
   var bytes: Int {
     namespace.count + name.count + library.count + libraryVersion.count + 2 * TrackingOptions.prefixMax

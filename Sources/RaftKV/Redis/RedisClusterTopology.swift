@@ -29,6 +29,8 @@ struct RedisClusterTopology: Sendable {
     let port: UInt16
     let isReachable: Bool
     var isStandby = false
+    /// Whether it belongs to the site of the node that answers.
+    var isAtOwnSite = true
 
     /// Returns nil if the address has no host and port.
     init?(_ id: NodeID, at address: String, isReachable: Bool = true) {
@@ -40,7 +42,7 @@ struct RedisClusterTopology: Sendable {
     init?(_ member: NodeStatus.MemberStatus, at address: String, in status: NodeStatus) {
       let isReachable = (member.isReachable || member.id == status.id) && member.isWithdrawn != true
       self.init(member.id, at: address, isReachable: isReachable)
-      isStandby = status.isStandby(member)
+      (isStandby, isAtOwnSite) = (status.isStandby(member), member.site == status.ownSite)
     }
   }
 
@@ -67,8 +69,9 @@ struct RedisClusterTopology: Sendable {
   /// The index of the last applied entry.
   var offset: UInt64 = 0
 
-  /// The members as sentinels.
-  var sentinels: [Node] { sentinelPorts ?? nodes }
+  /// The members of the node's own site, as sentinels. Counter-example to listing other sites: go-redis never forgets a sentinel. After
+  /// a split, it asks a node of the new cluster for the master, and stays there.
+  var sentinels: [Node] { (sentinelPorts ?? nodes).filter(\.isAtOwnSite) }
   /// The members of the active site besides the master. Clients that read from replicas would otherwise wait for a standby.
   var followers: [Node] { nodes.filter { $0.id != master?.id && !$0.isStandby } }
   /// The followers that call themselves replicas. Counter-example to listing others: Predis asks each of them for its
@@ -94,57 +97,5 @@ extension RedisClusterTopology {
     isMember = !status.mayBeReplaced && status.members.contains { $0.id == status.id }
     quorum = status.members.count { $0.isVoter } / 2 + 1
     (epoch, offset) = (status.term.rawValue, status.appliedIndex.rawValue)
-  }
-}
-
-/// The leader that a node names to clients, even while it knows none.
-struct LastKnownLeader: Sendable {
-  /// The channel on which sentinels announce a new master.
-  static let channel = Bytes("+switch-master".utf8)
-  /// The time for which a node names a lost leader, in milliseconds. That bridges an election.
-  ///
-  /// Counter-example to no limit: a leader is cut off from the other nodes. It names itself for ever, and the
-  /// clients that ask it first never find the new leader.
-  static let graceMilliseconds: UInt64 = 3_000
-
-  private var latest: String?
-  /// The address under which clients know that leader.
-  private var announced: String?
-  private var lostAt: UInt64?
-
-  /// Returns the address of the latest leader, unless it was lost long ago.
-  func leader(at now: UInt64) -> String? {
-    lostAt.map { now < $0 + Self.graceMilliseconds } ?? true ? latest : nil
-  }
-
-  /// Notes the current leader, or that there is none. If it's a new one, returns the message for ``channel``.
-  mutating func note(
-    _ leader: String?, announcedAs address: String? = nil, at now: UInt64, masterName: String
-  ) -> String? {
-    guard let leader else {
-      lostAt = lostAt ?? now
-      return nil
-    }
-    let address = address ?? leader
-    let former = exchange(&announced, with: address)
-    latest = leader
-    lostAt = nil
-    guard address != former, let new = try? Endpoint(address), let old = try? Endpoint(former ?? address)
-    else {
-      return nil
-    }
-    return "\(masterName) \(old.host) \(old.port) \(new.host) \(new.port)"
-  }
-}
-
-extension NodeStatus {
-  /// The status of a standby's node as if its site were the whole cluster. The first node that serves stands for the leader.
-  var asOwnSite: NodeStatus {
-    var status = self
-    (status.activeSite, status.members) = (ownSite, members.filter { $0.site == ownSite })
-    for position in status.members.indices { status.members[position].isVoter = true }
-    status.leaderAddress = status.members.filter { $0.isReachable && $0.isWithdrawn != true }.map(\.address)
-      .min()
-    return status
   }
 }

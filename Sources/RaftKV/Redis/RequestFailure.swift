@@ -29,18 +29,28 @@ enum RequestFailure {
 
 extension RESPRequestDispatcher {
   /// Returns the error for a failure. If the client must get none, it hangs up, and returns nil.
-  func errorText(for failure: RequestFailure, isBlocked: Bool = false) -> String? {
+  func errorText(for failure: RequestFailure, isBlocked: Bool = false, isUndone: Bool = false) -> String? {
     switch failure {
     case .final(let text): return text
     case .transient(let failure):
-      let circumstances = TransientFailure.Circumstances(
-        style: server.settings.cluster().outageReplies, isStopping: server.settings.isStopping(),
-        isBlocked: isBlocked, understandsErrors: session.isOfKeyValueStore)
-      let text = failure.text(in: circumstances)
+      let text = report(failure, isBlocked: isBlocked, isUndone: isUndone)
       if text == nil { hangUp() }
       return text
     }
   }
+
+  /// Notes a failure in the pipeline's progress, and returns its error; nil if the connection should close instead.
+  func report(_ failure: TransientFailure, isBlocked: Bool = false, isUndone: Bool = false) -> String? {
+    let circumstances = TransientFailure.Circumstances(
+      style: server.settings.cluster().outageReplies, isStopping: server.settings.isStopping(),
+      isBlocked: isBlocked, understandsErrors: session.isOfKeyValueStore, followsWrite: followsWrite,
+      isUndone: isUndone)
+    if !circumstances.understandsErrors { progress.note(failure) }
+    return failure.text(in: circumstances)
+  }
+
+  /// Whether the client may repeat a write that has been answered, if a later request of its pipeline fails.
+  var followsWrite: Bool { progress.hasWritten && !session.resendsOnlyUnanswered }
 
   /// Answers the first unanswered request with a failure, or hangs up.
   func write(_ failure: RequestFailure) {

@@ -39,14 +39,19 @@ final class ReturnedElements {
     }
   }
 
+  /// Returns whether the node gives back what a call takes.
+  static func isPop(_ call: KeyValueCall) -> Bool {
+    switch call.info?.name ?? "" {
+    case "blpop", "brpop", "blmpop", "bzpopmin", "bzpopmax", "bzmpop": true
+    default: false
+    }
+  }
+
   /// Leaves out the pops of transactions, whose other commands may have recorded that the element is taken.
   private static func placesOfPops(in calls: [KeyValueCall]) -> [Int] {
     var (places, place) = ([Int](), 0)
     while place < calls.count {
-      switch calls[place].info?.name ?? "" {
-      case "blpop", "brpop", "blmpop", "bzpopmin", "bzpopmax", "bzmpop": places.append(place)
-      default: place += calls[place].transactionCount ?? 0
-      }
+      if isPop(calls[place]) { places.append(place) } else { place += calls[place].transactionCount ?? 0 }
       place += 1
     }
     return places

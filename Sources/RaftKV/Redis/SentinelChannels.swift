@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The channels on which Sentinel clients expect news. A node speaks only on ``LastKnownLeader/channel``.
+/// The channels on which Sentinel clients expect news. A node speaks only on ``NamedMaster/channel``.
 enum SentinelChannels {
   /// The channels, and the patterns by which libraries subscribe to them.
   private static let names = set(
@@ -18,6 +18,6 @@ enum SentinelChannels {
   static func admit(_ name: Bytes, isPattern: Bool, with userPermissions: UserPermissions) -> Bool {
     var meter = WorkMeter.forPermissions
     return (isPattern ? patterns : names).contains(name)
-      && (try? userPermissions.checkChannel(LastKnownLeader.channel, isPattern: false, &meter)) != nil
+      && (try? userPermissions.checkChannel(NamedMaster.channel, isPattern: false, &meter)) != nil
   }
 }

@@ -134,7 +134,7 @@ final class SentinelPortHandler: BaseClientHandler, @unchecked Sendable {
 
   private func facts() -> NodeInfoFields {
     let (status, now) = (replica.currentStatus, connection.loop.milliseconds)
-    var topology = clients.topology(status, for: port, at: now)
+    var topology = clients.topology(status, of: replica, for: port)
     topology.sentinelPorts = status.members.compactMap { member in
       member.sentinelAddress.flatMap { RedisClusterTopology.Node(member, at: $0, in: status) }
     }

@@ -42,7 +42,7 @@ struct SentinelPortSession {
 
   /// Writes the news of a new master, once for each subscription that matches.
   mutating func announce(_ text: Bytes) {
-    let message = ChannelMessage(text, on: PubSubChannelName(LastKnownLeader.channel))
+    let message = ChannelMessage(text, on: PubSubChannelName(NamedMaster.channel))
     var meter = WorkMeter()
     for (_, pattern) in subscriptions.registry.receivers(of: message.channel, &meter) {
       writer.write(push: message.parts(for: pattern))

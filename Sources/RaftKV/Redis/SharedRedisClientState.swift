@@ -29,10 +29,11 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   var announcesOwnSite = false
   /// The backups as last seen. They stand in while a long command holds the state machine.
   private(set) var backups: BackupState?
-  private var leaders: [AnnouncedPort: LastKnownLeader] = [:]
+  private var master = NamedMaster()
   /// The clients of the sentinel port. They share nothing with the others.
   var sentinelClients: [UInt64: SentinelPortHandler] = [:]
   private var isWatchingLeader = false
+  private var isPollingMaster = false
   private let siteSwitch = SiteSwitchDisconnector()
   private var deliveries: PubSubDeliveryHistory?
   /// The edition of the users that ``servers`` and the connections were last compared with.
@@ -107,7 +108,9 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   var wantsMessages: Bool { true }
 
   func dismissClients(because reason: String) {
-    for handler in all where handler.awaitsChanges { handler.dismiss(because: reason) }
+    for handler in all where handler.awaitsChanges && !handler.sitsOutOutage {
+      handler.dismiss(because: reason)
+    }
     tracking.dismissClients(because: reason)
     for handler in sentinelClients.values { handler.dismiss() }
   }
@@ -210,23 +213,46 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   func watchLeader(of replica: KeyValueReplica) {
     guard !isWatchingLeader else { return }
     isWatchingLeader = true
-    noteLeader(replica.currentStatus.leaderAddress, of: replica)
+    noteLeader(of: replica)
     replica.observeEvents { [weak self, weak replica] event in
-      guard let self, let replica, case .leaderChanged(let address, _) = event else { return }
-      replica.loop.async { self.noteLeader(address, of: replica) }
+      guard let self, let replica, case .leaderChanged = event else { return }
+      replica.loop.async { self.noteLeader(of: replica) }
     }
   }
 
-  private func noteLeader(_ address: String?, of replica: KeyValueReplica) {
-    let (status, now) = (replica.currentStatus, replica.loop.milliseconds)
-    let address = announcesOwnSite && status.isAtStandby ? status.asOwnSite.leaderAddress : address
-    for port in AnnouncedPort.allCases {
-      let announced = address.map { port.address(of: $0, in: status) }
-      let news = leaders[port, default: LastKnownLeader()]
-        .note(address, announcedAs: announced, at: now, masterName: masterName)
-      if let news { announce(Bytes(news.utf8), to: port) }
+  private func noteLeader(of replica: KeyValueReplica) {
+    let status = replica.currentStatus
+    updateMaster(by: status, of: replica)
+    // This follows the announcement.
+    replica.loop.async { [self] in siteSwitch.noteLeader(in: status, of: self, on: replica) }
+  }
+
+  /// Chooses the master, and announces a change. Returns the status as clients see it.
+  @discardableResult
+  private func updateMaster(by status: NodeStatus, of replica: KeyValueReplica) -> NodeStatus {
+    let (isLocal, isCutOff) = (announcesOwnSite && status.isAtStandby, replica.isCutOff)
+    // The other nodes of the site may still reach this one, and must not send clients here.
+    if isLocal, isCutOff { replica.reportLossOfLeader(for: 3 * Self.pollMilliseconds) }
+    let status = isLocal ? status.asOwnSite : status
+    let now = replica.loop.milliseconds
+    for (port, text) in master.update(to: status, isCutOff: isCutOff, at: now, masterName: masterName) {
+      // The caller may be in the middle of a subscriber's request.
+      replica.loop.async { [self] in announce(Bytes(text.utf8), to: port) }
     }
-    siteSwitch.noteLeader(in: status, of: self, on: replica)
+    if isLocal || master.address == nil { pollMaster(of: replica) }
+    return status
+  }
+
+  private static var pollMilliseconds: UInt64 { 500 }
+
+  /// Looks again soon, because the master can change without an election.
+  private func pollMaster(of replica: KeyValueReplica) {
+    guard !replica.isStopping, !exchange(&isPollingMaster, with: true) else { return }
+    replica.loop.schedule(after: Self.pollMilliseconds) { [weak self, weak replica] in
+      guard let self, let replica else { return }
+      isPollingMaster = false
+      updateMaster(by: replica.currentStatus, of: replica)
+    }
   }
 
   /// Tells the subscribers that use one kind of port of a new master.
@@ -235,15 +261,16 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
     guard settings.cluster().redisMode.hasSentinels else { return }
     var round = MessageBatch(port: port)
     for registry in registries {
-      deliver(text, on: PubSubChannelName(LastKnownLeader.channel), in: registry, about: nil, &round)
+      deliver(text, on: PubSubChannelName(NamedMaster.channel), in: registry, about: nil, &round)
     }
     finish(round)
   }
 
-  func topology(_ status: NodeStatus, for port: AnnouncedPort, at now: UInt64) -> RedisClusterTopology {
-    let status = announcesOwnSite && status.isAtStandby ? status.asOwnSite : status
-    let leader = status.mayBeReplaced ? nil : status.leaderAddress ?? leaders[port]?.leader(at: now)
-    var topology = RedisClusterTopology(status, leader: leader, masterName: masterName, port: port)
+  func topology(_ status: NodeStatus, of replica: KeyValueReplica, for port: AnnouncedPort)
+    -> RedisClusterTopology
+  {
+    let status = updateMaster(by: status, of: replica)
+    var topology = RedisClusterTopology(status, leader: master.address, masterName: masterName, port: port)
     topology.mode = settings.cluster().redisMode
     return topology
   }

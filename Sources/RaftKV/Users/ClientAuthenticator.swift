@@ -30,6 +30,8 @@ package enum LoginRefusal: Error, Hashable, Sendable {
   case notReady
   /// The login is wrong by the users that the node knows, and the node can't learn whether they are current.
   case unconfirmed
+  /// The password is right, but the user has moved to another cluster in a split.
+  case moved(CommandError)
 
   /// Whether the client may have guessed, so that the operator must hear of it.
   var isFailedAttempt: Bool { self == .wrong || self == .unconfirmed }
@@ -41,6 +43,7 @@ package enum LoginRefusal: Error, Hashable, Sendable {
     case .notNeeded:
       "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
         + "configuration is correct?"
+    case .moved(let error): error.text
     case .busy: Self.tooManyLogins.text
     case .notReady, .unconfirmed: Self.unknownUsers.text
     }
@@ -53,7 +56,7 @@ package enum LoginRefusal: Error, Hashable, Sendable {
   /// The problem, if the same login may succeed later.
   var transient: TransientFailure? {
     switch self {
-    case .wrong, .notNeeded: nil
+    case .wrong, .notNeeded, .moved: nil
     case .busy: Self.tooManyLogins
     case .notReady, .unconfirmed: Self.unknownUsers
     }
@@ -324,13 +327,18 @@ final class ClientAuthenticator: @unchecked Sendable {
     }
   }
 
-  /// Rejects an unknown user after as long as a wrong password takes, so that the time doesn't reveal names.
+  /// Rejects an unknown user after as long as a wrong password takes, so that the time doesn't reveal names. Only a client
+  /// with the password learns that a user has moved.
   private func refuseUnknown(
     _ credentials: Credentials, from client: StreamConnection, as refusal: LoginRefusal,
     _ handler: @escaping (Result<Login, LoginRefusal>) -> Void
   ) {
-    check(credentials, of: nil, from: client) { [self] isRight in
-      if isRight == nil { handler(.failure(.busy)) } else { refuse(as: refusal, handler) }
+    let isGone = source?.users()?[credentials.user] == nil
+    let moved = isGone ? summary?.claims.movedUser(named: credentials.user) : nil
+    check(credentials, of: moved?.user, from: client) { [self] isRight in
+      guard let isRight else { return handler(.failure(.busy)) }
+      guard let moved, isRight || moved.user.hasNoPassword else { return refuse(as: refusal, handler) }
+      handler(.failure(.moved(moved.refusal)))
     }
   }
 

@@ -3,8 +3,8 @@ import RaftServer
 
 /// A problem that means "try later, or at another node". This type alone decides how a Redis client learns of one.
 ///
-/// Counter-example to always replying `TRYAGAIN`: a Redis that stops closes its connections, and every library reconnects. An
-/// error that a library doesn't know is final for it, so Celery's workers exit during a rolling restart.
+/// Libraries retry after `LOADING` or a closed connection, and give up after any other error. But many of them send the whole pipeline
+/// again, so a client gets `UNKNOWN` or `TRYAGAIN` wherever that would repeat a write.
 package struct TransientFailure: Hashable, Sendable {
   /// What the reply depends on, besides the problem.
   struct Circumstances {
@@ -14,6 +14,10 @@ package struct TransientFailure: Hashable, Sendable {
     var isBlocked = false
     /// Whether the client is known to retry after `TRYAGAIN`. A closed connection would leave it in doubt about its write.
     var understandsErrors = false
+    /// Whether a retry would also repeat an earlier write of the pipeline.
+    var followsWrite = false
+    /// Whether the node undoes the command if it runs after all.
+    var isUndone = false
   }
 
   let explanation: String
@@ -23,18 +27,17 @@ package struct TransientFailure: Hashable, Sendable {
   static func notExecuted(_ explanation: String) -> Self { Self(explanation: explanation, mayHaveRun: false) }
   static func unknown(_ explanation: String) -> Self { Self(explanation: explanation, mayHaveRun: true) }
 
-  /// The error by default. `TRYAGAIN` guarantees that nothing was done.
+  /// The error that makes no library repeat a pipeline that has begun. `TRYAGAIN` guarantees that nothing was done.
   var text: String { "\(mayHaveRun ? "UNKNOWN outcome unknown" : "TRYAGAIN not executed"): \(explanation)" }
 
   /// Returns the error for the client, or nil if its connection must close without one.
   func text(in circumstances: Circumstances) -> String? {
     guard !circumstances.understandsErrors else { return text }
-    guard !isOfStop, !circumstances.isStopping, !circumstances.isBlocked else { return nil }
-    switch circumstances.style {
-    case .tryAgain: return text
+    let isUnsafe = circumstances.followsWrite || mayHaveRun && !circumstances.isUndone
+    if isUnsafe, circumstances.style == .tryAgain { return text }
     // Redis has no error for an unknown outcome.
-    case .loading: return mayHaveRun ? nil : "LOADING not executed: \(explanation)"
-    }
+    guard !mayHaveRun, !isOfStop, !circumstances.isStopping, !circumstances.isBlocked else { return nil }
+    return "LOADING not executed: \(explanation)"
   }
 }
 

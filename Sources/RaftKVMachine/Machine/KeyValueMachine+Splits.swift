@@ -63,7 +63,7 @@ extension KeyValueMachine {
   mutating func prune() {
     var claims = keyspace.claims
     guard let cursor = claims.cursor else { return }
-    if cursor.isEmpty { removeUsersAndSettings(movedIn: claims) }
+    if cursor.isEmpty { removeUsersAndSettings(movedIn: &claims) }
     claims.cursor = NamespacePruner(claims: claims).advance(from: cursor, in: &keyspace)
     let resumes = claims.holdsBackups ? claims.resumesBackups : !backups.isPaused
     if claims.cursor == nil { (claims.holdsBackups, claims.resumesBackups) = (false, false) }
@@ -75,7 +75,7 @@ extension KeyValueMachine {
     if resumes { _ = change(backups: .now) }
   }
 
-  private mutating func removeUsersAndSettings(movedIn claims: NamespaceClaims) {
+  private mutating func removeUsersAndSettings(movedIn claims: inout NamespaceClaims) {
     func isMoved(_ name: Bytes) -> Bool { claims[name]?.state == .moved }
     let confined = users.all.filter { claims.confines($0) { $0.state == .moved } }
     // This fails only if one of them is the last administrator, who must then stay.
@@ -83,6 +83,10 @@ extension KeyValueMachine {
       try? remove(users: confined.filter { users[$0.name]?.userPermissions.isAdministrator != true })
     }
     users.reopen(in: &keyspace.backend) { claims[$0]?.state == .moved }
+    // A cluster that has split off must keep nothing of the other teams.
+    if keyspace.rules.remembersMovedUsers, claims.latestStep?.phase != .taken {
+      claims.remember(moved: confined.filter { users[$0.name] == nil })
+    }
     recordOwnedNamespaces()
     let names = keyspace.namespaces.records.filter { !$0.settings.isEmpty && isMoved($0.name) }.map(\.name)
     let changes = names.flatMap { name in

@@ -101,9 +101,9 @@ package enum AdvertisedRedisMode: Int, CaseIterable, Sendable {
   case cluster = 3
 }
 
-/// The way in which nodes tell Redis clients of a problem that will pass.
+/// The way in which nodes tell a Redis client of an outage if its retry could repeat a write.
 package enum OutageReplyStyle: Int, CaseIterable, Sendable {
-  /// With the errors `TRYAGAIN` and `UNKNOWN`.
+  /// With the errors `TRYAGAIN` and `UNKNOWN`, which libraries pass on to the application.
   case tryAgain = 0
   /// As an absent Redis does: with the error `LOADING`, or by closing the connection.
   case loading = 1

@@ -211,6 +211,8 @@ struct Rules: Hashable, Sendable {
   var limitsDefault: Bool { logLevel >= 12 }
   /// Whether the scripts of a namespace's owners count toward its size, and have to fit into its room.
   var countsScripts: Bool { level >= 12 }
+  /// Whether the ``NamespaceClaims`` keep the users that a split has taken away.
+  var remembersMovedUsers: Bool { level >= 12 }
   /// Whether limits have their ``ReservedRoom``, and a raise beyond the capacity is refused. Reads follow the log in this, as in
   /// ``storesTrees``.
   var reservesRoom: Bool { logLevel >= FeatureLevel.ofReservedRoom }

@@ -88,7 +88,7 @@ extension OverloadSimulation {
   /// Checks that a request which has waited in vain learns what for.
   private func requireReasons(of clients: [LoadClient]) {
     if let error = clients.flatMap(\.errors).first(where: {
-      $0 == "TRYAGAIN not executed: the deadline passed"
+      $0.hasSuffix(" not executed: the deadline passed")
     }) {
       fail("an error names no reason: \(error)")
     }

@@ -189,7 +189,7 @@ private final class Client {
   }
 
   private func judge(_ answer: String, _ operation: inout Operation) {
-    if answer.hasPrefix("-TRYAGAIN") || answer.hasPrefix("-EXECABORT") {
+    if ["-LOADING", "-TRYAGAIN", "-EXECABORT"].contains(where: answer.hasPrefix) {
       operation.ending = .notExecuted
     } else if !answer.hasPrefix("-") {
       operation.ending = .acknowledged(at: monotonicNanoseconds())

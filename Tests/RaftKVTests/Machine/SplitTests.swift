@@ -156,6 +156,10 @@ struct SplitTests {
       #expect(!log.holds("\(team)-secret") && !log.holds("\(team)-field") && log.record(team) == nil)
     }
     #expect(log.userNames == (own + ["both", "default"]).sorted())
+    let moved = ["2", "3", "billing", "both"].filter {
+      twin.machine.keyspace.claims.movedUser(named: Bytes($0.utf8)) != nil
+    }
+    #expect(moved == (isChild ? [] : foreign))
     for team in own {
       #expect(log.run(["FCALL", "who", "0"], as: team) == .bulk("\(team)-secret"))
       #expect(

@@ -125,7 +125,7 @@ struct RESPConnectionTests {
     var client = Client()
     #expect(client.send("ACL SETUSER guest on nopass ~* +get\nAUTH guest x\n") == "+OK|+OK|")
     for (knowsUsers, request, code) in [
-      (false, "SET a 1", "-TRYAGAIN"), (false, "CLIENT LIST", "-NOPERM"), (true, "SET a 1", "-NOPERM"),
+      (false, "SET a 1", "-LOADING"), (false, "CLIENT LIST", "-NOPERM"), (true, "SET a 1", "-NOPERM"),
       (true, "GET a", "$-1"),
     ] {
       client.knowsUsers = knowsUsers

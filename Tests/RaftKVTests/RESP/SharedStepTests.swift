@@ -143,15 +143,13 @@ struct SharedStepTests {
     stage.send([0: ["SUBSCRIBE news"]])
     #expect(stage.replies(to: 0, isOpen: false) == "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
     stage.send([1: ["SET a 1", "PING"], 2: ["GET a"], 3: ["BLPOP q 0"]])
-    let error = "-TRYAGAIN not executed: no leader was found\r\n"
+    let error = "-LOADING not executed: no leader was found\r\n"
     #expect([1, 2].map { stage.replies(to: $0, isOpen: false) } == [error, error])
     #expect(stage.replies(to: 3, isOpen: false) == error)
-    stage.send([5: ["SUBSCRIBE news"]])
-    #expect(
-      stage.replies(to: 5, isOpen: false) == "-TRYAGAIN not executed: \(LeaderOutageMonitor.reason)\r\n")
-    #expect(stage.ask(4, "PING") == "+PONG\r\n")
+    #expect(stage.ask(5, "SUBSCRIBE news") == "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
+    #expect(stage.ask(4, "PING").hasPrefix("-LOADING"))
     // The login may be right by now, but the operator still hears of it.
-    #expect(stage.ask(4, "AUTH stranger guess").hasPrefix("-TRYAGAIN"))
+    #expect(stage.ask(4, "AUTH stranger guess").hasPrefix("-LOADING"))
     #expect(stage.ask(4, "ACL LOG").contains("stranger"))
     stage.replica.loop.run {
       let access = ClientAuthenticator()

@@ -93,15 +93,56 @@ struct TopologyTests {
     #expect(ask("KEYSLOT {}{123456789}") != ":12739")
   }
 
+  /// The status of the member `own`. The members `a:1` and `b:2` vote, and `c:3` and `d:4` are the standby `west`.
+  private func status(of own: UInt64, leader: String?) -> NodeStatus {
+    var status = NodeStatus()
+    (status.id, status.leaderAddress, status.activeSite) = (NodeID(own), leader, "east")
+    status.members = ["a:1", "b:2", "c:3", "d:4"].enumerated().map { place, address in
+      var member = NodeStatus.MemberStatus()
+      (member.id, member.address, member.site) = (
+        NodeID(UInt64(place + 1)), address, place < 2 ? "east" : "west"
+      )
+      (member.isVoter, member.isReachable) = (place < 2, true)
+      return member
+    }
+    return status
+  }
+
+  /// Returns the named master, and the announcement if there is one.
+  private func follow(
+    _ master: inout NamedMaster, _ status: NodeStatus, at now: UInt64 = 10, isCutOff: Bool = false
+  ) -> String {
+    let news = master.update(to: status, isCutOff: isCutOff, at: now, masterName: "m")
+    return ([master.address ?? "none"] + news.filter { $0.port == .main }.map(\.text)).joined(separator: ", ")
+  }
+
   @Test("a lost leader is named only for a while, and each new one is announced once")
   func memory() {
-    var memory = LastKnownLeader()
-    let messages = ["a:1", "a:1", nil, "a:1", nil, "b:2", nil].map {
-      memory.note($0, at: 10, masterName: "m")
-    }
-    #expect(messages == ["m a 1 a 1", nil, nil, nil, nil, "m a 1 b 2", nil])
-    #expect(memory.note(nil, at: 2_000, masterName: "m") == nil)
-    #expect(memory.leader(at: 3_009) == "b:2" && memory.leader(at: 3_010) == nil)
+    var master = NamedMaster()
+    let steps = ["a:1", "a:1", nil, "a:1", nil, "b:2", nil].map { follow(&master, status(of: 1, leader: $0)) }
+    #expect(steps == ["a:1, m a 1 a 1", "a:1", "a:1", "a:1", "a:1", "b:2, m a 1 b 2", "b:2"])
+    #expect([3_009, 3_010].map { follow(&master, status(of: 1, leader: nil), at: $0) } == ["b:2", "none"])
+    #expect(follow(&master, status(of: 3, leader: "a:1"), isCutOff: true) == "none")
+    #expect(follow(&master, status(of: 3, leader: "a:1")) == "a:1, m b 2 a 1")
+  }
+
+  @Test("within its own site, a node names and announces the first one that serves")
+  func ownSite() {
+    var (master, status) = (NamedMaster(), status(of: 4, leader: "a:1"))
+    #expect(follow(&master, status.asOwnSite) == "c:3, m c 3 c 3")
+    status.members[2].isReachable = false
+    #expect(follow(&master, status.asOwnSite) == "d:4, m c 3 d 4")
+    status.members[2].isReachable = true
+    status.members[2].problems = [Problem(.knowsNoLeader, at: "c:3", "")]
+    #expect(follow(&master, status.asOwnSite) == "d:4")
+    #expect(follow(&master, status.asOwnSite, isCutOff: true) == "none")
+  }
+
+  @Test("a node lists only the sentinels of its own site", arguments: zip([1, 3] as [UInt64], ["b", "d"]))
+  func sentinelsOfSite(own: UInt64, other: String) {
+    let topology = RedisClusterTopology(status(of: own, leader: "a:1"), leader: "a:1", masterName: "m")
+    let list = text(SentinelCommand(topology: topology).reply(to: words("SENTINEL SENTINELS m")))
+    #expect(list.hasPrefix("*1 ") && list.contains(" ip \(other) "))
   }
 
   private func user(_ rules: String) throws -> User {

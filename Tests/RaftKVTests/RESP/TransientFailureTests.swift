@@ -38,12 +38,21 @@ struct TransientFailureTests {
     #expect(result == ("+PONG\r\n", true))
   }
 
-  @Test("the setting chooses the error for a command that hasn't run", arguments: requests)
-  func notExecuted(_ request: String) {
-    for (style, code) in [(OutageReplyStyle.tryAgain, "TRYAGAIN"), (.loading, "LOADING")] {
-      let result = fail("\(request)\n", with: .notExecuted(.noLeader), style)
-      #expect(result == ("-\(code) not executed: no leader was found\r\n", false))
+  @Test("a command that hasn't run gets LOADING", arguments: requests, OutageReplyStyle.allCases)
+  func notExecuted(_ request: String, _ style: OutageReplyStyle) {
+    let result = fail("\(request)\n", with: .notExecuted(.noLeader), style)
+    #expect(result == ("-LOADING not executed: no leader was found\r\n", false))
+  }
+
+  @Test(
+    "by default, a write in doubt gets UNKNOWN, unless the node would undo it",
+    arguments: [ReplicaError.Reason.deadline, .stopping])
+  func unknown(_ reason: ReplicaError.Reason) {
+    for request in ["INCR a", "BLMOVE q p LEFT LEFT 0", "BRPOP q 0\nINCR a"] {
+      let (text, isClosed) = fail("\(request)\n", with: .unknown(reason), .tryAgain)
+      #expect(text.hasPrefix("-UNKNOWN ") && !isClosed, "\(request)")
     }
+    #expect(fail("BRPOP q 0\n", with: .unknown(reason), .tryAgain) == ("", true))
   }
 
   @Test("with the setting, an unknown outcome closes the connection, and a final error stays")

@@ -93,7 +93,10 @@ final class TrackingClients: ChangeFeedSubscriber, @unchecked Sendable {
   func dismissClients(because reason: String) {
     for handler in clients?.all ?? [] where handler.tracking.isOn {
       if let redirect = handler.tracking.redirect { clients?[redirect]?.end(telling: [], .unavailable) }
-      handler.end(telling: [], .unavailable)
+      handler.dismiss(because: reason)
+      // A client that awaits the outcome of a write must not use its cache meanwhile.
+      if handler.client.state.session.version == 3 { push([.bulk("invalidate"), .null], to: handler) }
     }
+    send()
   }
 }
