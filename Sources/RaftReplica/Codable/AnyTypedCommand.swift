@@ -14,6 +14,9 @@ public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, Cust
 
   package var nameForOperators: String { type(of: value).name }
 
+  // Inlined into the conformances, these two get their own type from the caller instead of looking it up.
+
+  @inline(__always)
   public func encode(to encoder: any Encoder) throws {
     let type = type(of: value)
     try type.checkListing()
@@ -24,6 +27,7 @@ public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, Cust
     try fields.encode(value, forKey: IndexCodingKey(stringValue: type.name))
   }
 
+  @inline(__always)
   public init(from decoder: any Decoder) throws {
     if let root = CodableByteDecoder.root(decoder, of: Self.self), let field = root.onlyField(),
       let type = State.commandType(named: field.name)
@@ -53,7 +57,7 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
     Command.Reply, Command.Failure
   >? {
     guard Swift.type(of: stored) == CodableCommandResult<Command>.self else { return nil }
-    return reinterpret(stored, as: CodableCommandResult<Command>.self).result
+    return _identityCast(stored, to: CodableCommandResult<Command>.self).result
   }
 
   /// Returns the reply to a command of a type, or throws its refusal.

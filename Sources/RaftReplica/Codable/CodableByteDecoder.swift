@@ -97,7 +97,7 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
   @inline(__always)
   static func root<Other: Decoder>(_ decoder: Other, of type: Any.Type) -> CodableByteDecoder? {
     guard Other.self == CodableByteDecoder.self else { return nil }
-    let own = reinterpret(decoder, as: CodableByteDecoder.self)
+    let own = _identityCast(decoder, to: CodableByteDecoder.self)
     return own.rootType == type && own.attempt == nil && own.defaults == nil ? own : nil
   }
 
@@ -312,10 +312,10 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
   @inline(never)
   static func run<Value>(_ bytes: ArraySlice<UInt8>, as type: Value.Type) -> Value {
     func make<Run: RangeReplaceableCollection<UInt8>>(_: Run.Type) -> Value {
-      bytes.withUnsafeBytes { reinterpret(Run($0), as: type) }
+      bytes.withUnsafeBytes { _identityCast(Run($0), to: type) }
     }
     if type != Bytes.self, let dataType { return make(dataType) }
-    return reinterpret(bytes.withUnsafeBytes { Bytes($0) }, as: type)
+    return _identityCast(bytes.withUnsafeBytes { Bytes($0) }, to: type)
   }
 }
 

@@ -47,7 +47,7 @@ final class CodableByteEncoder: Encoder {
   @inline(__always)
   static func root<Other: Encoder>(_ encoder: Other, of type: Any.Type) -> CodableByteEncoder? {
     guard Other.self == CodableByteEncoder.self else { return nil }
-    let own = reinterpret(encoder, as: CodableByteEncoder.self)
+    let own = _identityCast(encoder, to: CodableByteEncoder.self)
     return own.rootType == type ? own : nil
   }
 
@@ -86,11 +86,11 @@ final class CodableByteEncoder: Encoder {
 
   @inline(never)
   private static func writePlain<Value>(_ value: Value, into writer: inout ByteWriter) {
-    if Value.self == Int.self { return writer.writeCoded(reinterpret(value, as: Int.self)) }
+    if Value.self == Int.self { return writer.writeCoded(_identityCast(value, to: Int.self)) }
     if Value.self == String.self {
-      return CodableValueTree.write(reinterpret(value, as: String.self), into: &writer)
+      return CodableValueTree.write(_identityCast(value, to: String.self), into: &writer)
     }
-    CodableValueTree.bytes(reinterpret(value, as: Bytes.self)).write(into: &writer)
+    CodableValueTree.bytes(_identityCast(value, to: Bytes.self)).write(into: &writer)
   }
 
   /// Encodes a value, and then passes `add` a function that appends its bytes. If the value throws, nothing has changed.

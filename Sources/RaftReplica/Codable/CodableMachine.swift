@@ -26,10 +26,10 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     /// The command.
     public let value: State.Command
     /// The fields that its bytes have lacked.
-    fileprivate var emptied: [String] = []
+    @usableFromInline var emptied: [String] = []
 
     /// Wraps a command.
-    @inline(__always)
+    @inlinable @inline(__always)
     public init(_ value: State.Command) { self.value = value }
 
     public var description: String { "\(value)" }

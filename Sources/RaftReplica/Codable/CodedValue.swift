@@ -156,10 +156,3 @@ struct CodedBytes {
     try reader.expectEnd()
   }
 }
-
-/// Returns a value under another name of its type, which the caller has compared. A cast would search the runtime's tables.
-@inlinable @inline(__always)
-func reinterpret<Value, Same>(_ value: Value, as type: Same.Type) -> Same {
-  precondition(Value.self == Same.self, "the two types are the same")
-  return withUnsafePointer(to: value) { UnsafeRawPointer($0).assumingMemoryBound(to: Same.self).pointee }
-}
