@@ -51,6 +51,9 @@ let first = try await replica.propose(Reserve(seat: 7), idempotencyKey: "ada/ord
 let again = try await replica.propose(Reserve(seat: 7), idempotencyKey: "ada/order-1")
 print("the retry gets the same ticket: \(again.id == first.id)")
 
+let results = await replica.propose(contentsOf: (6...8).map { Reserve(seat: $0) }, idempotencyKey: "tour/1")
+for case .failure(let error) in results { print("a seat of the group wasn't sold: \(error)") }
+
 await replica.stop()
 
 for try await change in changes {

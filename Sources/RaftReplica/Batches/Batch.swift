@@ -3,6 +3,7 @@ import RaftCore
 import struct RaftSystem.ByteArrayBuilder
 
 /// The kind of a client's operation on the state machine or on its session.
+@usableFromInline
 package enum OperationKind: UInt8, Sendable {
   /// Runs a command of the state machine.
   case command = 1

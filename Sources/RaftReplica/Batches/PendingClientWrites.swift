@@ -64,6 +64,8 @@ struct PendingClientWrites: Sendable {
   private var lastSent = Ticks.zero
   /// Whether batches have returned to the queue since the last ``expireSpared(at:)``.
   private(set) var hasTakenBack = false
+  /// Whether callers that have just got their replies may be about to write again.
+  var awaitsCallers = false
   /// The number of pending writes.
   private(set) var count = 0
   /// The total size of all batches in bytes.
@@ -176,9 +178,9 @@ struct PendingClientWrites: Sendable {
 
   /// Returns whether the waiting writes should wait for more. They do so while the previous batch is in
   /// flight, but for at most one tick. If writes were sent one by one as they arrive, each would cost every
-  /// node a message, a record, and a turn.
+  /// node a message, a record, and a turn. They also wait while ``awaitsCallers``.
   func isGathering(at now: Ticks) -> Bool {
-    sentCount > 0 && lastSent == now && batches.count == sentCount + 1
+    (sentCount > 0 && lastSent == now || awaitsCallers) && batches.count == sentCount + 1
       && batches[sentCount].writer.count < Self.gatheredBytes
   }
 

@@ -60,6 +60,12 @@ extension Driver {
     core.endLarge(with: reason) { $0.stamp == .none && !$0.pieces.isKeyed && isDue($0.pieces.command) }
   }
 
+  /// Whether a short batch waits for the next writes of callers that have just got their replies.
+  var awaitsCallers: Bool {
+    mutating get { core.writes.awaitsCallers }
+    set { core.writes.awaitsCallers = newValue }
+  }
+
   var hasLargeWrites: Bool { mutating get { !core.largeWrites.isEmpty } }
 
   /// Returns the inputs of a query that starts now.

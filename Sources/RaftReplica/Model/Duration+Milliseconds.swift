@@ -1,5 +1,6 @@
 extension Duration {
   /// The duration in milliseconds, rounded up; 0 if it is negative, and at most 2^40.
+  @usableFromInline
   package var wholeMilliseconds: UInt64 {
     let (seconds, attoseconds) = min(max(self, .zero), .milliseconds(UInt64.max.asTimeout)).components
     return UInt64(seconds * 1_000 + (attoseconds + 999_999_999_999_999) / 1_000_000_000_000_000)

@@ -7,6 +7,15 @@ package enum WriteFailure: Error, Sendable {
   static func notExecuted(_ reason: ReplicaError.Reason) -> Self { .replica(.notExecuted(reason)) }
   static func unknown(_ reason: ReplicaError.Reason) -> Self { .replica(.unknown(reason)) }
 
+  /// The error that a public method throws.
+  @usableFromInline
+  var publicError: any Error {
+    switch self {
+    case .replica(let error): error
+    case .idempotencyKey(let error): error
+    }
+  }
+
   /// The error of a write without an idempotency key.
   @usableFromInline
   var withoutKey: ReplicaError {

@@ -1,5 +1,4 @@
 import RaftCore
-import RaftTransport
 
 extension Replica {
   /// Runs a command once, however often it is proposed with the same key, and through whichever replicas. Every call
@@ -16,42 +15,33 @@ extension Replica {
     async throws
     -> Machine.Outcome
   {
-    let milliseconds = timeout?.wholeMilliseconds
-    guard let idempotencyKey else { return try await propose(command, stamp: .none, within: milliseconds) }
     guard rejection(of: command) == nil else { throw ReplicaError.notExecuted(.notSupportedYet) }
-    let operation = try stamp(command.encoded(), with: idempotencyKey)
-    return try await write(
-      keyed: operation, level: Machine.level(of: command), version: Machine.version(of: command),
-      within: milliseconds)
+    return try await propose(checked: command, key: idempotencyKey, timeout: timeout)
   }
 
-  private func write(
-    keyed operation: Bytes, level: UInt8, version: Int, within milliseconds: UInt64?, isRetry: Bool = false
-  )
-    async throws -> Machine.Outcome
+  /// Runs a command that all members can read.
+  @inlinable @inline(__always)
+  func propose(checked command: Machine.Command, key: String?, timeout: Duration?) async throws
+    -> Machine.Outcome
   {
-    let result: WriteResult<AnyOutcome>
-    do throws(WriteFailure) {
-      result = try await LoopCall.run(
-        on: loop, ifCancelled: WriteFailure.notExecuted(.deadline), orElse: .unknown(.deadline)
-      ) { [host] done in
-        let ticket = host.write(
-          .keyedCommand, session: .none, level: level, version: version, within: milliseconds,
-          encoded: operation,
-          command: { $0.writeRaw(operation) }, then: done)
-        return { host.cancel(ticket) }
-      }
-    } catch {
-      var rest = milliseconds
-      if !isRetry, try await awaitRise(to: version, after: error, within: &rest) {
-        return try await write(keyed: operation, level: level, version: version, within: rest, isRetry: true)
-      }
-      switch error {
-      case .replica(let error): throw error
-      case .idempotencyKey(let rejection): throw rejection
+    let (level, version) = (Machine.level(of: command), Machine.version(of: command))
+    var (kind, operation) = (OperationKind.command, command.encoded())
+    if let key {
+      do { (kind, operation) = (.keyedCommand, try stamp(operation, with: key)) } catch {
+        throw error.publicError
       }
     }
-    return try Self.outcome(in: .success(result)).get()
+    return try Self.keyedOutcome(
+      in: await write(
+        kind, .none, operation, level: level, version: version, within: timeout?.wholeMilliseconds))
+  }
+
+  /// Returns the outcome of a command that may have had an idempotency key.
+  @inlinable @inline(__always)
+  static func keyedOutcome(in answer: Result<WriteResult<AnyOutcome>, WriteFailure>) throws -> Machine.Outcome
+  {
+    if case .failure(let failure) = answer { throw failure.publicError }
+    return try outcome(in: answer).get()
   }
 
   /// Runs a command of a ``CodableStateMachine`` once, however often it is proposed with the same key, and returns the
@@ -66,10 +56,11 @@ extension Replica {
   }
 
   /// Returns the body of the operation for an encoded command.
-  private func stamp(_ command: Bytes, with key: String) throws -> Bytes {
-    guard !key.isEmpty else { throw IdempotencyKeyError.empty }
+  @usableFromInline
+  func stamp(_ command: Bytes, with key: String) throws(WriteFailure) -> Bytes {
+    guard !key.isEmpty else { throw .idempotencyKey(.empty) }
     // A committed command that can't be decoded would stop every replica.
-    guard access.blank.commandCheck(ByteReader(command)) else { throw ReplicaError.notExecuted(.unreadable) }
+    guard access.blank.commandCheck(ByteReader(command)) else { throw .notExecuted(.unreadable) }
     let retention = host.options.idempotencyKeyRetention
     let stamp = IdempotentCommandPrefix(
       key: key, command: command,

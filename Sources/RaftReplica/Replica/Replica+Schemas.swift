@@ -3,7 +3,7 @@ import RaftTransport
 
 extension Replica {
   /// Returns the reason why a command must not be proposed while the members run different code; nil if there is none.
-  @inline(__always)
+  @usableFromInline @inline(__always)
   func rejection(of command: Machine.Command) -> UnsupportedCommandError? {
     guard let schemas = host.schemas, schemas.hasDifferences else { return nil }
     return schemas.rejection(of: command, version: Machine.version(of: command))

@@ -10,14 +10,14 @@ extension Replica {
   ///   same key; ``IdempotencyKeyError``; ``UnsupportedCommandError`` during an upgrade; or ``ReplicaOptionsError`` if the
   ///   state machine doesn't list the command.
   @discardableResult
+  @inlinable
   public func propose<Command: TypedCommand>(
     _ command: Command, idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async throws -> Command.Reply where Machine == CodableMachine<Command.State> {
     try Command.checkListing()
     let wrapped = Machine.Command(AnyTypedCommand(command))
     if let rejection = rejection(of: wrapped) { throw rejection }
-    let outcome: Machine.Outcome = try await propose(
-      wrapped, idempotencyKey: idempotencyKey, timeout: timeout)
+    let outcome = try await propose(checked: wrapped, key: idempotencyKey, timeout: timeout)
     return try outcome.value.reply(to: Command.self)
   }
 }

@@ -33,6 +33,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// The event loop on which this replica runs.
   public let loop: EventLoop
   let host: ReplicaHost
+  let inbox: WriteInbox
   let access: TypedMachineAdapter<Machine>
   private let splitter = Machine.splitter
   /// Whether it has started on real sockets. A simulated replica ends with its world.
@@ -151,6 +152,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
       continuation.yield(event)
       if event == .stopped { continuation.finish() }
     }
+    inbox = WriteInbox(host)
   }
 
   deinit {
@@ -285,7 +287,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// failed, use an idempotency key instead; see <doc:CommandsAndRetries>.
   public func openSession(timeout: Duration? = nil) async throws(ReplicaError) -> ClientSession<Machine> {
     let milliseconds = timeout?.wholeMilliseconds
-    guard case .opened(let id) = try await write(.openSession, .none, [], within: milliseconds) else {
+    let answer = await write(.openSession, .none, [], within: milliseconds)
+    guard case .opened(let id) = try answer.mapError(\.withoutKey).get() else {
       throw .unknown(.sessionExpired)
     }
     return ClientSession(replica: self, id: id)
@@ -293,7 +296,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   func closeSession(_ id: UInt64, within milliseconds: UInt64?) async throws(ReplicaError) {
     let stamp = SessionStamp(session: id, sequence: 0, lowestUnacknowledged: 0)
-    _ = try await write(.closeSession, stamp, [], within: milliseconds)
+    _ = try await write(.closeSession, stamp, [], within: milliseconds).mapError(\.withoutKey).get()
   }
 
   func propose(
@@ -301,36 +304,28 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ) async throws(ReplicaError) -> Machine.Outcome {
     guard rejection(of: command) == nil else { throw .notExecuted(.notSupportedYet) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
-    guard
-      case .outcome(let outcome) = try await write(
-        .command, stamp, command.encoded(), level: level, version: version, within: milliseconds)
-    else {
-      throw .unknown(.sessionExpired)
-    }
-    return outcome.value(as: Machine.Outcome.self)
+    let answer = await write(
+      .command, stamp, command.encoded(), level: level, version: version, within: milliseconds)
+    return try Self.outcome(in: answer).get()
   }
 
-  private func write(
+  /// Proposes an encoded operation, and waits for its end.
+  @usableFromInline
+  func write(
     _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes,
     level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?, isRetry: Bool = false
-  ) async throws(ReplicaError) -> WriteResult<AnyOutcome> {
-    do throws(WriteFailure) {
-      return try await LoopCall.run(
-        on: loop, ifCancelled: WriteFailure.notExecuted(.deadline), orElse: .unknown(.deadline)
-      ) { [host] done in
-        let ticket = host.write(
-          kind, session: stamp, level: level, version: version, within: milliseconds, encoded: operation,
-          command: { $0.writeRaw(operation) }, then: done)
-        return { host.cancel(ticket) }
-      }
+  ) async -> Result<WriteResult<AnyOutcome>, WriteFailure> {
+    let call = SingleWriteCall(kind, stamp, operation, level: level, version: version, within: milliseconds)
+    let ending = await inbox.run(call)
+    guard ending == .answered else { return .failure(ending.failure) }
+    guard case .failure(let failure) = call.answer, !isRetry else { return call.answer }
+    var rest = milliseconds
+    do {
+      guard try await awaitRise(to: version, after: failure, within: &rest) else { return call.answer }
     } catch {
-      var rest = milliseconds
-      guard !isRetry, try await awaitRise(to: version, after: error, within: &rest) else {
-        throw error.withoutKey
-      }
-      return try await write(
-        kind, stamp, operation, level: level, version: version, within: rest, isRetry: true)
+      return .failure(.replica(error))
     }
+    return await write(kind, stamp, operation, level: level, version: version, within: rest, isRetry: true)
   }
 
   // MARK: - For code on the replica's loop

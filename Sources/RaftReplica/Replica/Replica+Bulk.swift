@@ -1,0 +1,106 @@
+import RaftCore
+
+extension Replica {
+  /// Runs many commands in their order, and returns the outcome or the error of each. It is much faster than a task for each
+  /// command, but no transaction: see <doc:CommandsAndRetries#Propose-many-commands>.
+  ///
+  /// - Parameters:
+  ///   - commands: The commands to run.
+  ///   - idempotencyKey: The caller's name for this request. All calls with the same key and the same commands run each command
+  ///     once. With nil, each call runs them.
+  ///   - timeout: The timeout of each group of commands; defaults to the one in the options.
+  /// - Returns: A result for each command. An error is a ``ReplicaError`` or an ``IdempotencyKeyError``.
+  @_disfavoredOverload
+  @inlinable
+  public func propose(
+    contentsOf commands: [Machine.Command], idempotencyKey: String? = nil, timeout: Duration? = nil
+  ) async -> [Result<Machine.Outcome, any Error>] {
+    await propose(commands, key: idempotencyKey, timeout: timeout, wrap: { $0 }, unwrap: { $0 })
+  }
+
+  /// Runs many commands of a ``CodableStateMachine`` in their order, and returns the outcome or the error of each. See
+  /// <doc:CommandsAndRetries#Propose-many-commands>.
+  @inlinable
+  public func propose<State>(
+    contentsOf commands: [State.Command], idempotencyKey: String? = nil, timeout: Duration? = nil
+  ) async -> [Result<State.Outcome, any Error>] where Machine == CodableMachine<State> {
+    await propose(commands, key: idempotencyKey, timeout: timeout, wrap: { .init($0) }, unwrap: { $0.value })
+  }
+
+  /// Runs many commands in their order, and returns the reply or the error of each. It is much faster than a task for each
+  /// command, but no transaction: see <doc:CommandsAndRetries#Propose-many-commands>.
+  ///
+  /// - Parameters:
+  ///   - commands: The commands to run.
+  ///   - idempotencyKey: The caller's name for this request. All calls with the same key and the same commands run each command
+  ///     once. With nil, each call runs them.
+  ///   - timeout: The timeout of each group of commands; defaults to the one in the options.
+  /// - Returns: A result for each command. An error is the command's own ``TypedCommand/Failure``, a ``ReplicaError``, an
+  ///   ``IdempotencyKeyError``, or a ``ReplicaOptionsError`` if the state machine doesn't list the command.
+  @inlinable
+  public func propose<Command: TypedCommand>(
+    contentsOf commands: [Command], idempotencyKey: String? = nil, timeout: Duration? = nil
+  ) async -> [Result<Command.Reply, any Error>] where Machine == CodableMachine<Command.State> {
+    do { try Command.checkListing() } catch { return commands.map { _ in .failure(error) } }
+    return await propose(
+      commands, key: idempotencyKey, timeout: timeout, wrap: { .init(AnyTypedCommand($0)) },
+      unwrap: { try $0.value.reply(to: Command.self) })
+  }
+
+  @inlinable
+  func propose<Command, Reply>(
+    _ commands: [Command], key: String?, timeout: Duration?, wrap: (Command) -> Machine.Command,
+    unwrap: (Machine.Outcome) throws -> Reply
+  ) async -> [Result<Reply, any Error>] {
+    var results: [Result<Reply, any Error>] = []
+    results.reserveCapacity(commands.count)
+    while results.count < commands.count {
+      let rest = results.count..<commands.count
+      for answer in await writeGroup(from: rest, key: key, timeout: timeout, command: { wrap(commands[$0]) })
+      {
+        results.append(Result { try unwrap(Self.keyedOutcome(in: answer)) })
+      }
+    }
+    return results
+  }
+
+  /// Proposes as many of the first commands as should wait in a replica at once, and returns their answers. If the cluster hasn't
+  /// served them, the rest isn't proposed, and has an answer too.
+  @usableFromInline
+  func writeGroup(
+    from positions: Range<Int>, key: String?, timeout: Duration?, command: (Int) -> Machine.Command
+  )
+    async -> [Result<WriteResult<AnyOutcome>, WriteFailure>]
+  {
+    let call = BulkWriteCall(key == nil ? .command : .keyedCommand, within: timeout?.wholeMilliseconds)
+    let (countMax, bytesMax) = (
+      min(4_096, host.options.requestsMax), min(1 << 20, host.options.requestBytesMax)
+    )
+    for position in positions.prefix(countMax) {
+      add(command(position), at: position, key: key, to: call)
+      if call.bytes >= bytesMax { break }
+    }
+    // A single write waits for a rising version after it was rejected. Here, later commands would then overtake it.
+    var milliseconds = timeout?.wholeMilliseconds
+    _ = try? await awaitRise(to: call.version, after: .notExecuted(.notSupportedYet), within: &milliseconds)
+    let answers = call.answers(after: await inbox.run(call))
+    for case .failure(.replica(let error)) in answers
+    where ![.unreadable, .tooLarge, .notSupportedYet].contains(error.reason) {
+      return answers
+        + repeatElement(.failure(.notExecuted(error.reason)), count: positions.count - call.count)
+    }
+    return answers
+  }
+
+  private func add(_ command: Machine.Command, at position: Int, key: String?, to call: BulkWriteCall) {
+    guard rejection(of: command) == nil else { return call.add(refusal: .notExecuted(.notSupportedYet)) }
+    let (level, version) = (Machine.level(of: command), Machine.version(of: command))
+    guard let key else { return call.add(level: level, version: version) { command.encode(into: &$0) } }
+    do {
+      let operation = try stamp(command.encoded(), with: key.isEmpty ? key : "\(key)\0\(position)")
+      call.add(level: level, version: version) { $0.writeRaw(operation) }
+    } catch {
+      call.add(refusal: error)
+    }
+  }
+}
