@@ -22,5 +22,8 @@ let package = Package(
       name: "bench-core",
       dependencies: [.product(name: "RaftCore", package: "raftnode"), "AllocationCounter"],
       swiftSettings: settings),
+    .executableTarget(
+      name: "bench-library", dependencies: [.product(name: "RaftReplica", package: "raftnode")],
+      swiftSettings: settings),
   ]
 )

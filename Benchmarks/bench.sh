@@ -47,6 +47,11 @@ case $name in
     Scripts/build.sh --package-path Benchmarks --configuration release --product bench-core
     SWIFT_VERSION_LINE=$(swift --version 2>/dev/null | sed -n 1p) Benchmarks/.build/release/bench-core "$@"
     ;;
+  libraries)
+    Scripts/prerequisites.sh python3 cc=gcc go=golang-go libraft-dev libuv1-dev golang-github-hashicorp-raft{,-boltdb}-dev
+    [[ " $*" == *" --program"[\ =]* ]] || Scripts/build.sh --package-path Benchmarks --configuration release --product bench-library
+    python3 -m Benchmarks.libraries "$@"
+    ;;
   store)
     Scripts/prerequisites.sh
     build raftnode raftbench-store
@@ -79,7 +84,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
+    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
     exit 64
     ;;
 esac

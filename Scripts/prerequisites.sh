@@ -15,6 +15,9 @@ for need in git pkg-config "$@"; do
     php-redis) php --ri redis >/dev/null 2>&1 ;;
     libsqlite3-dev) [ "$system" = Darwin ] || [ -e /usr/include/sqlite3.h ] ;;
     libjemalloc-dev) [ -e /usr/include/jemalloc/jemalloc.h ] ;;
+    libraft-dev) [ -e /usr/include/raft.h ] ;;
+    libuv1-dev) [ -e /usr/include/uv.h ] ;;
+    golang-github-hashicorp-*-dev) dpkg-query -W -f '${db:Status-Status}' "$need" 2>/dev/null | grep -qx installed ;;
     *) command -v "${need%%=*}" >/dev/null ;;
   esac || missing+=("${need##*=}")
 done
