@@ -29,6 +29,8 @@ final class DiskQueue: @unchecked Sendable {
   private let queue = SerialWorker(label: "raftnode.disk")
   /// The queue for long-running tasks.
   private let bulkQueue = DispatchQueue(label: "raftnode.bulk", qos: .utility)
+  /// The number of tasks that run or wait on that queue.
+  private let bulkCount = Atomic(0)
   /// The queue for writing state changes. It is separate so that no longer task delays them, because they
   /// stay in memory until they are written.
   private let stateQueue = DispatchQueue(label: "raftnode.state", qos: .utility)
@@ -111,7 +113,13 @@ final class DiskQueue: @unchecked Sendable {
   ) {
     loop.preconditionOnLoop()
     pendingCount += 1
-    loop.offload(to: queue) { [self] in pass(work(), to: handler) }
+    let count = queue === bulkQueue ? 1 : 0
+    bulkCount.add(count, ordering: .relaxed)
+    loop.offload(to: queue) { [self] in
+      let value = work()
+      bulkCount.subtract(count, ordering: .relaxed)
+      pass(value, to: handler)
+    }
   }
 
   private func pass<Value: Sendable>(_ value: Value, to handler: @escaping @Sendable (Value) -> Void) {
@@ -189,8 +197,10 @@ final class DiskQueue: @unchecked Sendable {
     draft.didAdd = { [self] bytes in
       let pause = throttle.pause(
         afterWriting: Int(bytes), loggedBytes: loggedBytes.load(ordering: .relaxed), at: loop.nanoseconds)
-      // The frozen state keeps every value that is replaced meanwhile, so the writer hurries when memory is short.
-      if pause > 0, MemoryBudget.shared.hasPlenty { usleep(UInt32(pause / 1_000)) }
+      // It hurries if a backup waits behind it. And the frozen state keeps every value that is replaced meanwhile.
+      if pause > 0, bulkCount.load(ordering: .relaxed) == 1, MemoryBudget.shared.hasPlenty {
+        usleep(UInt32(pause / 1_000))
+      }
     }
   }
 
