@@ -23,15 +23,15 @@ struct PipelineProgress {
   private var commandCount = 0
 
   /// Whether the client may have sent only a part of the pipeline, even if all that has arrived is answered.
-  var mayContinue: Bool { byteCount >= Self.chunkBytesMin && commandCount > 1 }
+  var mayContinue: Bool {
+    byteCount >= Self.chunkBytesMin && commandCount > 1 && now < eventTime + Self.chunkMillisecondsMax
+  }
 
   /// - Parameter isAtRest: Whether all earlier input is answered.
   mutating func noteInput(bytes: Int, at time: UInt64, isAtRest: Bool) {
     advance(to: time)
     if isAtRest {
-      if !mayContinue || now >= eventTime + Self.chunkMillisecondsMax {
-        (hasWritten, rejection) = (false, nil)
-      }
+      if !mayContinue { (hasWritten, rejection) = (false, nil) }
       (byteCount, commandCount) = (0, 0)
     }
     byteCount &+= bytes

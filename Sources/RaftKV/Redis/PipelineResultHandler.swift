@@ -329,8 +329,8 @@ final class PipelineResultHandler {
 
   /// Returns the error for a request of the group, with the cause that the replica doesn't know.
   private func failure(with error: ReplicaError) -> RequestFailure {
-    guard group.work.isWrite else { return RequestFailure(error) }
     if !error.mayHaveRun, let rejection = state.progress.rejection { return .transient(rejection) }
+    guard group.work.isWrite else { return RequestFailure(error) }
     if error == .notExecuted(.dataFull) { return .final(state.dataFullText) }
     guard error == .notExecuted(.deadline), let wait = state.expiredWait else { return RequestFailure(error) }
     return .transient(.notExecuted(wait.explanation))

@@ -222,13 +222,16 @@ package final class RESPConnection {
       return nil
     }
     hasMore = false
-    if let group = pipeline.nextGroup(isLate: isLate && !state.isDataFull) {
+    while let group = pipeline.nextGroup(isLate: isLate && !state.isDataFull) {
       let operation = begin(group)
-      guard group.work.isWrite, case .some = state.progress.rejection else { return operation }
-      // The client will send the whole pipeline again.
+      guard case .some = state.progress.rejection else { return operation }
+      // The client will send the whole pipeline again. Reads fail too, or a shared connection might never come to rest.
       answer(.failure(.notExecuted(.busy)))
-      hasMore = true
-      return nil
+      replies.answerReadySlots()
+      guard !pipeline.isEmpty else {
+        hasMore = !reader.isDrained && !state.isClosing
+        return nil
+      }
     }
     underway = .watch
     return .watch(pipeline.keysToWatch)

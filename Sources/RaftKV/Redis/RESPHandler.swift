@@ -162,6 +162,7 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
 
   /// Closes the connection of a client that awaits changes, once its writes are answered.
   func dismiss(because reason: String) {
+    state.progress.advance(to: connection.loop.milliseconds)
     guard waiter != nil || client.mayRepeatWrite else { return end(telling: [], .unavailable) }
     // If its command is in progress and finds nothing, it must not wait again.
     isDismissed = true

@@ -45,7 +45,7 @@ extension RESPRequestDispatcher {
       style: server.settings.cluster().outageReplies, isStopping: server.settings.isStopping(),
       isBlocked: isBlocked, understandsErrors: session.isOfKeyValueStore, followsWrite: followsWrite,
       isUndone: isUndone)
-    if !circumstances.understandsErrors { progress.note(failure) }
+    if !circumstances.understandsErrors, !session.resendsOnlyUnanswered { progress.note(failure) }
     return failure.text(in: circumstances)
   }
 

@@ -92,6 +92,27 @@ struct PipelineRetryTests {
     #expect(client.send("INCR a\n") == ["+OK"])
   }
 
+  @Test("a rejected pipeline is answered at once, so that a shared connection recovers")
+  func sharedConnection() {
+    let connection = RESPConnection(id: 1)
+    connection.received(Bytes("GET a\nINCR a\nGET a\n".utf8), at: 0)
+    #expect(connection.next { NodeInfoFields() } != nil)
+    connection.answer(.failure(.notExecuted(.busy)))
+    #expect(connection.next { NodeInfoFields() } == nil)
+    #expect(connection.takeOutput().count { $0 == UInt8(ascii: "\n") } == 3)
+    connection.received(Bytes("INCR a\n".utf8), at: 1)
+    #expect(connection.next { NodeInfoFields() } != nil)
+  }
+
+  @Test("a long pipeline delays the closing of its connection only for a second")
+  func idleAfterChunk() {
+    var client = Client()
+    #expect(client.send(String(repeating: "INCR a\n", count: 600)).count == 600)
+    #expect(client.connection.mayRepeatWrite)
+    client.connection.state.progress.advance(to: 1_000)
+    #expect(!client.connection.mayRepeatWrite)
+  }
+
   @Test("a long pipeline goes on in its next chunk, even if that arrives after the replies")
   func chunks() {
     let chunk = String(repeating: "SET a \(String(repeating: "x", count: 3_000))\n", count: 2)
