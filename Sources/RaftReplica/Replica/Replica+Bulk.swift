@@ -36,7 +36,8 @@ extension Replica {
   ///     once. With nil, each call runs them.
   ///   - timeout: The timeout of each group of commands; defaults to the one in the options.
   /// - Returns: A result for each command. An error is the command's own ``TypedCommand/Failure``, a ``ReplicaError``, an
-  ///   ``IdempotencyKeyError``, or a ``ReplicaOptionsError`` if the state machine doesn't list the command.
+  ///   ``IdempotencyKeyError``, an ``UnsupportedCommandError`` during an upgrade, or a ``ReplicaOptionsError`` if the state machine
+  ///   doesn't list the command.
   @inlinable
   public func propose<Command: TypedCommand>(
     contentsOf commands: [Command], idempotencyKey: String? = nil, timeout: Duration? = nil
@@ -58,7 +59,13 @@ extension Replica {
       let rest = results.count..<commands.count
       for answer in await writeGroup(from: rest, key: key, timeout: timeout, command: { wrap(commands[$0]) })
       {
-        results.append(Result { try unwrap(Self.keyedOutcome(in: answer)) })
+        if case .failure(.replica(.notExecuted(.notSupportedYet))) = answer,
+          let rejection = rejection(of: wrap(commands[results.count]))
+        {
+          results.append(.failure(rejection))
+        } else {
+          results.append(Result { try unwrap(Self.keyedOutcome(in: answer)) })
+        }
       }
     }
     return results
