@@ -31,6 +31,27 @@ extension CommandInfo {
 }
 
 extension NamespaceClaims {
+  /// Keeps the names and the password hashes of users that are removed because their namespaces have moved.
+  mutating func remember(moved users: [User]) {
+    let names = Set(users.map(\.name))
+    movedUsers.removeAll { names.contains($0.name) }
+    for user in users where user.isOn {
+      guard let namespace = user.databases.first else { continue }
+      var kept = User(name: user.name)
+      (kept.flags, kept.passwords) = (user.flags.intersection(.noPassword), user.passwords)
+      kept.generation = user.generation
+      movedUsers.append(MovedUser(name: user.name, namespace: namespace, record: kept.encoded()))
+    }
+  }
+
+  /// Returns a user that has moved to another cluster, and the error for its login.
+  package func movedUser(named name: Bytes) -> (user: User, refusal: CommandError)? {
+    guard let moved = movedUsers.first(where: { $0.name == name }),
+      let user = try? User(decoding: moved.record)
+    else { return nil }
+    return refusal(of: moved.namespace).map { (user, $0) }
+  }
+
   /// Returns whether a user may use only namespaces whose claims meet a condition.
   package func confines(_ user: User, where isMet: (Claim) -> Bool) -> Bool {
     !user.flags.contains(.allDatabases) && !user.databases.isEmpty

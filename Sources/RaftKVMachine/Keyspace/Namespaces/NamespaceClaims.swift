@@ -41,7 +41,15 @@ package struct NamespaceClaims: Hashable, Sendable {
   var holdsBackups = false
   var resumesBackups = false
   /// The users that have left with their namespaces, so that a login can learn where they are. It needs feature level 12.
-  private var movedUsers: [User] = []
+  var movedUsers: [MovedUser] = []
+
+  struct MovedUser: Hashable, Sendable {
+    let name: Bytes
+    /// The first of its namespaces.
+    let namespace: Bytes
+    /// The encoded user, without any rules.
+    let record: Bytes
+  }
 
   private struct Entry: Hashable, Sendable {
     let name: Bytes
@@ -71,7 +79,7 @@ package struct NamespaceClaims: Hashable, Sendable {
       let position = position(of: namespace)
       if position < entries.count, entries[position].name == namespace { entries.remove(at: position) }
       if newValue != rest { entries.insert(Entry(name: namespace, claim: newValue), at: position) }
-      if newValue == nil { movedUsers.removeAll { $0.databases.contains(namespace) } }
+      if newValue == nil { movedUsers.removeAll { $0.namespace == namespace } }
     }
   }
 
@@ -89,24 +97,6 @@ package struct NamespaceClaims: Hashable, Sendable {
         claim.state == .frozen ? nil : Claim(state: .moved, site: claim.site, cluster: claim.cluster)
     }
     (rest, movedUsers) = (rest ?? parent, [])
-  }
-
-  /// Keeps the names and the password hashes of users that are removed because their namespaces have moved.
-  mutating func remember(moved users: [User]) {
-    let names = Set(users.map(\.name))
-    movedUsers.removeAll { names.contains($0.name) }
-    for user in users where user.isOn {
-      var kept = User(name: user.name)
-      (kept.flags, kept.passwords) = (user.flags.intersection(.noPassword), user.passwords)
-      (kept.databases, kept.generation) = (user.databases, user.generation)
-      movedUsers.append(kept)
-    }
-  }
-
-  /// Returns a user that has moved to another cluster, and the error for its login.
-  package func movedUser(named name: Bytes) -> (user: User, refusal: CommandError)? {
-    guard let user = movedUsers.first(where: { $0.name == name }) else { return nil }
-    return user.databases.first.flatMap { refusal(of: $0) }.map { (user, $0) }
   }
 
   /// Returns the error for a request to a namespace; nil if it is open.
@@ -171,7 +161,7 @@ extension NamespaceClaims: ByteCodable {
     writer.write(cursor != nil)
     writer.write(cursor ?? [])
     for flag in [holdsBackups, resumesBackups] { writer.write(flag) }
-    for user in movedUsers { user.encode(into: &writer) }
+    for user in movedUsers { for field in [user.name, user.namespace, user.record] { writer.write(field) } }
   }
 
   package init(from reader: inout ByteReader) throws(MalformedBytes) {
@@ -189,6 +179,9 @@ extension NamespaceClaims: ByteCodable {
     let (isPruning, key) = (try reader.readBool(), try reader.readBytes())
     cursor = isPruning ? key : nil
     (holdsBackups, resumesBackups) = (try reader.readBool(), try reader.readBool())
-    while reader.remaining > 0 { movedUsers.append(try User(from: &reader)) }
+    while reader.remaining > 0 {
+      movedUsers.append(
+        try MovedUser(name: reader.readBytes(), namespace: reader.readBytes(), record: reader.readBytes()))
+    }
   }
 }
