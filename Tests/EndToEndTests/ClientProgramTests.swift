@@ -174,6 +174,17 @@ extension EndToEnd {
       }
     }
 
+    @Test("a ledger in tables undoes a refused transfer, and continues from its database")
+    func ledger() throws {
+      let folder = try TemporaryDirectory()
+      defer { folder.remove() }
+      for count in 1...2 {
+        let result = try run([try BuiltProduct.path("RaftLedger"), "\(folder.path)/ledger"])
+        #expect(result.end == .exited(0), "\(result)")
+        #expect(result.output == "refused, and undone\n100 \(100 - count)\n101 \(100 + count)\n[100, 200]\n")
+      }
+    }
+
     @Test("an embedder's own state machine runs on three replicas in one process")
     func customStateMachine() throws {
       let ports = try (0..<3).map { _ in try Port() }
