@@ -19,6 +19,9 @@ let package = Package(
   targets: [
     .target(name: "AllocationCounter"),
     .executableTarget(
+      name: "bench-tables", dependencies: [.product(name: "RaftServer", package: "raftnode")],
+      swiftSettings: settings),
+    .executableTarget(
       name: "bench-core",
       dependencies: [.product(name: "RaftCore", package: "raftnode"), "AllocationCounter"],
       swiftSettings: settings),
