@@ -1,6 +1,6 @@
 #!/bin/bash
 # Follows the README's "Try it" in a minimal Debian that has only the Swift toolchain, git and make. Needs root.
-# Then it removes RocksDB, and runs the README's counter without it.
+# Then it removes RocksDB, and runs the README's ledger without it.
 #
 # The container gets this machine's toolchain, release of Debian, mirrors, proxies and authorities, and git's replacements
 # of addresses. It shares this machine's network.
@@ -42,7 +42,7 @@ write_steps() {
   sed -n '/^## Try it$/,/^## /p' README.md | sed -n '/^```sh$/,/^```$/{/^```/!p}' | while IFS= read -r line; do
     printf 'echo "$" %q\nTIMEFORMAT="took %%0R s, processor %%0U + %%0S s"\ntime %s\n' "$line" "$line"
   done
-  # The counter comes last, so that the README's lines find none of its prerequisites.
+  # The ledger comes last, so that the README's lines find none of its prerequisites.
   cat <<'STEPS'
 apt-get purge --quiet --yes 'librocksdb*'
 if compgen -G '/usr/include/rocksdb' || compgen -G '/usr/lib/*/librocksdb*'; then exit 1; fi

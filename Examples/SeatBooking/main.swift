@@ -4,7 +4,7 @@ import RaftReplica
 
 struct Hall: TypedStateMachine {
   static let commands: [any TypedCommand<Hall>.Type] = [Reserve.self, Cancel.self]
-  var tickets: [Int: Ticket] = [:]
+  var tickets = Table<Int, Ticket>()
 }
 
 struct Ticket: Codable {

@@ -4,20 +4,32 @@ import Testing
 
 // The README quotes this file, and `DocumentTests` compares the two.
 
-private struct Counter: CodableStateMachine {  // deterministic: no clock, no randomness
-  var value = 0
-  mutating func apply(_ amount: Int, at context: ApplyContext) -> Int {
-    value += amount
-    return value
+private struct Ledger: TypedStateMachine {
+  static let commands: [any TypedCommand<Ledger>.Type] = [Deposit.self]
+  var balances = Table<String, Int>()
+}
+
+private struct Deposit: TypedCommand {  // deterministic: no clock, no randomness
+  static let name = "deposit"
+  var account: String
+  var amount: Int
+
+  func apply(to ledger: inout Ledger, at context: ApplyContext) -> Int {
+    ledger.balances[account, default: 0] += amount
+    return ledger.balances[account, default: 0]
   }
 }
 
 struct ReadmeSimulationTests {
-  @Test func counterSurvivesFaults() {
+  @Test func ledgerSurvivesFaults() {
     let plan = SimulationPlan(seed: 1, profile: .hostile, nodes: 3, ticks: 2_000)
-    let report = Simulation(of: Counter(), plan: plan) { _, random in Int.random(in: 1...9, using: &random) }
-      .invariant("the counter only grows") { before, _, after in after.value > before.value }
-      .run()
+    let report = Simulation(of: Ledger(), plan: plan) { client, random in
+      AnyTypedCommand(Deposit(account: "client \(client)", amount: .random(in: 1...9, using: &random)))
+    }
+    .invariant("the total only grows") { before, _, after in
+      after.balances.values.reduce(0, +) > before.balances.values.reduce(0, +)
+    }
+    .run()
     #expect(report.violations == [])
     #expect(report.acknowledged > 0)
   }

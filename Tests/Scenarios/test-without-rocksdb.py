@@ -1,4 +1,4 @@
-"""Builds the README's counter with `traits: []`, outside the checkout and from a git URL, and kills it while it writes.
+"""Builds the README's ledger with `traits: []`, outside the checkout and from a git URL, and kills it while it writes.
 
 It needs only Python's standard library, so that `make test-fresh` can run it on a Debian without RocksDB.
 """
@@ -17,15 +17,16 @@ from harness.cluster import free_ports
 from harness.publishing import ROOT, publish
 
 KILLS = 20
-# The README's program, but at any address and with frequent snapshots. With a second argument, it keeps counting.
+# The README's program, but at any address, with frequent snapshots, and with a store that must fall back to memory.
+# With a second argument, it keeps counting.
 CHANGES = {
-    'let replica = try await Replica.start(Counter(), at: "127.0.0.1:5000", store: .folder("counter"))': """
+    'let replica = try await Replica.start(Ledger(), at: "127.0.0.1:5000", store: .folder("ledger"))': """
 var options = ReplicaOptions()
 (options.snapshotEntries, options.retainedEntries) = (7, 0)
 let replica = try await Replica.start(
-  Counter(), at: CommandLine.arguments[1], store: .folder("counter"), options: options)""",
+  Ledger(), at: CommandLine.arguments[1], store: .database("ledger"), options: options)""",
     "await replica.stop()": """
-while CommandLine.arguments.count > 2 { print(try await replica.propose(1)) }
+while CommandLine.arguments.count > 2 { print(try await replica.propose(Deposit(account: "ada", amount: 1))) }
 await replica.stop()""",
 }
 
@@ -79,10 +80,10 @@ def check_kills(command: list[str], folder: Path) -> None:
             expect(all(lines), "the program has ended by itself")
             numbers = [int(line) for line in lines + process.stdout.readlines()]
         # The command that the kill interrupted may have been stored.
-        expect(numbers[0] - last in (1, 2), f"after {last} and a kill, the counter goes on with {numbers[0]}")
+        expect(numbers[0] - last in (1, 2), f"after {last} and a kill, the balance goes on with {numbers[0]}")
         last = numbers[-1]
     expect(int(run(command, folder).stdout.split()[0]) - last in (1, 2), f"the last kill has changed {last}")
-    expect(list(folder.glob("counter/snapshots/*.chunks")), "the program has saved no snapshot")
+    expect(list(folder.glob("ledger/snapshots/*.chunks")), "the program has saved no snapshot")
     print(f"ok  counts to {last} through {KILLS} kills, and loses nothing", flush=True)
 
 
@@ -93,7 +94,7 @@ def check_older_directory(command: list[str], folder: Path) -> None:
     folder.mkdir()
     recorded = ROOT / "Tests/Recorded/0.6.0/volume.tar.gz"
     subprocess.run(["tar", "--extract", "--no-same-owner", "--file", recorded], cwd=folder, check=True)
-    (folder / "content").rename(folder / "counter")
+    (folder / "content").rename(folder / "ledger")
     before = contents()
     refused = run(command, folder)
     expect(refused.returncode != 0 and "needs the package trait RocksDB" in refused.stderr, f"it ends with {refused}")

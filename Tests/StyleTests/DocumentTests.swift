@@ -138,9 +138,9 @@ struct DocumentTests {
   func readmeSimulation() throws {
     let readme = try SourceTree.text("README.md")
     let test = try SourceTree.text("Tests/RaftSimulationTests/ReadmeSimulationTests.swift")
-    let machine = try #require(readme.firstMatch(of: /(?s)struct Counter.*?\n\}/)).output
+    let types = readme.matches(of: /(?s)struct \w+: Typed.*?\n\}/).map(\.output)
     let simulation = try #require(readme.firstMatch(of: /(?s)@Test.*?\n\}/)).output
-    #expect(test.contains(machine))
+    #expect(types.count == 2 && types.allSatisfy { test.contains($0) })
     #expect(test.contains(simulation.replacing("\n", with: "\n  ")))
   }
 
