@@ -98,7 +98,7 @@ struct KeyLayout: Sendable {
     return builder
   }
 
-  /// Appends the normalized UTF-8, which is equal and ordered as Swift's strings are. Counter-example to the string's own bytes:
+  /// Appends the normalized UTF-8, which is equal if Swift's strings are. Counter-example to the string's own bytes:
   /// "é" has two spellings, which are one key in the dictionary of an old replica, and two in the table of a new one.
   private static func append(_ text: String, to builder: inout RowKey.Builder) {
     func append(_ byte: UInt8) {

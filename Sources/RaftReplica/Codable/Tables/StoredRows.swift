@@ -23,7 +23,8 @@ final class StoredRows: Sendable {
   }
 
   func find(_ key: RowKey) -> TableObject? {
-    let place = Int((key.high ^ key.low &* 31) &* 0x9E37_79B9_7F4A_7C15 >> 40) % Self.cached.count
+    let hash = (key.high ^ key.low &* 31) &* 0x9E37_79B9_7F4A_7C15
+    let place = Int(hash >> 40) % Self.cached.count
     if let known = cache.withLock({ $0.isEmpty ? nil : $0[place] }), known.key == key { return known.value }
     do throws(StoreError) {
       let bytes = try view.get(range.key(key))
