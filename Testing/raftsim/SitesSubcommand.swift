@@ -55,11 +55,7 @@ struct SitesSubcommand: ParsableCommand {
       (operations, snapshots) = (operations + report.operations, snapshots + report.installedSnapshots)
       return report.violations.first
     }
-    for trouble in StandbyTrouble.allCases {
-      print("\(trouble.rawValue): \(incidents.count { $0 == .trouble(trouble) })")
-    }
-    let covered = SwitchFault.all.count { incidents.contains(.switchover($0)) }
-    print("failures of a party at a step of a switch: \(covered) of \(SwitchFault.all.count)")
+    printCoverage(of: incidents)
     let struck = FailoverPlan.Fault.all.count { fault in failovers.contains { $0.plan.fault == fault } }
     print("failures of a party at a step of a failover: \(struck) of \(FailoverPlan.Fault.all.count)")
     for outcome in FailoverReport.Outcome.allCases {
@@ -77,5 +73,13 @@ struct SitesSubcommand: ParsableCommand {
     print("checked operations: \(operations), installed snapshots: \(snapshots)")
     print(result.summary)
     if result.hasFailed { throw ExitCode(1) }
+  }
+
+  private func printCoverage(of incidents: [SitePlan.Incident]) {
+    for trouble in StandbyTrouble.allCases {
+      print("\(trouble.rawValue): \(incidents.count { $0 == .trouble(trouble) })")
+    }
+    let covered = SwitchFault.all.count { incidents.contains(.switchover($0)) }
+    print("failures of a party at a step of a switch: \(covered) of \(SwitchFault.all.count)")
   }
 }

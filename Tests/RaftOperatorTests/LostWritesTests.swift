@@ -66,6 +66,15 @@ struct LostWritesTests {
     #expect(try list(old: Array(log.dropFirst()), shared: 199).map { $0["is_incomplete"]?.bool } == [true])
   }
 
+  @Test("no list is made while the new cluster doesn't answer")
+  func silentSurvivor() {
+    let entry = Self.entry(2, Self.command("INCR", "count")).encoded().base64Text
+    let page = JSONValue(["shared": 1, "last": 2, "last_term": 1, "entries": [entry]])
+    #expect(throws: NodeError.self) {
+      try LostWrites(at: ["old"], survivor: "new") { address, _, _ in address == "old" ? page : nil }
+    }
+  }
+
   @Test("a write that the new cluster has from a deposed leader is left out once")
   func sentTwice() throws {
     let (first, increment) = (Self.entry(1, Self.command("SET", "a", "1")), Self.command("INCR", "count"))

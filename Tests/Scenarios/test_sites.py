@@ -92,6 +92,11 @@ def test_operators_see_a_standby_that_is_behind_and_cannot_switch_to_it(raftnode
         unknown = sites.operate("site", "switch", "east")
         assert unknown.returncode == 64 and "the sites are main and west" in unknown.stderr
         assert "is active" in sites.operate("site", "remove", "main").stderr
+
+        def lag(node=sites.nodes[0]):
+            return json.loads(sites.operate("site", "--json", at=node).stdout)["sites"][1]["lag_ms"]
+
+        eventually("the lag is known", lambda: None not in map(lag, sites.nodes[:2]))
         with ExitStack() as stack:
             for node in sites.sites["west"][:2]:
                 node.process.send_signal(signal.SIGSTOP)
@@ -99,10 +104,6 @@ def test_operators_see_a_standby_that_is_behind_and_cannot_switch_to_it(raftnode
             refusal = sites.operate("site", "switch", "west")
             assert refusal.returncode == 75 and "no majority that can take over" in refusal.stderr
             assert sites.operate("put", "color", "blue").returncode == 0
-
-            def lag():
-                return json.loads(sites.operate("site", "--json").stdout)["sites"][1]["lag_ms"]
-
             eventually("the lag grows", lambda: lag() > 11_000)
             assert "The standby 'west' is" in sites.operate("status").stdout
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -153,7 +153,8 @@ package enum SiteChange: Hashable, Sendable {
   /// Returns the entry that gives a site its right to fail over back, once this change is refused; nil if it hasn't lost it. That is
   /// safe, because no other site has got the right yet.
   func undoing(in policy: SitePolicy) -> Step? {
-    guard needsProbe, policy.isRevoked, policy.split?.isOpen != true else { return nil }
+    guard self == .activate(site) || self == .designate(site), policy.isRevoked, policy.split?.isOpen != true
+    else { return nil }
     var restored = policy
     restored.isRevoked = false
     return Step(policy: restored)

@@ -23,7 +23,8 @@ extension SiteWorld {
   /// Returns the writes that `raftnode site rejoin` lists for the fenced sites; nil if it says that the list may be wrong.
   func readLostWrites() -> Set<Int>? {
     var writes: Set<Int> = []
-    let survivor = cluster.leader.map(cluster.address)
+    let survivor = leader(among: members.filter { cluster.status(of: $0)?.fork?.state == .committed }).map(
+      cluster.address)
     for name in ["main", "west", "east"] {
       let fenced = hosts(of: name).filter { cluster.status(of: $0)?.isFenced == true }
       do {

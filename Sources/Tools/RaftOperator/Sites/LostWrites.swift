@@ -39,7 +39,7 @@ package struct LostWrites {
   private var count = 0
   /// The entries that the new cluster has from a deposed leader. Their writes may have been sent to the next leader too.
   private var inherited: [Entry<Bytes>] = []
-  /// Whether there are such entries, and the new cluster no longer holds them.
+  /// Whether there may be such entries that the new cluster can't show.
   package private(set) var mayHaveKeptWrites = false
 
   /// Returns nil if there are no addresses.
@@ -61,11 +61,17 @@ package struct LostWrites {
     func start(_ page: Page) -> LogIndex { page.entries.first?.id.index ?? page.last.index }
     guard let best = pages.max(by: { ($0.last, start($1)) < ($1.last, start($0)) }) else { return nil }
     (first, self.source) = (best, source)
-    // Version 0.9 doesn't answer that.
-    guard let survivor, !best.entries.isEmpty,
-      let end = try? Page(try source(survivor, 1 << 53, true), of: survivor).shared,
-      end > best.shared
-    else { return }
+    guard let survivor, !best.entries.isEmpty else { return }
+    let end: UInt64
+    do throws(NodeError) {
+      end = try Page(try source(survivor, 1 << 53, true), of: survivor).shared
+    } catch {
+      // Version 0.9 refuses. After any other error, the command must be repeated while the old data is still in place.
+      guard case .refused(let failure) = error, failure.code == "waiting" else { throw error }
+      mayHaveKeptWrites = true
+      return
+    }
+    guard end > best.shared else { return }
     let rest = try entries(after: LogIndex(best.shared), before: LogIndex(end + 1), at: survivor)
     mayHaveKeptWrites = rest.first?.id.index.rawValue != best.shared + 1
     // Later terms are those of the new cluster, which has failed over once more.
@@ -140,9 +146,9 @@ package struct LostWrites {
         "the log no longer holds the lost entries \(gap.lowerBound) to \(gap.upperBound); their effects are in the data that "
           + "\(first.address) moves aside")
     }
-    if mayHaveKeptWrites {
+    if mayHaveKeptWrites, count > 0 {
       lines.append(
-        "the old site changed its leader just before the failover, so the new one may have some of the first of those writes"
+        "the new site may have some of the first of those writes, and cannot show which, so check before you repeat them"
       )
     }
     if !isOfMajority {
