@@ -64,7 +64,8 @@ struct CodableMachineTests {
     var writer = SnapshotWriter()
     try CodableSnapshotEncoder.write([value], into: &writer)
     var reader = SnapshotReader(writer.writer.bytes)
-    #expect(try TableSnapshot.readFields(from: &reader).tree.decode([Data].self).map(\.count) == [laterBytes])
+    #expect(
+      try TableSnapshot.readFields(from: &reader).fields.decode([Data].self).map(\.count) == [laterBytes])
     try reader.expectEnd()
   }
 
@@ -88,7 +89,8 @@ struct CodableMachineTests {
       try CodableSnapshotEncoder.write(state, into: &writer)
       #expect(counted.calls == (careless == nil ? 1 : 2))
       var reader = SnapshotReader(writer.writer.bytes)
-      let isEqual = try TableSnapshot.readFields(from: &reader).tree == CodableValueTree(encoding: state)
+      let isEqual =
+        try TableSnapshot.readFields(from: &reader).fields.tree == CodableValueTree(encoding: state)
       #expect(isEqual)
       try reader.expectEnd()
     }

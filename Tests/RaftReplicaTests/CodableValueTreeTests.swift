@@ -16,7 +16,7 @@ struct CodableValueTreeTests {
     -> Value
   where Value: Encodable {
     var reader = ByteReader(bytes)
-    let coded = try CodableValueTree(from: &reader, depth: 100)
+    let coded = try CodedBytes(from: &reader, depth: 100)
     try reader.expectEnd()
     var attempt: SharedDecodingState?
     return try coded.decodeEarlier(

@@ -29,6 +29,20 @@ extension CodedBytes {
       }
     }
   }
+
+  /// The names of the outermost fields.
+  var names: [String] { root.tag == .fields ? CodableByteDecoder(root, in: bytes, attempt: nil).names : [] }
+
+  /// Returns the value at a path of fields, or an empty list for one that has parts; nil if there is none.
+  func leaf(at path: [String]) throws(MalformedBytes) -> CodableValueTree? {
+    var value = root
+    for name in path {
+      guard value.tag == .fields, let field = CodableByteDecoder(value, in: bytes, attempt: nil).field(name)
+      else { return nil }
+      value = field
+    }
+    return value.isContainer ? .list([]) : try CodableValueTree(value, in: bytes)
+  }
 }
 
 extension CodableValueTree {
@@ -37,13 +51,6 @@ extension CodableValueTree {
   /// - Throws: `DecodingError`, or whatever the type's `init(from:)` throws.
   package func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
     try CodedBytes(bytes).decode(type)
-  }
-
-  /// Decodes a value that an earlier version of its type may have written; see ``CodedBytes/decodeEarlier(_:defaults:in:)``.
-  func decodeEarlier<Value: Decodable>(
-    _ type: Value.Type, defaults: CodableValueTree? = nil, in attempt: inout SharedDecodingState?
-  ) throws -> Value {
-    try CodedBytes(bytes).decodeEarlier(type, defaults: defaults, in: &attempt)
   }
 }
 

@@ -20,8 +20,8 @@ extension CodableMachine {
   }
 
   public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
-    let (tree, count) = try TableSnapshot.readFields(from: &reader)
-    var unread = try restoreFields(from: tree)
+    let (fields, count) = try TableSnapshot.readFields(from: &reader)
+    var unread = try restoreFields(from: fields)
     for _ in 0..<count {
       let heading = try TableSnapshot.Heading(from: &reader)
       guard let place = unread.firstIndex(where: { tables.slots[$0].name == heading.name }) else {
@@ -34,20 +34,20 @@ extension CodableMachine {
   }
 
   /// Replaces the state, and returns the positions of the tables whose rows are stored apart.
-  private mutating func restoreFields(from tree: CodableValueTree) throws(MalformedBytes) -> [Int] {
+  private mutating func restoreFields(from fields: CodedBytes) throws(MalformedBytes) -> [Int] {
     var attempt: SharedDecodingState? = SharedDecodingState()
     let defaults = try? CodableValueTree(encoding: tables.withoutRows(state))
     var restored = try CodableValueCodec.decode(
-      State.self, from: tree, at: 0, defaults: defaults, in: &attempt)
+      State.self, from: fields, at: 0, defaults: defaults, in: &attempt)
     // Counter-example to accepting whatever decodes: all fields of this machine are optional. It reads another
     // machine's state as empty, and its next snapshot loses that state for good.
-    if case .fields(let fields) = tree, !fields.isEmpty, attempt?.knowsAnyField != true {
-      let names = fields.prefix(10).map(\.name).joined(separator: ", ")
+    if attempt?.knowsAnyField != true, !fields.names.isEmpty {
+      let names = fields.names.prefix(10).joined(separator: ", ")
       throw MalformedBytes(
         "the data belongs to another state machine, because \(State.self) has none of its fields (\(names))",
         offset: 0)
     }
-    let apart = try tables.adopt(&restored, from: tree, initial: state)
+    let apart = try tables.adopt(&restored, from: fields, initial: state)
     state = restored
     emptiedFields.add(attempt?.emptiedNames ?? [])
     return apart
@@ -89,8 +89,8 @@ extension CodableMachine: TableMachine {
     let database = TableDatabase(in: stored, for: tables.slots)
     self.database = database
     do {
-      guard let tree = try database.readFields() else { return }
-      let apart = try restoreFields(from: tree)
+      guard let fields = try database.readFields() else { return }
+      let apart = try restoreFields(from: fields)
       emptiedFields.add(try database.open(apart, of: &tables, in: &state))
     } catch {
       let reason = (error as? MalformedBytes)?.reason ?? "\(error)"

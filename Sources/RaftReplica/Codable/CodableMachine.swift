@@ -128,14 +128,11 @@ enum CodableValueCodec {
     in attempt: inout SharedDecodingState?
   ) throws(MalformedBytes) -> Value {
     let start = reader.offset
-    let coded = try CodedBytes(from: &reader, depth: depth)
-    do { return try coded.decodeEarlier(type, in: &attempt) } catch {
-      throw fault(error, of: type, at: start)
-    }
+    return try decode(type, from: try CodedBytes(from: &reader, depth: depth), at: start, in: &attempt)
   }
 
   static func decode<Value: Decodable>(
-    _ type: Value.Type, from coded: CodableValueTree, at start: Int, defaults: CodableValueTree? = nil,
+    _ type: Value.Type, from coded: CodedBytes, at start: Int, defaults: CodableValueTree? = nil,
     in attempt: inout SharedDecodingState?
   ) throws(MalformedBytes) -> Value {
     do {

@@ -73,7 +73,7 @@ struct CodableSnapshotEncoder {
 
   /// Reads what ``write(_:into:)`` has written after its first number.
   static func read(from reader: inout SnapshotReader, chunks: UInt64, depth: Int) throws(MalformedBytes)
-    -> CodableValueTree
+    -> CodedBytes
   {
     var bytes: Bytes = []
     for _ in 0..<chunks {
@@ -83,10 +83,7 @@ struct CodableSnapshotEncoder {
       guard try reader.readByte() == 0 else { break }
       bytes = []
     }
-    var whole = ByteReader(bytes)
-    let value = try CodableValueTree(from: &whole, depth: depth)
-    try whole.expectEnd()
-    return value
+    return try CodedBytes(bytes, depth: depth)
   }
 
   fileprivate mutating func write(_ value: some Encodable, at place: @autoclosure () -> LinkedCodingPath)

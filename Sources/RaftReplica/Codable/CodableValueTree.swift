@@ -125,8 +125,7 @@ extension CodableValueTree {
 
   /// Reads a value with at most `depth` levels of lists and fields.
   init(from reader: inout ByteReader, depth: Int) throws(MalformedBytes) {
-    let coded = try CodedBytes(from: &reader, depth: depth)
-    try self.init(coded.root, in: coded.bytes)
+    self = try CodedBytes(from: &reader, depth: depth).tree
   }
 
   /// Reads a value that has been checked.

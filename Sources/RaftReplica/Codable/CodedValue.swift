@@ -150,9 +150,11 @@ struct CodedBytes {
   }
 
   /// Checks bytes that hold exactly one value.
-  init(_ bytes: Bytes) throws(MalformedBytes) {
+  init(_ bytes: Bytes, depth: Int = .max) throws(MalformedBytes) {
     var reader = ByteReader(bytes)
-    try self.init(from: &reader)
+    try self.init(from: &reader, depth: depth)
     try reader.expectEnd()
   }
+
+  var tree: CodableValueTree { get throws(MalformedBytes) { try CodableValueTree(root, in: bytes) } }
 }

@@ -44,15 +44,15 @@ struct MachineTables: Sendable {
     return bare
   }
 
-  /// Completes a state that was decoded from a tree.
+  /// Completes a state that was decoded from some fields.
   ///
   /// - Returns: The positions of the tables whose rows are stored apart.
-  mutating func adopt<State>(_ state: inout State, from tree: CodableValueTree, initial: State)
+  mutating func adopt<State>(_ state: inout State, from fields: CodedBytes, initial: State)
     throws(MalformedBytes) -> [Int]
   {
     var apart: [Int] = []
     for (position, slot) in slots.enumerated() {
-      switch tree.value(at: slot.path) {
+      switch try fields.leaf(at: slot.path) {
       case nil: slot.set(slot.table(in: initial).rows, in: &state)
       case .string(TableSlot.marker)?:
         isDictionary[position] = false

@@ -5,13 +5,13 @@ import RaftStore
 
 extension TableDatabase {
   /// Returns the stored fields; nil if the database is new.
-  func readFields() throws -> CodableValueTree? {
+  func readFields() throws -> CodedBytes? {
     guard let bytes = state.get([Record.fields.rawValue]) else {
       guard state.isEmpty else { throw StoreError.corrupt("the database belongs to another state machine") }
       return nil
     }
     var reader = SnapshotReader(bytes)
-    return try TableSnapshot.readFields(from: &reader).tree
+    return try TableSnapshot.readFields(from: &reader).fields
   }
 
   /// Checks some tables, and then gives them their rows. If it refuses one, it has changed nothing.

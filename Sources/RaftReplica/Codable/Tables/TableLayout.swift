@@ -123,11 +123,4 @@ extension CodableValueTree {
     }
     return nil
   }
-
-  /// Returns the value at a path of fields; nil if there is none.
-  func value(at path: [String]) -> CodableValueTree? {
-    path.reduce(self) { (value: CodableValueTree?, name) in
-      if case .fields(let fields)? = value { fields.last { $0.name == name }?.value } else { nil }
-    }
-  }
 }

@@ -60,19 +60,20 @@ enum TableSnapshot {
 
   /// Reads the fields of a snapshot, and the number of tables that follow them.
   static func readFields(from reader: inout SnapshotReader, depth: Int = .max) throws(MalformedBytes)
-    -> (tree: CodableValueTree, tables: UInt64)
+    -> (fields: CodedBytes, tables: UInt64)
   {
     let first = try reader.read(UInt64.self)
-    let tree = try CodableSnapshotEncoder.read(
+    let fields = try CodableSnapshotEncoder.read(
       from: &reader, chunks: first == mark ? try reader.read() : first, depth: depth)
-    return (tree, first == mark ? try reader.read() : 0)
+    return (fields, first == mark ? try reader.read() : 0)
   }
 
   /// Reads a whole snapshot as a tree, in which each table is a field with a field for each row.
   static func readTree(from reader: inout SnapshotReader, depth: Int) throws(MalformedBytes)
     -> CodableValueTree
   {
-    let (tree, tables) = try readFields(from: &reader, depth: depth)
+    let (coded, tables) = try readFields(from: &reader, depth: depth)
+    let tree = try coded.tree
     guard case .fields(var fields) = tree else { return tree }
     for _ in 0..<tables {
       let heading = try Heading(from: &reader)
