@@ -216,6 +216,7 @@ struct TableUpgradeTests {
   func directory() throws {
     let folder = try TemporaryDirectory()
     defer { folder.remove() }
+    var isFirst = true
     func start(_ state: some CodableStateMachine, in path: String, clusterVersion: UInt32 = 1) throws {
       let members = try Configuration(voters: [Member(id: NodeID(1), address: "a:1", store: .durable)])
       let recovered = RecoveredState<Bytes>(
@@ -225,8 +226,9 @@ struct TableUpgradeTests {
         entries: [], commitIndex: .zero, appliedIndex: .zero)
       let file = try MachineSchemaFile(
         in: .folder(path), for: CodableMachine(state).outline, keepsState: false)
-      try file?.expectDeclaredTables(in: recovered)
-      try file?.claim(holding: nil)
+      // The first start finds no log.
+      try file?.claim(holding: isFirst ? nil : recovered)
+      isFirst = false
     }
     func refusal(_ state: some CodableStateMachine, clusterVersion: UInt32 = 1) -> String {
       "\(Result { try start(state, in: folder.path, clusterVersion: clusterVersion) })"

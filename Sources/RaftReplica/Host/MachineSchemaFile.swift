@@ -33,7 +33,7 @@ struct MachineSchemaFile {
   }
 
   /// Throws if a table may be new only to this build, and would undo changes that the log's commands have kept.
-  func expectDeclaredTables(in recovered: RecoveredState<Bytes>?) throws(StoreError) {
+  private func expectDeclaredTables(in recovered: RecoveredState<Bytes>?) throws(StoreError) {
     guard let stored, let recovered else { return }
     let reached = recovered.configuration(at: LogIndex(.max))?.configuration.machineVersion ?? 1
     for (name, version) in own.tables where stored.mayHaveDictionary(named: name) {
@@ -55,6 +55,7 @@ struct MachineSchemaFile {
   /// Counter-example to claiming any directory without the file: the wrong program opens a log of version 0.4, and stops
   /// at its first command. The right one would then be refused.
   func claim(holding recovered: RecoveredState<Bytes>?) throws(StoreError) {
+    try expectDeclaredTables(in: recovered)
     guard stored != own, stored != nil || recovered == nil || recovered?.snapshot != nil else { return }
     try PrivateFile.replace(path, with: own.text + "\n")
   }

@@ -134,7 +134,6 @@ extension ReplicaStore {
           for: replica.clusterName, isMember: opened.recovered != nil)
       }
       try opened.confirm(site: replica.site)
-      try machineFile?.expectDeclaredTables(in: opened.recovered)
       try machineFile?.claim(holding: opened.recovered)
       if case .durable(let volume) = self, let log = opened.recovered {
         opened.applier.witness = CrashingCommandRecorder(
