@@ -18,6 +18,8 @@ from typing import NamedTuple
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 TIMEOUT_SECONDS = 60
+BEGIN, END = "<!-- libraries: written by make bench WHAT=libraries RECORD=1 -->", "<!-- end of libraries -->"
+CAPTION = "Thousands of requests per second, and in parentheses the microseconds of CPU time for each:"
 
 
 class Row(NamedTuple):
@@ -125,6 +127,30 @@ def cell(samples: list[Sample]) -> str:
     return f"{figure(rate / 1000)} ({figure(cpu)})"
 
 
+def markdown(table: list[list[str]]) -> str:
+    lines = ["| " + " | ".join(cells) + " |" for cells in table]
+    return "\n".join([CAPTION, "", lines[0], "|---" * len(table[0]) + "|", *lines[1:]])
+
+
+def replace_section(path: Path, text: str) -> None:
+    before, _, rest = path.read_text().partition(BEGIN)
+    path.write_text(f"{before}{BEGIN}\n\n{text}\n\n{END}{rest.split(END)[1]}")
+
+
+def record(table: list[list[str]], options: argparse.Namespace) -> None:
+    """Writes the table into the manual, and the writes of typed commands into the README."""
+    names = [line for line in Path("/proc/cpuinfo").read_text().splitlines() if line.startswith("model name")]
+    processor = names[0].partition(": ")[2] if names else os.uname().machine
+    method = (
+        f"Medians of {options.rounds} rounds of {options.seconds:g} s, in turns, each with a new cluster and a "
+        f"second of warm-up, on {os.cpu_count()} cores ({processor}) on {time.strftime('%Y-%m-%d')}."
+    )
+    replace_section(ROOT / "Docs/reference/benchmarks.md", f"{markdown(table)}\n\n{method}")
+    writes = [cells for cells in table if not cells[0].startswith("reads")]
+    skipped = 1 + LIBRARIES.index("bytes")
+    replace_section(ROOT / "README.md", markdown([cells[:skipped] + cells[skipped + 1 :] for cells in writes]))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="make bench WHAT=libraries ARGUMENTS=...", description=__doc__)
     parser.add_argument("--program", type=Path, default=ROOT / "Benchmarks/.build/release/bench-library")
@@ -135,21 +161,26 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=3, help="the time to measure, after a second of warm-up")
     parser.add_argument("--directory", type=Path, default=ROOT / ".build", help="for the logs, on a real disk")
     parser.add_argument("--port", type=int, default=28000, help="the first of three ports")
+    parser.add_argument("--record", action="store_true", help="write the figures into the README and the manual")
     options = parser.parse_args()
+    if options.record and (options.rows != list(ROWS) or options.libraries != LIBRARIES):
+        parser.error("--record needs all rows and all libraries")
     if options.rounds < 1 or options.seconds <= 0:
         parser.error("--rounds and --seconds must be positive")
     options.directory.mkdir(parents=True, exist_ok=True)
     libraries = [prepare(name, options.program) for name in options.libraries]
-    print("Thousands of requests per second, and microseconds of CPU time for each:\n")
-    print("| requests | " + " | ".join(library.title for library in libraries) + " |")
-    print("|---" * (len(libraries) + 1) + "|", flush=True)
+    table = [["requests", *(library.title for library in libraries)]]
+    print(markdown(table), flush=True)
     for row in (ROWS[name] for name in options.rows):
         samples: list[list[Sample]] = [[] for _ in libraries]
         for _ in range(options.rounds):
             for library, own in zip(libraries, samples, strict=True):
                 if row.mode in library.modes:
                     own.append(measure(library, row, options))
-        print(f"| {row.title} | " + " | ".join(map(cell, samples)) + " |", flush=True)
+        table.append([row.title, *map(cell, samples)])
+        print(markdown(table).splitlines()[-1], flush=True)
+    if options.record:
+        record(table, options)
 
 
 if __name__ == "__main__":
