@@ -109,9 +109,10 @@ class BusyNode(SlowLink):
 
 
 def subcommands(description, path):
-    if not description.get("subcommands"):
+    children = [each for each in description.get("subcommands", []) if each["commandName"] != "help"]
+    if not children:
         return {" ".join(path)}
-    return {name for each in description["subcommands"] for name in subcommands(each, (*path, each["commandName"]))}
+    return {name for each in children for name in subcommands(each, (*path, each["commandName"]))}
 
 
 def test_the_tables_have_every_subcommand(raftnode):

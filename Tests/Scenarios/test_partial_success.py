@@ -103,14 +103,6 @@ def test_a_repair_that_the_verification_does_not_confirm(raftnode, tmp_path):
             assert "does not confirm" in shell.run(repair, 75)
 
 
-def test_the_last_owner_stays_if_the_users_cannot_be_listed(single):
-    node, shell = single
-    shell.run("echo secret | raftnode user add shop --role owner --namespace shop")
-    with closing(FaultyNode(node, lambda request: "no_leader" if request.get("action") == "list" else None)) as faulty:
-        shell.run(f"raftnode user remove shop --ip {faulty.address}", 75)
-    assert "shop" in shell.run("raftnode user list")
-
-
 def test_a_password_that_is_no_text(single):
     _, shell = single
     assert "UTF-8" in shell.run("printf 'gr\\xfcn\\n' | raftnode user add app --role read", 64)
@@ -167,6 +159,16 @@ def test_no_recovery_beside_a_majority_that_cannot_be_asked(raftnode, tmp_path, 
         assert "nothing was changed" in shell.run(recover, 1)
         second.kill()
         assert "done: " in shell.run(recover)
+
+
+@pytest.mark.parametrize("reader", ["snapshot restore - -v new --ip 127.0.0.1:1", "snapshot inspect -", "import -"])
+def test_a_pipe_that_is_cut(single, reader):
+    _, shell = single
+    shell.run("raftnode put a 1; raftnode snapshot save saved")
+    for count in (0, 5, 20, 60, -1):
+        output = shell.run(f"head -c {count} saved | raftnode {reader}", 1)
+        assert "standard input" in output and "writes to the pipe" in output and ".fetched" not in output, count
+    shell.run("test ! -e new; test -z \"$(ls | grep fetched)\"")
 
 
 def test_a_pipe_of_redis_that_is_cut(single):

@@ -1,6 +1,7 @@
 import RaftBackup
 import RaftCore
 import RaftProcess
+import RaftServer
 import RaftStore
 import RaftSystem
 
@@ -62,7 +63,11 @@ package struct FetchedBackup {
   private static func copyStandardInput(to file: String) throws {
     var piece = try StandardInput.take()
     guard SnapshotFile.begins(piece) else {
-      throw StoppedNodeDirectoryError.unfit("standard input is not a snapshot file")
+      let cause =
+        piece.count < 8
+        ? ", because it ends after \(TextFormatting.count(piece.count, "byte")). \(StandardInput.adviceOnEarlyEnd)"
+        : ""
+      throw StoppedNodeDirectoryError.unfit("standard input is not a snapshot file\(cause)")
     }
     TemporaryFileCleanup.add(file)
     do throws(StoreError) {
@@ -78,6 +83,11 @@ package struct FetchedBackup {
       TemporaryFileCleanup.remove(file)
       throw StoppedNodeDirectoryError.failed("\(error)")
     }
+    // A later error would name the temporary file, and blame the copy.
+    guard SnapshotFile.endsEarly(file) else { return }
+    TemporaryFileCleanup.remove(file)
+    throw StoppedNodeDirectoryError.unfit(
+      "standard input is truncated: it ends before the snapshot does. \(StandardInput.adviceOnEarlyEnd)")
   }
 
   private static func newest(in place: BackupLocation) throws(BackupError) -> String {

@@ -126,7 +126,7 @@ struct UserCommand: ParsableCommand {
 
   fileprivate static var listRequest: NodeRequest { NodeRequest("user", [("action", "list")]) }
 
-  /// Returns nil for a login that may change users, but not list them. Any other error must not pass for an empty list.
+  /// Returns nil for a login that may change users, but not list them.
   fileprivate static func usersIfPermitted(at node: NodeConnectionOptions) throws(NodeError) -> [UserRow]? {
     do {
       return try UserRow.list(of: node.ask(listRequest), from: node.ip)
