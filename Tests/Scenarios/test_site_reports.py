@@ -2,6 +2,7 @@
 
 import json
 import re
+import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -83,6 +84,23 @@ def test_a_switch_that_fails_between_its_steps_says_so_and_leaves_a_standby_that
         for node in [east, *sites.sites["main"]]:
             node.kill()
         insist(sites.sites["west"][0], "site", "failover", "west", "--yes")
+
+
+def test_a_write_that_was_forwarded_before_a_failover_is_not_both_kept_and_listed(pair):  # noqa: F811
+    cluster, main, west = pair
+    main.process.send_signal(signal.SIGSTOP)
+    try:
+        with west.json() as client:
+            client.socket.sendall(b'{"type":"put","key":"pending","value":1}\n')
+            insist(west, "site", "failover", "west", "--yes")
+            reply = json.loads(client.read_line())
+    finally:
+        main.process.send_signal(signal.SIGCONT)
+    report = cluster.folder / "lost.jsonl"
+    insist(west, "site", "rejoin", "main", "--report", report)
+    is_listed = report.exists() and "pending" in report.read_text()
+    assert not (is_listed and "pending" in keys(west))
+    assert reply["error"]["outcome"] == "unknown" and keys(west) == ["color"]
 
 
 def test_the_list_has_the_words_of_large_commands_and_of_changes_of_namespaces(pair):  # noqa: F811
