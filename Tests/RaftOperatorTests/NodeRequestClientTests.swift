@@ -129,13 +129,24 @@ struct NodeRequestClientTests {
       let reply = try NodeRequestClient.ask(request, anyOf: addresses, seconds: 5)
       #expect(reply["data"]?["value"]?.digits == "1")
     }
-    #expect(throws: NodeError.self) {
-      try NodeRequestClient.ask(
-        request, anyOf: [mute.address, good.address], seconds: 5, isRepeatable: false)
+    let vanishing = try Stranger { connection in
+      var rest = [UInt8](repeating: 0, count: 4_096)
+      _ = recv(connection, &rest, rest.count, 0)
+      guard String(decoding: rest, as: UTF8.self).contains("status") else { return }
+      let greeting = Array((#"{"type":"status"}"# + "\n").utf8)
+      _ = send(connection, greeting, greeting.count, Int32(MSG_NOSIGNAL))
     }
-    let afterAll = try NodeRequestClient.ask(
-      request, anyOf: [gone, good.address], seconds: 5, isRepeatable: false)
-    #expect(afterAll["type"] != nil)
+    defer { withExtendedLifetime(vanishing) {} }
+    #expect(throws: NodeError.unreachable(vanishing.address, .closed).inDoubt) {
+      try NodeRequestClient.ask(
+        request, anyOf: [vanishing.address, good.address], seconds: 5, isRepeatable: false)
+    }
+    // Neither of these gets the write, because it fails the greeting.
+    for first in [gone, mute.address] {
+      let reply = try NodeRequestClient.ask(
+        request, anyOf: [first, good.address], seconds: 5, isRepeatable: false)
+      #expect(reply["type"] != nil)
+    }
   }
 
   @Test("nodes that name each other as the leader do not cause endless redirects")
