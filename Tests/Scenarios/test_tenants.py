@@ -1,8 +1,8 @@
 """Teams that compete for the state machine, for connections and for room."""
 
 import json
+import select
 import threading
-import time
 import urllib.request
 from contextlib import ExitStack, contextmanager, suppress
 
@@ -38,7 +38,7 @@ def problems(shell):
 
 @contextmanager
 def crowd(node, database, count, *command):
-    """Repeats a command on many connections, and yields the list of the replies."""
+    """Repeats a command on many connections, and yields the list of the replies, and the connections."""
     replies, clients = [], [connect(node, database) for _ in range(count)]
 
     def repeat(client):
@@ -49,24 +49,32 @@ def crowd(node, database, count, *command):
     for client in clients:
         threading.Thread(target=repeat, args=(client,), daemon=True).start()
     try:
-        yield replies
+        yield replies, clients
     finally:
         for client in clients:
             client.socket.shutdown(2)
 
 
 def script_that_takes(seconds, node):
-    """Waits are reported in real time, so the script's length depends on the build and on the machine."""
+    """Waits are reported in real time, so the script's length depends on the build and on the machine.
+
+    It goes by the node's CPU time. By the clock, a passing load would make the script too short for the rest of the test."""
+
+    def used_seconds(client):
+        fields = dict(line.split(b":") for line in client.insist("INFO", "cpu").text.split() if b":" in line)
+        return float(fields[b"used_cpu_user"])
 
     def duration(client, rounds):
-        began = time.monotonic()
-        client.insist("EVAL", SLOW_SCRIPT, 0, rounds)
-        return time.monotonic() - began
+        began = used_seconds(client)
+        for _ in range(5):
+            client.insist("EVAL", SLOW_SCRIPT, 0, rounds)
+        return (used_seconds(client) - began) / 5
 
     with connect(node, "batch") as client:
         rounds = 10_000
-        while min(duration(client, rounds) for _ in range(5)) < seconds:
+        while duration(client, rounds) < seconds:
             rounds += rounds // 2
+        client.insist("DEL", "runs")
     return "EVAL", SLOW_SCRIPT, 0, rounds
 
 
@@ -74,25 +82,35 @@ def test_a_write_waits_for_few_slow_scripts_and_status_names_both_teams(start):
     nodes, shell = start(3)
     shell.run("raftnode config set work-limit 1s --namespace batch")
     script = script_that_takes(0.03, nodes[0])
-    with crowd(nodes[0], "batch", 100, *script) as replies, connect(nodes[1], "batch") as probe:
+    with crowd(nodes[0], "batch", 100, *script) as (replies, clients):
         eventually("the scripts run", lambda: len(replies) > 5)
         for node in nodes:
             with connect(node, "shop") as shop:
-                # Scripts go on between these two requests, so the simulation checks the exact bound.
-                before = int(probe.insist("GET", "runs").text)
-                (_, _, after) = shop.transaction([["SET", "k", 1], ["SELECT", "batch"], ["GET", "runs"]]).items
-                assert int(after.text) - before < 20
+                count = shop.send([["MULTI"], ["SET", "k", 1], ["SELECT", "batch"], ["GET", "runs"], ["EXEC"]])
+                # The node has the write by now, so no delay of this process counts against it. The simulation checks the exact bound.
+                unread, _, _ = select.select([client.socket for client in clients], [], [], 0)
+                answered = len(unread) + len(replies)
+                (_, _, runs) = [shop.read() for _ in range(count)][-1].items
+                assert int(runs.text) - answered < 20
 
-        def complaint_about_shop():
+        def after_a_write(look):
+            """Waits are reported for ten seconds, so each look brings a new one."""
             with connect(nodes[0], "shop") as shop:
                 shop.insist("SET", "k", 1)
+            return look()
+
+        def complaint_about_shop():
             text = problems(shell).get("namespace_waiting", "")
             return '"shop"' in text and text
 
-        assert 'The namespace "batch" does' in eventually("status names the waiting team", complaint_about_shop)
-        rows = {row["name"]: row for row in json.loads(shell.run("raftnode namespaces --json"))["namespaces"]}
+        def rows_with_both_waits():
+            rows = {row["name"]: row for row in json.loads(shell.run("raftnode namespaces --json"))["namespaces"]}
+            return rows["batch"]["longest_wait_us"] >= 1_000_000 and rows["shop"]["longest_wait_us"] > 0 and rows
+
+        complaint = eventually("status names the waiting team", lambda: after_a_write(complaint_about_shop))
+        assert 'The namespace "batch" does' in complaint
+        rows = eventually("both waits are listed", lambda: after_a_write(rows_with_both_waits))
         assert rows["batch"]["work_us_per_second"] > 100 * rows["shop"]["work_us_per_second"]
-        assert rows["batch"]["longest_wait_us"] >= 1_000_000 and rows["shop"]["longest_wait_us"] > 0
         metrics = urllib.request.urlopen(f"http://127.0.0.1:{nodes[0].port}/metrics").read().decode()
         assert 'raftnode_namespace_wait_seconds_total{name="batch"}' in metrics
         assert not [reply for reply in replies if reply.is_error]
