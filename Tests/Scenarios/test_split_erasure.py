@@ -141,6 +141,7 @@ def test_a_node_that_returns_after_a_second_split_erases_too(raftnode):
         first, _, late = sites.sites["west"]
         queue = add_node(sites.cluster, "-d", "--site", "queue", "--join", first.address)
         queue.start()
+        insist(first, "member", "add", queue.address)
         queue.await_ready()
         insist(first, *SPLIT)
         assert files_with(foreign, late)
