@@ -9,7 +9,7 @@ enum StoredSettings {
   static let commandMemoryKey = StoredTable.settings.prefix + [0xFE]
   static let createdKey = StoredTable.settings.prefix + [0xFD]
   static let grownKey = StoredTable.settings.prefix + [0xFB]
-  /// The keys of the record of provision files, of the ``NamespaceClaims``, and of the ``UserTable/ownerlessNamespaces``. Only
+  /// The keys of the record of provision files, of the ``NamespaceClaims``, and of the namespaces that have lost their owners. Only
   /// these aren't numbers.
   static let provisionKey = StoredTable.settings.prefix + [0xF0]
   static let claimsKey = StoredTable.settings.prefix + [0xF1]
@@ -31,7 +31,6 @@ enum StoredSettings {
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
     if key == provisionKey { return true }
     if key == claimsKey { return (try? NamespaceClaims(decoding: value)) != nil }
-    if key == ownerlessKey { return UserTable.namespaces(in: value) != nil }
     if [evictionKey, commandMemoryKey, createdKey, grownKey].contains(key)
       || OutageProtectedRenewableKeys.isRecord(key)
     {

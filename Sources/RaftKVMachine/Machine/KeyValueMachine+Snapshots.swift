@@ -74,6 +74,7 @@ private struct SnapshotPairLoader {
       userBytes += value.count
       isKnown = userBytes <= UserTable.bytesMax && UserTable.isReadable(key, value)
     case .backups: isKnown = BackupState.isReadable(key, value)
+    case .settings where key == StoredSettings.ownerlessKey: isKnown = UserTable.namespaces(in: value) != nil
     case .settings: isKnown = StoredSettings.isReadable(key, value)
     case .scripts: isKnown = StoredScripts(.shared).isReadable(key, value)
     // No content makes a command trap. Whether the records fit together isn't checked.
