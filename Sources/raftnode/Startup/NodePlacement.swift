@@ -40,7 +40,8 @@ struct NodePlacement {
     guard VolumeSurvey(at: plan.givenVolume) == nil else { return nil }
     let (address, own) = (plan.address.description, "\(plan.givenVolume)/\(plan.addressAsFileName)")
     // This comes first, so that adding `--volume data` to the options changes nothing.
-    if VolumeSurvey(at: own)?.isEmpty == false { return own }
+    // A database takes over even an empty one, because it would refuse the directory around it.
+    if let volume = VolumeSurvey(at: own), !volume.isEmpty || plan.settings.store == .database { return own }
     guard !isVolumeChosen else { return nil }
     // A directory that names this address as another member's belongs to a neighbor. Any other may be this node's, if it has moved.
     var candidates: [(path: String, address: String?)] = []
