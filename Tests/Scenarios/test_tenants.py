@@ -58,7 +58,7 @@ def crowd(node, database, count, *command):
 def script_that_takes(seconds, node):
     """Waits are reported in real time, so the script's length depends on the build and on the machine.
 
-    It goes by the node's CPU time. By the clock, a passing load would make the script too short for the rest of the test."""
+    It goes by the node's CPU time. By the clock, a passing load would make the script too short."""
 
     def used_seconds(client):
         fields = dict(line.split(b":") for line in client.insist("INFO", "cpu").text.split() if b":" in line)
@@ -87,7 +87,8 @@ def test_a_write_waits_for_few_slow_scripts_and_status_names_both_teams(start):
         for node in nodes:
             with connect(node, "shop") as shop:
                 count = shop.send([["MULTI"], ["SET", "k", 1], ["SELECT", "batch"], ["GET", "runs"], ["EXEC"]])
-                # The node has the write by now, so no delay of this process counts against it. The simulation checks the exact bound.
+                # The node has the write by now, so no delay of this process counts against it.
+                # The simulation checks the exact bound.
                 unread, _, _ = select.select([client.socket for client in clients], [], [], 0)
                 answered = len(unread) + len(replies)
                 (_, _, runs) = [shop.read() for _ in range(count)][-1].items
