@@ -103,7 +103,9 @@ package final class RestoreSimulation {
       let isUnited = statuses.allSatisfy {
         $0.fork?.state == .committed && $0.clusterID == statuses[0].clusterID
       }
-      return isUnited ? nil : "the nodes of a failover don't become one cluster"
+      // A node that has just restarted has no status yet.
+      return isUnited && statuses.count == standby.count
+        ? nil : "the nodes of a failover don't become one cluster"
     }
     guard let id = cluster.status(of: standby[0])?.clusterID else { return }
     if usedIDs.contains(id) { world.fail("two forks have the same cluster ID: \(id)") }
