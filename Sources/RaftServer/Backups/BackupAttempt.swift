@@ -21,7 +21,7 @@ final class BackupAttempt: @unchecked Sendable {
   private let address: String
   private let clusterName: String?
   private let peers: [String]
-  private let forks: [Fork]
+  private let failovers: [Fork]
   /// The latest committed split, and the clusters whose backups have its namespaces.
   private let split: (record: Split, clusters: [ClusterID])?
   /// The time of day at which the run began.
@@ -37,9 +37,9 @@ final class BackupAttempt: @unchecked Sendable {
     _ address: String
   ) {
     (self.replica, loop, clusterName) = (replica, replica.loop, replica.backupName)
-    (peers, forks) = (replica.initialPeers, replica.forkStanding?.forks ?? [])
+    (peers, failovers) = (replica.initialPeers, replica.forkStanding?.forks.filter { !$0.isSplit } ?? [])
     let lineage =
-      (replica.currentStatus.fork?.formerClusters ?? []) + [replica.currentStatus.clusterID].compactMap { $0 }
+      failovers.map(\.parent) + [replica.currentStatus.clusterID].compactMap { $0 }
     split = replica.committedSplit.flatMap {
       $0.phase == .taken ? ($0, [$0.parent]) : $0.isCommitted ? ($0, lineage) : nil
     }
@@ -58,7 +58,7 @@ final class BackupAttempt: @unchecked Sendable {
       let stored = try BackupUpload(name, head).perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
         confirm: { () throws(BackupError) in _ = try confirm() })
-      let complaints = [recordName(in: store), tidy(store)]
+      let complaints = [recordName(in: store), recordFailovers(in: store), tidy(store)]
       return .succeed(
         run: run.index,
         .init(
@@ -82,12 +82,22 @@ final class BackupAttempt: @unchecked Sendable {
   /// Records the cluster's name, the clusters that it has replaced, and its split. If that fails, it returns the reason.
   private func recordName(in store: any BackupStore) -> String {
     do throws(BackupError) {
-      try ReplacedClusterMarker.record(forks, for: name, in: store)
+      try ReplacedClusterMarker.record(failovers.map(\.parent), for: name, in: store)
       if let clusterName { try ClusterNameMarker.record(clusterName, peers: peers, for: name, in: store) }
       if let split { try SplitMarker.record(split.record, for: split.clusters, in: store) }
       return ""
     } catch {
       return "the cluster's name\(split == nil ? "" : " or its split") was not recorded: \(error)"
+    }
+  }
+
+  /// Records the times of failovers in the former clusters' directories, which may refuse that. It then returns the reason.
+  private func recordFailovers(in store: any BackupStore) -> String {
+    do throws(BackupError) {
+      for fork in failovers.reversed() { try FailoverMarker.record(fork, at: fork.time, in: store) }
+      return ""
+    } catch {
+      return "the time of a failover was not recorded: \(error)"
     }
   }
 

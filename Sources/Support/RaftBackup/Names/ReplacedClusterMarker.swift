@@ -9,19 +9,15 @@ package struct ReplacedClusterMarker: CustomStringConvertible {
 
   package var description: String { "\(successor)/\(former)\(Self.suffix)" }
 
-  /// Records the clusters that a backup's cluster has replaced, in its directory and in theirs. It blocks.
-  ///
-  /// - Parameter forks: The forks that have led to that cluster, oldest first.
-  package static func record(_ forks: [Fork], for backup: BackupName, in store: any BackupStore)
+  /// Records the clusters that a backup's cluster has replaced. It blocks.
+  package static func record(_ formers: [ClusterID], for backup: BackupName, in store: any BackupStore)
     throws(BackupError)
   {
-    let failovers = forks.filter { !$0.isSplit }
-    guard !failovers.isEmpty else { return }
+    guard !formers.isEmpty else { return }
     let known = listed(in: try store.names(below: backup.cluster)).map(\.former)
-    for fork in failovers where !known.contains("\(fork.parent)") {
-      try FailoverMarker.record(fork, at: fork.time, in: store)
-      let marker = Self(successor: backup.cluster, former: "\(fork.parent)")
-      try store.putOnce(Bytes("\(fork.parent)\n".utf8), as: marker.description)
+    for former in formers.map(\.description) where !known.contains(former) {
+      try store.putOnce(
+        Bytes("\(former)\n".utf8), as: Self(successor: backup.cluster, former: former).description)
     }
   }
 

@@ -36,12 +36,9 @@ extension BackupCommand {
         ?? 3_600
       let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
       // This comes second, because a node that still tests a slow directory refuses to count the backups there.
-      let failure = failureOfDirectory()
       // While the present destination fails, the operator must still be able to raise --keep.
-      if let failure, view.place != (try? BackupLocation(place))?.description {
-        throw NodeError.senseless(
-          "the schedule is unchanged, because the test of the directory failed: \(failure)")
-      }
+      let isMoving = view.place != (try? BackupLocation(place))?.description
+      if isMoving { try testDirectory(orSay: "the schedule is unchanged, because") }
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", seconds)
       request.add("copies", count)
@@ -49,9 +46,7 @@ extension BackupCommand {
       if let lag { request.add("lag", lag) }
       let interval = timetable.every ?? (seconds % 3_600 == 0 ? "\(seconds / 3_600)h" : "\(seconds)s")
       let reply = try node.ask(request)
-      if let failure {
-        throw NodeError.senseless("the schedule is set, but the test of its directory failed: \(failure)")
-      }
+      if !isMoving { try testDirectory(orSay: "the schedule is set, but") }
       node.show(
         reply,
         "backing up to \(place) now, and every \(interval), keeping the last \(count); see raftnode backup")
@@ -74,16 +69,15 @@ extension BackupCommand {
       return max(count, min(found, most - 1) + 1)
     }
 
-    /// Tests a directory from one node, and returns the reason why that can't use it.
-    private func failureOfDirectory() -> String? {
-      guard case .folder? = try? BackupLocation(place) else { return nil }
+    /// Tests a directory from one node, and throws unless that can use it.
+    private func testDirectory(orSay outcome: String) throws {
+      guard case .folder? = try? BackupLocation(place) else { return }
       do throws(NodeError) {
         let request = NodeRequest("backup", [("action", "test"), ("to", place)])
         _ = try NodeRequestClient.ask(request, anyOf: node.addresses, seconds: node.patience)
-        return nil
       } catch {
-        if case .refused(let failure) = error { return failure.code == "bad_backup" ? failure.message : nil }
-        return "\(error)"
+        guard case .refused(let failure) = error, failure.code == "bad_backup" else { throw error }
+        throw NodeError.senseless("\(outcome) the test of the directory failed: \(failure.message)")
       }
     }
   }
