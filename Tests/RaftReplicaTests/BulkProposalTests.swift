@@ -115,7 +115,7 @@ struct BulkProposalTests {
   @Test("a command that is larger than an entry gets its reply too")
   func large() async throws {
     var options = ReplicaOptions()
-    options.commandBytesMax = 4 << 10
+    (options.commandBytesMax, options.largeCommandBytesMax) = (4 << 10, 1 << 20)
     try await TestCluster.run(Numbers(), nodes: 1, options: options) { cluster in
       let commands = [Append(number: 1), Append(number: 2, padding: Bytes(repeating: 1, count: 20 << 10))]
       for (key, replies) in [(nil, ["1", "2"]), ("k", ["3", "4"]), ("k", ["3", "4"])] as [(String?, [String])]
