@@ -47,7 +47,9 @@ struct InputFile {
 
   /// Returns the error for a file that is refused as a whole.
   func refusal(_ reason: String) -> StoppedNodeDirectoryError {
-    let isCut = name == Self.standardInputName && reason.hasPrefix(RDBError.truncated.description)
+    let isCut =
+      name == Self.standardInputName
+      && (reason.hasPrefix(RDBError.truncated.description) || StandardInput.start.count < 8)
     return .unfit(
       "\(name) can't be imported: \(reason). \(isCut ? StandardInput.adviceOnEarlyEnd + ". " : "")Nothing was written"
     )
