@@ -36,8 +36,8 @@ def connect(node, database, **options):
     return redis.Redis("127.0.0.1", node.port, db=database, socket_timeout=60, **options)
 
 
-def uses(shell):
-    return {row["name"]: row for row in json.loads(shell.run("raftnode namespaces --json"))["namespaces"]}
+def uses(shell, status=0):
+    return {row["name"]: row for row in json.loads(shell.run("raftnode namespaces --json", status))["namespaces"]}
 
 
 def problems(shell):
@@ -142,7 +142,7 @@ def test_a_flooded_cache_takes_nothing_from_sessions_and_jobs_during_a_failover(
         assert len(sessions.get_many([f"session:{number}" for number in range(200)])) == 200 and lock.owned()
         print(f"the cache's peak is {max(sizes) / limit:.3f} times its limit")
         assert 0.9 * limit < max(sizes) < 1.1 * limit
-        evicted = {name: row["evicted"] for name, row in uses(shell).items()}
+        evicted = {name: row["evicted"] for name, row in uses(shell, 1).items()}
         assert evicted["1"] > 0.85 * pages and evicted["2"] == evicted["3"] == 0
 
 
