@@ -136,11 +136,14 @@ def test_a_destination_without_the_times_of_failovers_is_judged_by_its_backups(s
     assert sites.restored() == ["color", "drill"]
     sites.main.start()
     sites.main.await_ready()
-    first = min(json.loads(sites.place.run("backup", "list", f"{sites.place.address}/{drill}", "--json").stdout)["times"])
+
+    def times(cluster):
+        listing = sites.place.run("backup", "list", f"{sites.place.address}/{cluster}", "--json")
+        return json.loads(listing.stdout)["times"]
 
     def is_later():
         sites.place.run("backup", "now")
-        return max(json.loads(sites.place.run("backup", "list", "--json").stdout)["times"]) > first
+        return max(times(sites.first)) > min(times(drill))
 
     eventually("the first site makes a later backup", is_later)
     assert sites.listed() == [sites.first, drill]
