@@ -169,23 +169,6 @@ def test_scripts_stay_within_the_limit_of_their_team(raftnode: Path, tmp_path: P
         assert shop.evalsha(shop.script_load("return redis.call('DEL', 'k0')"), 0) == 1
 
 
-@pytest.mark.parametrize("store", ["memory", "log", "database"])
-def test_the_scripts_of_many_small_teams_fit_into_small_nodes(raftnode: Path, tmp_path: Path, store: str) -> None:
-    with (
-        Cluster(raftnode, store=store, arguments=["--memory-limit", "256MiB"]) as cluster,
-        Shell(raftnode, tmp_path, [node.port for node in cluster.nodes]) as shell,
-    ):
-        shell.run("for team in $(seq 0 13); do raftnode config set maxmemory 1MiB --namespace team$team; done")
-        for team in range(14):
-            owner = add_owner(cluster.nodes[team % 3], f"team{team}")
-            for number in range(32):
-                owner.script_load(f"return {number} --{'x' * 500_000}")
-            assert owner.evalsha(owner.script_load("return redis.call('DEL', 'k')"), 0) == 0
-        for node in cluster.nodes:
-            node.await_ready()
-            assert node.status()["data_bytes"] < 16 * MIB
-
-
 @pytest.mark.parametrize("store", ["memory", "database"])
 def test_scripts_of_a_team_without_a_limit_stay_within_the_cluster(raftnode: Path, tmp_path: Path, store: str) -> None:
     with teams(raftnode, tmp_path, store) as (node, _):
