@@ -142,13 +142,18 @@ def test_a_node_that_returns_after_a_second_split_erases_too(raftnode):
         queue = add_node(sites.cluster, "-d", "--site", "queue", "--join", first.address)
         queue.start()
         insist(first, "member", "add", queue.address)
-        queue.await_ready()
-        insist(first, *SPLIT)
+        eventually("the standby has caught up", lambda: call(queue, 2, "GET", "color") == "red")
+        insist(first, *SPLIT, "--ignore-clients")
         assert files_with(foreign, late)
         late.start()
         eventually("it has erased", lambda: (late.volume / "ERASED").exists())
+        eventually("it knows the second split", lambda: late.status()["split"]["site"] == "queue")
         late.kill()
         assert files_with(foreign, late) == []
+        # A crash during the erasure leaves no record, and the newest configuration is that of the second split.
+        (late.volume / "ERASED").unlink()
+        late.start()
+        eventually("it has erased again", lambda: (late.volume / "ERASED").exists())
 
 
 def test_the_command_names_a_node_that_was_down_and_that_one_erases_later(raftnode):
