@@ -62,7 +62,7 @@ struct BulkProposalTests {
   /// Options under which a call has groups of four commands.
   private static var small: ReplicaOptions {
     var options = ReplicaOptions()
-    options.requestsMax = 4
+    options.requestsMax = 16
     return options
   }
 
@@ -71,14 +71,14 @@ struct BulkProposalTests {
     try await TestCluster.run(Numbers(), options: Self.small) { cluster in
       for index in cluster.indices {
         let odd = [Double.nan, .infinity].map { Append(number: 99, weight: Weight(value: $0)) }
-        let commands = [Append(number: 0), Append(number: -1)] + odd + (1..<10).map { Append(number: $0) }
-        let counts = (1...10).map { "\(10 * index + $0)" }
+        let commands = [Append(number: 0), Append(number: -1)] + odd + (1..<20).map { Append(number: $0) }
+        let counts = (1...20).map { "\(20 * index + $0)" }
         #expect(
           Self.texts(await cluster[index].propose(contentsOf: commands))
             == [counts[0], "negative", "unreadable", "unreadable"] + counts.dropFirst())
       }
       let numbers = try await cluster[0].read { $0.numbers }
-      #expect(numbers == (0..<30).map { $0 % 10 })
+      #expect(numbers == (0..<60).map { $0 % 20 })
       #expect(await cluster[0].propose(contentsOf: [Append]()).isEmpty)
       #expect(Self.texts(await cluster[0].propose(contentsOf: [Unlisted()])) == ["unlisted"])
     }
@@ -128,7 +128,7 @@ struct BulkProposalTests {
   @Test("a cancelled call ends, and those of its commands that never left the node never run", .realTime)
   func cancelled() async throws {
     var options = ReplicaOptions.steady
-    (options.requestTimeout, options.requestsMax) = (.seconds(3_600), 4)
+    (options.requestTimeout, options.requestsMax) = (.seconds(3_600), 16)
     let replicas = try await Ledger.cluster(of: 3, options: options)
     for replica in replicas.dropFirst() { await replica.stop(timeout: .milliseconds(100)) }
     await awaitStatus(of: replicas[0]) { $0.leaderAddress == nil }

@@ -1,7 +1,7 @@
 import RaftCore
 
 extension Replica {
-  /// Runs many commands in their order, and returns the outcome or the error of each. It is much faster than a task for each
+  /// Runs many commands in their order, and returns the outcome or the error of each. It takes less CPU time than a task for each
   /// command, but no transaction: see <doc:CommandsAndRetries#Propose-many-commands>.
   ///
   /// - Parameters:
@@ -27,7 +27,7 @@ extension Replica {
     await propose(commands, key: idempotencyKey, timeout: timeout, wrap: { .init($0) }, unwrap: { $0.value })
   }
 
-  /// Runs many commands in their order, and returns the reply or the error of each. It is much faster than a task for each
+  /// Runs many commands in their order, and returns the reply or the error of each. It takes less CPU time than a task for each
   /// command, but no transaction: see <doc:CommandsAndRetries#Propose-many-commands>.
   ///
   /// - Parameters:
@@ -80,16 +80,20 @@ extension Replica {
     async -> [Result<WriteResult<AnyOutcome>, WriteFailure>]
   {
     let call = BulkWriteCall(key == nil ? .command : .keyedCommand, within: timeout?.wholeMilliseconds)
-    let (countMax, bytesMax) = (
-      min(4_096, host.options.requestsMax), min(1 << 20, host.options.requestBytesMax)
-    )
+    // A group leaves room for other requests. Otherwise, a single one would make its end fail as busy.
+    let countMax = max(min(4_096, host.options.requestsMax / 4), 1)
+    let bytesMax = min(1 << 20, host.options.requestBytesMax / 4)
     for position in positions.prefix(countMax) {
       add(command(position), at: position, key: key, to: call)
       if call.bytes >= bytesMax { break }
     }
     // A single write waits for a rising version after it was rejected. Here, later commands would then overtake it.
-    var milliseconds = timeout?.wholeMilliseconds
-    _ = try? await awaitRise(to: call.version, after: .notExecuted(.notSupportedYet), within: &milliseconds)
+    do {
+      _ = try await awaitRise(
+        to: call.version, after: .notExecuted(.notSupportedYet), within: &call.milliseconds)
+    } catch {
+      return Array(repeating: .failure(.replica(error)), count: positions.count)
+    }
     let answers = call.answers(after: await inbox.run(call))
     for case .failure(.replica(let error)) in answers
     where ![.unreadable, .tooLarge, .notSupportedYet].contains(error.reason) {

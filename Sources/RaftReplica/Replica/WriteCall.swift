@@ -61,7 +61,8 @@ final class BulkWriteCall: WriteCall, @unchecked Sendable {
   }
 
   private let kind: OperationKind
-  private let milliseconds: UInt64?
+  /// The timeout, or what is left of it when the call begins.
+  var milliseconds: UInt64?
   private var commands: [Command] = []
   private var writer = ByteWriter()
   private var tickets: [UInt64?] = []
