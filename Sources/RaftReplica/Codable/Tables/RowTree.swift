@@ -22,8 +22,7 @@ struct RowEntry: Sendable {
 
 /// A B+tree of rows with value semantics. Copies share their nodes, and a change copies only its path.
 ///
-/// Counter-example to RaftStore's tree, which holds bytes: each change would decode and encode its row, which takes longer than
-/// all the rest of a command.
+/// Counter-example to RaftStore's tree, which holds bytes: each change would decode and encode its row.
 struct RowTree: Sendable {
   private static var entriesMax: Int { 32 }
   private static var entriesMin: Int { 8 }
