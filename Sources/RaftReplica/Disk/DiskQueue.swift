@@ -324,14 +324,11 @@ final class DiskQueue: @unchecked Sendable {
         close(writing: state, then: handler)
       }
     }
-    let rest = state?.leftover()
-    let box = NoncopyableBox(state)
+    // The changes of tables refer to the database too.
+    let box = NoncopyableBox(state.map { ($0, $0.leftover()) })
     loop.offload(to: stateQueue) { [self] in
       // Release the state before the store closes, because callers may then reopen the directory.
-      do {
-        let state = box.open() ?? nil
-        if let state, let rest, case .success = syncLog() { try? state.flush(rest) }
-      }
+      if let (state, rest) = box.open() ?? nil, case .success = syncLog() { try? state.flush(rest) }
       guard let reader else { return closeStore(then: handler) }
       reader.finish { [self] in closeStore(then: handler) }
     }
