@@ -77,7 +77,7 @@ enum BenchTables {
   }
 
   private static func misses(of figures: Figures, _ kind: Kind, beside dictionary: Figures?) -> [String] {
-    var bounds = [
+    var bounds: [(String, Double, Double)] = [
       ("the longest write, in s,", figures.waits.dropFirst().max() ?? 0, 0.05),
       ("the stop, in s,", figures.stop, 1),
     ]
