@@ -189,6 +189,8 @@ final class RESPRequestDispatcher {
     case .watch: hasRoom(toWatch: request)
     case .hello: request.dropFirst().allSatisfy { NumberText.integer($0) == Int64(session.version) }
     case .independent: !pipeline.mayWait
+    // Its error depends on what becomes of the commands before it.
+    case .ping: slots?.isOutOfService != true
     default: role.isLight
     }
   }

@@ -146,7 +146,8 @@ struct SharedStepTests {
     let error = "-LOADING not executed: no leader was found\r\n"
     #expect([1, 2].map { stage.replies(to: $0, isOpen: false) } == [error, error])
     #expect(stage.replies(to: 3, isOpen: false) == error)
-    #expect(stage.ask(5, "SUBSCRIBE news") == "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
+    _ = stage.ask(5, "HELLO 3")
+    #expect(stage.ask(5, "SUBSCRIBE news") == ">3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
     #expect(stage.ask(4, "PING").hasPrefix("-LOADING"))
     // The login may be right by now, but the operator still hears of it.
     #expect(stage.ask(4, "AUTH stranger guess").hasPrefix("-LOADING"))
