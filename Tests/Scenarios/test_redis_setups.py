@@ -239,9 +239,9 @@ def test_a_certificate_and_its_key_are_renewed_as_two_files(raftnode: Path, shel
 
 
 def test_a_node_without_its_volume_is_no_master(raftnode: Path, shell: Shell) -> None:
-    def roles(node: Node) -> tuple[str, bytes, bytes]:
+    def roles(node: Node, ping: bytes = b"PONG") -> tuple[str, bytes, bytes]:
         with node.redis() as client:
-            assert client.insist("PING").text == b"PONG"
+            assert client.call("PING").text.split()[0] == ping
             hello = [item.text for item in client.insist("HELLO").items]
             return information(client)["role"], client.insist("ROLE").items[0].text, hello[hello.index(b"role") + 1]
 
@@ -253,7 +253,7 @@ def test_a_node_without_its_volume_is_no_master(raftnode: Path, shell: Shell) ->
         lost.volume.rename(lost.folder / "lost")
         lost.start()
         eventually("the cluster has refused the node", lambda: lost.status().get("join_obstacle"))
-        assert roles(lost) == ("slave", b"slave", b"replica")
+        assert roles(lost, b"LOADING") == ("slave", b"slave", b"replica")
         shell.run(f"raftnode member replace {lost.address} {lost.address} --ip {cluster.nodes[1].address}")
         lost.await_ready()
         assert roles(lost) == ("master", b"master", b"master")

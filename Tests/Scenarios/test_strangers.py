@@ -193,7 +193,7 @@ def test_members_with_host_names(network: Network, raftnode: Path) -> None:
 
     hosts.write_text(f"{A} a.example.com\n{C} b.example.com\n")
     second.stop()
-    eventually("the name's new machine is served", lambda: say(network.machine(C), "PING") == "+PONG\r\n")
+    eventually("the name's new machine is served", lambda: say(network.machine(C), "SELECT 0") == "+OK\r\n")
     assert say(network.machine(B), "PING").startswith("-NOAUTH")
 
 
