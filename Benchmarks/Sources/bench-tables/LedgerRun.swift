@@ -116,8 +116,8 @@ struct LedgerRun<State: Ledger>: Sendable {
         defer { end.hasCome = true }
         try await work()
       }
-      let all = try await group.reduce((count: 0, wait: Duration.zero)) { ($0.0 + $1.0, max($0.1, $1.1)) }
-      return (begin.duration(to: .now) / .seconds(1) / Double(all.count), all.wait / .seconds(1))
+      let all = try await group.reduce((0, Duration.zero)) { ($0.0 + $1.0, max($0.1, $1.1)) }
+      return (begin.duration(to: .now) / .seconds(1) / Double(all.0), all.1 / .seconds(1))
     }
   }
 
