@@ -1,6 +1,7 @@
 import RaftStore
 import RaftTestCluster
 import RaftTestSupport
+import RaftTransport
 import Testing
 
 @testable import RaftReplica
@@ -210,6 +211,19 @@ struct TableUpgradeTests {
   func rollingUpgrade() async throws {
     try await upgrade(declaring: Second.self)
     await expectRefusal(saying: "convertedTables") { try await upgrade(declaring: First.self) }
+  }
+
+  @Test("peers refuse a conversion whose version isn't new, and a nested one that is undeclared")
+  func peers() throws {
+    let old = try #require(CodableMachine(OldBank()).outline)
+    let new = try #require(CodableMachine(NewBank<Second>()).outline)
+    #expect(new.tableConflict(with: old, versions: (2, 1), isStrict: true) == nil)
+    #expect(new.tableConflict(with: old, versions: (2, 2)) != nil)
+    #expect(old.tableConflict(with: new, versions: (2, 2)) != nil)
+    let outer = try #require(CodableMachine(One(rows: OldBank())).outline)
+    let nested = try #require(CodableMachine(One(rows: NewBank<First>())).outline)
+    #expect(nested.tableConflict(with: outer) == nil)
+    #expect(nested.tableConflict(with: outer, isStrict: true)?.contains("'rows.accounts'") == true)
   }
 
   @Test("a directory with only a log refuses a conversion that is undeclared, late or moved")

@@ -28,7 +28,7 @@ struct MachineSchemaFile {
           + "or, if this state machine is meant to read that data, remove \(path)")
     }
     guard let outline else { return nil }
-    if let conflict = stored.flatMap(outline.tableConflict) { throw .failed(conflict) }
+    if let conflict = stored.flatMap({ outline.tableConflict(with: $0) }) { throw .failed(conflict) }
     (self.path, own, self.stored) = (path, outline, stored)
   }
 

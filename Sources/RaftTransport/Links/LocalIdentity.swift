@@ -174,9 +174,11 @@ extension LocalIdentity {
         "\(other.address) runs the state machine \(theirs), and \(address) runs \(mine): check the addresses of the peers"
       )
     }
-    // A node that replays their log would diverge.
-    if cluster == nil || other.cluster == nil, let theirs = other.machineOutline,
-      let conflict = machineOutline?.tableConflict(with: theirs)
+    // They would diverge. A new node may replay the log without a snapshot, which would show what a nested field was.
+    if let theirs = other.machineOutline,
+      let conflict = machineOutline?.tableConflict(
+        with: theirs, versions: (Int(machineVersion), Int(other.machineVersion)),
+        isStrict: cluster == nil || other.cluster == nil)
     {
       return Refusal(.incompatibleVersion, conflict)
     }

@@ -52,8 +52,14 @@ package struct MachineSchema: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// Returns the reason why the machines would give a command that throws different effects; nil if there is none.
-  package func tableConflict(with other: MachineSchema) -> String? {
-    for (one, second) in [(self, other), (other, self)] {
+  ///
+  /// - Parameters:
+  ///   - versions: The versions of this machine and of the other, as far as they are known.
+  ///   - isStrict: Whether a nested table counts as a dictionary in a machine that lacks it. Only the first field is known.
+  package func tableConflict(
+    with other: MachineSchema, versions: (own: Int, other: Int) = (1, 1), isStrict: Bool = false
+  ) -> String? {
+    for (one, second, reached) in [(self, other, versions.other), (other, self, versions.own)] {
       for (name, version) in one.tables {
         if let known = second.tables.first(where: { $0.name == name })?.version {
           guard known != version else { continue }
@@ -61,10 +67,12 @@ package struct MachineSchema: Hashable, Sendable, CustomStringConvertible {
             "'\(name)' is a table from version \(version) in one build of \(type), and from version \(known) in "
             + "another. An entry of convertedTables must never change"
         }
-        guard version == 1, second.fields.contains(name) else { continue }
+        guard version <= max(reached, 1),
+          isStrict ? second.mayHaveDictionary(named: name) : second.fields.contains(name)
+        else { continue }
         return
-          "'\(name)' is a Table in one build of \(type), and not in another. To convert a Dictionary, raise "
-          + "\(type).version, and declare the new number in convertedTables, as in [\"\(name)\": 2]"
+          "'\(name)' is a Table in one build of \(type), and not in another. To convert a Dictionary, or to add a table "
+          + "to a nested struct, raise \(type).version, and declare the new number in convertedTables"
       }
     }
     return nil
