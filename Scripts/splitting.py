@@ -95,6 +95,8 @@ def split_under_load(
     with ExitStack() as stack:
         sites = stack.enter_context(TwoSites(executable, 0, standby_options=["--announce-own-site"]))
         main, west = sites.sites["main"], sites.sites["west"]
+        # The busy worker may have a write in doubt when its site leaves.
+        sites.insist("config", "set", "outage-replies", "loading")
         fill(sites.leader, OTHER, other_megabytes)
         fill(sites.leader, QUEUE, queue_megabytes)
         sites.await_standby(seconds=600)
