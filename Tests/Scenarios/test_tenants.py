@@ -71,7 +71,8 @@ def script_that_takes(seconds, node):
         return (used_seconds(client) - began) / 5
 
     with connect(node, "batch") as client:
-        rounds = 10_000
+        # Admission counts work, not time. In a debug build, dozens of shorter scripts would fit into its window.
+        rounds = 400_000
         while duration(client, rounds) < seconds:
             rounds += rounds // 2
         client.insist("DEL", "runs")
