@@ -122,6 +122,24 @@ def test_the_list_has_the_words_of_large_commands_and_of_changes_of_namespaces(p
     assert words[-2:] == [["SET", "large", value], ["namespaces", "remove", "3"]]
 
 
+def test_a_list_with_a_gap_is_no_success(raftnode):
+    with Cluster(raftnode, 1, arguments=["--log-bytes-max", "8MiB"]) as cluster:
+        main = cluster.nodes[0]
+        west = add_standby(cluster, "west", main)
+        put(west, "color", "blue")
+        west.kill()
+        for _ in range(100):
+            assert call(main, 0, "SET", "large", "x" * 500_000) == "OK"
+        main.stop()
+        west.start()
+        eventually("the standby answers", west.status)
+        insist(west, "site", "failover", "west", "--yes")
+        main.start()
+        done = run(west, "site", "rejoin", "main", "--report", cluster.folder / "lost.jsonl")
+        assert "no longer holds the lost entries" in done.stdout and "are members, and up to date" in done.stdout
+        assert done.returncode == 1
+
+
 def test_a_rejoin_leaves_a_directory_with_the_key_in_place(raftnode):
     with Cluster(raftnode, 1) as cluster:
         main = cluster.nodes[0]

@@ -66,6 +66,7 @@ extension SiteCommand {
           "\(Words.list(absent)) did not answer: run this again once it is up, or remove that member")
       }
       tell("all nodes of the site \(site) are members, and up to date")
+      if lost?.gap != nil { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
     }
 
     private func tell(_ text: String) {
