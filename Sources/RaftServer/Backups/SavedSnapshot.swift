@@ -163,7 +163,8 @@ package struct SavedSnapshot {
       throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")
     }
     if let failure = source.failure { throw failure }
-    if let backup = latestWithoutArchive,
+    // Earlier releases have left destinations with nothing but their first backup, and those must still open.
+    if let backup = latestWithoutArchive, applier.level >= FeatureLevel.ofLogStore,
       (Machine.knownBackups.map { $0.state(applier.machine.read($0.query)) } ?? applier.backups.current)?
         .storesLog == true
     {
