@@ -51,7 +51,9 @@ extension EndToEnd {
       }
       let others = commands.filter { !$0.hasPrefix("raftnode --ip") && $0 != status }
       #expect(others.count == 9)
-      let outputs = try others.map { try output(of: $0) }
+      // The README kills a node of the demo, and then goes on with another cluster, which is whole.
+      var outputs = [String](repeating: "", count: others.count)
+      for place in [0, 1, 2, 5, 6, 7, 8, 3, 4] { outputs[place] = try output(of: others[place]) }
       #expect(outputs[0] == "OK\n")
       #expect(outputs[1] == "blue\n")
       #expect(outputs[2].contains(#""value":"blue""#))

@@ -270,10 +270,10 @@ struct HostileCommandTests {
     }
   }
 
-  @Test("Many reads after a failed write still run")
+  @Test("Many reads after a write in doubt still run")
   func readsAfterFailure() {
     let connection = started("SET a 1\r\n" + times(20, "GET a\r\n"))
-    connection.answer(.failure(.notExecuted(.noLeader)))
+    connection.answer(.failure(.unknown(.noLeader)))
     let step = connection.next { NodeInfoFields() }
     var count = 0
     if case .read(let calls)? = step { count = calls.count }
