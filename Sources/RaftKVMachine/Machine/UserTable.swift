@@ -155,19 +155,17 @@ public struct UserTable: Sendable {
     if isDefaultOpen, !isDefaultExplicit, defaultEntry.user.ownedNamespace == nil, hasAdministrator {
       let user = defaultEntry.user
       let permissions = UserPermissions(
-        asGuest: user, defaultEntry.userPermissions, closed: ownedNamespaces + ownerlessNamespaces,
-        runsScripts: !isBelowLimitedDefault)
+        asGuest: user, defaultEntry.userPermissions, closed: ownedNamespaces + ownerlessNamespaces)
       guestEntry = Entry(user, permissions)
     }
     isOpen = isDefaultUnrestricted && guestEntry == nil
   }
 
-  /// The table by which a node checks requests below ``FeatureLevel/ofLimitedDefault``. Its log would let a script without a login
-  /// into every namespace, and can't record that one stays closed. So the node proposes neither.
+  /// The table by which a node checks requests below ``FeatureLevel/ofLimitedDefault``. Its log can't record that a namespace
+  /// stays closed, so the node proposes no change that would open one.
   var belowLimitedDefault: UserTable {
     var table = self
     table.isBelowLimitedDefault = true
-    table.noteDefault()
     return table
   }
 

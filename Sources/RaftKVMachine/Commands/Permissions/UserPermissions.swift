@@ -70,18 +70,12 @@ package final class UserPermissions: Sendable {
   convenience init(_ user: User) { self.init(user, former: UserPermissions(user, former: nil)) }
 
   /// Narrows the permissions of `default`, so that it neither manages the cluster nor reaches the namespaces of owners.
-  ///
-  /// - Parameter runsScripts: Whether scripts stay allowed although namespaces are closed.
-  convenience init(asGuest user: User, _ stored: UserPermissions, closed: [Bytes], runsScripts: Bool) {
+  convenience init(asGuest user: User, _ stored: UserPermissions, closed: [Bytes]) {
     var user = user
     // Libraries read settings when they connect.
     user.commands += ["-@admin"] + (stored.allows("config|get") ? ["+config|get"] : [])
     // Owners call the shared functions, which then run in their namespaces.
     if !closed.isEmpty { user.commands += ["-function|load", "-function|delete", "-function|flush"] }
-    // Scripts that only read are in the log too, if they are among writes.
-    if !closed.isEmpty, !runsScripts {
-      user.commands += ["-eval", "-evalsha", "-fcall", "-eval_ro", "-evalsha_ro", "-fcall_ro"]
-    }
     self.init(user, former: UserPermissions(user, former: nil, closed: closed), closed: closed)
   }
 
