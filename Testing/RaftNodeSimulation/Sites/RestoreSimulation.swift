@@ -89,6 +89,7 @@ package final class RestoreSimulation {
   private func failOver() {
     let site = world.site(of: standby[0])
     world.pass(1_200)
+    let parent = cluster.status(of: standby[0])?.clusterID
     if world.random.oneIn(2) {
       world.ask("failover", site, at: world.random.pick(standby), within: world.random.draw(1...300))
       cluster.crash([world.random.pick(standby)])
@@ -100,8 +101,9 @@ package final class RestoreSimulation {
     }
     cluster.require(within: 10_000) {
       let statuses = standby.compactMap(cluster.status)
+      // A status can be a moment old, and then still shows the parent's own failover as committed.
       let isUnited = statuses.allSatisfy {
-        $0.fork?.state == .committed && $0.clusterID == statuses[0].clusterID
+        $0.fork?.state == .committed && $0.clusterID == statuses[0].clusterID && $0.clusterID != parent
       }
       // A node that has just restarted has no status yet.
       return isUnited && statuses.count == standby.count
