@@ -212,8 +212,9 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
   /// Starts to announce new leaders, unless it has started already.
   func watchLeader(of replica: KeyValueReplica) {
     guard !isWatchingLeader else { return }
-    isWatchingLeader = true
+    // The present master is no news to the first subscriber.
     noteLeader(of: replica)
+    isWatchingLeader = true
     replica.observeEvents { [weak self, weak replica] event in
       guard let self, let replica, case .leaderChanged = event else { return }
       replica.loop.async { self.noteLeader(of: replica) }
@@ -235,7 +236,8 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
     if isLocal, isCutOff { replica.reportLossOfLeader(for: 3 * Self.pollMilliseconds) }
     let status = isLocal ? status.asOwnSite : status
     let now = replica.loop.milliseconds
-    for (port, text) in master.update(to: status, isCutOff: isCutOff, at: now, masterName: masterName) {
+    let news = master.update(to: status, isCutOff: isCutOff, at: now, masterName: masterName)
+    for (port, text) in news where isWatchingLeader {
       // The caller may be in the middle of a subscriber's request.
       replica.loop.async { [self] in announce(Bytes(text.utf8), to: port) }
     }
