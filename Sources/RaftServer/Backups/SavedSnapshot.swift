@@ -15,8 +15,6 @@ package struct SavedSnapshot {
   package var replay: PointInTimeReplay?
   /// The splits that the destination records. A restore closes their namespaces.
   package var splits: [Split] = []
-  /// The address of the backup, if it stands for the latest moment of a destination that has no log archive.
-  package var latestWithoutArchive: String?
   /// The options of the cluster, whose limits on sessions decide what an entry does.
   var options = ReplicaOptions()
   /// The label; nil for the key-value machine, and for a state that a program or a repair has copied as it is.
@@ -163,15 +161,6 @@ package struct SavedSnapshot {
       throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")
     }
     if let failure = source.failure { throw failure }
-    // Earlier releases have left destinations with nothing but their first backup, and those must still open.
-    if let backup = latestWithoutArchive, applier.level >= FeatureLevel.ofLogStore,
-      (Machine.knownBackups.map { $0.state(applier.machine.read($0.query)) } ?? applier.backups.current)?
-        .storesLog == true
-    {
-      throw .corrupt(
-        "the backup's schedule archives the log, but the destination has no log segments, so later writes may be lost. "
-          + "To do without the log archive, name the backup: \(backup)")
-    }
     guard let replay else { return applier }
     applier.commit()
     try replay.run(on: &applier, observe: observe, preview: preview)

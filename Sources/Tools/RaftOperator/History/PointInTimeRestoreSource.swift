@@ -12,8 +12,6 @@ package struct PointInTimeRestoreSource {
   package let copy: FetchedBackup
   var replay: PointInTimeReplay?
   private let source: String
-  /// The address of the backup, if it stands for the latest moment of a destination that has no log archive.
-  private var latestWithoutArchive: String?
   /// The time that was asked for, in the cluster's time; nil for any other kind of moment.
   private var wantedTime: UInt64?
   /// Whether no option has named the moment.
@@ -52,7 +50,7 @@ package struct PointInTimeRestoreSource {
     isMomentImplied = !moment.isGiven
   }
 
-  /// A schedule without a log archive has no later moment than its newest backup. Only that backup tells whether the schedule has none.
+  /// A schedule without a log archive has no later moment than its newest backup.
   private static func latestState(of place: String, beside volume: String?) throws -> Self {
     var log = try log(at: place)
     // A cluster stores its first segment and end marker a moment after its first backup.
@@ -62,12 +60,8 @@ package struct PointInTimeRestoreSource {
       usleep(100_000)
       log = try Self.log(at: place)
     }
-    var past = try Self(
+    return try Self(
       place, replay: log.hasSegments ? PointInTimeReplay(log, to: .latest) : nil, beside: volume)
-    if !log.hasSegments, let newest {
-      past.latestWithoutArchive = "\(try BackupLocation(place))/\(newest.name)"
-    }
-    return past
   }
 
   private static func isDestination(_ source: String) -> Bool {
@@ -167,7 +161,7 @@ package struct PointInTimeRestoreSource {
     var saved = try SavedSnapshot(file: copy.file)
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
-    (saved.replay, saved.latestWithoutArchive) = (replay, latestWithoutArchive)
+    saved.replay = replay
     if showsProgress { replay?.progress = { line.tell("replaying: \(CalendarTime.text(milliseconds: $0))") } }
     do { return try body(saved) } catch {
       if let failure = replay?.failure, failure.code != LogArchive.gapCode {
