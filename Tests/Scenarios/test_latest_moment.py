@@ -59,18 +59,14 @@ def restore(place: Place, *moment: object, status: int) -> str:
     return place.run(*words, *moment, status=status).stderr
 
 
-def test_the_loss_of_one_segment_or_of_all_fails_the_restore(raftnode: Path, place: Place) -> None:
+def test_a_gap_fails_the_restore_and_no_archive_does_not(place: Place) -> None:
     place.cluster.kill()
     place.pieces()[-1].unlink()
     assert backup(place) in restore(place, status=1)
     for path in place.folder.glob("*/*.log"):
         path.unlink()
-    assert backup(place) in restore(place, status=1)
-    with Cluster(raftnode, 1, starts=False, arguments=["--restore-from", place.address]) as new:
-        new.nodes[0].start()
-        assert new.nodes[0].await_end(20) != 0 and backup(place) in new.nodes[0].log
-    with Cluster(raftnode, 1, store="memory") as other:
-        assert backup(place) in place.run("import", place.address, "--ip", other.nodes[0].address, status=1).stderr
+    with place.restored() as node:
+        assert stage(node) == b"backed up"
 
 
 def test_a_schedule_without_an_archive_restores_its_newest_backup(raftnode: Path) -> None:

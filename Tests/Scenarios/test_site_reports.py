@@ -1,6 +1,7 @@
 """What the `site` commands report is what then happens. `raftsim sites --only chains` has the same for broken links."""
 
 import json
+import os
 import re
 import signal
 import time
@@ -88,9 +89,11 @@ def test_a_switch_that_fails_between_its_steps_says_so_and_leaves_a_standby_that
 
 def test_a_write_that_was_forwarded_before_a_failover_is_not_both_kept_and_listed(pair):  # noqa: F811
     cluster, main, west = pair
-    main.process.send_signal(signal.SIGSTOP)
     try:
         with west.json() as client:
+            main.process.send_signal(signal.SIGSTOP)
+            # Until one thread has handled the signal, the others go on, and would commit the write.
+            os.waitid(os.P_PID, main.process.pid, os.WSTOPPED)
             client.socket.sendall(b'{"type":"put","key":"pending","value":1}\n')
             insist(west, "site", "failover", "west", "--yes")
             reply = json.loads(client.read_line())
