@@ -50,7 +50,7 @@ public struct MemoryBackend: OrderedStore {
   }
 
   /// The number of keys that ``warm(_:_:)`` takes at once.
-  @inlinable package static var warmedMax: Int { 32 }
+  @inlinable package static var warmedMax: Int { 16 }
 
   /// Makes the next lookups of some keys faster. `write` writes the key with a number, if it fits.
   package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteArrayBuilder) -> Void) {
