@@ -18,6 +18,13 @@ struct SiteRestoreTests {
     #expect(violations(episodes) == [])
   }
 
+  @Test("a member that has checked the backups before a failover finds a drill beside the new cluster")
+  func checksAfterFailover() {
+    var plan = RestorePlan(seed: 200_452)
+    plan.episodes = [.switchover, .crash, .idleDrill]
+    #expect(RestoreSimulation.run(plan) == [])
+  }
+
   @Test(
     "a restore that always takes a failover's child is caught",
     arguments: [RestorePlan.Episode.drill, .partition])

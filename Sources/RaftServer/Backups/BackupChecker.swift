@@ -6,11 +6,12 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 final class BackupChecker: @unchecked Sendable {
-  /// The checks of one place.
+  /// The checks of one cluster's directory in one place. A failover changes the cluster of a running node.
   ///
   /// `@unchecked Sendable`: `survey` and `store` are confined to the worker, and the other variables to the loop.
   private final class DestinationChecks: @unchecked Sendable {
     let place: String
+    let cluster: ClusterID
     let worker: BackupWorker
     let survey: RestorabilityScan
     var store: (any BackupStore)?
@@ -19,7 +20,7 @@ final class BackupChecker: @unchecked Sendable {
     var checkedAt: UInt64?
 
     init(place: String, of cluster: ClusterID, beside loop: EventLoop) {
-      (self.place, survey) = (place, RestorabilityScan(of: cluster))
+      (self.place, self.cluster, survey) = (place, cluster, RestorabilityScan(of: cluster))
       worker = BackupWorker(label: "raftnode.backup.check", beside: loop)
     }
   }
@@ -46,13 +47,15 @@ final class BackupChecker: @unchecked Sendable {
     guard let replica, let cluster = status.clusterID,
       let history = state.history, let claim = state.claim(at: replica.proposalTime)
     else { return }
+    // Right after a failover, the span still describes the former cluster's directory.
+    if let span = state.storedSpan, span.cluster != cluster.rawValue { return }
     let (now, former) = (replica.proposalTime, history.audit?.check)
     var check = state.beginCheck(of: claim, by: status.address, at: now)
     let isAllDue = now >= check.due || check.backup != former?.backup
     guard isAllDue || check.stored != former?.stored else { return }
     let isLate = now >= (former?.due ?? state.success?.time ?? 0) &+ Self.graceMilliseconds / 2
     guard state.checkers(status).prefix(isLate ? 2 : 1).contains(status.id) else { return }
-    if lane?.place != history.place {
+    if lane?.place != history.place || lane?.cluster != cluster {
       lane = DestinationChecks(place: history.place, of: cluster, beside: loop)
     }
     guard let lane, loop.milliseconds >= lane.waitsUntil else { return }
