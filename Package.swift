@@ -20,9 +20,11 @@ let outside: [String: Target.Dependency] = [
   "RaftCRocksDB": .target(name: "RaftCRocksDB", condition: .when(traits: ["RocksDB"])),
   "CoreMetrics": .product(name: "CoreMetrics", package: "swift-metrics"),
   "DequeModule": .product(name: "DequeModule", package: "swift-collections"),
+  "InMemoryTracing": .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
   "Logging": .product(name: "Logging", package: "swift-log"),
   "MetricsTestKit": .product(name: "MetricsTestKit", package: "swift-metrics"),
   "ServiceLifecycle": .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+  "Tracing": .product(name: "Tracing", package: "swift-distributed-tracing"),
 ]
 
 /// The modules that come with another one. SwiftPM rebuilds a target only when one of its direct dependencies changes, so
@@ -150,6 +152,7 @@ let package = Package(
   dependencies: [
     dependency("https://github.com/apple/swift-argument-parser", "1.8.2"),
     dependency("https://github.com/apple/swift-collections", "1.6.0"),
+    dependency("https://github.com/apple/swift-distributed-tracing", "1.7.3"),
     dependency("https://github.com/apple/swift-log", "1.16.2"),
     dependency("https://github.com/apple/swift-metrics", "2.13.0"),
     dependency("https://github.com/swift-server/swift-service-lifecycle", "2.13.0"),
@@ -191,7 +194,7 @@ let package = Package(
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
     library(
       "Sources/RaftService",
-      "RaftCore RaftStore RaftTransport RaftServer RaftLogging CoreMetrics Logging ServiceLifecycle"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftLogging CoreMetrics Logging ServiceLifecycle Tracing"),
 
     // The modules that support it.
     .systemLibrary(name: "RaftCSystem", path: "Sources/Support/RaftCSystem"),
@@ -291,7 +294,8 @@ let package = Package(
       "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTestCluster RaftReplicaTests"),
     tests(
       "RaftServiceTests",
-      "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
+      "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle Tracing InMemoryTracing"
+    ),
     tests(
       "RaftKVTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin RaftTesting",
