@@ -49,10 +49,7 @@ class Place:
         eventually("a backup is complete", lambda: self.state()["last"] != former)
 
     def start_archive(self, lag: str = "1s") -> None:
-        """Sets a schedule with a log archive, and waits until that can be read.
-
-        Before the first segment has its end marker, a reader can't tell the archive from one that has lost its end.
-        """
+        """Sets a schedule with a log archive, and waits until that can be read."""
         self.schedule("--log-lag", lag)
         eventually("the log archive has begun", lambda: self.state()["log"]["from"])
 

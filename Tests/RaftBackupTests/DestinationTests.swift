@@ -113,6 +113,20 @@ struct DestinationTests {
     #expect(try bucket.rotate([450, 550, 650], restorableFrom: 350) == [450, 550, 650])
   }
 
+  @Test(
+    "an archive has an end marker from its beginning, which then hides no loss", arguments: [false, true])
+  func beginning(isLate: Bool) throws {
+    try bucket.backUp(100)
+    if !isLate {
+      try LogArchive.markBeginning(after: 90, in: "c1", of: bucket)
+      let empty = try LogArchive(in: bucket)
+      #expect(try empty.hasSegments && empty.entries(after: 100, of: Bucket.cluster).isEmpty)
+    }
+    try bucket.log(91...110)
+    try LogArchive.markBeginning(after: 90, in: "c1", of: bucket)
+    #expect(ArchiveListing(bucket.names(below: ""), in: "c1/").ends.map(\.last) == [110])
+  }
+
   @Test("the mark of version 0.5 goes with the next rotation, and then hides no loss")
   func oldMark() throws {
     try bucket.log(101...410)

@@ -1,5 +1,6 @@
 """A destination means its latest moment, and the address of a backup means that backup."""
 
+import itertools
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -59,14 +60,38 @@ def restore(place: Place, *moment: object, status: int) -> str:
     return place.run(*words, *moment, status=status).stderr
 
 
-def test_a_gap_fails_the_restore_and_no_archive_does_not(place: Place) -> None:
+def test_the_loss_of_one_segment_or_of_all_fails_the_restore(raftnode: Path, place: Place) -> None:
     place.cluster.kill()
     place.pieces()[-1].unlink()
     assert backup(place) in restore(place, status=1)
     for path in place.folder.glob("*/*.log"):
         path.unlink()
-    with place.restored() as node:
-        assert stage(node) == b"backed up"
+    assert backup(place) in restore(place, status=1)
+    with Cluster(raftnode, 1, starts=False, arguments=["--restore-from", place.address]) as new:
+        new.nodes[0].start()
+        assert new.nodes[0].await_end(20) != 0 and backup(place) in new.nodes[0].log
+    with Cluster(raftnode, 1, store="memory") as other:
+        assert backup(place) in place.run("import", place.address, "--ip", other.nodes[0].address, status=1).stderr
+
+
+def test_a_cluster_that_ends_before_its_first_segment_restores_its_backup(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, store="memory") as cluster:
+        place = Place(cluster)
+        folder = place.folder / cluster.await_leader().status()["cluster"]
+        place.run("put", "stage", "backed up")
+        # Directories take the names of all segments that the node could store first.
+        commit = cluster.nodes[0].status()["commit"]
+        for first, last in itertools.combinations_with_replacement(range(commit, commit + 20), 2):
+            (folder / f"{first:012}-{last:012}.log").mkdir(parents=True)
+        place.schedule()
+        cluster.kill()
+        for path in place.pieces():
+            path.rmdir()
+        with place.restored() as node:
+            assert stage(node) == b"backed up"
+        (marker,) = folder.glob("*.log")
+        marker.unlink()
+        assert backup(place) in restore(place, status=1)
 
 
 def test_a_schedule_without_an_archive_restores_its_newest_backup(raftnode: Path) -> None:

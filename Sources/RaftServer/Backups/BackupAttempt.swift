@@ -57,7 +57,7 @@ final class BackupAttempt: @unchecked Sendable {
       let store = try worker.open(schedule.place)
       let stored = try BackupUpload(name, head).perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
-        confirm: { () throws(BackupError) in _ = try confirm() })
+        confirm: { () throws(BackupError) in try markArchive(of: try confirm(), before: head, in: store) })
       let complaints = [recordName(in: store), recordFailovers(in: store), tidy(store)]
       return .succeed(
         run: run.index,
@@ -77,6 +77,23 @@ final class BackupAttempt: @unchecked Sendable {
       throw BackupError("the node has released its snapshot of the data; try again")
     }
     return piece
+  }
+
+  /// Gives a log archive without segments its end marker. Counter-example to leaving that to the first segment: the
+  /// cluster is lost right after this backup, and a restore can't tell that from the loss of all segments.
+  private func markArchive(of state: BackupState, before head: SnapshotFile.Head, in store: any BackupStore)
+    throws(BackupError)
+  {
+    guard let span = state.storedSpan else { return }
+    let isBegun = span.cluster == head.cluster.rawValue
+    guard !isBegun || span.stored == span.start else { return }
+    do throws(BackupError) {
+      let index = min(isBegun ? span.start : .max, head.last.index.rawValue)
+      try LogArchive.markBeginning(after: index, in: name.cluster, of: store)
+    } catch {
+      // A destination that refuses the log may still take backups. The leader reports that refusal.
+      if error.isPassing { throw error }
+    }
   }
 
   /// Records the cluster's name, the clusters that it has replaced, and its split. If that fails, it returns the reason.

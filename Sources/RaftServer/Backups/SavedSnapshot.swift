@@ -15,6 +15,8 @@ package struct SavedSnapshot {
   package var replay: PointInTimeReplay?
   /// The splits that the destination records. A restore closes their namespaces.
   package var splits: [Split] = []
+  /// The backup, if it stands for the latest moment of a destination that has no log archive.
+  package var latestWithoutArchive: (address: String, cluster: ClusterID)?
   /// The options of the cluster, whose limits on sessions decide what an entry does.
   var options = ReplicaOptions()
   /// The label; nil for the key-value machine, and for a state that a program or a repair has copied as it is.
@@ -161,6 +163,18 @@ package struct SavedSnapshot {
       throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")
     }
     if let failure = source.failure { throw failure }
+    // Below that level, no end marker precedes the first backup, so only a reported segment proves a loss.
+    if let backup = latestWithoutArchive,
+      let span =
+        (Machine.knownBackups.map { $0.state(applier.machine.read($0.query)) } ?? applier.backups.current)?
+        .storedSpan,
+      applier.level >= FeatureLevel.ofLogStore
+        || span.cluster == backup.cluster.rawValue && span.stored > span.start
+    {
+      throw .corrupt(
+        "the backup's schedule archives the log, but the destination has no log segments, so later writes may be lost. "
+          + "To do without the log archive, name the backup: \(backup.address)")
+    }
     guard let replay else { return applier }
     applier.commit()
     try replay.run(on: &applier, observe: observe, preview: preview)

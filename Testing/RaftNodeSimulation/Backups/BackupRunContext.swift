@@ -16,6 +16,8 @@ final class BackupRunContext {
   var ambush: (request: BackupCoverageCounter, strike: (_ host: Int) -> Void)?
   /// Whether the operator waits for all nodes to stop.
   var isStopping = false
+  /// Whether the log is always archived and no object is lost, so that every backup must find an end marker.
+  var expectsEndMarker = false
   private(set) var counts: [BackupCoverageCounter: Int] = [:]
 
   init(_ plan: BackupScenario, on timeline: SimulationTimeline) {

@@ -44,6 +44,11 @@ final class DestinationConnection: WholeObjectStore {
       throw BackupError("\(name) may not be overwritten", code: "AccessDenied", status: 403)
     }
     note("writes", name)
+    if stage.expectsEndMarker, let backup = BackupName(name),
+      !folder.names(below: backup.cluster).contains(where: { $0.hasSuffix(".end.log") })
+    {
+      stage.timeline.fail("a backup looks as if its log archive was lost: \(name)")
+    }
     folder.write(content, as: name)
     try reply(to: .write)
   }

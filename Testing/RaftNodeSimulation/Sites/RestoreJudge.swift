@@ -23,6 +23,7 @@ final class RestoreJudge {
   init(of cluster: SimulatedCluster, seed: UInt64, choosingBy rule: RestorePlan.Rule) {
     (self.cluster, self.rule) = (cluster, rule)
     stage = BackupRunContext(BackupScenario(seed: seed), on: cluster.timeline)
+    stage.expectsEndMarker = true
     cluster.hosts.equip = { [stage] replica, system in
       let workers = SimulatedBackupThreads(host: system.host, on: stage)
       system.backups = workers

@@ -9,7 +9,7 @@ import RaftText
 /// Layout: `RAFTLOG1`, the cluster (8 bytes), the entries, and a CRC-32C of all before it (4 bytes).
 package struct ArchiveSegment: Hashable, Sendable, CustomStringConvertible {
   static let suffix = ".log"
-  private static let mark = Bytes("RAFTLOG1".utf8)
+  static let mark = Bytes("RAFTLOG1".utf8)
 
   /// The cluster's directory with its slash; empty if that directory is the place.
   let folder: String

@@ -42,7 +42,26 @@ package struct LogArchive {
   /// The last entry that is known to have been stored; 0 if there is none.
   package var lastIndex: UInt64 { end ?? 0 }
 
+  /// Whether a segment or an end marker is there.
   package var hasSegments: Bool { end != nil || !pieces.isEmpty }
+
+  package var newestBackupName: String { backups[backups.count - 1].name }
+
+  /// Stores an end marker for an archive that has none yet, so that a backup without one beside it shows a loss.
+  ///
+  /// - Parameter index: The entry that the first segment will follow. Storing that segment deletes this marker.
+  package static func markBeginning(after index: UInt64, in cluster: String, of store: any BackupStore)
+    throws(BackupError)
+  {
+    let marker = ArchiveEndMarker(folder: cluster + "/", last: index)
+    func end() throws(BackupError) -> UInt64? {
+      ArchiveListing(try store.names(below: cluster), in: marker.folder).end
+    }
+    guard try end() == nil else { return }
+    try store.putOnce(ArchiveSegment.mark, as: marker.description)
+    // If the first segment has come in between, this marker would hide its loss.
+    if try end() ?? 0 > index { try store.delete(marker.description) }
+  }
 
   /// Returns the newest backup whose last command satisfies a condition, which must also hold for all earlier ones.
   package func newestBackup(where isEarly: (_ revision: UInt64, _ time: UInt64) -> Bool) throws(BackupError)

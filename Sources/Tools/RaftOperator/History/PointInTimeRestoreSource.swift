@@ -12,6 +12,8 @@ package struct PointInTimeRestoreSource {
   package let copy: FetchedBackup
   var replay: PointInTimeReplay?
   private let source: String
+  /// The address of the backup, if it stands for the latest moment of a destination that has no log archive.
+  private var latestWithoutArchive: String?
   /// The time that was asked for, in the cluster's time; nil for any other kind of moment.
   private var wantedTime: UInt64?
   /// Whether no option has named the moment.
@@ -50,18 +52,13 @@ package struct PointInTimeRestoreSource {
     isMomentImplied = !moment.isGiven
   }
 
-  /// A schedule without a log archive has no later moment than its newest backup.
+  /// A schedule without a log archive has no later moment than its newest backup. Only that backup tells whether the schedule has none.
   private static func latestState(of place: String, beside volume: String?) throws -> Self {
-    var log = try log(at: place)
-    // A cluster stores its first segment and end marker a moment after its first backup.
-    let newest = try log.lastIndex > 0 ? nil : BackupLocation(place).backups().last
-    for _ in 0..<20
-    where log.lastIndex == 0 && Timestamp.now.sinceEpoch / 1_000 <= (newest?.backup.seconds ?? 0) + 2 {
-      usleep(100_000)
-      log = try Self.log(at: place)
-    }
-    return try Self(
-      place, replay: log.hasSegments ? PointInTimeReplay(log, to: .latest) : nil, beside: volume)
+    let log = try log(at: place)
+    if log.hasSegments { return try Self(place, replay: PointInTimeReplay(log, to: .latest), beside: volume) }
+    var past = try Self(place, replay: nil, beside: volume)
+    past.latestWithoutArchive = "\(try BackupLocation(place))/\(log.newestBackupName)"
+    return past
   }
 
   private static func isDestination(_ source: String) -> Bool {
@@ -162,6 +159,9 @@ package struct PointInTimeRestoreSource {
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
     saved.replay = replay
+    saved.latestWithoutArchive = try latestWithoutArchive.map {
+      ($0, try SnapshotFileReader(copy.file).head.cluster)
+    }
     if showsProgress { replay?.progress = { line.tell("replaying: \(CalendarTime.text(milliseconds: $0))") } }
     do { return try body(saved) } catch {
       if let failure = replay?.failure, failure.code != LogArchive.gapCode {
