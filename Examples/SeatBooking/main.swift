@@ -13,7 +13,7 @@ struct Ticket: Codable {
 }
 
 enum BookingError: Error, Codable {
-  case seatTaken
+  case seatTaken, noSuchSeat
 }
 
 struct Reserve: TypedCommand {
@@ -33,6 +33,12 @@ struct Cancel: TypedCommand {
   var seat: Int
 
   func apply(to hall: inout Hall, at context: ApplyContext) { hall.tickets[seat] = nil }
+}
+
+extension Reserve {
+  func validate() throws {
+    guard (1...500).contains(seat) else { throw BookingError.noSuchSeat }
+  }
 }
 
 let replica = try await Replica.start(Hall(), at: "127.0.0.1:0", store: .memory())

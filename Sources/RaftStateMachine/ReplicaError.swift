@@ -33,7 +33,8 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The node was so far behind that it received a snapshot, which doesn't include the outcome of each
     /// request.
     case snapshot
-    /// This node or the leader couldn't decode the request, or this node couldn't decode the response.
+    /// This node or the leader couldn't decode the request, ``StateMachine/validate(_:)`` has rejected it, or this node
+    /// couldn't decode the response.
     case unreadable
     /// Some members run a version that doesn't support the request yet.
     case notSupportedYet = "not_supported_yet"

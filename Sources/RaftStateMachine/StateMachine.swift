@@ -36,6 +36,10 @@ public protocol StateMachine: Sendable {
   /// fails with ``ReplicaError/Reason/notSupportedYet``. By default, returns 1.
   static func version(of command: Command) -> Int
 
+  /// Throws if a command must not be proposed. It runs only where the command is proposed, and never on the log, so its
+  /// rules may change with any release. By default, does nothing.
+  static func validate(_ command: Command) throws
+
   /// Returns the lowest ``FeatureLevel`` that supports the command. By default, returns ``FeatureLevel/lowest``.
   ///
   /// Levels count the releases of this package, and a new cluster starts at the highest. For commands that your
@@ -72,6 +76,9 @@ extension StateMachine {
 
   /// Returns the first version.
   public static func version(of command: Command) -> Int { 1 }
+
+  /// Accepts every command.
+  @inlinable public static func validate(_ command: Command) {}
 
   /// Returns the level that every version supports.
   public static func level(of command: Command) -> UInt8 { FeatureLevel.lowest }

@@ -1,5 +1,6 @@
 import RaftReplica
 import RaftTestCluster
+import Synchronization
 import Testing
 
 @Suite("Observers of a replica, and work on the leader")
@@ -96,6 +97,35 @@ struct ObserverTests {
         try await worker.value
       }
       await replicas[second.position].stop()
+    }
+  }
+
+  @Test("work that falls behind the changes starts again, and a notice says why")
+  func missedChanges() async throws {
+    try await TestCluster.run(Ledger(), nodes: 1) { cluster in
+      let replica = cluster[0]
+      try await replica.whileLeader { _ in
+        let (count, changes) = try await replica.follow(buffering: 2) { $0.words.count }
+        guard count == 0 else { return await replica.stop() }
+        for _ in 0..<3 { try await replica.propose(.add("a")) }
+        for try await _ in changes {}
+      }.work()
+      let notice = await replica.checkNotices.first { $0.kind == .workerRestarted }
+      #expect(notice?.description.hasSuffix("in 50 ms: \(ChangesMissed.fellBehind)") == true)
+    }
+  }
+
+  @Test("work starts again after each passing error, with growing pauses, until one is a mistake")
+  func passingErrors() async throws {
+    let errors = Mutex<[any Error]>([
+      ReplicaError.unknown(.deadline), ReplicaError.notExecuted(.busy), ChangesMissed.snapshot,
+      IdempotencyKeyError.tooManyKeys, MembershipError.waiting(reason: ""), IdempotencyKeyError.reused,
+    ])
+    try await TestCluster.run(Ledger(), nodes: 1) { cluster in
+      let worker = cluster[0].whileLeader { _ in throw errors.withLock { $0.removeFirst() } }
+      let start = cluster.clock.now
+      await #expect(throws: IdempotencyKeyError.reused) { try await worker.work() }
+      #expect(start.duration(to: cluster.clock.now) >= .milliseconds(50 + 100 + 200 + 400 + 800))
     }
   }
 

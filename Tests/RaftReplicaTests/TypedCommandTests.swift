@@ -1,4 +1,5 @@
 import RaftTestCluster
+import RaftTransport
 import Testing
 
 @Suite("Typed commands")
@@ -8,13 +9,18 @@ struct TypedCommandTests {
     var words: [String] = []
   }
 
-  private enum Refusal: Error, Codable, Equatable { case known(position: Int) }
+  private enum Refusal: Error, Codable, Equatable {
+    case known(position: Int)
+    case empty
+  }
 
   /// The case `add` of ``Ledger``.
   private struct Append: TypedCommand {
     enum CodingKeys: String, CodingKey { case word = "_0" }
     static let name = "add"
     var word: String
+
+    func validate() throws(Refusal) { if word.isEmpty { throw .empty } }
 
     func apply(to state: inout Words, at context: ApplyContext) throws(Refusal) -> Int {
       if let position = state.words.firstIndex(of: word) { throw .known(position: position) }
@@ -72,6 +78,34 @@ struct TypedCommandTests {
       }
       #expect(try await cluster[0].propose(Append(word: "b")) == 1)
       #expect(try await cluster[1].propose(Last()) == "b")
+    }
+  }
+
+  @Test("no way of proposing lets an invalid command into the log")
+  func validation() async throws {
+    try await TestCluster.run(Words(), nodes: 1) { cluster in
+      let (replica, invalid) = (cluster[0], Append(word: ""))
+      for key in [nil, "k"] {
+        await #expect(throws: Refusal.empty) { try await replica.propose(invalid, idempotencyKey: key) }
+        await #expect(throws: Refusal.empty) {
+          try await replica.propose(AnyTypedCommand(invalid), idempotencyKey: key)
+        }
+        let results = await replica.propose(
+          contentsOf: [invalid, Append(word: key ?? "a")], idempotencyKey: key)
+        #expect(throws: Refusal.empty) { try results[0].get() }
+      }
+      let (wrapped, error) = (AnyTypedCommand(invalid), ReplicaError.notExecuted(.unreadable))
+      await #expect(throws: error) { try await replica.propose(wrapped) }
+      await #expect(throws: error) { try await replica.openSession().propose(wrapped) }
+      await #expect(throws: error) {
+        try await withCheckedThrowingContinuation { (done: CheckedContinuation<Void, any Error>) in
+          replica.loop.async {
+            replica.propose(.init(wrapped), within: nil) { done.resume(with: $0.map { _ in }) }
+          }
+        }
+      }
+      try await replica.propose(Append(word: "b"), idempotencyKey: "k")
+      #expect(try await replica.read { $0.words } == ["a", "k", "b"])
     }
   }
 

@@ -79,6 +79,8 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
   public static func version(of command: Command) -> Int { State.version(of: command.value) }
 
+  @inlinable public static func validate(_ command: Command) throws { try State.validate(command.value) }
+
   public mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome {
     emptiedFields.add(command.emptied)
     guard tables.slots.isEmpty else { return applyToTables(command, at: context) }

@@ -39,6 +39,9 @@ public protocol CodableStateMachine: Codable, Sendable {
   /// <doc:UpgradingYourMachine#Add-a-field>.
   static func version(of command: Command) -> Int
 
+  /// Throws if a command must not be proposed; see ``TypedCommand/validate()``. By default, does nothing.
+  static func validate(_ command: Command) throws
+
   /// The fields that were a `Dictionary` and are now a ``Table``, each with the ``version`` that has changed it. A name is the
   /// field's coding key, or a path of them, as in `bank.accounts`. Keep each entry for good; see
   /// <doc:UpgradingYourMachine#Turn-a-dictionary-into-a-table>. By default, there are none.
@@ -51,6 +54,9 @@ extension CodableStateMachine {
 
   /// Returns the first version.
   public static func version(of command: Command) -> Int { 1 }
+
+  /// Accepts every command.
+  @inlinable public static func validate(_ command: Command) {}
 
   /// No fields.
   public static var convertedTables: [String: Int] { [:] }

@@ -19,6 +19,11 @@ public protocol TypedCommand<State>: Codable, Sendable {
   /// has added. The default is ``version``. See <doc:UpgradingYourMachine#Add-a-field>.
   var minimumMachineVersion: Int { get }
 
+  /// Throws if the command must not be proposed, as with a number that could overflow in ``apply(to:at:)``. It runs only
+  /// where the command is proposed, and never on the log, so its rules may change with any release. See
+  /// <doc:CommandsAndRetries#Reject-bad-input>. By default, does nothing.
+  func validate() throws
+
   /// Applies the command. It must be deterministic: no clock, no randomness, and no result that depends on the order of
   /// a `Dictionary` or `Set`.
   ///
@@ -39,6 +44,9 @@ public protocol TypedCommand<State>: Codable, Sendable {
 extension TypedCommand {
   /// The first version.
   public static var version: Int { 1 }
+
+  /// Accepts the command.
+  @inlinable public func validate() {}
 
   /// The version of the type.
   public var minimumMachineVersion: Int { Self.version }
@@ -96,6 +104,10 @@ extension TypedStateMachine {
   public static func version(of command: AnyTypedCommand<Self>) -> Int {
     max(type(of: command.value).version, command.value.minimumMachineVersion)
   }
+
+  /// Lets the command validate itself.
+  @inlinable
+  public static func validate(_ command: AnyTypedCommand<Self>) throws { try command.value.validate() }
 
   /// The mistake in ``commands``; nil if there is none.
   static var faultOfCommands: String? {

@@ -21,6 +21,8 @@ public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, 
 
   public static func version(of command: Machine.Command) -> Int { Machine.version(of: command) }
 
+  public static func validate(_ command: Machine.Command) throws { try Machine.validate(command) }
+
   public var dataBytes: Int { files?.dataBytes ?? 0 }
 
   public mutating func keep(in state: MachineState) {

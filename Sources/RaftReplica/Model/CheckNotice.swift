@@ -1,4 +1,4 @@
-/// A report about checks, repairs and backups, for a log. ``NodeStatus/checks`` has the details of checks.
+/// A report about checks, repairs, backups and workers, for a log. ``NodeStatus/checks`` has the details of checks.
 public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
   /// The subject of a notice. Later versions may add kinds.
   public struct Kind: RawRepresentable, Hashable, Sendable {
@@ -28,6 +28,8 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
     public static let backup = Kind(rawValue: "backup")
     /// This replica could not copy its state, write a backup, or remove old ones.
     public static let backupFailed = Kind(rawValue: "backup_failed")
+    /// The work of a ``LeaderWorker`` has thrown a passing error, and starts again after a pause.
+    public static let workerRestarted = Kind(rawValue: "worker_restarted")
   }
 
   /// The subject of the notice.

@@ -61,11 +61,17 @@ public protocol DurableStateMachine: AnyObject, Sendable {
 
   /// Returns the first version that knows the command; see ``StateMachine/version(of:)``.
   static func version(of command: Command) -> Int
+
+  /// Throws if a command must not be proposed; see ``StateMachine/validate(_:)``. By default, does nothing.
+  static func validate(_ command: Command) throws
 }
 
 extension DurableStateMachine {
   /// Returns 0, so the data counts as empty.
   public var dataBytes: Int { 0 }
+
+  /// Accepts every command.
+  public static func validate(_ command: Command) {}
 
   /// The first version.
   public static var version: Int { 1 }

@@ -1,8 +1,14 @@
 import RaftCore
+import RaftTransport
 
 /// Work that runs only while a replica leads; see ``Replica/whileLeader(_:)``. Start it with ``work()``, or import
 /// RaftService and put it into a `ServiceGroup`.
 public struct LeaderWorker: Sendable {
+  /// The first pause after a passing error, and the longest, in milliseconds. Each is twice the last.
+  private static var pauses: ClosedRange<UInt64> { 50...5_000 }
+
+  fileprivate let loop: EventLoop
+  fileprivate let notices: ObserverBroadcaster<CheckNotice>
   fileprivate let leadership: ObserverBroadcaster<Term?>
   fileprivate let leadingTerm: @Sendable () -> Term?
   fileprivate let body: @Sendable (UInt64) async throws -> Void
@@ -10,12 +16,14 @@ public struct LeaderWorker: Sendable {
   /// Runs the work once in each term in which the replica leads. Returns when the replica has stopped or the task
   /// is cancelled, and the work has ended.
   ///
-  /// - Throws: The error of the work, unless the replica had stopped leading by then.
+  /// After a passing error of this library, such as ``ReplicaError`` or ``ChangesMissed``, the work starts again after a
+  /// pause, and ``Replica/checkNotices`` names the error.
+  ///
+  /// - Throws: Any other error of the work, unless the replica had stopped leading by then.
   public func work() async throws {
-    var last: Term?
-    for await term in leadership.lossyStream(buffering: 1, withRecent: true) where term != last {
+    // A term comes again if the replica has paused serving in it.
+    for await term in leadership.lossyStream(buffering: 1, withRecent: true) {
       guard !Task.isCancelled else { return }
-      last = term
       if let term { try await work(in: term) }
     }
   }
@@ -27,16 +35,27 @@ public struct LeaderWorker: Sendable {
           return
         }
       }
-      group.addTask {
-        do {
-          try await body(term.rawValue)
-        } catch {
-          // A call fails when the leadership ends, and may do so before the cancellation arrives.
-          if !Task.isCancelled, leadingTerm() == term { throw error }
-        }
-      }
+      group.addTask { try await runBody(in: term) }
       try await group.next()
       group.cancelAll()
+    }
+  }
+
+  private func runBody(in term: Term) async throws {
+    var pause = Self.pauses.lowerBound
+    while !Task.isCancelled {
+      let start = loop.milliseconds
+      do { return try await body(term.rawValue) } catch {
+        // A call fails when the leadership ends, and may do so before the cancellation arrives.
+        guard !Task.isCancelled, leadingTerm() == term else { return }
+        guard (error as? any PassingError)?.isPassing == true else { throw error }
+        if loop.milliseconds - start > Self.pauses.upperBound { pause = Self.pauses.lowerBound }
+        notices.send(
+          CheckNotice(
+            kind: .workerRestarted, description: "the leader's worker starts again in \(pause) ms: \(error)"))
+      }
+      await loop.sleep(milliseconds: pause)
+      pause = min(2 * pause, Self.pauses.upperBound)
     }
   }
 }
@@ -56,7 +75,7 @@ extension Replica {
     -> LeaderWorker
   {
     LeaderWorker(
-      leadership: host.observers.leadership, leadingTerm: { [self] in leadingTerm },
-      body: body)
+      loop: loop, notices: host.observers.checks, leadership: host.observers.leadership,
+      leadingTerm: { [self] in leadingTerm }, body: body)
   }
 }

@@ -63,6 +63,10 @@ extension Replica {
           let rejection = rejection(of: wrap(commands[results.count]))
         {
           results.append(.failure(rejection))
+        } else if case .failure(.replica(.notExecuted(.unreadable))) = answer,
+          case .failure(let error) = Result(catching: { try Machine.validate(wrap(commands[results.count])) })
+        {
+          results.append(.failure(error))
         } else {
           results.append(Result { try unwrap(Self.keyedOutcome(in: answer)) })
         }
@@ -104,7 +108,7 @@ extension Replica {
   }
 
   private func add(_ command: Machine.Command, at position: Int, key: String?, to call: BulkWriteCall) {
-    guard rejection(of: command) == nil else { return call.add(refusal: .notExecuted(.notSupportedYet)) }
+    if let reason = obstacle(to: command) { return call.add(refusal: .notExecuted(reason)) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     guard let key else { return call.add(level: level, version: version) { command.encode(into: &$0) } }
     do {

@@ -3,7 +3,7 @@ import RaftStore
 import RaftTransport
 
 extension Replica {
-  /// The replica's notices about checks, repairs and backups, in order, beginning with the latest 64. Each access returns a
+  /// The replica's notices about checks, repairs, backups and workers, in order, beginning with the latest 64. Each access returns a
   /// stream of its own, which ends when the replica stops.
   public var checkNotices: AsyncStream<CheckNotice> {
     host.observers.checks.lossyStream(buffering: 64, withRecent: true)

@@ -15,6 +15,7 @@ extension Replica {
     async throws
     -> Machine.Outcome
   {
+    try Machine.validate(command)
     guard rejection(of: command) == nil else { throw ReplicaError.notExecuted(.notSupportedYet) }
     return try await propose(checked: command, key: idempotencyKey, timeout: timeout)
   }

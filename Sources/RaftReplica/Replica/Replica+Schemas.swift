@@ -9,6 +9,13 @@ extension Replica {
     return schemas.rejection(of: command, version: Machine.version(of: command))
   }
 
+  /// Returns the reason why a command must not be proposed, for a caller that can only get a ``ReplicaError``.
+  @inline(__always)
+  func obstacle(to command: Machine.Command) -> ReplicaError.Reason? {
+    do { try Machine.validate(command) } catch { return .unreadable }
+    return rejection(of: command) == nil ? nil : .notSupportedYet
+  }
+
   /// Waits for the commit of a version that the status shows already, if a write was rejected for that version. Returns
   /// whether to submit the write again, and leaves the rest of its timeout in `milliseconds`.
   func awaitRise(to version: Int, after failure: WriteFailure, within milliseconds: inout UInt64?)

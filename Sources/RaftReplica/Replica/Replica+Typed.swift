@@ -6,8 +6,9 @@ extension Replica {
   ///   - idempotencyKey: The caller's name for this request. All calls with the same key run the command once, and
   ///     get the reply or the refusal of that run. With nil, each call runs the command.
   ///   - timeout: The timeout; defaults to the one in the options.
-  /// - Throws: The command's own ``TypedCommand/Failure``; ``ReplicaError``, after which it is safe to call again with the
-  ///   same key; ``IdempotencyKeyError``; ``UnsupportedCommandError`` during an upgrade; or ``ReplicaOptionsError`` if the
+  /// - Throws: The command's own ``TypedCommand/Failure``, or the error of its ``TypedCommand/validate()``; ``ReplicaError``,
+  ///   after which it is safe to call again with the same key;
+  ///   ``IdempotencyKeyError``; ``UnsupportedCommandError`` during an upgrade; or ``ReplicaOptionsError`` if the
   ///   state machine doesn't list the command.
   @discardableResult
   @inlinable
@@ -16,6 +17,7 @@ extension Replica {
   ) async throws -> Command.Reply where Machine == CodableMachine<Command.State> {
     try Command.checkListing()
     let wrapped = Machine.Command(AnyTypedCommand(command))
+    try Machine.validate(wrapped)
     if let rejection = rejection(of: wrapped) { throw rejection }
     let outcome = try await propose(checked: wrapped, key: idempotencyKey, timeout: timeout)
     return try outcome.value.reply(to: Command.self)

@@ -302,7 +302,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   func propose(
     _ command: Machine.Command, stamp: SessionStamp, within milliseconds: UInt64?
   ) async throws(ReplicaError) -> Machine.Outcome {
-    guard rejection(of: command) == nil else { throw .notExecuted(.notSupportedYet) }
+    if let reason = obstacle(to: command) { throw .notExecuted(reason) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     let answer = await write(
       .command, stamp, command.encoded(), level: level, version: version, within: milliseconds)
@@ -383,7 +383,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     on terms: RequestClientAndStartTime?,
     then done: @escaping (Result<WriteResult<AnyOutcome>, WriteFailure>) -> Void
   ) {
-    guard rejection(of: command) == nil else { return done(.failure(.notExecuted(.notSupportedYet))) }
+    if let reason = obstacle(to: command) { return done(.failure(.notExecuted(reason))) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     let bytesMax = host.options.commandBytesMax
     if var pieces = splitter?(command, bytesMax), pieces.bytes - WriteBatchFormat.operationBytes > bytesMax {

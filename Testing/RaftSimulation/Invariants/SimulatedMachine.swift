@@ -17,6 +17,10 @@ public struct SimulatedMachine<State: CodableStateMachine>: StateMachine, Custom
     State.version(of: command.value)
   }
 
+  public static func validate(_ command: CodableMachine<State>.Command) throws {
+    try State.validate(command.value)
+  }
+
   public mutating func apply(
     _ command: CodableMachine<State>.Command, at context: ApplyContext
   ) -> CodableMachine<State>.Outcome {

@@ -18,6 +18,7 @@ struct UpgradedMachine<Old: StateMachine, New: StateMachine>: StateMachine, Cust
 
   static var version: Int { New.version }
   static func version(of command: New.Command) -> Int { New.version(of: command) }
+  static func validate(_ command: New.Command) throws { try New.validate(command) }
   static func level(of command: New.Command) -> UInt8 { New.level(of: command) }
 
   var dataBytes: Int { old?.dataBytes ?? new.dataBytes }

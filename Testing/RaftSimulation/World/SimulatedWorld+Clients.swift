@@ -24,6 +24,10 @@ extension SimulatedWorld {
       return
     }
     let operation = program.next(client, &clientRandom)
+    // A replica wouldn't propose it.
+    if case .write(let command) = operation, (try? Machine.validate(command)) == nil {
+      return comeBack(client, within: 1)
+    }
     var record = RecordedOperation<Machine>(client: client, operation: operation, start: now)
     let kind: SimulatedClient<Machine>.Operation.Kind
     switch operation {

@@ -8,6 +8,8 @@ public struct RepairError: Error, Hashable, Sendable, CustomStringConvertible {
   init(_ description: String) { self.description = description }
 }
 
+extension RepairError: PassingError {}
+
 /// The repair of a node. It stops applying entries, fetches a later state from the member that the operator
 /// has named, and installs that in front of the rest of its own log. It keeps storing entries and voting.
 ///
