@@ -283,6 +283,23 @@ struct StateCheckTests {
     #expect(cluster.values == [24, 24, 24] && cluster.withdrawn == [])
   }
 
+  @Test("a member stays the outvoted one while a later check has no majority yet")
+  func verdictLasts() throws {
+    let members = (1...3).map { Member(id: NodeID(UInt64($0)), address: "a:\($0)", store: .memory) }
+    var ledger = ConsistencyCheckTable()
+    for index in 1...2 as ClosedRange<UInt64> {
+      var round = ConsistencyCheckRound(
+        at: EntryID(term: Term(1), index: LogIndex(index)), time: index,
+        among: try Configuration(voters: members))
+      for member in members {
+        round.record([member.id == NodeID(1) ? 1 : 0], of: member.id, version: "")
+        ledger.merge(round)
+        if index == 2 { #expect(ledger.interimDifference?.outvotes(NodeID(1)) == true) }
+      }
+      #expect(ledger.interimDifference == round)
+    }
+  }
+
   @Test(
     "ledgers reach the same conclusions in whatever order they learn of digests",
     arguments: 1...50 as ClosedRange<UInt64>)

@@ -103,6 +103,15 @@ struct ConsistencyCheckTable: Hashable, Sendable {
 
   init() {}
 
+  /// The check that describes the difference while digests are still expected. Counter-example to the newest: an outvoted member
+  /// restarts, and asks for a check. Until the last digest, no majority seems to agree, and that member may be chosen for a backup.
+  var interimDifference: ConsistencyCheckRound? {
+    guard let differing, let complete, complete.differs, complete.entry < differing.entry,
+      differing.answers.allSatisfy({ differing.outvotes($0.node) == nil })
+    else { return differing }
+    return complete
+  }
+
   /// The checks, oldest first. One of them may occur several times.
   var rounds: [ConsistencyCheckRound] {
     [complete, differing, latest].compactMap { $0 }.sorted { $0.entry < $1.entry }

@@ -223,8 +223,9 @@ struct ConsistencyChecker: Sendable {
     var status = StateCheckStatus()
     status.latest = record.ledger.latest.map { check(of: $0, in: node) }
     status.complete = record.ledger.complete.map { check(of: $0, in: node) }
-    status.difference = record.ledger.differing.map { check(of: $0, in: node) }
     (status.isRunning, status.isOutvoted) = (isRunning(in: node), isOutvoted)
+    let difference = status.isRunning ? record.ledger.interimDifference : record.ledger.differing
+    status.difference = difference.map { check(of: $0, in: node) }
     (status.intervalMilliseconds, status.repair) = (intervalMilliseconds, repair)
     return status
   }
