@@ -4,8 +4,11 @@ import json
 import os
 import re
 import signal
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
+from threading import Thread
+from types import SimpleNamespace
 
 import pytest
 from harness.cluster import Cluster, eventually
@@ -183,3 +186,22 @@ def test_the_same_site_and_namespace_split_off_again(raftnode, is_of_child):
         insist(parent, *split)
         assert west.status()["cluster"] != parent.status()["cluster"]
         assert call(west, 2, "GET", "color") == "red" and call(parent, 2, "GET", "color").startswith("CLOSED")
+
+
+def test_a_node_in_an_unfinished_failover_shows_no_table(pair):  # noqa: F811
+    _, _, west = pair
+    # Real nodes finish a failover within milliseconds, so a stand-in gives the status of one that hasn't.
+    status = west.status()
+    status["fork"] = {"state": "unfinished", "site": "west", "former_site": "main", "former_clusters": [], "time": 1}
+    status["problems"] = [{"code": "fork_unfinished", "node": west.address, "what": "It has not finished."}]
+
+    def answer(listener):
+        with listener.accept()[0] as connection:
+            for line in connection.makefile():
+                connection.sendall(json.dumps({"type": json.loads(line)["type"], "data": status}).encode() + b"\n")
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        Thread(target=answer, args=[listener], daemon=True).start()
+        address = f"127.0.0.1:{listener.getsockname()[1]}"
+        done = run(SimpleNamespace(executable=west.executable, address=address), "site")
+    assert (done.returncode, done.stdout, "has not finished" in done.stderr) == (75, "", True)

@@ -32,7 +32,7 @@ struct SiteCommand: ParsableCommand {
     func perform() throws {
       let view = try SiteCommand.view(node)
       // Its table would show the sites as they were before the failover.
-      if view.isFenced { try SiteCommand.refuse(stranded: [view.address], in: view) }
+      if view.isStranded { try SiteCommand.refuse(stranded: [view.address], in: view) }
       print(node.json ? JSONLine.text(["sites": view.sites]) : view.siteTable)
       for problem in view.problems.filter(\.isOfFailover) + [view.problemOfFailover].compactMap(\.self) {
         StandardError.write("raftnode: \(problem.what)")
