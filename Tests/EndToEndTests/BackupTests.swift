@@ -6,6 +6,9 @@ import Testing
 extension EndToEnd {
   @Suite("Scheduled backups", .enabled(if: ObjectStore.python != nil))
   struct BackupTests {
+    private static let untestedSchedule =
+      #"{"type":"backup","action":"schedule","to":"s3://default","every":3600,"copies":48,"lag":0}"#
+
     /// Starts a node from a backup and returns the values of `keys`.
     static func restore(_ source: String, keys: [String], environment: [String: String] = [:]) throws
       -> [String?]
@@ -91,9 +94,8 @@ extension EndToEnd {
       try await withCluster(of: 1, environment: store.environment) { cluster in
         let node = cluster.nodes[0]
         try node.insist(on: Request.put("a", "1"))
-        #expect(
-          try operate(["backup", "schedule", "s3://default", "--log-lag", "off", "--ip", node.address]).end
-            == .exited(0))
+        // The command would use up the faults with its test of the destination.
+        try node.insist(on: Self.untestedSchedule)
         let name = try eventually("the backup is complete") { try BackupFacts(of: node).lastName }
         #expect(try store.objects().keys.sorted() == [name])
         #expect(try BackupFacts(of: node).failures == 0)
@@ -109,7 +111,10 @@ extension EndToEnd {
         let ip = ["--ip", cluster.nodes[0].address]
         let test = try operate(["backup", "test", "s3://default"] + ip)
         #expect(test.end == .exited(1) && test.output.contains("403"), "\(test)")
-        #expect(try operate(["backup", "schedule", "s3://default"] + ip).end == .exited(0))
+        let schedule = try operate(["backup", "schedule", "s3://default"] + ip)
+        #expect(schedule.end == .exited(64) && schedule.errors.contains("403"), "\(schedule)")
+        #expect(try operate(["backup"] + ip).output.hasPrefix("schedule   none"))
+        try cluster.nodes[0].insist(on: Self.untestedSchedule)
         _ = try eventually("the failure is known") { try BackupFacts(of: cluster.nodes[0]).failure }
         let status = try operate(["status"] + ip)
         #expect(

@@ -83,3 +83,11 @@ def test_the_test_fails_if_a_large_backup_would(raftnode: Path, quirk: Quirk) ->
     with cluster_with_bucket(raftnode, quirk) as (place, objects):
         assert "backups above 16 MiB would fail" in place.run("backup", "test", "s3://vault", status=1).stdout
         assert "<Key>" not in objects()
+
+
+def test_a_schedule_needs_a_bucket_that_takes_small_backups(raftnode: Path) -> None:
+    with cluster_with_bucket(raftnode, lacks_multipart_uploads) as (place, objects):
+        place.run("backup", "schedule", "s3://vault")
+        assert "raftnode-test" not in objects()
+        assert "is unchanged" in place.run("backup", "schedule", "s3://mistyped", status=64).stderr
+        assert place.state()["to"] == "s3://vault"

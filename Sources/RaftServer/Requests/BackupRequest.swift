@@ -11,7 +11,7 @@ package enum BackupRequest: Hashable, Sendable {
   case change(BackupChange)
   /// Tests a place by doing there what a backup does, from this node; nil for the place in the
   /// schedule. Nodes that get the same token find out whether they share the place, until one `clears` it.
-  case test(place: String?, token: UInt64? = nil, clears: Bool = false)
+  case test(place: String?, token: UInt64? = nil, clears: Bool = false, isQuick: Bool = false)
 }
 
 /// The reply to a request about backups.
@@ -45,7 +45,9 @@ extension JSONRequestFields {
     case "now": return .change(.now)
     case "test":
       let token = document["token"] == nil ? nil : try number("token", in: 0...UInt64.max)
-      return .test(place: try place(), token: token, clears: document["clear"]?.bool == true)
+      return .test(
+        place: try place(), token: token, clears: document["clear"]?.bool == true,
+        isQuick: document["quick"]?.bool == true)
     default: throw refusal(.badBackup, "the 'action' must be schedule, off, now, dismiss or test")
     }
   }
@@ -95,14 +97,14 @@ extension BackupRequest {
         }
         answer(result.map { .done })
       }
-    case .test(let place, let token, let clears):
+    case .test(let place, let token, let clears, let isQuick):
       let (status, time) = (replica.currentStatus, replica.proposalTime)
       Self.test(place, from: replica, answer: answer, refuse: refuse) { test throws(BackupError) in
         if let token, clears {
           try test.clear(token)
           return .tested(writer: nil, backups: try status.clusterID.map(test.backupCount))
         }
-        try test.probe(as: "\(status.id)-\(time)")
+        try test.probe(as: "\(status.id)-\(time)", isQuick: isQuick)
         guard let token else { return .done }
         return .tested(writer: try test.meet(at: token, as: status.address), backups: nil)
       }

@@ -8,12 +8,18 @@ package struct BackupDestinationProbe {
   package init(of store: any BackupStore) { self.store = store }
 
   /// Writes, reads, lists and deletes a small object, and then one that is uploaded in parts, like a large backup.
-  package func probe(as suffix: String) throws(BackupError) {
+  ///
+  /// - Parameter isQuick: Whether to demand only what even the smallest backup needs.
+  package func probe(as suffix: String, isQuick: Bool) throws(BackupError) {
     let name = "\(Self.prefix)-\(suffix)"
     let content = Bytes("raftnode writes this to see whether it can.\n".utf8)
     try store.putOnce(content, as: name)
     guard try store.content(of: name) == content else {
       throw BackupError("\(name) reads differently from what was written")
+    }
+    if isQuick {
+      try? store.delete(name)
+      return
     }
     _ = try store.names(below: Self.prefix)
     try store.delete(name)

@@ -35,10 +35,10 @@ extension BackupCommand {
           UInt64.self)
         ?? 3_600
       let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
-      // This comes second, because a node that still tests a slow directory refuses to count the backups there.
+      // This comes second, because a node that still tests a slow destination refuses to count the backups there.
       // While the present destination fails, the operator must still be able to raise --keep.
       let isMoving = view.place != (try? BackupLocation(place))?.description
-      if isMoving { try testDirectory(orSay: "the schedule is unchanged, because") }
+      if isMoving { try testDestination(orSay: "the schedule is unchanged, because") }
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", seconds)
       request.add("copies", count)
@@ -46,7 +46,7 @@ extension BackupCommand {
       if let lag { request.add("lag", lag) }
       let interval = timetable.every ?? (seconds % 3_600 == 0 ? "\(seconds / 3_600)h" : "\(seconds)s")
       let reply = try node.ask(request)
-      if !isMoving { try testDirectory(orSay: "the schedule is set, but") }
+      if !isMoving { try testDestination(orSay: "the schedule is set, but") }
       node.show(
         reply,
         "backing up to \(place) now, and every \(interval), keeping the last \(count); see raftnode backup")
@@ -69,15 +69,15 @@ extension BackupCommand {
       return max(count, min(found, most - 1) + 1)
     }
 
-    /// Tests a directory from one node, and throws unless that can use it.
-    private func testDirectory(orSay outcome: String) throws {
-      guard case .folder? = try? BackupLocation(place) else { return }
+    /// Tests the destination from one node, and throws unless that can store a backup there.
+    private func testDestination(orSay outcome: String) throws {
       do throws(NodeError) {
-        let request = NodeRequest("backup", [("action", "test"), ("to", place)])
+        var request = NodeRequest("backup", [("action", "test"), ("to", place)])
+        request.add("quick", true)
         _ = try NodeRequestClient.ask(request, anyOf: node.addresses, seconds: node.patience)
       } catch {
         guard case .refused(let failure) = error, failure.code == "bad_backup" else { throw error }
-        throw NodeError.senseless("\(outcome) the test of the directory failed: \(failure.message)")
+        throw NodeError.senseless("\(outcome) the test of the destination failed: \(failure.message)")
       }
     }
   }
