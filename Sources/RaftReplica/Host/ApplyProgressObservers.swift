@@ -6,14 +6,19 @@ final class ApplyProgressObservers {
   var whenApplied: (() -> Void)?
   /// The same for this package's own modules, so that a program's handler doesn't displace them.
   var alsoWhenApplied: [() -> Void] = []
-  private var noticedIndex = LogIndex.zero
+  /// The last entry that the handlers know of; nil if commands have run since.
+  private var noticedIndex: LogIndex? = .zero
   private var observedIndex: LogIndex?
   private var observedTerm: Term?
   private var wasWithdrawn = false
 
   var hasHandlers: Bool { whenApplied != nil || !alsoWhenApplied.isEmpty }
 
-  /// Calls the handlers if entries were applied or a snapshot was installed.
+  /// Makes the handlers due. Counter-example to waiting for the index to change: a slice ends after a command, but before its
+  /// entry does. A client then has its reply, while the watches of this node haven't passed that write.
+  func didRunCommands() { noticedIndex = nil }
+
+  /// Calls the handlers if commands were applied or a snapshot was installed.
   func notice(applied: LogIndex) {
     guard exchange(&noticedIndex, with: applied) != applied else { return }
     for handler in alsoWhenApplied { handler() }

@@ -38,7 +38,10 @@ extension ReplicaHost {
     tenants.didApply(running, in: taken)
     appliedNote?.update(to: running.driver.lastApplied, at: begin + taken)
     if taken > 0 { prefetcher.noticeDiskSpeed(running) }
-    if isKept { progress.didObserve(through: running.driver.appliedIndex) }
+    if isKept {
+      progress.didRunCommands()
+      progress.didObserve(through: running.driver.appliedIndex)
+    }
     if isKept, isObserved { passOnChanges(running) }
     return true
   }
