@@ -19,6 +19,10 @@ extension IdempotencyKeyError: LocalizedError {
   public var errorDescription: String? { description }
 }
 
+extension OutboxFullError: LocalizedError {
+  public var errorDescription: String? { description }
+}
+
 extension MembershipError: LocalizedError {
   public var errorDescription: String? { description }
 }

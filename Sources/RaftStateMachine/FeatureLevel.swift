@@ -29,6 +29,8 @@ public enum FeatureLevel {
   package static var ofDatedBootstraps: UInt8 { 12 }
   /// The level from which each failover makes a cluster with an ID of its own.
   package static var ofForkNonces: UInt8 { 12 }
+  /// The level from which a leader runs timers, and delivers the events of outboxes.
+  package static var ofQueues: UInt8 { 12 }
 }
 
 // The levels that applying an entry or opening a file has to know. `Rules` has those of single commands.

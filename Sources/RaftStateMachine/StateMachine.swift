@@ -130,6 +130,9 @@ public struct ApplyContext: Hashable, Sendable {
   package var isOutcomePrivate = false
   /// Whether an earlier command of the same entry has run. A state can't be flushed between the two.
   package var continuesEntry = false
+  /// A number that stands for the batch of the command, and so differs between two histories; 0 unless the machine has an outbox
+  /// or timers.
+  package var origin: UInt64 = 0
 
   /// Creates the context of one command.
   public init(revision: UInt64, time: UInt64, level: UInt8 = FeatureLevel.highest) {

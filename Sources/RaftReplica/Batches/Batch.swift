@@ -119,6 +119,12 @@ package struct WriteBatchReader: Sendable {
   private var reader: ByteReader
   private var single: DecodedWriteOperation?
 
+  /// Returns a number that differs between any two batches, except by chance. It is in stored IDs, so it never changes.
+  func fingerprint(in term: Term) -> UInt64 {
+    let sender = RandomSource.mix(source?.node.rawValue ?? 0) ^ (source?.run ?? 0)
+    return RandomSource.mix(RandomSource.mix(sender) ^ term.rawValue) &+ number
+  }
+
   /// Reads the header.
   package init(_ payload: Bytes) throws(MalformedBytes) {
     reader = ByteReader(payload)

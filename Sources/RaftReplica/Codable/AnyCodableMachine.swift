@@ -8,12 +8,15 @@ protocol AnyCodableMachine {
   var emptiedFields: DefaultedMissingFields { get }
   /// The reason why no replica can run it; nil if there is none.
   var fault: String? { get }
+
+  /// Returns what an ``AppliedCommand`` has done with a timer or an outbox; nil if nothing.
+  func activity(in change: Any) -> QueueActivity?
 }
 
 extension CodableMachine: AnyCodableMachine {
   var fault: String? {
     guard State.self is AnyClass else {
-      return (State.self as? any TypedStateMachine.Type)?.faultOfCommands ?? tables.fault
+      return (State.self as? any TypedStateMachine.Type)?.faultOfCommands ?? tables.fault ?? queues.fault
     }
     return
       "\(State.self) is a class, so commands would change it while other threads read it; make it a struct"

@@ -63,7 +63,7 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   /// Returns the reply to a command of a type, or throws its refusal.
   @inlinable
   package func reply<Command: TypedCommand<State>>(to type: Command.Type) throws -> Command.Reply {
-    guard let result = result(of: type) else { throw ReplicaError.unknown(.unreadable) }
+    guard let result = result(of: type) else { throw fullOutbox ?? ReplicaError.unknown(.unreadable) }
     return try result.get()
   }
 

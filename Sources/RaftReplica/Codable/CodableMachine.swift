@@ -7,6 +7,9 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   public internal(set) var state: State
   let emptiedFields = DefaultedMissingFields()
   var tables: MachineTables
+  var queues = MachineQueues()
+  /// It is nil without timers and outboxes.
+  private(set) var queueRules: QueueRules<State>?
   /// The place of the tables; nil if they are in memory.
   var database: TableDatabase?
   /// Returns whether a command has thrown; nil if no command can, or there is no table to roll back.
@@ -19,6 +22,11 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     self.state = state
     let typed = tables.slots.isEmpty ? nil : State.self as? any TypedStateMachine.Type
     isRefusal = typed?.refusalTest as? @Sendable (State.Outcome) -> Bool
+    guard typed != nil, let found = (state as? any TypedStateMachine)?.queues(among: tables.slots) else {
+      return
+    }
+    queues = found.0
+    if !queues.isEmpty { queueRules = found.rules as? QueueRules<State> }
   }
 
   /// One of your commands, with its encoding.
@@ -83,11 +91,12 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
   public mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome {
     emptiedFields.add(command.emptied)
-    guard tables.slots.isEmpty else { return applyToTables(command, at: context) }
-    return Outcome(state.apply(command.value, at: context))
+    if tables.slots.isEmpty { return Outcome(state.apply(command.value, at: context)) }
+    guard let apply = queueRules?.apply else { return applyToTables(command, at: context) }
+    return apply(&self, command, context)
   }
 
-  private mutating func applyToTables(_ command: Command, at context: ApplyContext) -> Outcome {
+  mutating func applyToTables(_ command: Command, at context: ApplyContext) -> Outcome {
     database?.access.setInUse(true)
     defer { database?.access.setInUse(false) }
     withUnsafeMutablePointer(to: &state) { tables.beginCommand(in: $0) }

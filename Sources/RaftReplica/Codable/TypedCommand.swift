@@ -88,7 +88,7 @@ extension TypedStateMachine {
   @inlinable
   public static func commandType(named name: String) -> (any TypedCommand<Self>.Type)? {
     for command in commands where command.name == name { return command }
-    return nil
+    return libraryCommand(named: name)
   }
 
   /// Lets the command apply itself.
@@ -116,6 +116,9 @@ extension TypedStateMachine {
         return
           "\(Self.self).commands has two commands with the name '\(command.name)': \(other) and \(command)"
       }
+      if libraryCommand(named: command.name) != nil {
+        return "\(command) has the name '\(command.name)', which belongs to a command of the library"
+      }
       if command.version > version {
         return "\(command) has version \(command.version), so \(Self.self).version must be at least that"
       }
@@ -128,7 +131,7 @@ extension TypedCommand {
   /// Throws unless the stored name leads back to this type.
   @usableFromInline
   static func checkListing() throws(ReplicaOptionsError) {
-    if let listed = State.commandType(named: name), listed == Self.self { return }
+    if isListed { return }
     throw ReplicaOptionsError(faults: ["\(Self.self) is missing from \(State.self).commands"])
   }
 }

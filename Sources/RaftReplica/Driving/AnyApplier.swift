@@ -19,6 +19,8 @@ package protocol AnyApplier: AnySnapshottableApplier {
   /// The backup state that the replica keeps for the machine.
   var backupState: BackupState? { get }
   var snapshotLabel: SnapshotMachineHeader { get }
+  /// The sizes of the timers and outboxes; nil if the machine has none.
+  var queueBacklog: QueueBacklog? { get }
   /// A function that returns whether a command can be decoded.
   var commandCheck: @Sendable (ByteReader) -> Bool { get }
 
@@ -57,6 +59,7 @@ extension AnyApplier {
 extension Applier: AnyApplier {
   package var hasOwnFiles: Bool { Machine.hasOwnFiles }
   package var backupState: BackupState? { backups.current }
+  package var queueBacklog: QueueBacklog? { hasQueues ? machine.queueing?.backlog : nil }
   package var snapshotLabel: SnapshotMachineHeader { SnapshotMachineHeader(of: self) }
 
   package var commandCheck: @Sendable (ByteReader) -> Bool {

@@ -16,6 +16,8 @@ final class DriverBox {
   var backups: BackupState?
   /// The same for the memory of the idempotency keys.
   var idempotencyKeys: IdempotencyKeyUsage?
+  /// The same for the timers and outboxes.
+  var queueBacklog: QueueBacklog?
   /// The mark of the standing that the cluster knows; nil unless that is settled.
   var settledMark: MembershipInputs.ChangeMarker?
   /// The state in a database as of the last second, so that replacing it never drops its last reference on the loop.
@@ -25,6 +27,9 @@ final class DriverBox {
     self.driver = driver
     job = driver.makeJob()
   }
+
+  /// Updates ``queueBacklog``, unless the machine is busy.
+  func measureQueues() { if !driver.isMachineBusy { queueBacklog = driver.ownApplier.queueBacklog } }
 
   /// Updates ``idempotencyKeys``, unless the machine is busy or is the key-value store.
   func measureIdempotencyKeys(_ options: ReplicaOptions) {

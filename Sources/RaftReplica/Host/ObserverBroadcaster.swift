@@ -66,14 +66,14 @@ final class ObserverBroadcaster<Element: Sendable>: Sendable {
     return stream
   }
 
-  /// Returns a sequence that ends with ``ChangesMissed/fellBehind`` when it is full.
+  /// Returns a sequence that ends with ``ChangesMissed/fellBehind`` when it is full. It omits what `convert` turns into nil.
   func stream<Value: Sendable>(
-    buffering limit: Int, _ convert: @escaping @Sendable (Element) -> Value
+    buffering limit: Int, _ convert: @escaping @Sendable (Element) -> Value?
   ) -> AsyncThrowingStream<Value, any Error> {
     let (stream, continuation) = AsyncThrowingStream<Value, any Error>.makeStream(
       bufferingPolicy: .bufferingOldest(max(limit, 1)))
     let yield: @Sendable (Element) -> Void = {
-      if case .dropped = continuation.yield(convert($0)) {
+      if let value = convert($0), case .dropped = continuation.yield(value) {
         continuation.finish(throwing: ChangesMissed.fellBehind)
       }
     }

@@ -86,6 +86,7 @@ extension ReplicaHost {
     // A node that lags is busy at nearly every beat.
     releaseReplacedState()
     running.measureIdempotencyKeys(options)
+    running.measureQueues()
     machine.summarizeRarely(&running.driver.ownApplier)
     memory.cachedBytes = running.driver.ownApplier.state?.cachedBytes
   }

@@ -63,6 +63,10 @@ final class StatusReporter {
     status.dataBytes = context.running?.driver.estimatedDataBytes ?? 0
     status.dataBytesMax = [space.dataSize.limit, dataPolicy.bytesMax].compactMap { $0 }.min()
     status.evicts = dataPolicy.evicts ? true : nil
+    context.running?.measureQueues()
+    if let backlog = context.running?.queueBacklog {
+      (status.timers, status.outboxes) = (backlog.timers, backlog.outboxes)
+    }
     health.addHealth(to: &status)
     if let awaited = cluster.awaited { status.awaited = awaited }
     status.joinObstacle = cluster.joinObstacle
@@ -120,6 +124,7 @@ final class StatusReporter {
     }
     if let problem = safeStop.problem { problems.append(problem) }
     if let problem = idempotencyKeys?.problem { problems.append(problem) }
+    if let problem = status.outboxes.problem { problems.append(problem) }
     problems += certificates.problems(at: status.address)
     problems += measurements.board.own(at: context.loop.milliseconds)
     if context.running != nil, !timeouts.problems.isEmpty { problems.merge(timeouts.problems) }

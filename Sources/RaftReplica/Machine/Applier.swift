@@ -42,6 +42,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// It is kept so that commands needn't ask the runtime for it.
   private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
   private let hasShortcuts = Machine.makeKnownShortcuts() != nil
+  /// Whether the machine has timers or outboxes.
+  let hasQueues: Bool
 
   package typealias Effect = AppliedOperationResult<Machine.Outcome>
 
@@ -58,6 +60,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   ) {
     self.machine = machine
     self.levelRead = levelRead
+    hasQueues = machine.queueing != nil
     sessions = SessionTable(sessionsMax: sessionsMax, outcomesMax: outcomesMax)
   }
 
@@ -232,7 +235,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     if case .outcome(let outcome) = effect {
       let value = outcome.value(as: Machine.Outcome.self)
       let encoded = value.encoded()
-      idempotency.remember(encoded, for: stamp, at: time, in: state)
+      // Otherwise, a retry would be refused too, although the outbox has room by then.
+      if !hasQueues || (value as? any QueueOutcome)?.fullOutbox == nil {
+        idempotency.remember(encoded, for: stamp, at: time, in: state)
+      }
       checkReplay(of: command, outcome: value, keyedAs: encoded, in: underway)
     }
     return effect
@@ -280,6 +286,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     context.isOfFirstFormat = batch?.source == nil
     context.machineVersion = Int(version)
     context.timeOffset = timeOffset
+    if hasQueues { context.origin = batch?.fingerprint(in: underway.term) ?? 0 }
     if hasShortcuts, !isKeyed, case .none = record { context.isOutcomePrivate = operation.stamp.session == 0 }
     context.continuesEntry = hasShortcuts && hasRunCommand
     hasRunCommand = true

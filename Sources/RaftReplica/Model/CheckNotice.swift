@@ -30,6 +30,8 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
     public static let backupFailed = Kind(rawValue: "backup_failed")
     /// The work of a ``LeaderWorker`` has thrown a passing error, and starts again after a pause.
     public static let workerRestarted = Kind(rawValue: "worker_restarted")
+    /// The receiver of an outbox has thrown, and gets the batch again.
+    public static let deliveryFailed = Kind(rawValue: "delivery_failed")
   }
 
   /// The subject of the notice.

@@ -57,7 +57,7 @@ extension Replica {
     buffering limit: Int = 4_096
   ) -> AsyncThrowingStream<AppliedCommand<State.Command, State.Outcome>, any Error>
   where Machine == CodableMachine<State> {
-    access.changes.stream(buffering: limit) { $0.unwrapped() }
+    access.changes.stream(buffering: limit) { [blank = access.blank.machine] in $0.unwrapped(by: blank) }
   }
 
   /// Returns what `query` finds in the state, and exactly the commands that come after that state.
@@ -67,7 +67,9 @@ extension Replica {
     answer: Answer, changes: AsyncThrowingStream<AppliedCommand<State.Command, State.Outcome>, any Error>
   ) where Machine == CodableMachine<State> {
     let erased: Machine.Query = { ErasedQueryResult(answer: query($0)) }
-    let (found, changes) = try await follow(erased, timeout: timeout, buffering: limit) { $0.unwrapped() }
+    let (found, changes) = try await follow(erased, timeout: timeout, buffering: limit) {
+      [blank = access.blank.machine] in $0.unwrapped(by: blank)
+    }
     return (try ErasedQueryResult.answer(in: found), changes)
   }
 }
@@ -105,8 +107,13 @@ private struct ErasedQueryResult<Answer: Sendable>: Sendable {
 }
 
 extension AppliedCommand {
-  fileprivate func unwrapped<State>() -> AppliedCommand<State.Command, State.Outcome>
+  /// Returns nil if no command of the program has run.
+  fileprivate func unwrapped<State>(by machine: CodableMachine<State>) -> AppliedCommand<
+    State.Command, State.Outcome
+  >?
   where Command == CodableMachine<State>.Command, Outcome == CodableMachine<State>.Outcome {
-    .init(command: command.value, outcome: outcome.value, context: context)
+    machine.ownPart(of: command, outcome).map {
+      .init(command: $0.command, outcome: $0.outcome, context: context)
+    }
   }
 }

@@ -26,7 +26,7 @@ extension Replica {
 
   func follow<Change: Sendable>(
     _ query: Machine.Query, timeout: Duration?, buffering limit: Int,
-    as convert: @escaping @Sendable (AppliedCommand<Machine.Command, Machine.Outcome>) -> Change
+    as convert: @escaping @Sendable (AppliedCommand<Machine.Command, Machine.Outcome>) -> Change?
   ) async throws(ReplicaError) -> (answer: Machine.Answer, changes: AsyncThrowingStream<Change, any Error>) {
     try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) {
       [host, access] done in

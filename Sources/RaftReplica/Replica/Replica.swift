@@ -35,6 +35,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
   let host: ReplicaHost
   let inbox: WriteInbox
   let access: TypedMachineAdapter<Machine>
+  /// It is nil without timers and outboxes.
+  let queueClock: QueueClock?
   private let splitter = Machine.splitter
   /// Whether it has started on real sockets. A simulated replica ends with its world.
   private let isListening = Atomic(false)
@@ -153,6 +155,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
       if event == .stopped { continuation.finish() }
     }
     inbox = WriteInbox(host)
+    queueClock = QueueClock(for: blank.machine)
+    queueClock?.start(on: self)
   }
 
   deinit {

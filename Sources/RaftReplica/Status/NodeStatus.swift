@@ -62,6 +62,10 @@ public struct NodeStatus: Hashable, Sendable {
   public var heldLevel: UInt8?
   /// The cluster's ``StateMachine/version``.
   public var machineVersion = 1
+  /// The number of commands that wait in the state machine's ``Timers``; nil if it has none.
+  public var timers: Int?
+  /// The backlog of each ``Outbox`` of the state machine.
+  public var outboxes: [OutboxBacklog] = []
   /// Whether the log may lack entries that the node has acknowledged. Until it has caught up, its vote
   /// doesn't count on its own.
   public var isRegaining = false
@@ -144,6 +148,8 @@ extension NodeStatus: JSONRecord {
     fields.pass("level_held_back_by", &levelHeldBackBy)
     fields.pass("held_level", &heldLevel)
     fields.pass("machine_version", &machineVersion)
+    fields.pass("timers", ifAny: &timers)
+    fields.pass("outboxes", ifAny: &outboxes)
     fields.pass("regaining", &isRegaining)
     fields.pass("checks", ifAny: &checks)
     fields.pass("join_obstacle", &joinObstacle)

@@ -71,6 +71,9 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case limitsExceedCapacity = "limits_exceed_capacity"
   case namespaceUnlimited = "namespace_unlimited"
   case idempotencyKeysAlmostFull = "idempotency_keys_almost_full"
+  case outboxFull = "outbox_full"
+  case outboxAlmostFull = "outbox_almost_full"
+  case deliveryFailing = "delivery_failing"
   case diskAlmostFull = "disk_almost_full"
   case lowMemory = "low_memory"
   case memoryLimitChanged = "memory_limit_changed"
@@ -108,7 +111,8 @@ package enum ProblemKind: String, CaseIterable, Sendable {
     switch self {
     case .noQuorum, .noLeader, .secondCluster, .claimed, .conflictingHistory, .duplicateIdentity,
       .clusterTime,
-      .certificateInvalid, .dataDiffers, .dataFull, .namespaceFull, .clientsRejected, .writesFailing,
+      .certificateInvalid, .dataDiffers, .dataFull, .namespaceFull, .outboxFull, .clientsRejected,
+      .writesFailing,
       .maxLagExceeded, .fenced, .splitUnfinished:
       .critical
     default: .warning

@@ -72,7 +72,7 @@ extension Logger {
       let level: Level =
         switch notice.kind {
         case .passed, .backup: .info
-        case .warning, .workerRestarted: .warning
+        case .warning, .deliveryFailed, .workerRestarted: .warning
         default: notice.isError ? .error : .notice
         }
       log(level: level, "\(notice)", metadata: metadata)

@@ -3,7 +3,7 @@ import RaftReplica
 
 /// The machine that a ``Simulation`` of a `CodableStateMachine` runs. It stores the same bytes as a real replica.
 public struct SimulatedMachine<State: CodableStateMachine>: StateMachine, CustomStringConvertible {
-  private var machine: CodableMachine<State>
+  private(set) var machine: CodableMachine<State>
 
   init(_ state: State) { machine = CodableMachine(state) }
 
@@ -48,7 +48,9 @@ extension Simulation {
     of state: State, plan: SimulationPlan,
     commands next: @escaping (_ client: Int, _ random: inout RandomSource) -> State.Command
   ) where Machine == SimulatedMachine<State> {
-    self.init(of: SimulatedMachine(state), plan: plan, operations: Self.mixingReads(into: next))
+    let machine = SimulatedMachine(state)
+    self.init(of: machine, plan: plan, operations: Self.operations(for: machine, from: next))
+    invariants += machine.queueInvariants
   }
 
   /// Creates a simulation in which the hosts start with `former`, and are upgraded to `state` one by one. For its
@@ -57,15 +59,25 @@ extension Simulation {
     of state: State, upgradingFrom former: some CodableStateMachine, plan: SimulationPlan,
     commands next: @escaping (_ client: Int, _ random: inout RandomSource) -> State.Command
   ) where Machine == SimulatedMachine<State> {
+    let machine = SimulatedMachine(state)
     self.init(
-      of: SimulatedMachine(state), upgradingFrom: SimulatedMachine(former), plan: plan,
-      operations: Self.mixingReads(into: next))
+      of: machine, upgradingFrom: SimulatedMachine(former), plan: plan,
+      operations: Self.operations(for: machine, from: next))
+    invariants += machine.queueInvariants
   }
 
-  private static func mixingReads<State>(
-    into next: @escaping (Int, inout RandomSource) -> State.Command
+  /// Mixes reads into the commands, and those with which a leader runs timers and empties outboxes. Clients send these at any
+  /// moment and to any node, which covers all that a former leader could do.
+  private static func operations<State>(
+    for machine: Machine, from next: @escaping (Int, inout RandomSource) -> State.Command
   ) -> (Int, inout RandomSource) -> SimulatedOperation<Machine> where Machine == SimulatedMachine<State> {
-    { client, random in random.next() % 8 == 0 ? .read(()) : .write(.init(next(client, &random))) }
+    let leaderCommands = machine.machine.leaderCommands
+    return { client, random in
+      if let command = leaderCommands.randomElement(using: &random), random.next() % 5 < 2 {
+        return .write(command)
+      }
+      return random.next() % 8 == 0 ? .read(()) : .write(.init(next(client, &random)))
+    }
   }
 
   /// Returns this simulation with a rule that every committed command must keep.
@@ -73,7 +85,7 @@ extension Simulation {
     _ name: String,
     _ holds: @escaping @Sendable (_ before: State, _ command: State.Command, _ after: State) -> Bool
   ) -> Simulation where Machine == SimulatedMachine<State> {
-    adding(name) { .expected(true, actual: holds($0.before.state, $0.command.value, $0.after.state)) }
+    addingOwn(name) { .expected(true, actual: holds($0.before, $0.command, $0.after)) }
   }
 
   /// Returns this simulation with a rule that names the expected and the actual value if it is broken.
@@ -82,7 +94,7 @@ extension Simulation {
     _ check:
       @escaping @Sendable (_ before: State, _ command: State.Command, _ after: State) -> InvariantVerdict
   ) -> Simulation where Machine == SimulatedMachine<State> {
-    adding(name) { check($0.before.state, $0.command.value, $0.after.state) }
+    addingOwn(name) { check($0.before, $0.command, $0.after) }
   }
 
   /// Returns this simulation with a rule that also sees the outcome and the context of each command.
@@ -90,11 +102,20 @@ extension Simulation {
     _ name: String,
     _ check: @escaping @Sendable (SimulatedStep<State, State.Command, State.Outcome>) -> InvariantVerdict
   ) -> Simulation where Machine == SimulatedMachine<State> {
-    adding(name) {
-      check(
+    addingOwn(name, check)
+  }
+
+  /// Adds a rule that sees the program's own commands, including those of timers.
+  private func addingOwn<State>(
+    _ name: String,
+    _ check: @escaping @Sendable (SimulatedStep<State, State.Command, State.Outcome>) -> InvariantVerdict
+  ) -> Simulation where Machine == SimulatedMachine<State> {
+    adding(name) { step in
+      guard let own = step.before.machine.ownPart(of: step.command, step.outcome) else { return .holds }
+      return check(
         SimulatedStep(
-          before: $0.before.state, command: $0.command.value, context: $0.context, outcome: $0.outcome.value,
-          after: $0.after.state))
+          before: step.before.state, command: own.command, context: step.context, outcome: own.outcome,
+          after: step.after.state))
     }
   }
 }

@@ -86,6 +86,10 @@ package struct TestProcessLocation: @unchecked Sendable {
       replica.resumeSchemas(from: system.machine.schemas) {
         if system.hasPower { system.machine.schemas = $0 }
       }
+      replica.observeQueues { [weak replica] activity in
+        guard let broken = run.queuePromises.check(activity, in: replica?.history?.cluster) else { return }
+        fail("on node \(system.host), \(broken)")
+      }
       observe(replica)
       return replica
     }

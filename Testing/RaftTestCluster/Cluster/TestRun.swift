@@ -19,6 +19,7 @@ package final class TestRun: @unchecked Sendable {
   let isSearch: Bool
   /// Whether the test's closure has returned, so that its limits no longer apply.
   var hasBodyReturned = false
+  var queuePromises = QueuePromises()
   /// Returns the state of the nodes, for the message of a timeout.
   var describe: (() -> String)?
   /// Stops the nodes.

@@ -28,12 +28,20 @@ struct HeldTypes {
     func element<Run: Sequence>(of _: Run.Type) -> Any.Type { Run.Element.self }
     if let elements = ReflectedType.elements(ofTuple: type) { return elements }
     if let optional = type as? any OptionalType.Type { return [("", optional.wrappedType)] }
-    guard type is any Encodable.Type, !(type is any AnyTable.Type) else { return [] }
-    let elements = (type as? any Sequence.Type).map { [(label: "", type: element(of: $0))] } ?? []
+    guard type is any Encodable.Type, !(type is any AnyTable.Type), !(type is any CompositeCommandType.Type)
+    else { return [] }
+    let sequence = type is any AnyTimers.Type ? nil : type as? any Sequence.Type
+    let elements = sequence.map { [(label: "", type: element(of: $0))] } ?? []
     guard !String(reflecting: type).hasPrefix("Swift."), let reflected = ReflectedType(type) else {
       return elements
     }
     return elements + reflected.names.compactMap { name in reflected.type(of: name).map { (name, $0) } }
+  }
+
+  /// The ``text``, and that of all commands if the type can hold any, as the row of a timer does.
+  var textWithCommands: String {
+    let commands = all.flatMap { ($0 as? any CompositeCommandType.Type)?.commandTypes ?? [] }
+    return text + commands.map { HeldTypes(of: $0.type).text }.joined()
   }
 
   var table: Any.Type? { all.first { $0 is any AnyTable.Type } }

@@ -16,7 +16,9 @@ struct TableSlot: Sendable {
   var name: String { path.joined(separator: ".") }
 
   /// Bytes that change with the type of the rows.
-  var rowFormat: Bytes { Bytes(HeldTypes(of: type.row).text.utf8) + CommandSchema(of: type.row).bytes }
+  var rowFormat: Bytes {
+    Bytes(HeldTypes(of: type.row).textWithCommands.utf8) + CommandSchema(of: type.row).bytes
+  }
 
   func table<State>(in state: State) -> TableStorage {
     withUnsafePointer(to: state) { UnsafeRawPointer($0).load(fromByteOffset: offset, as: TableStorage.self) }

@@ -457,6 +457,7 @@ extension ClusterReport {
       notes.append("A membership change is in progress, in entry \(change).")
     }
     notes += notesOfSites + notesOfPeers + notesOfPriorities + notesOfReach
+    notes += newest.notesOfQueues
     notes += notesOfOptions + notesOfMemory + notesOfRefusedClients
     // All nodes have the same notes about users.
     for note in views.flatMap(\.notes) where !notes.contains(note) { notes.append(note) }
