@@ -209,7 +209,7 @@ let package = Package(
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftText", "RaftCore"),
     library("Sources/Support/RaftJSON", "RaftCore RaftText"),
-    library("Sources/Support/RaftRDB", "RaftCore RaftText"),
+    library("Sources/Support/RaftRDB", "RaftCore RaftText RaftJSON"),
     library("Sources/Support/RaftDigest", "RaftCore RaftText RaftCOpenSSL"),
     library(
       "Sources/Support/RaftBackup",

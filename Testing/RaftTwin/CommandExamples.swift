@@ -11,7 +11,7 @@ enum CommandExamples {
        hset hash f 1 g x; sadd set 1 2 3; zadd zset 1 a 2 b 3 c; rpush list 3 1 2 1
       xadd stream 1-1 f v; xadd stream 2-1 f w; xadd stream * f x; xgroup create stream group 0
       xreadgroup GROUP group reader COUNT 2 STREAMS stream >; bf.add bloom a; pfadd log a; script load return(1)
-      geoadd places 13.4 38.1 a 15.1 37.5 b
+      geoadd places 13.4 38.1 a 15.1 37.5 b; json.set doc $ {"a":[1,2.5,{"a":true}],"s":"x","n":7,"o":{"n":null}}
       """)
     + [
       // A replica with a database caches the start of a value of this length.
@@ -34,6 +34,11 @@ enum CommandExamples {
       object encoding zset; memory usage hash SAMPLES 1; dump stream; dump zset; dump hash; dump bloom
       pfcount log; pfmerge e log; bf.reserve f 0.01 100 EXPANSION 2; bf.madd|bf.mexists bloom a b; bf.info bloom
       bf.card bloom; bf.insert f CAPACITY 9 ERROR 0.1 EXPANSION 3 ITEMS a b; bf.insert bloom NOCREATE ITEMS a
+      json.set|json.merge|json.mset doc $.o {"n":null,"b":[1]}; json.set doc o.new 1 NX FPHA FP32; dump doc
+      json.get doc INDENT _ NEWLINE _ $..a .n; json.get doc FORMAT EXPAND $; json.mget doc text $.a[-1:]; json.debug memory doc
+      json.resp|json.type|json.strlen|json.arrlen|json.objlen|json.objkeys|json.toggle|json.arrpop|json.clear doc $..*
+      json.del|json.forget doc $..[?(@.a==true||@=~"^x+$"||@<$.n)]; json.numincrby|json.nummultby|json.numpowby doc $..* 2
+      json.arrappend|json.arrindex|json.strappend doc $..* "x"; json.arrinsert|json.arrtrim doc .a 0 1
       hset|hmset|hsetnx|hincrby|hincrbyfloat hash f 2; hget|hmget|hdel|hstrlen|hexists hash g
       hlen|hkeys|hvals|hgetall hash; hrandfield hash -3 WITHVALUES; hscan hash 0 MATCH * COUNT 1
       sadd|srem|sismember|smismember|spop|srandmember set 2; scard|smembers set; smove set g 1; sscan set 0 COUNT 1

@@ -38,7 +38,9 @@ package enum CommandGenerator {
   private static func bytes(_ text: String) -> [Bytes] { text.split(separator: " ").map { Bytes($0.utf8) } }
 
   private static let keys =
-    bytes("a b c d e f g h counter text hash set zset list stream bloom log places") + [[], [0, 255, 10]]
+    bytes("a b c d e f g h counter text hash set zset list stream bloom log places doc") + [
+      [], [0, 255, 10],
+    ]
 
   /// Boundary values at which a number changes its type, its sign or its cost.
   static let numbers = bytes(

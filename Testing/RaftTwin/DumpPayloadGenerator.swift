@@ -10,7 +10,7 @@ enum DumpPayloadGenerator {
     return machine.strings(
       from: CommandExamples.commands(
         """
-        dump text; dump counter; dump hash; dump set; dump zset; dump list; dump stream; dump bloom
+        dump text; dump counter; dump hash; dump set; dump zset; dump list; dump stream; dump bloom; dump doc
         bf.reserve a 0.5 1; dump a; hpexpire hash 900000 FIELDS 1 f; dump hash
         """))
   }

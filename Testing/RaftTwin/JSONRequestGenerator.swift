@@ -3,7 +3,8 @@ import RaftCore
 /// Generates requests of JSON clients that are well-formed but not necessarily meaningful.
 package enum JSONRequestGenerator {
   private static let types = [
-    "put", "get", "get", "delete", "incr", "batch", "scan", "namespaces", "session",
+    "put", "get", "get", "delete", "incr", "batch", "scan", "namespaces", "session", "get_path", "put_path",
+    "merge",
   ]
   private static let keys = [
     "a", "b", "c", "counter", "text", "hash", "set", "zset", "list", "stream", "bloom", "", "\\u0000", "é",
@@ -38,7 +39,10 @@ package enum JSONRequestGenerator {
   private static func members(_ type: String, _ random: inout FuzzRandom) -> [String] {
     var members = ["\"type\":\"\(type)\""]
     if type != "scan" { members.append("\"key\":\"\(random.element(of: keys) ?? "")\"") }
-    if type == "put" { members.append("\"value\":\(value(&random))") }
+    if type.hasSuffix("_path") {
+      members.append("\"path\":\"\(random.one(of: "$", "a", "$..*", "a[1].b", "$["))\"")
+    }
+    if ["put", "put_path", "merge"].contains(type) { members.append("\"value\":\(value(&random))") }
     for _ in 0..<random.below(3) {
       members.append("\"\(random.element(of: fields) ?? "")\":\(value(&random))")
     }

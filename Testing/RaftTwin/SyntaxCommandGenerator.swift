@@ -17,6 +17,8 @@ struct SyntaxCommandGenerator {
     xpending key group id id count [consumer]
     zrange key name name BYLEX [REV] [LIMIT offset count]
     zrangebylex,zrevrangebylex,zlexcount,zremrangebylex key name name
+    json.debug MEMORY key [path]
+    json.set,json.merge,json.arrappend,json.arrindex,json.strappend key path json
     bf.info key (CAPACITY|SIZE|FILTERS|ITEMS|EXPANSION)
     restore destination (0|0|milliseconds) dump REPLACE
     script LOAD script|EXISTS sha1+|FLUSH [SYNC]|KILL
@@ -68,6 +70,8 @@ struct SyntaxCommandGenerator {
     pattern * a* counter* *1 # nosort counter*1 h*->f hash->* text* [a-h]?*
     type i8 u8 i64 u63 u1 i5 string zset
     bit,database 0 1
+    path $ . $.a $.a a $..* $..a $.* .o.new $.a[0,0] $.a[-9] $.a[1:] $..[?(@>1)] $[?(@.n==null)] $.s $.n
+    json 1 -2.5 null true "y" "\\ud83d" [] {} {"a":{"b":null}} [[1],{"a":1,"a":2}] 1e400
     longitude 13.4 15 180 -180 0
     latitude 38.1 37 85 -70 0
     radius,width,height 0 1 200 5000 1e9

@@ -24,7 +24,7 @@ struct ParserFuzz: ParsableCommand {
 
   @Argument(
     help:
-      "json, resp, peer, tls or rdb: requests of clients, frames of other nodes, handshakes, or files of Redis."
+      "json, resp, peer, tls, rdb or path: requests of clients, frames of other nodes, handshakes, files of Redis, or paths in documents."
   )
   var parser: String
 
@@ -40,8 +40,8 @@ struct ParserFuzz: ParsableCommand {
   var last: String?
 
   func validate() throws {
-    guard ["json", "resp", "peer", "tls", "rdb"].contains(parser) else {
-      throw ValidationError("there is no parser '\(parser)'; there are json, resp, peer, tls and rdb")
+    guard ["json", "resp", "peer", "tls", "rdb", "path"].contains(parser) else {
+      throw ValidationError("there is no parser '\(parser)'; there are json, resp, peer, tls, rdb and path")
     }
     guard count > 0, from >= 0 else { throw ValidationError("--count is at least 1, and --from at least 0") }
   }
@@ -51,6 +51,7 @@ struct ParserFuzz: ParsableCommand {
     case "json": try run(JSONFuzzTarget.self)
     case "resp": try run(RESPFuzzTarget.self)
     case "tls": try run(TLSFuzzTarget.self)
+    case "path": try run(PathFuzzTarget.self)
     case "rdb": try run(RDBFuzzTarget.self)
     default: try run(PeerFuzzTarget.self)
     }

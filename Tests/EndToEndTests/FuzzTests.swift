@@ -9,7 +9,10 @@ extension EndToEnd {
     /// A short form of `make fuzz`, without the address sanitizer. The seed is fixed, so it judges a change by itself.
     @Test(
       "survive inputs that are almost valid",
-      arguments: [("json", 35_000), ("resp", 35_000), ("peer", 35_000), ("tls", 5_000), ("rdb", 10_000)])
+      arguments: [
+        ("json", 35_000), ("resp", 35_000), ("peer", 35_000), ("tls", 5_000), ("rdb", 10_000),
+        ("path", 10_000),
+      ])
     func mutatedInputs(parser: String, count: Int) throws {
       let corpus = BuiltProduct.packageDirectory.appendingPathComponent("Scripts/fuzz/corpus").path
       let process = try ChildProcess(

@@ -126,11 +126,24 @@ struct RDBFileTests {
     #expect(throws: RDBError.self) { try Contents(whole + bytes("*1\r\n$4\r\nPING\r\n")) }
   }
 
-  @Test("may have values of modules, which are named and passed")
+  @Test("may have JSON documents, as text or as CBOR")
+  func documents() throws {
+    func items(_ version: UInt8, _ content: Bytes) throws -> [RDBValueItem] {
+      let type: Bytes = [0x81, 0x45, 0xE2, 0x52, 0x38, 0xDF, 0x91, 0x2C, version]
+      return try Contents(file(of: [7, 1, 0x6D] + type + [5, UInt8(content.count)] + content + [0]))["m"]
+    }
+    let document = [RDBValueItem.document(bytes(#"{"a":[1,2]}"#))]
+    #expect(try items(3, bytes(#"{"a":[1,2]}"#)) == document)
+    #expect(try items(4, [0xA1, 0x61, 0x61, 0xD8, 0x48, 0x42, 1, 2]) == document)
+    #expect(try items(4, [0xA1, 0x61]) == [.skipped("it is damaged: a document is not valid CBOR")])
+    #expect("\(try items(5, []))".contains("unknown format 5"))
+  }
+
+  @Test("may have values of other modules, which are named and passed")
   func modules() throws {
-    let type: Bytes = [0x81, 0x45, 0xE2, 0x52, 0x38, 0xDF, 0x91, 0x2C, 0x03]
+    let type: Bytes = [0x81, 0x45, 0xE2, 0x52, 0x38, 0xDF, 0x91, 0x30, 0x03]
     let found = try Contents(file(of: [7, 1, 0x6D] + type + [2, 9, 5, 1, 0x78, 0] + [0, 1, 0x6B, 1, 0x76]))
-    #expect(found["m"] == [.skipped("its type, ReJSON-RL, belongs to a Redis module")])
+    #expect(found["m"] == [.skipped("its type, ReJSON-RM, belongs to a Redis module")])
     #expect(found["k"] == [.string(bytes("v"))])
   }
 

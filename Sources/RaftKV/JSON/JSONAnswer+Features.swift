@@ -53,6 +53,15 @@ extension JSONWriter {
     case .overflow:
       code = "overflow"
       message = "the sum would be no whole number of 64 bits"
+    case .noSuchPath:
+      (code, message) = (
+        "no_such_path", "the path selects nothing, and no object could get it as a new member"
+      )
+    case .notADocument: (code, message) = ("not_a_document", "the value is neither JSON nor text")
+    case .tooDeep:
+      (code, message) = (
+        RequestRefusal.Code.tooDeep.rawValue, "a document has at most \(JSONText.depthMax) levels"
+      )
     case .tooMuchWork:
       code = "too_large"
       message =
@@ -92,6 +101,8 @@ extension JSONWriter {
     case .namespacePage(let page): write(page, age)
     case .figures(let figures): write(settingsIn: figures, for: template)
     case .forbidden(let needsLogin): writeForbidden(template, needsLogin: needsLogin)
+    case .replies(let replies) where template.kind == .getPath:
+      write(selection: replies.first, age, for: template)
     case .replies(let closure): write(closure, for: template)
     case .notText, .namespaces, .versions, .clock, .changes, .changed, .forgotten, .position,
       .users, .backups:

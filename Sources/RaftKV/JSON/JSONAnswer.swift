@@ -58,6 +58,7 @@ extension KeyValueAnswer {
     case .found(let finding): finding.value?.payload.count ?? 0
     case .page(let page): page.items.reduce(0) { $0 + $1.key.count + $1.value.payload.count + 160 }
     case .namespacePage(let page): page.names.reduce(0) { $0 + $1.count + 64 }
+    case .replies(let replies): replies.first?.bytes ?? 0
     default: 0
     }
   }

@@ -38,6 +38,11 @@ struct JSONOwnerView {
     switch query {
     case .get(let name, let key): return .get(namespace: place(name), key: key)
     case .lookup(let name, let key): return .lookup(namespace: place(name), key: key)
+    case .run(var calls):
+      for index in calls.indices where !calls[index].isReserved {
+        calls[index].namespace = place(calls[index].namespace)
+      }
+      return .run(calls)
     case .page(var page):
       page.namespace = place(page.namespace)
       return .page(page)

@@ -28,6 +28,7 @@ extension JSONRequestFieldReader {
       switch kind {
       case .put: .put(try value(), milliseconds: try ttl())
       case .incr: .add(try addend())
+      case .putPath, .merge: try edit(merges: kind == .merge)
       default: .delete
       }
     var change = KeyChange(namespace: namespace, key: key, action: action, condition: try condition())
@@ -119,8 +120,10 @@ extension JSONRequestFieldReader {
     var fields = JSONRequestFieldReader(document: parser.takeDocument(), options: options)
     fields.defaultNamespace = namespace
     let type = fields.document["type"]?.string
-    guard let kind = type.flatMap(JSONRequest.Kind.init), [.put, .delete, .incr].contains(kind) else {
-      throw refusal(.badBatch, "the 'type' of an operation is put, delete or incr")
+    guard let kind = type.flatMap(JSONRequest.Kind.init),
+      [.put, .delete, .incr, .putPath, .merge].contains(kind)
+    else {
+      throw refusal(.badBatch, "the 'type' of an operation is put, delete, incr, put_path or merge")
     }
     return try fields.change(kind)
   }

@@ -75,6 +75,9 @@ struct JSONRequest: Hashable, Sendable {
     case session
     case snapshot
     case incr
+    case getPath = "get_path"
+    case putPath = "put_path"
+    case merge
     case batch
     case scan
     case namespaces
@@ -113,7 +116,7 @@ struct JSONRequest: Hashable, Sendable {
       throw fields.refusal(
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
-          + "transfer, session, snapshot, incr, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
+          + "transfer, session, snapshot, incr, get_path, put_path, merge, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
           + "config, namespace, site, clock, verify and repair"
       )
     }
@@ -155,8 +158,8 @@ struct JSONRequestFieldReader: JSONRequestFields {
 
   func operation(of kind: JSONRequest.Kind) throws(RequestRefusal) -> ClientOperation {
     switch kind {
-    case .put, .delete, .incr:
-      return .write(try write(kind))
+    case .put, .delete, .incr, .putPath, .merge: return .write(try write(kind))
+    case .getPath: return try getPath()
     case .batch:
       return .write(.change(try batch()))
     case .get:

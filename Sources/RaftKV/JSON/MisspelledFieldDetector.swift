@@ -54,13 +54,14 @@ enum MisspelledFieldDetector {
   static func refusal(of document: JSONDocument, _ kind: JSONRequest.Kind, hasWarning: Bool) -> String? {
     switch kind {
     case .put, .delete, .incr, .batch: guard hasWarning else { return nil }
+    case .putPath, .merge: break
     case .config, .session, .lease, .transfer, .member, .site, .user, .backup: break
     default: return nil
     }
     let names = document.members.map { document.text[$0.name].dropFirst().dropLast() }
     var own = writeFields(of: kind)
     if kind == .config, document["value"] == nil { own = ["value"] }
-    if [.put, .delete, .incr, .batch].contains(kind) {
+    if [.put, .delete, .incr, .batch, .putPath, .merge].contains(kind) {
       own += ["session", "version", "keep", "auth"] + (document["session"] == nil ? [] : ["seq", "acked"])
     }
     if let text = mistake(among: names, for: own) { return text }
@@ -78,6 +79,7 @@ enum MisspelledFieldDetector {
     return switch kind {
     case .put: ofKeys + ["ttl", "renewable"]
     case .delete: ofKeys
+    case .putPath, .merge: ofKeys + ["path"]
     case .incr: ofKeys + ["by"]
     case .batch: ["namespace"]
     case .config: ["namespace", "name", "force"]

@@ -48,8 +48,9 @@ enum CommandIntrospection {
       let pattern = GlobPattern(Bytes(words[2].lowered.utf8))
       return names { pattern.matches(Bytes($0.name.utf8)) }
     case "aclcat": return names(in: words[2].lowered)
-    // Modules aren't supported.
-    case "module": return .array([])
+    case "module":
+      return words[2].lowered == CommandTable.documentModule.name.lowercased()
+        ? names(in: "json") : .array([])
     default: return .error("ERR syntax error")
     }
   }

@@ -224,6 +224,31 @@ package enum CommandSynopses {
     bf.madd key item+: Adds several items
     bf.mexists key item+: Tests for several items
     bf.reserve key error-rate capacity [EXPANSION factor] [NONSCALING]: Creates an empty filter
+    json
+    json.arrappend key path value+: Adds values to the end of arrays
+    json.arrindex key path value [start [stop]]: Finds a value in arrays
+    json.arrinsert key path index value+: Adds values before an element of arrays
+    json.arrlen key [path]: Counts the elements of arrays
+    json.arrpop key [path [index]]: Takes an element from arrays
+    json.arrtrim key path start stop: Keeps only a range of arrays
+    json.clear key [path]: Empties arrays and objects, and sets numbers to 0
+    json.debug: Measures documents
+    json.del,json.forget key [path]: Removes values from a document
+    json.get key [INDENT indent] [NEWLINE newline] [SPACE space] [path+]: Reads values from a document
+    json.merge key path value: Applies a merge patch
+    json.mget key+ path: Reads the same path from several documents
+    json.mset (key path value)+: Sets values in several documents
+    json.numincrby key path number: Adds to numbers
+    json.nummultby key path number: Multiplies numbers
+    json.numpowby key path number: Raises numbers to a power
+    json.objkeys key [path]: Lists the names in objects
+    json.objlen key [path]: Counts the members of objects
+    json.resp key [path]: Reads values as nested lists
+    json.set key path value [NX|XX]: Sets a document, or values in it
+    json.strappend key [path] value: Extends strings
+    json.strlen key [path]: Measures strings
+    json.toggle key path: Inverts Booleans
+    json.type key [path]: Names the types of values
     pubsub
     psubscribe pattern+: Follows the matching channels
     publish,spublish channel message: Sends a message to the subscribers at all nodes
@@ -272,6 +297,7 @@ package enum CommandSynopses {
     lastsave: Reads the time of the last backup
     latency: Reports no events; see SLOWLOG
     memory: Measures a value
+    module: Lists the modules whose commands are built in
     monitor: Shows the commands that this node receives
     namespaces: Lists the namespaces that have keys
     replconf [argument+]: Does nothing

@@ -16,7 +16,7 @@ extension NodeInfoFields {
       ("Stats", ownCounts(server, usage)),
       ("Replication", role.lines),
       ("CPU", []),
-      ("Modules", []),
+      ("Modules", Self.modules),
       ("Commandstats", Self.calls(server.counts)),
       ("Errorstats", Self.errors(server.counts)),
       ("Latencystats", Self.latencies(server.counts)),

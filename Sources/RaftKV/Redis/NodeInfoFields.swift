@@ -142,7 +142,7 @@ extension NodeInfoFields {
         "Replication", ReplicationRole(topology: topology, silenceSeconds: details.leaderSilenceSeconds).lines
       ),
       ("CPU", Self.processor(usage)),
-      ("Modules", []),
+      ("Modules", Self.modules),
       ("Commandstats", wants("commandstats") ? Self.calls(statistics.byCommand) : []),
       ("Errorstats", Self.errors(statistics.byCommand)),
       ("Latencystats", wants("latencystats") ? Self.latencies(statistics.byCommand) : []),
@@ -150,6 +150,11 @@ extension NodeInfoFields {
       ("Raft", raft(details)),
       ("Keyspace", wants("keyspace") ? databases(usage) : []),
     ]
+  }
+
+  static var modules: Lines {
+    let (name, version) = CommandTable.documentModule
+    return [("module", "name=\(name),ver=\(version),api=1,filters=0,usedby=[],using=[],options=[]")]
   }
 
   private func raft(_ details: Details) -> Lines {

@@ -296,6 +296,7 @@ package struct RESPWriter: Sendable {
       write(version == 3 ? (value ? "#t\r\n" : "#f\r\n") : (value ? ":1\r\n" : ":0\r\n"))
     case .verbatim(let format, let text):
       if let list = PackedStringListReply(format: format, text: text) { return append(list) }
+      if let form = reply.form(inVersion: version) { return append(form) }
       guard version == 3 else { return writeBulk(text) }
       writeLine("=", Int64(text.count + 4))
       // A script can choose a format of any length, but the protocol has room for exactly three bytes.

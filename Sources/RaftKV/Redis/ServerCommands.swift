@@ -14,6 +14,7 @@ struct ServerCommands: Sendable {
     case "slowlog":
       guard let owned = facts().owned else { return Self.reply(to: request, &settings.slow) }
       return Self.reply(to: request, &owned.slow)
+    case "module": return Self.modules(request)
     case "latency": return Self.latency(request)
     case "info":
       let text = facts().information(request.dropFirst().map(\.lowered), statistics)
@@ -61,6 +62,15 @@ struct ServerCommands: Sendable {
       return .error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
     }
     return .array(facts.isDurable && facts.isSynced ? [.integer(1), others] : [.integer(0), .integer(0)])
+  }
+
+  private static func modules(_ request: Words) -> Reply {
+    guard request.count == 2, request[1].lowered == "list" else { return .otherSubcommand(request) }
+    let (name, version) = CommandTable.documentModule
+    let fields: [(String, Reply)] = [
+      ("name", .bulk(name)), ("ver", .integer(Int64(version))), ("path", .bulk("")), ("args", .array([])),
+    ]
+    return .array([.map(fields.map { .init(.bulk($0), $1) })])
   }
 
   // MARK: - CONFIG

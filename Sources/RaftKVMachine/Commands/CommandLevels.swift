@@ -13,6 +13,8 @@ extension FeatureLevel {
   package static var ofOwners: UInt8 { 11 }
   /// The level from which the log may change ``ClusterSetting/outageReplies``.
   static var ofOutageReplies: UInt8 { 11 }
+  /// The level from which documents can be edited, and have the dumps of Redis.
+  static var ofDocuments: UInt8 { 12 }
 
   /// The commands that a log may contain below the highest level, by the level that they need. When you raise
   /// ``highest``, add the commands of the level before it.
@@ -67,6 +69,7 @@ extension FeatureLevel {
   /// new, and counts as a string command. During an upgrade, an older node rejects it as unknown while the
   /// others store its result, and the data of the nodes differs from then on.
   static func ofCommand(_ name: String) -> UInt8 {
+    if name.hasPrefix("json.") || name.hasPrefix("module") { return ofDocuments }
     if name.hasSuffix("|help") && name != "object|help" || name == "command|getkeysandflags" { return 8 }
     if name.hasPrefix("cluster|") || name.hasPrefix("pubsub|shard") { return 6 }
     if name.hasPrefix("client|tracking") || name == "client|caching" { return 7 }

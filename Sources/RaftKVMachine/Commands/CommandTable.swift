@@ -5,6 +5,9 @@ package enum CommandTable {
   /// The Redis version that clients see. That of scripts depends on the feature level.
   package static let redisVersion = "7.4.0"
 
+  /// The module of Redis whose commands are built in, and its version.
+  package static let documentModule = (name: "ReJSON", version: 80_800)
+
   /// The families of commands. Each one defines its commands next to their functions.
   private static let families: [[CommandInfo]] = [
     CompareAndDeleteCommands.all,
@@ -15,6 +18,7 @@ package enum CommandTable {
     StreamCommands.all, StreamGroupCommands.all, StreamReadCommands.all, StreamPendingCommands.all,
     StreamInfoCommands.all, MemoryCommands.all, FunctionCommands.all, ConnectionCommands.all,
     GeoCommands.all, FieldExpiryCommands.all, HashFieldGetSetExCommands.all, StreamDeletionCommands.all,
+    DocumentCommands.all,
   ]
 
   /// All commands in alphabetical order.

@@ -24,6 +24,7 @@ enum ConnectionCommands {
         of: "latency", "doctor histogram+ history. latest reset+", "admin noscript loading stale")),
     connection(
       "slowlog", -2, "", subcommands: parts(of: "slowlog", "get+ len reset", "admin loading stale")),
+    connection("module", -2, "", subcommands: parts(of: "module", "list", "admin noscript")),
     connection("time", 1, "loading stale fast"),
     connection("multi", 1, "noscript loading stale fast allow_busy @transaction"),
     connection("exec", 1, "noscript loading stale skip_slowlog @transaction"),

@@ -20,7 +20,7 @@ package enum SubcommandHelp {
 
   /// Returns the definition of HELP, which is in the category that all other subcommands are about.
   static func definition(for parent: String, beside others: [CommandInfo]) -> CommandInfo {
-    let subject = ["keyspace", "stream", "scripting", "connection"].first { category in
+    let subject = ["keyspace", "stream", "scripting", "connection", "json"].first { category in
       others.allSatisfy { $0.categories.contains(category) }
     }
     return CommandInfo(
@@ -69,6 +69,8 @@ package enum SubcommandHelp {
     list [LIBRARYNAME pattern] [WITHCODE]: Describes the libraries
     load [REPLACE] code: Stores a library on all nodes
     stats: Counts the libraries and their functions
+    json.debug
+    memory key [path]: Measures the text of values in a document
     memory
     doctor: Says where a node reports its memory
     purge: Does nothing
@@ -149,6 +151,8 @@ package enum SubcommandHelp {
     history event: Reports nothing
     latest: Reports nothing
     reset [event+]: Does nothing
+    module
+    list: Names the module of Redis whose commands are built in
     pubsub
     channels [pattern]: Lists the channels that have subscribers
     numpat: Counts the patterns that have subscribers

@@ -93,6 +93,7 @@ extension KeyChange {
     let isPresent = condition.value.map { $0 != Bytes("null".utf8) } ?? false
     return switch action {
     case .delete: false
+    case .edit: true
     case .add(let amount): amount != 0 || !isPresent
     case .put(let value, _): value != condition.value || !isPresent
     }

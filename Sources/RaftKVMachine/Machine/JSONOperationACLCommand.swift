@@ -6,6 +6,8 @@ struct JSONOperationACLCommand {
   static let set = Self("set")
   static let delete = Self("del")
   static let increment = Self("incrby")
+  static let setPath = Self("json.set")
+  static let merge = Self("json.merge")
   static let watch = Self("watch")
   static let scan = Self("scan")
   static let namespaces = Self("namespaces")
@@ -37,6 +39,7 @@ extension UserPermissions {
           case .put: (.set, change.condition.value == nil ? .write : .all)
           case .delete: (.delete, change.condition.value == nil ? .write : .all)
           case .add: (.increment, .all)
+          case .edit(_, _, let merges): (merges ? .merge : .setPath, .all)
           }
         try check(equivalent, change.namespace, change.key, access, &meter)
       }

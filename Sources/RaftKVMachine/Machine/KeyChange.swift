@@ -41,8 +41,10 @@ import RaftCore
 
 /// A change to one key.
 ///
-/// Layout: action (1 byte: 1 put, 2 put that expires, 3 delete, 4 add, 5 renewable put), namespace, key, and condition. A put
-/// adds the value and, if it expires, the time to live in milliseconds. An addition adds the number. Byte
+/// Layout: action (1 byte: 1 put, 2 put that expires, 3 delete, 4 add, 5 renewable put, 6 put at a path, 7 merge),
+/// namespace, key, and condition. A put
+/// adds the value and, if it expires, the time to live in milliseconds. An addition adds the number, and an edit
+/// its path and its value. Byte
 /// strings have a length prefix.
 public struct KeyChange: ByteCodable, Hashable {
   /// The kind of change.
@@ -53,6 +55,9 @@ public struct KeyChange: ByteCodable, Hashable {
     case delete
     /// Adds a number to the value. An absent key counts as 0. The key keeps its expiry.
     case add(Int64)
+    /// Sets the values at a path of the document to a JSON text, or applies that as a merge patch. The key keeps its
+    /// expiry. This needs feature level 12.
+    case edit(path: Bytes, Bytes, merges: Bool)
   }
 
   package var namespace: Bytes
@@ -76,9 +81,16 @@ public struct KeyChange: ByteCodable, Hashable {
 
   /// The approximate length of its encoding.
   var bytes: Int {
-    let payload = if case .put(let value, _) = action { value.count } else { 0 }
+    let payload =
+      switch action {
+      case .put(let value, _): value.count
+      case .edit(let path, let value, _): path.count + value.count
+      case .delete, .add: 0
+      }
     return namespace.count + key.count + payload + (condition.value?.count ?? 0) + 48
   }
+
+  var isEdit: Bool { if case .edit = action { true } else { false } }
 
   /// Writes the bytes before the value or the number.
   func encodeHead(into writer: inout ByteWriter) {
@@ -87,6 +99,7 @@ public struct KeyChange: ByteCodable, Hashable {
     case .put: writer.write(isRenewable ? 5 : 2 as UInt8)
     case .delete: writer.write(3 as UInt8)
     case .add: writer.write(4 as UInt8)
+    case .edit(_, _, let merges): writer.write(merges ? 7 : 6 as UInt8)
     }
     writer.write(namespace)
     writer.write(key)
@@ -101,6 +114,9 @@ public struct KeyChange: ByteCodable, Hashable {
       if let milliseconds { writer.write(milliseconds) }
     case .delete: break
     case .add(let number): writer.write(UInt64(bitPattern: number))
+    case .edit(let path, let value, _):
+      writer.write(path)
+      writer.write(value)
     }
   }
 
@@ -114,6 +130,7 @@ public struct KeyChange: ByteCodable, Hashable {
     case 2, 5: self.action = .put(try reader.readBytes(), milliseconds: try reader.readUInt64())
     case 3: self.action = .delete
     case 4: self.action = .add(Int64(bitPattern: try reader.readUInt64()))
+    case 6, 7: self.action = .edit(path: try reader.readBytes(), try reader.readBytes(), merges: action == 7)
     default: throw MalformedBytes("unknown change \(action)", offset: reader.offset)
     }
     isRenewable = action == 5
@@ -168,6 +185,12 @@ public struct KeyChangeRefusal: ByteCodable, Hashable {
     case loginRequired = 5
     /// The user doesn't have the permission to make the change.
     case forbidden = 6
+    /// The path of an edit selects nothing, and names no member that could be added.
+    case noSuchPath = 16
+    /// The value to edit is a collection, or a string that JSON can't hold.
+    case notADocument = 17
+    /// The document has, or would get, too many levels.
+    case tooDeep = 18
   }
 
   /// The position of the first change that failed, counted from 0.

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 
 extension KeyValueMachine {
   /// Makes all changes atomically, or none. Conditions and additions refer to the values before any of the
@@ -107,13 +108,47 @@ extension KeyValueMachine {
       let value = StoredValue(kind: old?.kind ?? .json, payload: NumberText.text(sum), expiry: found?.expiry)
       try keyspace.set(value, namespace: change.namespace, key: change.key)
       return .number(sum)
+    case .edit(let path, let value, let merges):
+      return try edit(change, at: path, with: value, merges: merges).map(refuse) ?? .put
+    }
+  }
+
+  /// Prepares an edit of a document, or returns why it can't be made.
+  @inline(never)
+  private mutating func edit(_ change: KeyChange, at path: Bytes, with value: Bytes, merges: Bool)
+    throws(CommandError)
+    -> KeyChangeRefusal.Reason?
+  {
+    do throws(CommandError) {
+      let old = try StoredDocument.find(change.key, in: change.namespace, &keyspace)
+      let text = try keyspace.meter.withJSONWork { work -> JSONText? in
+        let (path, value) = (try JSONPath(path, &work), try JSONText(parsing: value, &work))
+        // Unlike JSON.MERGE, a new value gets none of the patch's nulls, as in RFC 7386.
+        if let old, try !merges || !old.text.select(path, &work).isEmpty {
+          return try old.text.writing(value, at: path, merges: merges, &work)
+        }
+        let new = merges ? try value.applied(to: nil, &work) : value
+        return path.isRoot ? new : try old?.text.adding(new, at: path, &work)
+      }
+      guard let text else { return .noSuchPath }
+      try StoredDocument(text: text, expiry: old?.expiry).save(change.key, in: change.namespace, &keyspace)
+      return nil
+    } catch {
+      if error == .documentTooDeep { return .tooDeep }
+      guard Reply.error(error.text).signal == .wrongType else { throw error }
+      return .notADocument
     }
   }
 }
 
 extension KeyChange.Action {
   /// Whether the result doesn't depend on the previous value.
-  fileprivate var isBlind: Bool { if case .add = self { false } else { true } }
+  fileprivate var isBlind: Bool {
+    switch self {
+    case .put, .delete: true
+    case .add, .edit: false
+    }
+  }
 }
 
 extension StoredValue {

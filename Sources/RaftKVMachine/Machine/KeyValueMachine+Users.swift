@@ -21,7 +21,9 @@ extension KeyValueMachine {
         max($0, calls[$1].info?.level ?? InternalOperationCall.level(of: calls[$1]))
       }
     case .change(let changes):
-      changes.contains { $0.isRenewable } ? OutageProtectedRenewableKeys.level : FeatureLevel.lowest
+      changes.contains(where: \.isEdit)
+        ? FeatureLevel.ofDocuments
+        : changes.contains { $0.isRenewable } ? OutageProtectedRenewableKeys.level : FeatureLevel.lowest
     case .put, .delete, .tick: FeatureLevel.lowest
     }
   }

@@ -209,6 +209,9 @@ struct Rules: Hashable, Sendable {
   /// Whether an admin's existence keeps `default` from managing the cluster, and out of the namespaces of owners, even
   /// former ones. Reads follow the log in this, so that nodes know what they may propose.
   var limitsDefault: Bool { logLevel >= 12 }
+  /// Whether DUMP writes an array or an object as a document of Redis, and RESTORE reads those. Reads follow the log in
+  /// this, as in ``exchangesDumps``.
+  var exchangesDocuments: Bool { logLevel >= 12 }
   /// Whether the scripts of a namespace's owners count toward its size, and have to fit into its room.
   var countsScripts: Bool { level >= 12 }
   /// Whether the ``NamespaceClaims`` keep the users that a split has taken away.

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftRDB
 import RaftStateMachine
 
@@ -12,7 +13,7 @@ package enum RDBValueEncoder {
     throws(CommandError) -> Void
 
   /// The byte after the string in the dump of a JSON value. Redis restores such a dump as a string.
-  static let jsonMark = UInt8(ascii: "J")
+  package static let jsonMark = UInt8(ascii: "J")
 
   /// Returns the kind that Redis has for a value; nil if it has none.
   package static func kind(of value: StoredValue) -> RDBKind? {
@@ -24,6 +25,19 @@ package enum RDBValueEncoder {
     case .hash: .hash
     case .stream: .stream
     case .bloomFilter: nil
+    }
+  }
+
+  /// Whether a value is an array or an object that Redis can load as a document. Counters and other scalars stay strings
+  /// there, so that INCR works on them.
+  package static func isDocument(_ value: StoredValue, _ work: inout JSONWork) throws -> Bool {
+    guard value.kind == .json,
+      value.payload.first == UInt8(ascii: "{") || value.payload.first == UInt8(ascii: "[")
+    else {
+      return false
+    }
+    do { return try JSONText(stored: value.payload, &work).suitsRedis(&work) } catch JSONFailure.tooDeep {
+      return false
     }
   }
 

@@ -21,7 +21,7 @@ extension StoredValue {
   }
 
   /// Decodes a JSON string. Returns nil if its content isn't valid text, or if `text` is another JSON value.
-  private static func content(ofString text: Bytes) -> ArraySlice<UInt8>? {
+  static func content(ofString text: Bytes) -> ArraySlice<UInt8>? {
     let quote = UInt8(ascii: "\"")
     guard text.count >= 2, text.first == quote, text.last == quote else { return nil }
     let inside = 1..<(text.count - 1)

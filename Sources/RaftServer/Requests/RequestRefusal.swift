@@ -49,6 +49,7 @@ package struct RequestRefusal: Error, Hashable, Sendable {
     case badTTL = "bad_ttl"
     /// The number to add is invalid.
     case badIncrement = "bad_increment"
+    case badPath = "bad_path"
     /// The list of operations is invalid.
     case badBatch = "bad_batch"
     /// The consistency level is unknown.

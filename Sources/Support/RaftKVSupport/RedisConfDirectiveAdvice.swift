@@ -66,7 +66,7 @@ package enum RedisConfDirectiveAdvice {
     ("loglevel", "use --log-level"),
     ("maxclients", "use --max-clients"),
     ("include", "a node reads one --config file, which variables such as RAFTNODE_IP override"),
-    ("loadmodule", "there are no modules, but Bloom filters are built in"),
+    ("loadmodule", "there are no modules, but JSON and Bloom filters are built in"),
     (
       "maxmemory maxmemory-policy notify-keyspace-events databases proto-max-bulk-len",
       "it is a setting of the cluster; use config set NAME VALUE, as a raftnode command or in the --provision file"

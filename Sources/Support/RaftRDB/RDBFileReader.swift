@@ -106,6 +106,9 @@ package enum RDBFileReader {
 
 /// The result of DUMP: a type, a value, a version (2 bytes), and a checksum (8 bytes).
 package struct RDBDump {
+  /// The first byte of the dump of a module's value.
+  package static var moduleType: UInt8 { RDBType.module.rawValue }
+
   /// The kind of the value; nil if its type is unknown.
   package var kind: RDBKind? { type?.kind }
   /// The work of ``read(_:)`` so far, where one unit is about the time to copy a byte.

@@ -34,6 +34,8 @@ package final class RDBInput {
     piece = bytes
   }
 
+  var workLeft: Int { workMax - work }
+
   /// The number of bytes read.
   package var offset: UInt64 { earlier.count + UInt64(position) }
 

@@ -48,6 +48,7 @@ package struct RDBToCommandConverter {
         expiry.map { [Self.set, key, value, Self.expiryOption, Bytes(decimal: $0)] } ?? [
           Self.set, key, value,
         ])
+    case .document(let text): try send([Bytes("JSON.SET".utf8), key, Bytes("$".utf8), text])
     case .element(let element): try add(element, to: kind == .list ? "RPUSH" : "SADD")
     case .scored(let member, let score): try add(Bytes(score.description.utf8), member, to: "ZADD")
     case .field(let field, let value, let expiry):

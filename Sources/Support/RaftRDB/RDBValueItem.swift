@@ -25,7 +25,7 @@ package enum RDBError: Error, Hashable, CustomStringConvertible {
 /// The kind of a value, whatever its encoding.
 package enum RDBKind: Hashable, Sendable {
   case string, list, set, sortedSet, hash, stream
-  /// A value that only a module of Redis can interpret.
+  /// A value of a module of Redis. Only JSON documents can be read.
   case module
 }
 
@@ -49,6 +49,8 @@ package struct RDBStreamID: Hashable, Comparable, Sendable {
 /// milliseconds since 1970.
 package enum RDBValueItem: Hashable, Sendable {
   case string(Bytes)
+  /// The text of a JSON document, which no parser has checked.
+  case document(Bytes)
   /// An element of a list, or a member of a set.
   case element(Bytes)
   case scored(Bytes, Double)

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 
 /// Reads one value in any encoding, and passes on its items.
 struct RDBValueReader {
@@ -15,10 +16,7 @@ struct RDBValueReader {
     case .sortedSet: try readScores(type)
     case .hash: try readFields(type)
     case .stream: try RDBStreamReader(input: input, type: type, emit: emit).read()
-    case .module:
-      let name = Self.name(ofModuleType: try input.length())
-      try input.skipModuleData()
-      input.omission = "its type, \(name), belongs to a Redis module"
+    case .module: try readModuleValue()
     }
     if let reason = input.omission { try take(.skipped(reason)) }
   }
@@ -111,6 +109,34 @@ struct RDBValueReader {
       try unpack(type == .hashZiplist ? .ziplist : type == .hashZipmap ? .zipmap : .listpack) {
         .field(try $0.text(), try $0.text(), expiry: nil)
       }
+    }
+  }
+
+  private func readModuleValue() throws {
+    let number = try input.length()
+    let version = number & 1_023
+    let isDocument = number - version == RDBWriter.documentType
+    // Versions 2 and 3 start with the text, and version 4 with CBOR.
+    guard isDocument, (2...4).contains(version), try input.peek() == RDBWriter.moduleString else {
+      try input.skipModuleData()
+      input.omission =
+        isDocument
+        ? "it is a JSON document in the unknown format \(version); load it into Redis 8, and save it again"
+        : "its type, \(Self.name(ofModuleType: number)), belongs to a Redis module"
+      return
+    }
+    try input.pass(1)
+    let content = try input.string()
+    try input.skipModuleData()
+    guard version == 4, input.omission == nil else { return try emit(.document(content)) }
+    var work = JSONWork(unitsMax: input.workLeft, heldBytesMax: 8 * RDBInput.stringBytesMax)
+    let text = Result { try CBORReader.json(of: content, &work) }
+    try input.spend(work.units)
+    switch text {
+    case .success(let text): try emit(.document(text))
+    case .failure(JSONFailure.tooMuchWork): try input.spend(.max)
+    case .failure(JSONFailure.invalid(let reason)): try input.reject(.damaged(reason))
+    case .failure: input.omission = "it is a JSON document that is too deep or too long"
     }
   }
 

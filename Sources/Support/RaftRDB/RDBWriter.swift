@@ -4,6 +4,10 @@ import RaftCore
 /// look at a whole collection. Redis packs small ones when it loads them.
 package final class RDBWriter {
   private static let version: UInt64 = 10
+  /// The number of the type ReJSON-RL, without the version in its lowest ten bits.
+  static let documentType: UInt64 = 0x45E2_5238_DF91_2C00
+  /// The byte that announces a string in the data of a module.
+  static let moduleString: UInt8 = 5
 
   /// Whether streams get the form of Redis 8.8 and Valkey 9.1. It differs from that of earlier versions for elements
   /// of 2^14 - 1, 2^21 - 1 and 2^28 - 1 bytes. No encoding of such an element suits both.
@@ -111,6 +115,14 @@ package final class RDBWriter {
     if string.count > 2 * bytes.capacity { bytes.reserveCapacity(bytes.count + string.count + 16) }
     bytes += string
     if bytes.count >= 1 << 20 { flush() }
+  }
+
+  /// Writes a JSON text as the value of a module, in the version that all of RedisJSON 2 and Redis 8 read.
+  package func write(document: Bytes) {
+    write(length: Self.documentType | 3)
+    bytes.append(Self.moduleString)
+    write(document)
+    write(length: 0)
   }
 
   package func write(score: Double) { bytes.append(score.bitPattern, littleEndian: 8) }

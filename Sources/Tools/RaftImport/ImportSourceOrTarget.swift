@@ -108,11 +108,24 @@ struct DumpedValue {
   init?(_ bytes: Bytes) {
     if let items = ExpiringHashDump.items(of: bytes) {
       (kind, self.items) = (.hash, items)
+    } else if let text = Self.markedJSON(in: bytes) {
+      (kind, items) = (.module, [.document(text)])
     } else if let dump = RDBDump(bytes, isLenient: true), let kind = dump.kind {
       (self.kind, self.dump) = (kind, dump)
     } else {
       return nil
     }
+  }
+
+  /// Returns the text of a JSON value that a node has dumped as a string.
+  private static func markedJSON(in bytes: Bytes) -> Bytes? {
+    guard bytes.dropLast(10).last == RDBValueEncoder.jsonMark, let dump = RDBDump(bytes), dump.kind == .string
+    else {
+      return nil
+    }
+    var text: Bytes?
+    let mark = try? dump.read { if case .string(let value) = $0 { text = value } }
+    return mark == RDBValueEncoder.jsonMark ? text : nil
   }
 
   /// Passes on the items of the value. Call this once.

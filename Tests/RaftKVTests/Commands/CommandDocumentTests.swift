@@ -44,8 +44,8 @@ struct CommandDocumentTests {
         separator: "\n"
       ).map { $0.split(separator: " ").map(String.init) }
     }
-    // In Redis, filters are a module that Debian doesn't package. Their own tests cover the options.
-    for row in try Self.rows() where !row.commands.contains("BF.ADD") {
+    // In Redis, filters and documents are modules that Debian doesn't package. Their own tests cover the options.
+    for row in try Self.rows() where !row.commands.contains("BF.ADD") && !row.commands.contains("JSON.SET") {
       for option in row.options {
         let isTried = lines.contains { words in
           words.contains(option) && words.contains { row.commands.contains($0) }

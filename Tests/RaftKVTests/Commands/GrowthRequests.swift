@@ -13,6 +13,10 @@ enum GrowthRequests {
     dbsize|flushall|flushdb; scan 0; scan 0 MATCH *none; scan 0 TYPE stream; publish|spublish c m
     object encoding set; object refcount set; object idletime set; memory usage hash; memory usage stream
     pfadd|pfcount|pfmerge new a; bf.reserve new 0.1 10; bf.add|bf.madd|bf.exists|bf.mexists bloom a; bf.info bloom
+    json.get|json.resp|json.type|json.objlen|json.objkeys|json.del|json.forget|json.clear doc; json.mget doc $.a
+    json.set|json.merge|json.mset|json.numincrby|json.nummultby|json.numpowby doc $.n 2; json.toggle|json.strlen doc $.*
+    json.arrappend|json.arrindex doc $.a 1; json.arrinsert|json.arrtrim doc $.a 0 1; json.arrlen|json.arrpop doc $.a
+    json.strappend doc $.s "x"; json.debug memory doc
     bf.card bloom; bf.insert bloom ITEMS a
     eval|eval_ro return(1) 0; evalsha|evalsha_ro 930269f31393d0be681588b6ab08dccee7d6bb67 0; script flush
     fcall|fcall_ro f 0; function list

@@ -60,6 +60,7 @@ struct GrowthTests {
       run("XREADGROUP GROUP g dead COUNT \(first == 1 ? 498 : 500) STREAMS stream >")
     }
     run("LPOP list")
+    run(#"JSON.SET doc $ {"a":[1],"n":1,"s":""}"#)
     for line in ["SADD few 1 a", "ZADD zfew 1 1 2 a", "RPUSH lfew a", "BF.ADD bloom a"] { run(line) }
     for line in ["XGROUP CREATECONSUMER stream g live", "SCRIPT LOAD return(1)"] { run(line) }
     run(

@@ -55,11 +55,14 @@ WORDS = {
     "version": ["2", "3"],
     "error-rate": ["0.01"],
     "capacity": ["10", "100"],
+    "document": ["doc:1", "doc:2"],
+    "path": ["$", "$", ".", "$..*", "$..*", "$.list", "text", "$.list[?(@>0)]"],
     "filter": ["filter:1", "filter:2"],
-    **dict.fromkeys(["timeout", "numkeys", "numids", "numfields", "numlocal", "numreplicas", "factor"], ["1"]),
+    **dict.fromkeys(["timeout", "numkeys", "numids", "numfields", "numlocal", "numreplicas", "factor", "number"], ["1"]),
 }
 SYNONYMS = {"db": "database", "default": "user", "sha1": "sha", "code": "library", "milliseconds": "millis"}
-KEYS_OF_GROUPS = {"string": "str", "sorted-set": "zset", "bf": "filter", **{kind: kind for kind in KEYS}}
+KEYS_OF_GROUPS = {"string": "str", "sorted-set": "zset", "bf": "filter", "json": "document"}
+KEYS_OF_GROUPS |= {kind: kind for kind in KEYS}
 
 # The fields that a JSON request needs, and after a bar those that it may have. A type without a line may have any.
 FIELDS = {
@@ -67,6 +70,9 @@ FIELDS = {
     "get": "key | namespace version ttl consistency",
     "delete": "key | namespace if_value",
     "incr": "key | namespace by version",
+    "get_path": "key path | namespace consistency",
+    "put_path": "key path value | namespace if_value",
+    "merge": "key value | namespace path version",
     "batch": "ops | namespace",
     "scan": "| namespace prefix limit values version consistency",
     "namespaces": "| usage limit",
@@ -82,6 +88,7 @@ FIELDS = {
 }
 VALUES: dict[str, list[Any]] = {
     "key": SLOTS["key"],
+    "path": WORDS["path"],
     "namespace": WORDS["database"],
     "user": WORDS["user"],
     "password": WORDS["password"],
@@ -143,6 +150,7 @@ class Steps(ComparedCommands):
         libraries = [library("lib", "f", mark)] * 3 + [library("shared", "g", mark)]
         self.slots = SLOTS | WORDS | {"value": [*SLOTS["value"], mark, mark], "library": libraries}
         self.slots["message"] = [mark]
+        self.slots["json"] = [f'{{"list":[1,"{mark}"],"text":"{mark}","on":true}}'] * 3 + [f'"{mark}"']
         for name in ("db", "default", "value", "library", "libname", "function"):
             self.computed[name] = lambda name=name: [self.word(name)]  # type: ignore[misc]
         self.makers: dict[str, list[list[Part]]] = defaultdict(list)
@@ -184,6 +192,8 @@ class Steps(ComparedCommands):
         names = {"key": KEYS_OF_GROUPS.get(docs.get("group"), "key")}
         if name.startswith("client|"):
             names |= {"id": "client", "type": "client type"}
+        if name.startswith("json."):
+            names |= {"value": "json", "index": "number", "start": "number", "stop": "number"}
         if name == "function|delete":
             names["library"] = "libname"
         return [*name.upper().split("|"), *self.spelled(docs.get("arguments", []), names)]
@@ -223,6 +233,8 @@ class Steps(ComparedCommands):
             # What remains of the set is as random as what was taken.
             "spop": [words, ["DEL", *words[1:2]]],
         }.get(name, [words])
+        if name.startswith("json.") and len(words) > 2 and self.random.random() < 0.7:
+            commands.insert(0, ["JSON.SET", words[2 if "|" in name else 1], "$", self.word("json")])
         if name == "multi":
             commands += [self.regular(), self.regular(), [self.random.choice(["EXEC", "EXEC", "EXEC", "DISCARD"])]]
         return [Step(name, sender, commands)]

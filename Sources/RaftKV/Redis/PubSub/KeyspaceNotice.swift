@@ -29,7 +29,8 @@ struct KeyspaceNotice {
 
   private init(_ name: String, of event: KeyEvent) {
     (self.event, self.name) = (event, name)
-    letter = Self.letters[name] ?? Self.letter(of: event.content)
+    letter =
+      Self.letters[name] ?? (name.hasPrefix("json.") ? UInt8(ascii: "d") : Self.letter(of: event.content))
   }
 
   /// Returns the names for a change. Nearly all changes are named after their command.
@@ -41,6 +42,7 @@ struct KeyspaceNotice {
     case .groupChanged, .put: return names
     case .deleted where event.command == EvictionBatch.eventName: return ["evicted"]
     case .deleted:
+      if names == ["json.del"] { return names }
       if names == ["rename_to"] { return ["rename_from"] }
       if names == ["move_to"] { return ["move_from"] }
       return names.filter { removing[$0] != nil } + ["del"]

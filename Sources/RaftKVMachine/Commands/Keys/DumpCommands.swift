@@ -44,6 +44,19 @@ package enum DumpCommands {
     return dump
   }
 
+  /// Returns a form of a dump that is the same at all feature levels. Below level 12, documents are dumped as strings.
+  package static func comparable(_ dump: Bytes) -> Bytes {
+    var text: Bytes?
+    if dump.first == RDBDump.moduleType {
+      _ = try? RDBDump(dump)?.read { if case .document(let found) = $0 { text = found } }
+    }
+    guard let text else { return dump }
+    let writer = RDBWriter()
+    writer.begin(.string, key: nil)
+    writer.write(text)
+    return writer.finishDump(mark: RDBValueEncoder.jsonMark)
+  }
+
   private static func parts(of collection: StoredCollection, _ store: inout Keyspace) throws(CommandError)
     -> [Bytes]
   {

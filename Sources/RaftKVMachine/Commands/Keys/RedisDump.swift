@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftRDB
 import RaftStateMachine
 
@@ -10,6 +11,13 @@ enum RedisDump {
   {
     guard let kind = RDBValueEncoder.kind(of: value) else { return nil }
     let writer = RDBWriter()
+    if value.kind == .json, call.rules.exchangesDocuments,
+      try store.meter.withJSONWork({ try RDBValueEncoder.isDocument(value, &$0) })
+    {
+      writer.begin(.module, key: nil)
+      writer.write(document: value.payload)
+      return writer.finishDump()
+    }
     writer.begin(kind, key: nil)
     let record = StoredCollection(value, namespace: call.namespace, key: call.key)
     if let record, record.isPacked { try store.meter.charge(record.packed.units(copying: record.count)) }
@@ -62,6 +70,10 @@ enum RedisDump {
       try store.updateFieldExpiry(of: &record)
       return try store.save(record)
     }
+    if dump.kind == .module {
+      let text = try store.meter.withJSONWork { try JSONText(parsing: value.string, keepsRepeats: true, &$0) }
+      return try StoredDocument(text: text, expiry: expiry).save(call.key, in: call.namespace, &store)
+    }
     let isJSON = mark == RDBValueEncoder.jsonMark
     let string = StoredValue(kind: isJSON ? .json : .string, payload: value.string, expiry: expiry)
     if isJSON { try store.meter.charge(8 * value.string.count) }
@@ -77,6 +89,7 @@ enum RedisDump {
     let stored: StoredValue.Kind
     switch kind {
     case .string: return nil
+    case .module where call.rules.exchangesDocuments: return nil
     case .list: stored = .list
     case .set: stored = .set
     case .sortedSet: stored = .sortedSet

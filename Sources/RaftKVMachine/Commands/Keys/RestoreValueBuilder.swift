@@ -103,7 +103,7 @@ struct RestoreValueBuilder {
   private mutating func add(_ item: RDBValueItem, _ store: inout Keyspace) throws(CommandError) {
     switch (item, record) {
     case (.skipped(let reason), _): throw CommandError("ERR the dump can't be restored: \(reason)")
-    case (.string(let value), _):
+    case (.string(let value), _), (.document(let value), _):
       try store.meter.checkLength(value.count)
       string = value
     case (.element(let element), let record?) where record.kind == .list:

@@ -29,6 +29,7 @@ package enum ACLRuleCommands {
   /// Returns the lowest feature level at which all nodes can read a rule.
   static func level(of rule: String) -> UInt8 {
     let name = String(rule.dropFirst())
+    if name == "@json" { return FeatureLevel.ofDocuments }
     if name.hasPrefix("@") { return FeatureLevel.lowest }
     // Version 0.6 knows these names, although no list of commands has them.
     if absentNames.contains(String(name.prefix { $0 != "|" })) { return FeatureLevel.ofKeyEffects }

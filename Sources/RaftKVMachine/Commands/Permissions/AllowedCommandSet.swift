@@ -8,7 +8,7 @@ package struct AllowedCommandSet: Hashable, Sendable {
   /// right to publish on shard channels.
   private static let impliedRules: [String: [String]] = [
     "-publish": ["-spublish"], "-xdel": ["-xdelex", "-xackdel"], "-xack": ["-xackdel"],
-    "-bf.add": ["-bf.insert"], "-bf.reserve": ["-bf.insert"],
+    "-bf.add": ["-bf.insert"], "-bf.reserve": ["-bf.insert"], "-@string": ["-@json"],
   ]
 
   private var words = [UInt64](repeating: 0, count: wordCount)

@@ -4,7 +4,7 @@ package enum CommandCategory {
   package static let all = [
     "keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
     "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction",
-    "scripting",
+    "scripting", "json",
   ]
 
   /// Returns the categories for the flags of a command. A flag that starts with `@` is itself a category.

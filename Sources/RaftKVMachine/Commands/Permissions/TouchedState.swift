@@ -37,8 +37,8 @@ package enum TouchedState: Sendable {
       ),
       (.connection, "client|no-touch client|reply client|setinfo client|setname"),
       (.connection, "acl acl|cat acl|genpass acl|whoami config memory memory|doctor memory|purge"),
-      (.description, "cluster|* command|* config|get role sentinel|* time wait waitaof"),
-      (.keys, "dbsize flushall flushdb keys randomkey scan object xgroup xinfo"),
+      (.description, "cluster|* command|* config|get module|* role sentinel|* time wait waitaof"),
+      (.keys, "dbsize flushall flushdb keys randomkey scan json.debug object xgroup xinfo"),
       (
         .channels,
         "publish spublish subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe pubsub|*"

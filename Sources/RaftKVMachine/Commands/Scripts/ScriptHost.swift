@@ -250,7 +250,7 @@ final class ScriptHost: LuaMemoryHost {
       keyspace.makeChanges()
       run.bytesLeft -= reply.bytes
       if hasTotal { shareMemory(with: run) }
-      return reply.withoutWaiting
+      return reply.form(inVersion: version) ?? reply.withoutWaiting
     } catch {
       keyspace.goBack(to: mark)
       keyspace.meter.note(error)

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftKVMachine
 import RaftRDB
 import RaftReplica
@@ -8,6 +9,8 @@ import RaftText
 /// Turns a snapshot into a file that Redis loads.
 package struct RDBExport {
   package private(set) var keys = 0
+  /// The number of those keys that are JSON documents, which only a Redis with that module loads.
+  package private(set) var documents = 0
   package let functions: ExportedLibraries
   /// The namespaces that have no number, and so no place in the file, with their numbers of keys.
   package private(set) var otherNamespaces: [(name: Bytes, keys: Int)] = []
@@ -28,10 +31,12 @@ package struct RDBExport {
   /// - Parameters:
   ///   - only: A namespace that becomes database 0, and the only one. If it's nil, the file has all numbered ones.
   ///   - isForLaterServers: Whether streams get the form of Redis 8.8 instead of that of Redis 7.0.
+  ///   - hasDocuments: Whether JSON arrays and objects become documents. Otherwise, they are strings with their text.
   ///   - omit: Receives each such filter or hash, with the reason.
   ///   - output: Receives the file in chunks.
   package init(
     _ records: IndexedSnapshotFile, only: Bytes? = nil, isForLaterServers: Bool = false,
+    hasDocuments: Bool = true,
     omit: (RDBKey, String) -> Void = { _, _ in },
     output: @escaping (Bytes) throws -> Void
   ) throws {
@@ -41,15 +46,8 @@ package struct RDBExport {
       do { if failure == nil { try output(piece) } } catch { failure = error }
     }
     writer.isForLaterServers = isForLaterServers
-    var (time, selected) = (UInt64(0), Int?.none)
-    var offset = LogToWallClockOffset.zero
-    try records.scan(StoredTable.time.prefix) {
-      if $0.isEmpty {
-        time = try UInt64(decoding: $1)
-      } else {
-        offset = try LogToWallClockOffset(decoding: $1)
-      }
-    }
+    var selected: Int?
+    let (time, offset) = try Self.clock(in: records)
     let databaseCount = try Self.databaseCount(in: records)
     for text in functions.texts { writer.write(library: text) }
     try records.scan(StoredTable.values.prefix) { rest, record in
@@ -73,9 +71,13 @@ package struct RDBExport {
       }
       if database != selected { writer.select(database: database) }
       selected = database
-      writer.begin(kind, key: key, expiry: value.expiry.map(offset.date))
-      try Self.write(value, in: namespace, at: time, offset, from: records, to: writer)
       keys += 1
+      var work = JSONWork()
+      let isDocument = try hasDocuments && RDBValueEncoder.isDocument(value, &work)
+      writer.begin(isDocument ? .module : kind, key: key, expiry: value.expiry.map(offset.date))
+      documents += isDocument ? 1 : 0
+      guard !isDocument else { return writer.write(document: value.payload) }
+      try Self.write(value, in: namespace, at: time, offset, from: records, to: writer)
       if writer.hasDisputedLength, disputedStream == nil {
         disputedStream = RDBKey(key, in: UInt64(database))
       }
@@ -105,6 +107,20 @@ package struct RDBExport {
   private var omissionText: String {
     let keys = "\(omittedKeys) keys, whole or in part"
     return functions.omissions == 0 ? keys : "\(keys), and \(functions.omissions) libraries"
+  }
+
+  private static func clock(in records: IndexedSnapshotFile) throws -> (
+    time: UInt64, offset: LogToWallClockOffset
+  ) {
+    var (time, offset) = (UInt64(0), LogToWallClockOffset.zero)
+    try records.scan(StoredTable.time.prefix) {
+      if $0.isEmpty {
+        time = try UInt64(decoding: $1)
+      } else {
+        offset = try LogToWallClockOffset(decoding: $1)
+      }
+    }
+    return (time, offset)
   }
 
   private static func databaseCount(in records: IndexedSnapshotFile) throws -> Int {

@@ -57,7 +57,7 @@ package enum LuaMath {
     return exponent * logarithmOf2 + (exponent * restOfLogarithmOf2 + 2 * ratio * sum)
   }
 
-  static func power(_ base: Double, _ exponent: Double) -> Double {
+  package static func power(_ base: Double, _ exponent: Double) -> Double {
     if exponent == exponent.rounded(), abs(exponent) <= 1_024 {
       var (result, factor, left) = (1.0, base, Int(abs(exponent)))
       while left > 0 {

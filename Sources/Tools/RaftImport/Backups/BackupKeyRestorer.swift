@@ -151,7 +151,10 @@ final class BackupKeyRestorer {
         continue
       }
       let isEqual =
-        key.value.map { dump.content == $0.dump && expiry.unsigned == $0.expiry } ?? (dump == .null)
+        key.value.map {
+          dump.content.map(DumpCommands.comparable) == DumpCommands.comparable($0.dump)
+            && expiry.unsigned == $0.expiry
+        } ?? (dump == .null)
       let version = versions[place].map { $0["data"]?.elements?.first?["version"]?.integer(UInt64.self) ?? 0 }
       let isUntouched = key.trace.map {
         $0.version > 0 && $0.version == version ?? $0.version && $0.matches(dump: dump.content)

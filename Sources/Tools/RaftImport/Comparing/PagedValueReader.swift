@@ -27,7 +27,12 @@ final class PagedValueReader {
 
   func read(_ kind: RDBKind, withEntries: Bool) throws {
     switch kind {
-    case .string: if let value = try ask("GET").content { take(.string(value)) }
+    case .string:
+      guard let value = try ask("GET").content else { return }
+      // For a node, the type of a document is string too.
+      let mayBeDocument = value.first == UInt8(ascii: "{") || value.first == UInt8(ascii: "[")
+      let type = mayBeDocument ? try server.run([key.command("JSON.TYPE")])[0].string : nil
+      take(type == "object" || type == "array" ? .document(value) : .string(value))
     case .list: try readList()
     case .set: try scan("SSCAN") { for member in $0 { take(.element(member)) } }
     case .sortedSet:

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftKVMachine
 import RaftRDB
 
@@ -61,6 +62,7 @@ struct ValueDigest {
     case .string(let value):
       // Nodes write only the dense form of a HyperLogLog, and Redis caches the count in it.
       if let registers = HyperLogLog.registers(in: value) { add([Bytes(registers)], 1) } else { add([value]) }
+    case .document(let text): take(document: text)
     case .element(let element): add([element], kind == .list ? count : 0)
     // The sign of a zero depends on the encoding.
     case .scored(let member, let score): add([member], score == 0 ? 0 : score.bitPattern)
@@ -82,6 +84,20 @@ struct ValueDigest {
       if !name.isEmpty { groups &+= Self.hash([group, name]) }
     case .pending(let id, _, let count): groups &+= Self.hash([group, consumer, id.text], count)
     case .skipped(let reason): failure = reason
+    }
+  }
+
+  /// Redis spells numbers in its own way, and reorders the members of an object when it removes one. A node dumps a
+  /// document that is a string as that string.
+  private mutating func take(document bytes: Bytes) {
+    var work = JSONWork()
+    do {
+      let text = try JSONText(parsing: bytes, &work)
+      let content = text[text.root].bytes
+      kind = content == nil ? .module : .string
+      add([try content ?? text.rewritten(text.root, as: .numeric, &work)])
+    } catch {
+      failure = "it is not a valid JSON document"
     }
   }
 

@@ -31,6 +31,9 @@ struct ExportCommand: OperatorCommand {
     help: "Write streams for Redis 8.8, Valkey 9.1 and later. The command says when this matters.")
   var newStreams = false
 
+  @Flag(help: "Write JSON arrays and objects as strings, for a Redis or Valkey without the JSON module.")
+  var jsonAsStrings = false
+
   @OptionGroup var node: NodeConnectionOptions
 
   func perform() throws {
@@ -49,7 +52,9 @@ struct ExportCommand: OperatorCommand {
     var bytes = 0
     let only = namespace.map { NumberedDatabases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
     try checkOwners(of: only, on: line)
-    let export = try RDBExport(try download(line), only: only, isForLaterServers: newStreams) {
+    let export = try RDBExport(
+      try download(line), only: only, isForLaterServers: newStreams, hasDocuments: !jsonAsStrings
+    ) {
       key, reason in
       omit("\(key.title): \(reason)")
     } output: { piece in
@@ -110,6 +115,11 @@ struct ExportCommand: OperatorCommand {
       StandardError.write(
         "raftnode: the stream \(key.quoted) in database \(key.database) has a length that servers encode "
           + "in two ways: \(advice) --new-streams")
+    }
+    if export.documents > 0 {
+      StandardError.write(
+        "raftnode: the file has \(TextFormatting.count(export.documents, "JSON document")), so only a server with the JSON "
+          + "module loads it, such as Redis 8. For others, add --json-as-strings")
     }
     let omitted = export.omissions
     let name = file == "-" ? "exported" : file

@@ -17,6 +17,8 @@ struct GetCommand: OperatorCommand {
     false
   @Flag(help: "Print the version and a tab before the value. An absent key has version 0.") var showVersion =
     false
+  @Option(help: "Print only these parts of the value, one on each line, such as pool.size or '$.hosts[*]'.")
+  var path: String?
   @Argument(help: "The key.") var key: String
 
   func validate() throws {
@@ -24,6 +26,7 @@ struct GetCommand: OperatorCommand {
   }
 
   func perform() throws {
+    if let path { return try printValues(at: path) }
     var request = NodeRequest("get", [("key", key), ("namespace", namespace)])
     if showVersion { request.add("version", true) }
     let reply: NodeReply
@@ -47,6 +50,23 @@ struct GetCommand: OperatorCommand {
       node.show(reply, version + String(decoding: value.text, as: UTF8.self))
     }
     if value.kind == .null { throw ExitCode(ExitStatus.negative.rawValue) }
+  }
+
+  private func printValues(at path: String) throws {
+    let reply = try node.ask(
+      NodeRequest("get_path", [("key", key), ("namespace", namespace), ("path", path)]))
+    guard let data = reply["data"], let values = data["values"]?.elements else {
+      throw NodeError.unreadable(node.ip)
+    }
+    let version = showVersion ? Bytes("\(data["version"]?.digits ?? "0")\t".utf8) : []
+    let lines = values.map { version + ((raw ? $0.bytes : nil) ?? $0.copiedText) }
+    let text = Bytes(lines.joined(separator: [UInt8(ascii: "\n")]))
+    if raw {
+      try printBare(text)
+    } else if node.json || !values.isEmpty {
+      node.show(reply, String(decoding: text, as: UTF8.self))
+    }
+    if values.isEmpty { throw ExitCode(ExitStatus.negative.rawValue) }
   }
 
   /// Adds a newline only on a terminal, so that a stored file comes back unchanged.

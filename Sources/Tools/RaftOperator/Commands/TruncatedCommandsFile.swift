@@ -168,6 +168,8 @@ struct TruncatedCommandsFile {
         switch change.action {
         case .put(let value, _): call([Bytes("put".utf8), change.key, value], in: change.namespace)
         case .delete: call([Bytes("delete".utf8), change.key], in: change.namespace)
+        case .edit(let path, let value, let merges):
+          call([Bytes((merges ? "merge" : "put_path").utf8), change.key, path, value], in: change.namespace)
         case .add(let number):
           call([Bytes("incr".utf8), change.key, Bytes("\(number)".utf8)], in: change.namespace)
         }

@@ -57,6 +57,8 @@ struct PutCommand: OperatorCommand {
     help: "Instead of a value: a file to store as a string, byte for byte; - for standard input.",
     completion: .file(), transform: ArgumentParsing.path)
   var file: String?
+  @Option(help: "Set only this part of the key's JSON value, such as pool.size or '$.hosts[0]'.") var path:
+    String?
   @Argument(help: "The key.") var key: String
   @Argument(help: "The value.") var value: String?
 
@@ -66,6 +68,9 @@ struct PutCommand: OperatorCommand {
     }
     guard (1...36_500 * QuantityParser.day).contains(ttl ?? 1) else {
       throw UsageError("--ttl must be 1ms to 100 years")
+    }
+    guard path == nil || ttl == nil else {
+      throw UsageError("--path excludes --ttl; the key keeps its expiry")
     }
     guard !ifAbsent || conditions.isEmpty else {
       throw UsageError("--if-absent excludes the other conditions")
@@ -90,7 +95,8 @@ struct PutCommand: OperatorCommand {
   }
 
   func request(_ json: Bytes) -> NodeRequest {
-    var request = NodeRequest("put", [("key", key), ("namespace", namespace)])
+    var request = NodeRequest(
+      path == nil ? "put" : "put_path", [("key", key), ("namespace", namespace), ("path", path)])
     request.add("value", json: json)
     if let ttl { request.add("ttl", json: Bytes("\(ttl)e-3".utf8)) }
     if ifAbsent { request.add("if_absent", true) }
@@ -110,9 +116,9 @@ struct PutCommand: OperatorCommand {
   }
 
   private func putBinary(_ bytes: Bytes) throws {
-    guard conditions.isEmpty else {
+    guard conditions.isEmpty, path == nil else {
       throw UsageError(
-        "--if-value and --if-version need a value that JSON can hold; this one is binary or too long")
+        "--if-value, --if-version and --path need a value that JSON can hold; this one is binary or too long")
     }
     var options = ifAbsent ? ["NX"] : []
     if let ttl { options += ["PX", "\(ttl)"] }

@@ -108,6 +108,7 @@ extension CommandKeyDependencies {
       let isSwap = changes.count == 1 && change.condition.value == nil && !change.condition.isAbsent
       var isReplaced = isMade && (change.condition.isNone || isSwap)
       if case .add = change.action { isReplaced = false }
+      if case .edit = change.action { isReplaced = false }
       usage.outputs.append(key)
       if !isReplaced { usage.inputs.append(key) }
     }

@@ -18,7 +18,9 @@ package struct KeyStateToRestore {
     /// tells versions, which needs a namespace that is text.
     var digest: Bytes?
 
-    package func matches(dump: Bytes?) -> Bool { digest == nil || digest == dump.map { SHA256Digest.of($0) } }
+    package func matches(dump: Bytes?) -> Bool {
+      digest == nil || digest == dump.map { SHA256Digest.of(DumpCommands.comparable($0)) }
+    }
   }
 
   package let namespace: Bytes
@@ -52,6 +54,8 @@ extension KeyStateToRestore.StateBeforeUndo {
     guard let head = machine.savedHead(of: key.name, in: key.namespace) else { return nil }
     self.init(version: head.version, expiry: head.expiry)
     guard head.kind == .stream || String(validating: key.namespace, as: UTF8.self) == nil else { return }
-    digest = try machine.savedKey(key.name, in: key.namespace).map { SHA256Digest.of($0.dump) }
+    digest = try machine.savedKey(key.name, in: key.namespace).map {
+      SHA256Digest.of(DumpCommands.comparable($0.dump))
+    }
   }
 }

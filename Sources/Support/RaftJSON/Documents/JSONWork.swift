@@ -1,0 +1,63 @@
+import RaftCore
+
+/// The reason why a path or an edit has no result.
+package enum JSONFailure: Error, Hashable, Sendable {
+  /// It exceeds a limit of its ``JSONWork``.
+  case tooMuchWork, tooMuchMemory, tooLong
+  /// A document has, or would get, more levels than ``JSONText/depthMax``.
+  case tooDeep
+  /// A text or a path is malformed, for this reason.
+  case invalid(String)
+}
+
+/// The budget for reading and editing documents. What it counts depends only on the texts and the paths.
+///
+/// Commands in the log fail by these charges, so another charge needs a new feature level.
+package struct JSONWork: Sendable {
+  /// The units for finding the values in one byte of text. One unit is about the time to copy a byte.
+  static var scanUnits: Int { 6 }
+  /// The units for parsing or rewriting one byte.
+  static var parseUnits: Int { 24 }
+  /// The units for a step that allocates memory, or looks up a name.
+  package static var stepUnits: Int { 256 }
+
+  package private(set) var units = 0
+  /// The memory of the results so far.
+  package internal(set) var heldBytes = 0
+  private let unitsMax: Int
+  private let heldBytesMax: Int
+  private let textBytesMax: Int
+
+  /// - Parameter textBytesMax: The size of the longest text to write.
+  package init(unitsMax: Int = .max, heldBytesMax: Int = .max, textBytesMax: Int = .max) {
+    (self.unitsMax, self.heldBytesMax, self.textBytesMax) = (unitsMax, heldBytesMax, textBytesMax)
+  }
+
+  /// Charges work before it's done.
+  package mutating func charge(_ count: Int) throws {
+    guard count <= unitsMax - units else { throw JSONFailure.tooMuchWork }
+    units += count
+  }
+
+  /// Charges for memory before it's filled.
+  package mutating func hold(_ bytes: Int) throws {
+    try charge(bytes)
+    guard bytes <= heldBytesMax - heldBytes else { throw JSONFailure.tooMuchMemory }
+    heldBytes += bytes
+  }
+
+  /// Runs work whose memory is free again afterwards.
+  package mutating func borrowing<Value>(_ body: (inout JSONWork) throws -> Value) rethrows -> Value {
+    let former = heldBytes
+    defer { heldBytes = former }
+    return try body(&self)
+  }
+
+  /// Appends to a text, if the limits allow it.
+  package mutating func append(_ part: ArraySlice<UInt8>, to text: inout Bytes) throws {
+    guard part.count <= textBytesMax - text.count else { throw JSONFailure.tooLong }
+    try charge(32)
+    try hold(part.count)
+    part.withUnsafeBufferPointer { text.append(contentsOf: $0) }
+  }
+}
