@@ -50,3 +50,7 @@ extension TransportError: LocalizedError {
 extension EndpointError: LocalizedError {
   public var errorDescription: String? { "\(self)" }
 }
+
+extension ReplicaClientError: LocalizedError {
+  public var errorDescription: String? { description }
+}

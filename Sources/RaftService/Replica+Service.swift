@@ -43,3 +43,12 @@ extension LeaderWorker: Service {
     }
   }
 }
+
+extension ReplicaClient: Service {
+  /// Keeps the client open until a graceful shutdown or a cancellation, and then closes it. List it before the services that
+  /// use it.
+  public func run() async {
+    try? await gracefulShutdown()
+    await close()
+  }
+}

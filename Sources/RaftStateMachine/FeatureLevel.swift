@@ -31,6 +31,8 @@ public enum FeatureLevel {
   package static var ofForkNonces: UInt8 { 12 }
   /// The level from which a leader runs timers, and delivers the events of outboxes.
   package static var ofQueues: UInt8 { 12 }
+  /// The first level at which a check of a program's own state machine leaves out the outcomes in sessions.
+  package static var ofUncomparedOutcomes: UInt8 { 12 }
 }
 
 // The levels that applying an entry or opening a file has to know. `Rules` has those of single commands.

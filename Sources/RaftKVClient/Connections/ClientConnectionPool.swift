@@ -1,3 +1,4 @@
+import RaftReplica
 import RaftTransport
 
 /// The connections of a store, and the choice of the node that it uses.
@@ -64,7 +65,7 @@ final class ClientConnectionPool: @unchecked Sendable {
   /// Takes the members from a node's status. After a switch of sites, the watches resume at the new one.
   func learn(from status: NodeResponseMessage, of node: String) {
     let former = current
-    changeNode { $0.learn(from: status, of: node) }
+    changeNode { $0.learn(from: ClusterView(status), of: node) }
     guard current != former else { return }
     for link in links where link.lane == .watch && link.node != current { link.fail(.closed) }
   }

@@ -1,3 +1,4 @@
+import RaftReplica
 import RaftTransport
 
 /// One request, from the caller's wish to its result, across any number of attempts.

@@ -192,9 +192,7 @@ final class StoreClient: @unchecked Sendable {
     let reason = "\(call.node): \(error.message)"
     obstacle = reason
     outage.noteFailure(reason, at: loop.milliseconds)
-    // The first round through the nodes is immediate.
-    let pause: UInt64 = round == 0 ? 0 : 5 << min(round, 5)
-    loop.schedule(after: loop.draw(in: (pause / 2)...pause)) { [self] in
+    loop.schedule(after: loop.draw(in: RequestFailoverState.pause(in: round))) { [self] in
       // The session may have stored the refusal, and would repeat it for this number after a new login, or after a split.
       guard error.code == .namespaceMoving || error.code == .loginRequired && !call.failover.isInDoubt,
         let (session, number) = call.stamp.take()

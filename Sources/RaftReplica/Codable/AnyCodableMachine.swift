@@ -16,7 +16,8 @@ protocol AnyCodableMachine {
 extension CodableMachine: AnyCodableMachine {
   var fault: String? {
     guard State.self is AnyClass else {
-      return (State.self as? any TypedStateMachine.Type)?.faultOfCommands ?? tables.fault ?? queues.fault
+      let typed = State.self as? any TypedStateMachine.Type
+      return typed?.faultOfCommands ?? typed?.faultOfQueries ?? tables.fault ?? queues.fault
     }
     return
       "\(State.self) is a class, so commands would change it while other threads read it; make it a struct"

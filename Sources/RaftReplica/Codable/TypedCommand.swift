@@ -78,6 +78,9 @@ where Command == AnyTypedCommand<Self>, Outcome == AnyTypedReply<Self> {
   /// or a backup may hold it.
   static var commands: [any TypedCommand<Self>.Type] { get }
 
+  /// The types of queries that a ``ReplicaClient`` may send. By default, there are none.
+  static var queries: [any TypedQuery<Self>.Type] { get }
+
   /// Returns the first of the ``commands`` with a name. As a requirement, it is compiled for each machine, and so looks up no types.
   @_documentation(visibility: package)
   static func commandType(named name: String) -> (any TypedCommand<Self>.Type)?

@@ -36,6 +36,13 @@ package final class ClientTrust {
     return source
   }
 
+  /// Returns why an embedded replica without a key doesn't serve a client, and notes that; nil if it serves the client.
+  package func refuseIfStranger(_ connection: StreamConnection) -> String? {
+    guard let refusal = AnonymousAccess(hasKey: false).refusal(of: source(of: connection)) else { return nil }
+    noteRefusal(of: connection)
+    return refusal.advice(for: connection.remoteIP, isEmbedded: true)
+  }
+
   /// Notes that a client was refused, and would be served if its address were trusted.
   package func noteRefusal(of connection: StreamConnection) {
     guard let address = connection.remoteIP else { return }

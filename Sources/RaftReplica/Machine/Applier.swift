@@ -245,9 +245,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
   }
 
   @inline(never)
-  private mutating func note(_ command: Machine.Command, _ outcome: Machine.Outcome, _ context: ApplyContext)
-  {
-    record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
+  private mutating func note(
+    _ command: Machine.Command, _ outcome: Machine.Outcome, _ context: ApplyContext, _ stamp: SessionStamp
+  ) {
+    record?.append(AppliedCommand(command: command, outcome: outcome, context: context, stamp: stamp))
   }
 
   /// Adds a part to its chain. Returns the command if it is now whole and can be decoded. Its bytes are released
@@ -294,7 +295,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       if let transactions { try transactions.apply(command, at: context) } else {
         machine.apply(command, at: context)
       }
-    if case .some = record { note(command, outcome, context) }
+    if case .some = record { note(command, outcome, context, operation.stamp) }
     if case .some = replayCheck, !isKeyed {
       checkReplay(of: command, outcome: outcome, keyedAs: nil, in: underway)
     }
@@ -483,6 +484,7 @@ extension Applier {
     var copy = self
     copy.revision = Revision(max(revision.number, last.index.rawValue))
     copy.idempotency.omitsOutcomes = true
+    if level >= FeatureLevel.ofUncomparedOutcomes, !hasShortcuts { copy.sessions.omitOutcomes() }
     return copy
   }
 

@@ -31,6 +31,11 @@ struct SessionTable: Sendable {
     /// The size of the outcomes in bytes, as they count towards the limit.
     var bytes: Int { outcomes.reduce(0) { $0 + Self.bytes(of: $1.outcome) } }
 
+    /// Returns whether a command comes after all that have an outcome. That is usual, and spares a search.
+    func isNewest(_ sequence: UInt64) -> Bool {
+      outcomes.isEmpty || outcomes[outcomes.count - 1].sequence < sequence
+    }
+
     static func bytes(of outcome: Bytes) -> Int { outcome.count + 48 }
 
     init(id: UInt64, owner: UInt64, lastUse: LogIndex) {
@@ -116,13 +121,18 @@ struct SessionTable: Sendable {
     sessions[position].lastUse = index
     let lowest = max(sessions[position].lowestKept, stamp.lowestUnacknowledged)
     sessions[position].lowestKept = lowest
-    for known in sessions[position].outcomes.prefix(while: { $0.sequence < lowest }) {
+    var acknowledged = 0
+    for known in sessions[position].outcomes {
+      guard known.sequence < lowest else { break }
       bytesAtMost -= Session.bytes(of: known.outcome)
+      acknowledged += 1
     }
-    sessions[position].outcomes.removeAll { $0.sequence < lowest }
+    if acknowledged > 0 { sessions[position].outcomes.removeFirst(acknowledged) }
     // The client has acknowledged this command, so this is a late copy of one that already ran.
     guard stamp.sequence >= lowest else { return .expired }
-    if let known = sessions[position].outcomes.first(where: { $0.sequence == stamp.sequence }) {
+    if !sessions[position].isNewest(stamp.sequence),
+      let known = sessions[position].outcomes.first(where: { $0.sequence == stamp.sequence })
+    {
       return .answer(known.outcome)
     }
     guard sessions[position].outcomes.count < outcomesMax else {
@@ -135,7 +145,9 @@ struct SessionTable: Sendable {
   /// Records the outcome of a command.
   mutating func remember(_ outcome: Bytes, for stamp: SessionStamp) {
     guard let position = position(of: stamp.session) else { return }
-    let place = sessions[position].outcomes.firstIndex { $0.sequence > stamp.sequence }
+    let place =
+      sessions[position].isNewest(stamp.sequence)
+      ? nil : sessions[position].outcomes.firstIndex { $0.sequence > stamp.sequence }
     sessions[position].outcomes.insert(
       (stamp.sequence, outcome), at: place ?? sessions[position].outcomes.count)
     bytesAtMost += Session.bytes(of: outcome)
@@ -150,6 +162,13 @@ struct SessionTable: Sendable {
     while bytesAtMost > Self.outcomeBytesMax, let largest = sizes.indices.max(by: { sizes[$0] < sizes[$1] }) {
       bytesAtMost -= sizes.remove(at: largest)
       note(sessions.remove(at: largest).id)
+    }
+  }
+
+  /// Empties the outcomes, for a comparison of replicas. Two builds of a program may encode one outcome in different ways.
+  mutating func omitOutcomes() {
+    for position in sessions.indices {
+      sessions[position].outcomes = sessions[position].outcomes.map { ($0.sequence, []) }
     }
   }
 

@@ -10,6 +10,8 @@ public struct AppliedCommand<Command: Sendable, Outcome: Sendable>: Sendable {
   public let outcome: Outcome
   /// The context in which the command ran.
   public let context: ApplyContext
+  /// Its place in a client session.
+  package var stamp = SessionStamp.none
 
   /// The number that identifies the command on every replica. It increases, but not by one.
   public var revision: UInt64 { context.revision }

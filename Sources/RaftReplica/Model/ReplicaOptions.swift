@@ -191,6 +191,12 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var foundsWithLeaseReads = false
   /// The server for operators, which RaftServer's `servesOperators` sets.
   package var operatorService: OperatorServiceHook?
+  /// Whether the replica's address serves a ``ReplicaClient``, which needs a ``TypedStateMachine``. Without `security`, it
+  /// serves only loopback, the members' machines and ``trustedNetworks``. Default false. See <doc:RemoteClients>.
+  public var servesClients = false
+  /// With `security`, the names of the client certificates that may propose and read, as in `raftnode key client NAME`.
+  /// Other client certificates, such as that of a monitor, may not. Default none.
+  public var clientNames: [String] = []
   /// The networks whose clients are served without a login or a key, such as `10.0.0.0/24`, `fd00::/64` or a single address.
   /// Loopback always is, and so are the members' machines while the cluster has neither a key nor users. Trusting a gateway or
   /// proxy trusts everybody behind it. Default none.

@@ -98,7 +98,9 @@ extension Replica {
     } catch {
       return Array(repeating: .failure(.replica(error)), count: positions.count)
     }
+    let span = tracer?.begin(.propose, named: nil, .local)
     let answers = call.answers(after: await inbox.run(call))
+    span?.end(after: answers.first { if case .failure = $0 { true } else { false } } ?? answers[0])
     for case .failure(.replica(let error)) in answers
     where ![.unreadable, .tooLarge, .notSupportedYet].contains(error.reason) {
       return answers

@@ -32,9 +32,11 @@ extension Replica {
         throw error.publicError
       }
     }
-    return try Self.keyedOutcome(
-      in: await write(
-        kind, .none, operation, level: level, version: version, within: timeout?.wholeMilliseconds))
+    let span = beginSpan(of: command)
+    let answer = await write(
+      kind, .none, operation, level: level, version: version, within: timeout?.wholeMilliseconds)
+    span?.end(after: answer)
+    return try Self.keyedOutcome(in: answer)
   }
 
   /// Returns the outcome of a command that may have had an idempotency key.

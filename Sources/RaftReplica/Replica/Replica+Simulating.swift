@@ -29,7 +29,8 @@ extension Replica {
       loop: loop)
     replica.host.activity.gauge = nil
     replica.host.memory.budget = budget
-    try replica.host.start(on: endpoint, security: nil) { [unowned replica] in clients(replica, $0, $1) }
+    let accept = replica.addingClients { [unowned replica] in clients(replica, $0, $1) }
+    try replica.host.start(on: endpoint, security: nil, accept: accept)
     replica.host.resume(opened, since: loop.milliseconds)
     return replica
   }
@@ -38,6 +39,9 @@ extension Replica {
   package func stop(within milliseconds: UInt64?, then done: @escaping @Sendable () -> Void) {
     host.stopGracefully(within: milliseconds, then: done)
   }
+
+  /// The ID of the replica's cluster; nil while it is in none.
+  package var clusterID: ClusterID? { host.cluster.identity.cluster }
 
   /// Whether committed entries wait for the end of an inline disk write.
   package var hasPostponedEntries: Bool {

@@ -37,6 +37,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   let access: TypedMachineAdapter<Machine>
   /// It is nil without timers and outboxes.
   let queueClock: QueueClock?
+  @usableFromInline let tracer = CallTracing.installed()
   private let splitter = Machine.splitter
   /// Whether it has started on real sockets. A simulated replica ends with its world.
   private let isListening = Atomic(false)
@@ -175,10 +176,11 @@ public final class Replica<Machine: StateMachine>: Sendable {
         do {
           try host.start(
             on: endpoint, security: security,
-            accept: addingOperators(
-              to: clients.map { clients in
-                { [weak self] connection, bytes in self.flatMap { clients($0, connection, bytes) } }
-              }))
+            accept: addingClients(
+              to: addingOperators(
+                to: clients.map { clients in
+                  { [weak self] connection, bytes in self.flatMap { clients($0, connection, bytes) } }
+                })))
           host.resume(opened, since: start)
           isListening.store(true, ordering: .relaxed)
           done.resume()
@@ -241,16 +243,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   public func read(
     _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, timeout: Duration? = nil
   ) async throws(ReplicaError) -> Machine.Answer {
-    let milliseconds = timeout?.wholeMilliseconds
-    return try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) {
-      [self, host] done in
-      let (waiter, isLinearizable) = (ReadWaiter<Machine>(query, done), consistency == .linearizable)
-      if host.readAhead.isOn {
-        return fetchAndSubmit(waiter, isLinearizable: isLinearizable, within: milliseconds)
-      }
-      let ticket = submit(waiter, isLinearizable: isLinearizable, within: milliseconds)
-      return { host.cancel(ticket) }
-    }
+    try await read(query, named: nil, consistency, timeout: timeout)
   }
 
   /// Returns the replica's view of itself and its cluster.
@@ -308,8 +301,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ) async throws(ReplicaError) -> Machine.Outcome {
     if let reason = obstacle(to: command) { throw .notExecuted(reason) }
     let (level, version) = (Machine.level(of: command), Machine.version(of: command))
+    let span = beginSpan(of: command)
     let answer = await write(
       .command, stamp, command.encoded(), level: level, version: version, within: milliseconds)
+    span?.end(after: answer)
     return try Self.outcome(in: answer).get()
   }
 

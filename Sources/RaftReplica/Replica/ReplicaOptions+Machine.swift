@@ -5,6 +5,9 @@ extension ReplicaOptions {
   func completed<Machine: StateMachine>(for machine: Machine) throws(ReplicaOptionsError) -> ReplicaOptions {
     let described = machine as? any AnyCodableMachine
     if let fault = described?.fault { throw ReplicaOptionsError(faults: [fault]) }
+    guard !servesClients || Machine.isTyped else {
+      throw ReplicaOptionsError(faults: ["servesClients needs a TypedStateMachine"])
+    }
     var options = self
     (options.machineOutline, options.isCodableMachine) = (described?.outline, described != nil)
     options.isCustomMachine = Machine.knownBackups == nil

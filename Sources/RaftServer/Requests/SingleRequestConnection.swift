@@ -37,11 +37,7 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
 
   /// Returns why the client isn't served; nil if its ``userPermissions`` decide. With a key, no address replaces a certificate.
   private func refusalOfAddress() -> String? {
-    guard !replica.isProtected,
-      let refusal = AnonymousAccess(hasKey: false).refusal(of: replica.clientTrust.source(of: connection))
-    else { return nil }
-    replica.clientTrust.noteRefusal(of: connection)
-    return refusal.advice(for: connection.remoteIP, isEmbedded: true)
+    replica.isProtected ? nil : replica.clientTrust.refuseIfStranger(connection)
   }
 
   func received(_ bytes: Bytes, on connection: StreamConnection) {

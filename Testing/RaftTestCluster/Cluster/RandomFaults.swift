@@ -138,21 +138,25 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
   private func strike(_ victim: Int, in slot: Int) -> Ending {
     let name = "node \(victim)" + (victim == cluster.currentLeader ? ", the leader," : "")
     let others = cluster.indices.filter { $0 != victim }
+    // The host of the clients comes after the nodes. Without a `ReplicaClient`, nothing is drawn.
+    let clients = cluster.audit != nil && random.oneIn(2) ? [cluster.indices.count] : []
+    let (reached, whom) = (others + clients, clients.isEmpty ? "" : ", also for clients")
     switch random.pick(choices) {
     case .crash: return crash([victim], "\(name) crashes")
     case .outage: return crash(Array(cluster.indices), "all nodes crash")
-    case .isolation: return cut(between: [victim], and: others, in: slot, "\(name) is cut off")
+    case .isolation: return cut(between: [victim], and: reached, in: slot, "\(name) is cut off\(whom)")
     case .oneWayCut where random.oneIn(2):
-      return cut(others.map { (victim, $0) }, in: slot, "\(name) can receive, but not send")
-    case .oneWayCut: return cut(others.map { ($0, victim) }, in: slot, "\(name) can send, but not receive")
+      return cut(reached.map { (victim, $0) }, in: slot, "\(name) can receive, but not send\(whom)")
+    case .oneWayCut:
+      return cut(reached.map { ($0, victim) }, in: slot, "\(name) can send, but not receive\(whom)")
     case .split:
       let shuffled = others.shuffled(using: &random)
       let far = shuffled.prefix(random.draw(1...max(others.count - 1, 1))).sorted()
       let near = ([victim] + shuffled.dropFirst(far.count).filter { _ in random.oneIn(2) }).sorted()
       return cut(between: near, and: far, in: slot, "nodes \(near) are cut off from nodes \(far)")
     case .reset:
-      run.record("\(name) loses its connections")
-      resetConnections(others.flatMap { [(victim, $0), ($0, victim)] })
+      run.record("\(name) loses its connections\(whom)")
+      resetConnections(reached.flatMap { [(victim, $0), ($0, victim)] })
       return {}
     case .slowDisk:
       let machine = cluster.network.machines[victim]
@@ -206,8 +210,9 @@ final class RandomFaults<Node: Sendable>: @unchecked Sendable {
 
   private func resetConnections(_ directions: [(from: Int, to: Int)]) {
     for (from, to) in directions {
-      for socket in cluster.system(of: from).sockets
-      where socket.remoteHost == to && socket.isConnected && socket.error == 0 {
+      let (node, other) = cluster.indices.contains(from) ? (from, to) : (to, from)
+      for socket in cluster.system(of: node).sockets
+      where socket.remoteHost == other && socket.isConnected && socket.error == 0 {
         socket.reset()
       }
     }

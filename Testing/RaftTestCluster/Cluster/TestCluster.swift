@@ -40,6 +40,8 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   var randomCuts: [(from: Int, to: Int)] = [] { didSet { network.cuts = ownCuts + randomCuts } }
   /// The functions that close the clients.
   package var clients: [@Sendable () async -> Void] = []
+  /// The check of the promises of each `ReplicaClient`; nil until there is one.
+  private(set) var audit: ClientAudit?
 
   private init(_ run: TestRun, count: Int, upgrade: RollingUpgrade?, boot: @escaping Boot) {
     (testRun, indices, self.upgrade, self.boot) = (run, 0..<count, upgrade, boot)
@@ -205,6 +207,16 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     SimulatedSystem(host: host, in: network, random: random.split())
   }
 
+  func auditClients() -> ClientAudit {
+    if let audit { return audit }
+    let audit = ClientAudit { [testRun] reason in
+      testRun.scheduler.post { testRun.end(testRun.error(reason)) }
+    }
+    for index in indices { process(index).observeRuns(audit.addProcess()) }
+    self.audit = audit
+    return audit
+  }
+
   func system(of index: Int) -> SimulatedSystem { hosts[index].system }
 
   /// Returns whether a node has neither crashed nor been stopped.
@@ -250,6 +262,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     let former = index..<min(index + 1, hosts.count)
     hosts.replaceSubrange(former, with: [Host(system: system)])
     processes.withLock { $0.replaceSubrange(former, with: [process]) }
+    if let audit { process.observeRuns(audit.addProcess()) }
     for service in services { launch(service, on: index) }
   }
 

@@ -20,6 +20,8 @@ package struct TestProcess<Node: Sendable>: Sendable {
   let halt: @Sendable () -> Void
   /// Waits until the process has left its disk.
   let close: @Sendable () async -> Void
+  /// Passes the commands of clients that the replica applies from now on to a handler.
+  let observeRuns: @Sendable (@escaping @Sendable (ClientAudit.Run) -> Void) -> Void
   /// The way to compare its state; nil if that isn't done.
   var probe: StateProbe?
 
@@ -38,6 +40,13 @@ package struct TestProcess<Node: Sendable>: Sendable {
     status = { replica.currentStatus }
     leadingTerm = { replica.leadingTerm }
     switchSite = { try await replica.switchSite(to: $0) }
+    observeRuns = { handler in
+      replica.observeChanges { [weak replica] in
+        guard $0.stamp.owner != 0 else { return }
+        handler(
+          .init(stamp: $0.stamp, revision: $0.revision, cluster: replica?.clusterID, command: $0.command))
+      }
+    }
     halt = { replica.loop.async { replica.stop(within: 0) {} } }
   }
 }
@@ -71,6 +80,10 @@ package struct TestProcessLocation: @unchecked Sendable {
     system.machine.disk = disk
     var options = options
     options.checks?.folder = nil
+    if Machine.isTyped {
+      options.servesClients = true
+      if options.trustedNetworks.isEmpty { options.trustedNetworks = [SocketNetwork.allHosts] }
+    }
     system.machine.configure(&options)
     let loop = SimulatedThread.makeLoop(in: system)
     return try loop.run {

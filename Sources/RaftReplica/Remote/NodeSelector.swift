@@ -1,5 +1,4 @@
 import RaftCore
-import RaftReplica
 import RaftTransport
 
 /// The addresses of the nodes that a client knows, and the one that gets new requests.
@@ -11,7 +10,7 @@ package struct NodeSelector: Sendable {
   /// Whether the current node has answered the last request.
   package var isProven = false
   /// The cluster that the learned nodes belong to.
-  private(set) var cluster: String?
+  package private(set) var cluster: String?
   private var given: [String] = []
   private var learned: [String] = []
   /// The position of the given node that was current last.
@@ -22,6 +21,8 @@ package struct NodeSelector: Sendable {
   private var activeSite: String?
   /// Whether the client has used an active site.
   private var followsActiveSite = false
+  /// The term of the last leader that the client has considered.
+  private var leaderTerm: Term?
 
   /// - Precondition: There is at least one address.
   package init(_ addresses: [String]) {
@@ -32,7 +33,7 @@ package struct NodeSelector: Sendable {
   package var all: [String] { given + learned }
   package var count: Int { given.count + learned.count }
 
-  func isLearned(_ node: String) -> Bool { cluster != nil && !given.contains(node) }
+  package func isLearned(_ node: String) -> Bool { cluster != nil && !given.contains(node) }
 
   /// Turns to the next node, unless that has happened already. Many requests fail at once when a node does.
   package mutating func leave(_ node: String) {
@@ -51,33 +52,42 @@ package struct NodeSelector: Sendable {
     if !failed.isEmpty { failed = [] }
   }
 
-  /// Takes the members from the status of a node, unless that node is out of touch.
-  mutating func learn(from status: NodeResponseMessage, of node: String) {
-    func port(_ address: String?) -> Substring? { address?.split(separator: ":").last }
+  /// Takes the members from the view of a node, unless that node is out of touch.
+  package mutating func learn(from view: ClusterView, of node: String) {
+    func port(_ address: String) -> Substring? { address.split(separator: ":").last }
     // Another port means a proxy or a tunnel, which the client must not bypass.
-    guard status["leader"] != nil, port(status["addr"]?.string) == port(node),
-      let id = status["cluster"]?.string
-    else { return }
+    guard view.leader != nil, port(view.address) == port(node), let id = view.cluster else { return }
     cluster = id
-    let members = status.objects("members").compactMap { $0["addr"]?.string }
-    learned = members.filter { (try? Endpoint($0)) != nil && !given.contains($0) }
-    followSwitch(in: status)
+    learned = view.members.map(\.address).filter { (try? Endpoint($0)) != nil && !given.contains($0) }
+    followSwitch(in: view)
+  }
+
+  /// Turns to the leader if its address was given, which saves a hop. It does so only once in a term, because the client may
+  /// not reach that node.
+  mutating func followLeader(in view: ClusterView) {
+    guard let leader = view.leader, exchange(&leaderTerm, with: view.term) != view.term, leader != current,
+      given.contains(leader), !failed.contains(leader)
+    else { return }
+    turn(to: leader)
   }
 
   /// Turns to the active site, unless the client has always used a standby. It tries a learned address only once for each switch.
-  private mutating func followSwitch(in status: NodeResponseMessage) {
-    let site = status["active_site"]?.string ?? Member.defaultSite
-    let hasSwitched = exchange(&activeSite, with: site).map { $0 != site } ?? false
-    let members = status.objects("members").filter { $0["site"]?.string ?? Member.defaultSite == site }
-    guard !members.contains(where: { $0["addr"]?.string == status["addr"]?.string }) else {
+  private mutating func followSwitch(in view: ClusterView) {
+    let hasSwitched = exchange(&activeSite, with: view.activeSite).map { $0 != view.activeSite } ?? false
+    let members = view.members.filter { $0.site == view.activeSite }
+    guard !members.contains(where: { $0.address == view.address }) else {
       followsActiveSite = true
       return
     }
-    let active = members.filter { $0["reachable"]?.bool == true }.compactMap { $0["addr"]?.string }
-    guard followsActiveSite, status["sites"] != nil,
+    let active = members.filter(\.isReachable).map(\.address)
+    guard followsActiveSite, view.members.contains(where: { $0.site != Member.defaultSite }),
       let next = (hasSwitched ? all : given).first(where: active.contains)
     else { return }
-    (current, isProven, failed) = (next, false, [])
+    turn(to: next)
+  }
+
+  private mutating func turn(to node: String) {
+    (current, isProven, failed) = (node, false, [])
     lastGiven = given.firstIndex(of: current) ?? lastGiven
   }
 }
