@@ -65,6 +65,10 @@ extension FeatureLevel {
   @inlinable package static var ofReservedRoom: UInt8 { 12 }
   /// The level from which the snapshot of a `Codable` machine doesn't begin with its number of chunks.
   @inlinable package static var ofUncountedChunks: UInt8 { 12 }
+  /// The level from which a snapshot has the initial rows of a new table after the other fields.
+  @inlinable package static var ofSeparateRows: UInt8 { 12 }
+  /// The level from which an idempotency key counts as 64 bytes, and a command removes only a few keys.
+  @inlinable package static var ofPackedKeys: UInt8 { 12 }
   /// The level from which a command may have an idempotency key.
   @inlinable package static var ofIdempotencyKeys: UInt8 { 9 }
 }

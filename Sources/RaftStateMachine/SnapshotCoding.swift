@@ -11,6 +11,8 @@ public struct SnapshotWriter: Sendable {
   private var bytesGone = 0
   /// Whether a reader may be below ``FeatureLevel/ofUncountedChunks``.
   package var countsChunks = true
+  /// The cluster's level, which every reader supports.
+  package var level = FeatureLevel.highest
 
   /// Creates a writer that writes to `outlet`, or to memory if that is nil.
   package init(to outlet: SnapshotSink? = nil) { self.outlet = outlet }

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("The table of idempotency keys")
 struct IdempotencyTableTests {
-  private static let recordBytes = IdempotencyTable.recordBytes
+  private static let recordBytes = IdempotencyTable.recordBytes(at: FeatureLevel.highest)
 
   /// Returns the stamp for a table of three keys, which stay for 10 to 100 ms.
   private func stamp(_ key: Int, command: UInt8 = 0, keys: Int = 3) -> IdempotentCommandPrefix {
@@ -21,7 +21,7 @@ struct IdempotencyTableTests {
   )
     -> IdempotencyTable.Verdict
   {
-    let verdict = table.judge(stamp, at: UInt64(time), in: state)
+    let verdict = table.judge(stamp, at: UInt64(time), level: FeatureLevel.highest, in: state)
     if verdict == .execute { table.remember([time], for: stamp, at: UInt64(time), in: state) }
     return verdict
   }
@@ -41,7 +41,7 @@ struct IdempotencyTableTests {
     #expect(run(stamp(199, command: 1, keys: 500), at: 101, on: &table) == .execute)
     // These remove the expired record of that key, which must leave the new one alone.
     for key in 200..<204 { run(stamp(key, keys: 500), at: 102, on: &table) }
-    #expect(table.bytes == 5 * Self.recordBytes)
+    #expect(table.count == 5)
     #expect(run(stamp(199, command: 1, keys: 500), at: 103, on: &table) == .answer([101]))
   }
 
@@ -53,22 +53,22 @@ struct IdempotencyTableTests {
     #expect(run(stamp(0), at: 9, on: &table) == .answer([0]))
     #expect(run(stamp(3), at: 10, on: &table) == .execute)
     #expect(run(stamp(1), at: 10, on: &table) == .answer([1]))
-    #expect(table.bytes == 3 * Self.recordBytes)
+    #expect(table.count == 3)
   }
 
   @Test("the size of outcomes changes neither which commands run nor what replicas compare")
   func longOutcomes() throws {
     var (short, long) = (IdempotencyTable(), IdempotencyTable())
-    let (state, outcome) = (MachineState(MemoryDevice(), generation: 1), Bytes(repeating: 7, count: 250))
+    let (state, outcome) = (MachineState(MemoryDevice(), generation: 1), Bytes(repeating: 7, count: 80))
     for key in 0..<20 {
       let (next, time) = (stamp(key), UInt8(5 * key))
-      let verdict = long.judge(next, at: UInt64(time), in: state)
+      let verdict = long.judge(next, at: UInt64(time), level: FeatureLevel.highest, in: state)
       #expect(run(next, at: time, on: &short) == verdict)
       long.remember(outcome, for: next, at: UInt64(time), in: state)
     }
     var loaded = IdempotencyTable()
     try loaded.load(from: state)
-    #expect(long.outcomeBytes == 500 && bytes(of: loaded) == bytes(of: long))
+    #expect(long.outcomeBytes == 160 && bytes(of: loaded) == bytes(of: long))
     #expect(run(stamp(17), at: 99, on: &long) == .answer([]))
     #expect(run(stamp(18), at: 99, on: &long) == .answer(outcome))
     (short.omitsOutcomes, long.omitsOutcomes) = (true, true)
@@ -86,7 +86,7 @@ struct IdempotencyTableTests {
     var reader = SnapshotReader(bytes(of: table))
     try restored.restore(from: &reader, in: nil)
     for var copy in [loaded, restored] {
-      #expect(bytes(of: copy) == bytes(of: table) && copy.bytes == table.bytes)
+      #expect(bytes(of: copy) == bytes(of: table) && copy.count == table.count)
       #expect(run(stamp(18), at: 99, on: &copy) == .answer([90]))
     }
     state.setOwn(nil, for: [6, 0, 0, 0, 0, 0, 0, 0, 18])

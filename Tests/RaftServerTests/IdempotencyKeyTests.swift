@@ -64,7 +64,7 @@ struct IdempotencyKeyTests {
   func limits() async throws {
     var options = ReplicaOptions()
     options.idempotencyKeyRetention = .seconds(1) ... .seconds(3)
-    options.idempotencyKeyBytesMax = 400
+    options.idempotencyKeyBytesMax = 128
     try await TestCluster.run(Ledger(), nodes: 1, options: options) { cluster in
       func add(_ key: String) async throws -> Int? {
         try await cluster[0].propose(.add("a"), idempotencyKey: key)
@@ -85,7 +85,7 @@ struct IdempotencyKeyTests {
   func visibility() async throws {
     var options = ReplicaOptions()
     options.idempotencyKeyRetention = .seconds(10) ... .seconds(100)
-    options.idempotencyKeyBytesMax = 1_000
+    options.idempotencyKeyBytesMax = 320
     try await TestCluster.run(Ledger(), options: options) { cluster in
       func add(_ key: Int) async throws { try await cluster[0].propose(.add("a"), idempotencyKey: "\(key)") }
       func warnings() async throws -> [String] {
@@ -109,9 +109,9 @@ struct IdempotencyKeyTests {
       // A table that is full of old keys is normal.
       #expect(try await warnings() == [])
       let usage = try #require(cluster[0].currentMetrics.idempotencyKeys)
-      #expect(usage.bytes == 1_000 && usage.outcomeBytes > 0)
+      #expect(usage.bytes == 320 && usage.outcomeBytes > 0)
       let expected = [
-        "keys 5", "recent_keys 200", "old_keys 800", "outcomes \(usage.outcomeBytes)", "limit_bytes 1000",
+        "keys 5", "recent_keys 64", "old_keys 256", "outcomes \(usage.outcomeBytes)", "limit_bytes 320",
         "rejected_total 1",
       ]
       #expect(await samples() == expected)

@@ -83,7 +83,7 @@ extension Applier: AnyApplier {
   package func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int)
     -> IdempotencyKeyUsage
   {
-    idempotency.usage(at: time, millisecondsMin: millisecondsMin, bytesMax: bytesMax)
+    idempotency.usage(at: time, level: level, millisecondsMin: millisecondsMin, bytesMax: bytesMax)
   }
 
   package func outcome(from bytes: Bytes) -> AnyOutcome? {

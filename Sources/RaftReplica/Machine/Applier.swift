@@ -52,7 +52,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     self.init(
       machine, sessionsMax: options.sessionsMax, outcomesMax: options.sessionOutcomesMax,
       levelRead: options.featureLevel)
-    versionRun = options.machineVersion
+    (versionRun, idempotency) = (options.machineVersion, IdempotencyTable(seed: options.hashSeed))
   }
 
   init(
@@ -225,7 +225,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       if operation.kind == .keyedPart { return .unreadable }
       throw error
     }
-    switch idempotency.judge(stamp, at: time, in: state) {
+    switch idempotency.judge(stamp, at: time, level: level, in: state) {
     case .answer(let outcome): return .repeated(outcome)
     case .reused: return .reusedKey
     case .full: return .tooManyKeys
@@ -324,7 +324,7 @@ extension Applier {
     if !chains.isEmpty { chains.encode(into: &writer) }
     if let backups = backups.current { writer.write(backups) }
     if !idempotency.isEmpty { idempotency.encode(into: &writer) }
-    writer.countsChunks = level < FeatureLevel.ofUncountedChunks
+    (writer.level, writer.countsChunks) = (level, level < FeatureLevel.ofUncountedChunks)
     machine.snapshot(into: &writer)
   }
 

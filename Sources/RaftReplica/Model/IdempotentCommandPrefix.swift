@@ -26,6 +26,8 @@ struct IdempotentCommandPrefix: ByteCodable {
       writer.write(first)
       writer.write(second)
     }
+
+    func mixed(with seed: UInt64) -> UInt64 { RandomSource.mix(RandomSource.mix(first ^ seed) ^ second) }
   }
 
   let key: Fingerprint

@@ -138,9 +138,9 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// This option and ``idempotencyKeyBytesMax`` travel with each command, and apply to all keys. Replicas with different
   /// values stay equal, but the lowest values take effect.
   public var idempotencyKeyRetention: ClosedRange<Duration> = .seconds(600) ... .seconds(86_400)
-  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 200 bytes. Their encoded outcomes may take as much
-  /// again. Default 64 MiB.
-  public var idempotencyKeyBytesMax = 64 << 20
+  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 64 bytes, or as 200 below feature level 12.
+  /// Their encoded outcomes may take as much again. Default 256 MiB.
+  public var idempotencyKeyBytesMax = 256 << 20
   /// The highest ``FeatureLevel`` that this replica reads and proposes. Any value other than the default
   /// makes it behave like another version, which is meant for upgrade tests.
   public var featureLevel = FeatureLevel.highest
@@ -160,11 +160,15 @@ public struct ReplicaOptions: Hashable, Sendable {
   var isCodableMachine = false
   /// The names in its commands, in the same way.
   var commandSchema: Bytes?
+  /// The ``MachineBuildFingerprint``; nil unless the replica repairs itself. The shell sets it.
+  var build: UInt32?
+  /// The seed of hash tables whose keys clients choose. The shell sets it.
+  var hashSeed: UInt64 = 0
   /// The options of the checks by which replicas prove that their states are equal. Set them on all replicas or
   /// on none. With the default, nil, only ``checksCodableMachine`` and ``checksDurableMachine`` cause checks.
   public var checks: StateCheckOptions?
-  /// Whether a ``CodableStateMachine`` is checked every hour although ``checks`` is nil. Such a check reports a
-  /// difference, and stops no replica. Default true.
+  /// Whether a ``CodableStateMachine`` is checked every hour although ``checks`` is nil. An outvoted replica then
+  /// repairs itself; see ``StateCheckOptions/repairsOutvotedReplica``. Default true.
   public var checksCodableMachine = true
   /// The same for a ``DurableStateMachine``. Turn it off if equal data can have different chunks. Default true.
   public var checksDurableMachine = true
