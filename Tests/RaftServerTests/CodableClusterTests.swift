@@ -22,7 +22,7 @@ struct CodableClusterTests {
     }
   }
 
-  @Test("with default options, the first check reports a difference, and all replicas keep serving")
+  @Test("with default options, an outvoted replica repairs itself, and keeps its former state")
   func difference() async throws {
     struct Drifting: CodableStateMachine {
       static let calls = Atomic<Int>(0)
@@ -31,17 +31,27 @@ struct CodableClusterTests {
         if Self.calls.add(1, ordering: .relaxed).newValue == 1 { wasFirst = true }
       }
     }
+    let folder = try TemporaryDirectory()
+    defer { folder.remove() }
     let replicas = try await startCluster(of: 3) {
-      try await Replica.start(Drifting(), at: $0, peers: $1, store: .memory(), options: .steady)
+      try await Replica.start(
+        Drifting(), at: $0, peers: $1, store: .folder("\(folder.path)/\($0)"), options: .steady)
     }
     try await replicas[0].propose(1)
+    var wrong: [CodableReplica<Drifting>] = []
+    for replica in replicas where try await replica.read(.linearizable, { $0.wasFirst }) {
+      wrong.append(replica)
+    }
+    try #require(wrong.count == 1)
     // If the leader changes just now, the next one starts a check by itself.
     for replica in replicas { _ = try? await replica.checkStates() }
-    for replica in replicas {
-      _ = await replica.checkNotices.first { $0.kind == .difference }
-      #expect(await replica.status().checks?.difference != nil)
-      try await replica.propose(2)
+    let kinds = await wrong[0].checkNotices.prefix { $0.kind != .passed }.reduce(into: []) {
+      $0.append($1.kind)
     }
+    #expect(kinds.filter { $0 != .difference } == [.outvoted, .repairBegan, .replaced])
+    #expect(try await wrong[0].read { $0.wasFirst } == false)
+    let aside = try #require(await wrong[0].status().checks?.repair?.aside)
+    try await Replica.restore(Drifting(), from: aside, into: "\(folder.path)/aside", at: wrong[0].address)
     for replica in replicas { await replica.stop(timeout: .milliseconds(100)) }
   }
 

@@ -39,8 +39,7 @@ final class StateHashingThread: Sendable {
       var result = budget?.scanning(work, bufferBytes: state.view?.bufferBytes, hash) ?? hash()
       // An error stops the node. Unless its disk has failed, a check that was cancelled or only reports has an empty digest
       // instead, and the leader repeats it.
-      if case .failure = result, work.isCancelled || !options.stopsOutvotedReplica, state.view?.failure == nil
-      {
+      if case .failure = result, work.isCancelled || !options.isEnforced, state.view?.failure == nil {
         result = .success([])
       }
       if wanted.load(ordering: .relaxed) == number { handler(result) }

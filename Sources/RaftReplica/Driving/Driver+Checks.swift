@@ -54,18 +54,10 @@ extension Driver {
   ///
   /// - Throws: ``RepairError`` if the repair can't start.
   package mutating func beginRepair(from source: NodeID) throws(RepairError) {
-    // The copy, the state that is made from it, and the former state as a file.
-    guard hasRoom(forCopies: 3) else {
-      throw RepairError("the disk of this node has no room for three copies of its data")
-    }
     try core.beginRepair(from: source)
   }
 
-  /// Returns whether the disk has room for copies of the state, which also store metadata for each value.
-  func hasRoom(forCopies count: Int) -> Bool {
-    let bytes = core.estimatedDataBytes
-    return core.space?.hasRoom(for: count * (bytes + bytes / 4)) ?? true
-  }
+  func hasRoom(forCopies count: Int) -> Bool { core.hasRoom(forCopies: count) }
 
   /// Returns the state that must be set aside before `snapshot` replaces it; nil if it isn't in doubt.
   mutating func stateToSetAside(before snapshot: Snapshot) -> (

@@ -47,11 +47,28 @@ extension DriverCore {
     if repair.isRunning {
       installCopy()
       carryOut(repair.advance(in: situation))
+    } else if checks.isOutvoted {
+      beginSelfRepair()
     }
     carryOut(lender.advance(to: now.ticks))
     handOverIfWithdrawn()
     avoidLeadershipIfLagging()
     if node.isLeader, checkPlan.isDue(after: checks, in: situation) { _ = requestCheck(isKept: false) }
+  }
+
+  private mutating func beginSelfRepair() {
+    guard let source = checks.selfRepair?.source(among: checks, in: situation) else { return }
+    let inputs = situation
+    checks.selfRepair?.willAttempt(in: inputs)
+    do throws(RepairError) { try beginRepair(from: source) } catch {
+      effects.notify(.repairFailed, "the repair can't begin, and is tried again later: \(error)")
+    }
+  }
+
+  /// Returns whether the disk has room for copies of the state, which also store metadata for each value.
+  func hasRoom(forCopies count: Int) -> Bool {
+    let bytes = estimatedDataBytes
+    return space?.hasRoom(for: count * (bytes + bytes / 4)) ?? true
   }
 
   /// Asks the core to install the copy of a repair, if that is possible.
@@ -99,6 +116,10 @@ extension DriverCore {
 
   /// Starts to replace this node's state with that of `source`.
   mutating func beginRepair(from source: NodeID) throws(RepairError) {
+    // The copy, the state that is made from it, and the former state as a file.
+    guard hasRoom(forCopies: 3) else {
+      throw RepairError("the disk of this node has no room for three copies of its data")
+    }
     guard checks.isOn else { throw RepairError("verification is turned off on this node") }
     guard !isFenced else { throw RepairError("this node is fenced; see raftnode status") }
     guard !history.isStopped, history.rival(source) == nil else {
@@ -143,6 +164,7 @@ extension DriverCore {
       .replaced,
       "the state of this node was replaced as of entry \(last.index)"
         + (aside.map { "; the former one is in \($0)" } ?? ""))
+    carryOut(checks.selfRepair?.didReplaceState(at: last) ?? [])
     carryOut(repair.didReplaceState(at: last.index, aside: aside))
   }
 

@@ -19,6 +19,13 @@ public struct StateCheckOptions: Hashable, Sendable {
   /// Whether a replica whose state differs from the majority's stops serving, and a difference keeps the
   /// ``FeatureLevel`` from rising. If false, a difference is only reported, and no store needs a ``folder``. Default true.
   public var stopsOutvotedReplica = true
+  /// Whether an outvoted replica serves nothing until it has copied the state of the majority by itself. If true, it replaces
+  /// ``stopsOutvotedReplica``. The default checks of a ``CodableStateMachine`` have it; see
+  /// <doc:CodableMachines#Replicas-that-diverge>. Default false.
+  public var repairsOutvotedReplica = false
+
+  /// Whether every difference counts as damage.
+  var isEnforced: Bool { stopsOutvotedReplica && !repairsOutvotedReplica }
 
   /// Creates the default options.
   public init() {}
@@ -43,6 +50,8 @@ extension ReplicaOptions {
     case .memory(let hint): options.checks?.folder = hint.map(PrivateFile.folder(of:))
     case .custom(.memory, _): break
     case .custom(.durable, _):
+      // It would have no place for its former state.
+      options.checks?.repairsOutvotedReplica = false
       guard checks?.stopsOutvotedReplica == true else { break }
       throw ReplicaOptionsError(faults: ["checks.folder must name a directory for a custom durable store"])
     }

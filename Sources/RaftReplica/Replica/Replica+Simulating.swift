@@ -17,7 +17,9 @@ extension Replica {
     outcomeFiles: (any ReplayCheckFile, any ReplayCheckFile)? = nil,
     clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?
   ) throws -> Replica<Machine> {
-    var (options, random) = (try options.validated().completed(for: machine), RandomSource(seed: seed))
+    var (options, random) = (
+      try options.validated().completed(for: machine, isSimulated: true), RandomSource(seed: seed)
+    )
     options.machineVersion = UInt32(clamping: Machine.version)
     let blank = Applier(machine, options: options)
     var opened = try OpenedStore(

@@ -2,7 +2,11 @@ extension ReplicaOptions {
   /// Returns the options with what a ``CodableStateMachine`` or a ``DurableStateMachine`` gets without asking.
   ///
   /// Other machines aren't checked, because they have never had to write equal states as equal bytes.
-  func completed<Machine: StateMachine>(for machine: Machine) throws(ReplicaOptionsError) -> ReplicaOptions {
+  ///
+  /// - Parameter isSimulated: Whether the replica runs in a test, where a repair would hide the difference that it looks for.
+  func completed<Machine: StateMachine>(for machine: Machine, isSimulated: Bool = false)
+    throws(ReplicaOptionsError) -> ReplicaOptions
+  {
     let described = machine as? any AnyCodableMachine
     if let fault = described?.fault { throw ReplicaOptionsError(faults: [fault]) }
     guard !servesClients || Machine.isTyped else {
@@ -13,11 +17,18 @@ extension ReplicaOptions {
     options.isCustomMachine = Machine.knownBackups == nil
     options.commandSchema = checksCommandFields ? described.map { type(of: $0).commandSchema.bytes } : nil
     let isChecked = described != nil ? checksCodableMachine : Machine.hasOwnFiles && checksDurableMachine
-    guard checks == nil, isChecked else { return options }
-    options.checks = StateCheckOptions()
-    // Counter-example to stopping: a type calls `set.encode(to:)`, so equal states have different bytes. Its program
-    // has worked for a year, and loses a replica with a new version of this library.
-    options.checks?.stopsOutvotedReplica = false
+    if checks == nil, isChecked {
+      options.checks = StateCheckOptions()
+      // Counter-example to waiting for an operator: a type calls `set.encode(to:)`, so equal states have different bytes. Its
+      // program has worked for a year, and loses a replica with a new version of this library.
+      options.checks?.stopsOutvotedReplica = false
+      options.checks?.repairsOutvotedReplica = described != nil && !isSimulated
+    }
+    if options.checks?.repairsOutvotedReplica == true {
+      options.build = MachineBuildFingerprint.of(
+        Machine.self, in: isSimulated ? "" : MachineBuildFingerprint.ofProcess)
+    }
+    if !isSimulated { options.hashSeed = .random(in: 0 ... .max) }
     return options
   }
 }

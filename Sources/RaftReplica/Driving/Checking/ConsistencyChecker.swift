@@ -9,6 +9,9 @@ struct ConsistencyChecker: Sendable {
   /// The text in ``version`` before the version of the machine.
   private static var machineMark: String { "/machine " }
 
+  /// The text in ``version`` before the build.
+  private static var buildMark: String { "/build " }
+
   private let id: NodeID
   /// The version whose change calls for a check.
   private let version: String
@@ -16,6 +19,8 @@ struct ConsistencyChecker: Sendable {
   let intervalMilliseconds: UInt64?
   /// Whether a difference has consequences, besides being reported.
   let isEnforced: Bool
+  /// The state of automatic repairs; nil if they are off.
+  var selfRepair: SelfRepair?
   private(set) var record = StoredConsistencyCheckState()
   /// The place for the record and for replaced states; nil if there is none.
   var shelf: (any ConsistencyCheckResultStorage)?
@@ -31,10 +36,19 @@ struct ConsistencyChecker: Sendable {
 
   init(id: NodeID, options: ReplicaOptions) {
     intervalMilliseconds = options.checks?.intervalMilliseconds
-    isEnforced = options.checks?.stopsOutvotedReplica ?? false
+    isEnforced = options.checks?.isEnforced ?? false
     let machine =
       isEnforced || options.machineVersion == 1 ? "" : "\(Self.machineMark)\(options.machineVersion)"
-    (self.id, version) = (id, "\(options.version)/\(options.featureLevel)\(machine)")
+    let build = options.build.map { Self.buildMark + String($0, radix: 16) } ?? ""
+    (self.id, version) = (id, "\(options.version)/\(options.featureLevel)\(build)\(machine)")
+    if options.checks?.repairsOutvotedReplica == true { selfRepair = SelfRepair(id: id, version: version) }
+  }
+
+  /// Returns a version without its build. Counter-example to a check after each new build: it meets a rolling upgrade in which
+  /// only some members write a new field.
+  private static func release(in version: String) -> String {
+    let parts = version.split(separator: buildMark, maxSplits: 1)
+    return parts.count == 2 ? String(parts[0] + parts[1].drop { $0 != "/" }) : version
   }
 
   /// Returns whether checks that only report should wait, because the members run different versions of the machine.
@@ -53,7 +67,7 @@ struct ConsistencyChecker: Sendable {
   }
 
   var isOn: Bool { intervalMilliseconds != nil }
-  var isOutvoted: Bool { record.isOutvoted && isEnforced }
+  var isOutvoted: Bool { selfRepair?.isWithdrawn ?? (record.isOutvoted && isEnforced) }
   /// The time for which a leader waits before it repeats an outdated check, and for members that haven't
   /// reached a request, in milliseconds. Members that start or join one after another then share one check.
   var settleMilliseconds: UInt64 { min(30_000, intervalMilliseconds ?? 0) }
@@ -182,11 +196,12 @@ struct ConsistencyChecker: Sendable {
   }
 
   /// Returns the consequences of a new difference, and of a new verdict on this node.
-  private func verdicts(since before: StoredConsistencyCheckState) -> [ConsistencyCheckEffect] {
+  private mutating func verdicts(since before: StoredConsistencyCheckState) -> [ConsistencyCheckEffect] {
     var actions: [ConsistencyCheckEffect] = []
     if let round = record.ledger.differing, round.entry != before.ledger.differing?.entry {
       actions.append(.notify(.difference, "the states of the members differ at entry \(round.entry.index)"))
     }
+    actions += selfRepair?.judge(record.ledger) ?? []
     guard isEnforced, record.isOutvoted != before.isOutvoted else { return actions }
     let text =
       isOutvoted
@@ -213,7 +228,9 @@ struct ConsistencyChecker: Sendable {
     else { return true }
     return round.answers.contains { answer in
       guard let note = note(of: answer.node, in: node) else { return false }
-      return answer.digest.isEmpty ? note.applied >= round.entry.index : note.version != answer.version
+      guard !answer.digest.isEmpty else { return note.applied >= round.entry.index }
+      return note.version != answer.version
+        && Self.release(in: note.version) != Self.release(in: answer.version)
     }
   }
 
