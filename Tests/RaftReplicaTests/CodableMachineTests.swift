@@ -1,6 +1,5 @@
 import Foundation
 import RaftCore
-import Synchronization
 import Testing
 
 @testable import RaftReplica
@@ -96,15 +95,11 @@ struct CodableMachineTests {
     }
   }
 
-  /// Returns two old rows as a newer type, and the warnings about them.
-  private func upgraded<Row: Codable & Sendable>(to type: Row.Type) throws -> (
-    rows: [Row], warnings: [String]
-  ) {
+  /// Returns two old rows as a newer type.
+  private func upgraded<Row: Codable & Sendable>(to type: Row.Type) throws -> [Row] {
     var machine = CodableMachine(Holder(held: [Row]()))
     try machine.restore(from: snapshot([["name": "a"], ["name": "b"]]))
-    let warnings = Mutex<[String]>([])
-    machine.emptiedFields.warn { notice in warnings.withLock { $0.append("\(notice)") } }
-    return (machine.state.held, warnings.withLock { $0 })
+    return machine.state.held
   }
 
   @Test("a type supplies the fields that old data lacks")
@@ -116,11 +111,10 @@ struct CodableMachineTests {
       var color = Color.green
       var price = Decimal(15)
     }
-    let (rows, warnings) = try upgraded(to: Row.self)
-    #expect(rows == [Row(name: "a"), Row(name: "b")] && warnings.isEmpty)
+    #expect(try upgraded(to: Row.self) == [Row(name: "a"), Row(name: "b")])
   }
 
-  @Test("a field without a default is named in one warning, or in the error")
+  @Test("a field without a default is named in the error, with the fix")
   func withoutDefaults() throws {
     enum Size: Codable, CodableDefaults {
       case small, large
@@ -136,9 +130,10 @@ struct CodableMachineTests {
       var name: String
       var price = Decimal(15)
     }
-    let (rows, warnings) = try upgraded(to: Row.self)
-    #expect(rows.map(\.size) == [.large, .large])
-    #expect(warnings.map { $0.prefix { $0 != "," } } == ["old data lacks Row.isActive"])
+    struct Sized: Codable { var name: String, size: Size, note: String? }
+    #expect(try upgraded(to: Sized.self).map(\.size) == [.large, .large])
+    let refusal = #expect(throws: MalformedBytes.self) { try upgraded(to: Row.self) }?.reason ?? ""
+    #expect(refusal.hasPrefix("old data lacks Row.isActive, and") && refusal.contains("to CodableDefaults"))
     let reason = #expect(throws: MalformedBytes.self) { try upgraded(to: Priced.self) }?.reason ?? ""
     #expect(
       reason.contains("'held.0.price': old data lacks") && reason.hasSuffix("Priced to CodableDefaults"))

@@ -46,15 +46,25 @@ protocol Shelf {
   subscript(key: Int) -> String? { get set }
   /// Returns the first few keys from one on.
   func keys(from lower: Int?) -> [Int]
+  /// Returns the last few keys of a range, in descending order.
+  func lastKeys(from lower: Int?, to upper: Int?) -> [Int]
 }
 
 extension Table<Int, String>: Shelf {
   func keys(from lower: Int?) -> [Int] { rows(from: lower).prefix(5).map(\.key) }
+
+  func lastKeys(from lower: Int?, to upper: Int?) -> [Int] {
+    rows(from: lower, to: upper).reversed().prefix(12).map(\.key)
+  }
 }
 
 extension SortedRows<Int, String>: Shelf {
   var count: Int { pairs.count }
   func keys(from lower: Int?) -> [Int] { pairs.drop { $0.key < lower ?? .min }.prefix(5).map(\.key) }
+
+  func lastKeys(from lower: Int?, to upper: Int?) -> [Int] {
+    filter { $0 >= lower ?? .min && $0 < upper ?? .max }.pairs.suffix(12).reversed().map(\.key)
+  }
 }
 
 /// A machine whose one command does anything to two tables, and may then throw.
@@ -133,7 +143,9 @@ struct Shelves: TypedStateMachine {
       case ..<130: rows[key]?.append("+")
       default: rows[key] = "row \(step.kind)"
       }
-      return "\(rows.count) \(rows[key] ?? "-") \(rows.keys(from: key)) \(rows.keys(from: nil));"
+      let last =
+        step.kind % 2 == 0 ? rows.lastKeys(from: key - 30, to: key) : rows.lastKeys(from: nil, to: nil)
+      return "\(rows.count) \(rows[key] ?? "-") \(rows.keys(from: key)) \(rows.keys(from: nil)) \(last);"
     }
   }
 }

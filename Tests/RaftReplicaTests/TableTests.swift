@@ -43,13 +43,18 @@ struct TableTests {
       let (lower, upper) = (bounds[0], bounds[1])
       #expect(SortedRows(table[lower..<upper]) == model.filter((lower..<upper).contains))
       #expect(SortedRows(table[lower...upper]) == model.filter((lower...upper).contains))
+      #expect(
+        SortedRows(Array(table[lower..<upper].reversed()).reversed())
+          == model.filter((lower..<upper).contains))
+      #expect(table[...upper].last?.key == model.filter { $0 <= upper }.pairs.last?.key)
       #expect(SortedRows(table[lower...]) == model.filter { $0 >= lower })
       #expect(SortedRows(table[..<upper]) == model.filter { $0 < upper })
       #expect(SortedRows(table[...upper]) == model.filter { $0 <= upper })
     }
     for (table, model) in copies + [(table, model)] {
       #expect(SortedRows(table) == model && table.count == model.pairs.count)
-      #expect(table.first?.key == model.pairs.first?.key)
+      #expect(table.first?.key == model.pairs.first?.key && table.last?.key == model.pairs.last?.key)
+      #expect(table.reversed().map(\.key) == model.pairs.reversed().map(\.key))
     }
     let largest = copies[5].0
     #expect(try JSONDecoder().decode(Table<Key, Int>.self, from: JSONEncoder().encode(largest)) == largest)

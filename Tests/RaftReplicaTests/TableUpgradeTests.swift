@@ -68,6 +68,7 @@ struct TableUpgradeTests {
   private struct Plain: Codable, Equatable { var name = "a", note: String? = "old" }
   private struct Short: Codable, Equatable { var name: String }
   private struct Numbered: Codable { var name: Int }
+  private struct Flagged: Codable { var name: String, isActive = true }
   private struct Rich: Codable, Equatable, CodableDefaults {
     static let codableDefaults = Rich(name: "", isActive: true)
     var name: String
@@ -82,6 +83,9 @@ struct TableUpgradeTests {
     try place.store(One(rows: [-4: Plain()] as Table))
     await expectRefusal(saying: "can't read the row -4 of the table 'rows'") {
       _ = try place.start(One(rows: Table<Int, Numbered>()))
+    }
+    await expectRefusal(saying: "of the table 'rows': old data lacks Flagged.isActive, and") {
+      _ = try place.start(One(rows: Table<Int, Flagged>()))
     }
     await expectRefusal(saying: "stored with keys of (int64), and now has (string)") {
       _ = try place.start(One(rows: Table<String, Plain>()))

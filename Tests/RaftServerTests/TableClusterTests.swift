@@ -36,6 +36,7 @@ struct TableClusterTests {
         path = "\(folder.path)/restored-\(life)"
         try await replica.saveSnapshot(to: "\(path).snapshot")
         try await Replica.restore(Shelves(), from: "\(path).snapshot", into: path, at: replica.address)
+        #expect(VolumeSurvey(at: path)?.hasDatabase == true, "the rows go straight to the disk")
       }
       await replica.stop()
     }

@@ -5,11 +5,22 @@ import RaftStore
 
 extension CodableMachine {
   public func snapshot(into writer: inout SnapshotWriter) {
-    let apart = zip(tables.slots, tables.isDictionary).filter { !$1 && $0.table(in: state).count > 0 }.map(
-      \.0)
+    var (fields, apart) = (tables.withoutRows(state, keepsDictionaries: true), [TableSlot]())
     do {
+      for (position, slot) in tables.slots.enumerated() where !tables.isDictionary[position] {
+        let table = slot.table(in: state)
+        guard table.count > 0 else { continue }
+        // A peer may have a release without tables. It ignores a new field, but can't read rows after the fields.
+        if writer.level < FeatureLevel.ofSeparateRows, table.count <= tables.initialCounts[position] {
+          slot.set(
+            TableRows(slot.type, marker: try TableSnapshot.marker(holding: table, named: slot.name)),
+            in: &fields)
+        } else {
+          apart.append(slot)
+        }
+      }
       if !apart.isEmpty { writer.write(TableSnapshot.mark) }
-      try CodableSnapshotEncoder.write(tables.withoutRows(state, keepsDictionaries: true), into: &writer)
+      try CodableSnapshotEncoder.write(fields, into: &writer)
       if !apart.isEmpty { writer.write(UInt64(apart.count)) }
       for slot in apart { try TableSnapshot.write(slot.table(in: state), named: slot.name, into: &writer) }
     } catch let error as StoreError {
@@ -22,6 +33,13 @@ extension CodableMachine {
   public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
     let (fields, count) = try TableSnapshot.readFields(from: &reader)
     var unread = try restoreFields(from: fields)
+    for position in unread {
+      guard var inner = TableSnapshot.rows(inMarker: try fields.leaf(at: tables.slots[position].path)) else {
+        continue
+      }
+      try restoreRows(of: position, after: TableSnapshot.Heading(from: &inner), from: &inner)
+      unread.removeAll { $0 == position }
+    }
     for _ in 0..<count {
       let heading = try TableSnapshot.Heading(from: &reader)
       guard let place = unread.firstIndex(where: { tables.slots[$0].name == heading.name }) else {
@@ -47,9 +65,9 @@ extension CodableMachine {
         "the data belongs to another state machine, because \(State.self) has none of its fields (\(names))",
         offset: 0)
     }
+    try attempt?.expectDefaults()
     let apart = try tables.adopt(&restored, from: fields, initial: state)
     state = restored
-    emptiedFields.add(attempt?.emptiedNames ?? [])
     return apart
   }
 
@@ -73,7 +91,6 @@ extension CodableMachine {
         throw MalformedBytes(slot.type.fault(cause, in: slot.name, at: key), offset: 0)
       }
     }
-    emptiedFields.add(attempt?.emptiedNames ?? [])
     guard let database else { return slot.set(rows, in: &state) }
     database.state.spill()
     do throws(StoreError) { try database.attach(position, count: rows.count, to: &state) } catch {
@@ -91,7 +108,7 @@ extension CodableMachine: TableMachine {
     do {
       guard let fields = try database.readFields() else { return }
       let apart = try restoreFields(from: fields)
-      emptiedFields.add(try database.open(apart, of: &tables, in: &state))
+      try database.open(apart, of: &tables, in: &state)
     } catch {
       let reason = (error as? MalformedBytes)?.reason ?? "\(error)"
       stored.fail(error as? StoreError ?? .failed(FatalFailureCause.machine.label(reason)))

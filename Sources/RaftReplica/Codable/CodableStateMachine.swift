@@ -7,13 +7,14 @@
 /// commands change, a snapshot can include later commands, which a restart then applies twice.
 ///
 /// Logs and snapshots store fields and cases by name, so these changes keep them readable:
-/// - A case is added or moved, or a field is moved or removed.
+/// - A case is added or moved, or a field is moved or removed. To the old code, a removed field is a new one.
 /// - An optional field is added. It is nil in old data.
 /// - A field is added to the machine, or to a struct that the machine holds directly. It has the value of the
 ///   machine that the replica was started with.
 /// - A field is added anywhere else, such as to a command or to the elements of a collection. In old data it has
-///   the value that ``CodableDefaults`` gives it. Without that, it is empty (zero, false, or without elements), *not*
-///   its declared default, and ``Replica/checkNotices`` warns of it. If its type has no empty value, decoding fails.
+///   the value that ``CodableDefaults`` gives it. Without that, a replica refuses the old state, and names the field. In an
+///   old command, it is empty (zero, false, or without elements), *not* its declared default, and ``Replica/checkNotices`` warns
+///   of it. If its type has no empty value, decoding fails.
 ///
 /// If a field is missing and an unknown one is there instead, decoding fails, because it was probably renamed. A
 /// renamed optional field can't be told from a new one, and is nil. To rename a field, keep its name in `CodingKeys`.

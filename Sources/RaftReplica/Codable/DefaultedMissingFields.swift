@@ -1,6 +1,6 @@
 import Synchronization
 
-/// The fields that old data has lacked, and that got an empty value for want of a default. All copies of a machine
+/// The fields that old commands have lacked, and that got an empty value for want of a default. All copies of a machine
 /// share one list, so each field causes one warning.
 final class DefaultedMissingFields: Sendable {
   /// A type may take the names of its keys from the data.

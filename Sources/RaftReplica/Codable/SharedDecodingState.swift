@@ -11,6 +11,16 @@ final class SharedDecodingState {
   /// The fields that were missing and had no default, as `Type.field`.
   var emptiedNames: [String] { emptied.map(\.name) }
 
+  /// Throws if a missing field had no default. Counter-example to going on: a row gains `var isActive = true`, and all accounts
+  /// are inactive.
+  func expectDefaults() throws(MalformedBytes) {
+    guard !emptied.isEmpty else { return }
+    throw MalformedBytes(
+      "old data lacks \(emptiedNames.joined(separator: " and ")), and Codable doesn't reveal a declared default. Conform the type "
+        + "that has the field to CodableDefaults, or make the field optional with nil as its default",
+      offset: 0)
+  }
+
   /// Returns an attempt that also fills the field whose absence has caused an error. Throws any other error again.
   static func following(_ failed: SharedDecodingState?, after error: any Error) throws
     -> SharedDecodingState

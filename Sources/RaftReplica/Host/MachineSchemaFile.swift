@@ -56,7 +56,8 @@ struct MachineSchemaFile {
   /// at its first command. The right one would then be refused.
   func claim(holding recovered: RecoveredState<Bytes>?) throws(StoreError) {
     try expectDeclaredTables(in: recovered)
-    guard stored != own, stored != nil || recovered == nil || recovered?.snapshot != nil else { return }
+    let hasReadState = recovered.map { $0.snapshot != nil || $0.appliedIndex > .zero } ?? true
+    guard stored != own, stored != nil || hasReadState else { return }
     try PrivateFile.replace(path, with: own.text + "\n")
   }
 }

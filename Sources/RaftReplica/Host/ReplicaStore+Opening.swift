@@ -65,9 +65,11 @@ extension ReplicaStore {
       if let latest = recovered?.configuration(at: LogIndex(.max))?.configuration,
         latest.level < FeatureLevel.ofLogStore, latest.members.count > 1
       {
+        let (wanted, present) =
+          Machine.knownBackups == nil ? (".folder", "store: .database") : ("log", "--store database")
         throw .failed(
-          "the store log needs feature level \(FeatureLevel.ofLogStore), and this node's cluster is at level "
-            + "\(latest.level): start it with --store database until the upgrade is finished")
+          "the store \(wanted) needs feature level \(FeatureLevel.ofLogStore), and this node's cluster is at level "
+            + "\(latest.level): start it with \(present) until the upgrade is finished")
       }
       let applier = try Applier.starting(from: blank, &recovered, in: &store)
       let configuration = recovered?.configuration(at: applier.last.index)

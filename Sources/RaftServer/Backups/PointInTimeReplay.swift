@@ -72,6 +72,7 @@ package final class PointInTimeReplay {
         guard goesOn else { return }
         guard applier.state?.recentBytes ?? 0 >= Self.unwrittenBytesMax else { continue }
         applier.commit()
+        applier.prepareFlush()
         try applier.state?.flush()
       }
       progress(reached.time)

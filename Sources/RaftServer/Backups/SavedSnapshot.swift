@@ -92,12 +92,14 @@ package struct SavedSnapshot {
         draft, configuration throws(StoreError) in try applier.write(to: draft, configuration, reading: nil)
       }
     }
-    guard Machine.self is any StoredStateMachine.Type else {
+    // Tables may exceed memory, so they go into a database. A start with another store converts that.
+    let isOnDisk = Volume.isSupported && (machine as? any TableMachine)?.hasTables == true
+    guard Machine.self is any StoredStateMachine.Type || isOnDisk else {
       try save(machine, isPacked: label?.keepsState == true)
       return paused
     }
     // Only the machine itself can replay entries.
-    guard Machine.knownBackups != nil || replay != nil else {
+    guard Machine.knownBackups != nil || replay != nil || isOnDisk else {
       // Counter-example to filling the state directly: the machine fails and rolls back, and the directory starts as a new,
       // empty node.
       try save(SnapshotPassthroughMachine(), isPacked: true)
@@ -111,15 +113,18 @@ package struct SavedSnapshot {
     try RestoredVolumeBuilder.make(
       at: folder, last: end.last, identity, version: end.version,
       open: { options throws(StoreError) in
-        try ReplicaStore.openVolume(options, for: Applier(machine, options: ReplicaOptions()))
+        var options = options
+        options.keepsTablesOnDisk = isOnDisk
+        return try ReplicaStore.openVolume(options, for: Applier(machine, options: ReplicaOptions()))
       },
       { state throws(StoreError) in
         var applier = try load(machine, in: state)
         for split in [nil] + splits { applier.follow(split) }
         paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)
         applier.commit()
+        applier.prepareFlush()
         if let failure = applier.failure { throw failure }
-        end = (applier.last, applier.version)
+        end = (applier.last, max(version, applier.version))
         return applier.level
       })
     return paused

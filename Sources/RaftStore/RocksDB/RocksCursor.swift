@@ -97,6 +97,12 @@ final class RocksCursor {
   /// Moves to the next pair. The cursor must be at a pair.
   func advance() { rocksdb_iter_next(iterator) }
 
+  /// Moves to the last pair below the upper bound.
+  func seekToLast() { rocksdb_iter_seek_to_last(iterator) }
+
+  /// Moves to the previous pair. The cursor must be at a pair.
+  func retreat() { rocksdb_iter_prev(iterator) }
+
   /// Throws the error that has ended the iteration, if the library reports one.
   func check() throws(StoreError) {
     var fault: UnsafeMutablePointer<CChar>?

@@ -44,6 +44,22 @@ extension RocksDatabase {
       try ErrorCheckedScan(database: database, instant: instant, upper: upper, loadsChunks: loadsChunks)
         .run(from: lower, upTo: length, visit)
     }
+
+    /// Returns the key at which the last pairs of a range reach a number or a size; nil if they never do.
+    func startOfLast(_ count: Int, bytes: Int, from lower: Bytes, to upper: Bytes) throws(StoreError)
+      -> Bytes?
+    {
+      let cursor = RocksCursor(database, at: instant, before: upper)
+      var (count, bytes) = (count, bytes)
+      cursor.seekToLast()
+      while let key = cursor.key, lower.lexicographicallyPrecedes(key), key.lexicographicallyPrecedes(upper) {
+        (count, bytes) = (count - 1, bytes - cursor.pairBytes)
+        if count <= 0 || bytes <= 0 { return key }
+        cursor.retreat()
+      }
+      try cursor.check()
+      return nil
+    }
   }
 }
 #endif

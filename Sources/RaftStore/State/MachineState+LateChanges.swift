@@ -37,6 +37,28 @@ package struct MachineDeviceView: Sendable {
       visit(BorrowedStateKey.content(of: $0), $1)
     }
   }
+
+  /// Returns the key from which a scan to `upper` visits the last `count` pairs, or fewer that have about `bytes`. Returns
+  /// `lower` if there are no more than those. It only divides a range, so damage is noticed by the scan.
+  package func startOfLast(_ count: Int, bytes: Int, from lower: Bytes, to upper: Bytes) throws(StoreError)
+    -> Bytes
+  {
+    #if RocksDB
+    if let view = view as? RocksDatabase.View {
+      let owner = BorrowedStateKey.KeyOwnerPrefix.machine
+      return try view.startOfLast(count, bytes: bytes, from: owner.stored(lower), to: owner.stored(upper))
+        .map { BorrowedStateKey.content(of: $0) } ?? lower
+    }
+    #endif
+    // Other devices scan only forward.
+    var keys: ArraySlice<Bytes> = []
+    try scan(from: lower, to: upper) { key, _ in
+      keys.append(key)
+      if keys.count > count { keys.removeFirst() }
+      return true
+    }
+    return keys.count == count ? keys.first ?? lower : lower
+  }
 }
 
 extension MachineState {

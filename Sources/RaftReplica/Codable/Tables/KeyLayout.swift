@@ -25,8 +25,12 @@ struct KeyLayout: Sendable {
   private var parts: [Part] = []
   /// The reason why the type can't be a key; nil if it can.
   private(set) var fault: String?
+  private(set) var hasStrings = false
 
-  init(of type: Any.Type) { add(type, path: [], at: 0) }
+  init(of type: Any.Type) {
+    add(type, path: [], at: 0)
+    hasStrings = fault == nil && parts.contains { $0.kind == .string }
+  }
 
   /// Reads a ``format``. The result serves only to describe keys.
   init(format: String) {
@@ -76,12 +80,12 @@ struct KeyLayout: Sendable {
   // These bytes are in users' snapshots, so they never change.
 
   /// Encodes the parts in the first `size` bytes of a key's memory.
-  func encode(_ key: UnsafeRawPointer, size: Int) -> RowKey.Builder {
+  func encode(_ key: UnsafeRawPointer, size: Int, isComposed: Bool = true) -> RowKey.Builder {
     var builder = RowKey.Builder()
     for position in parts.indices where parts[position].offset < size {
       let (start, kind) = (key + parts[position].offset, parts[position].kind)
       switch kind {
-      case .string: Self.append(start.load(as: String.self), to: &builder)
+      case .string: Self.append(start.load(as: String.self), isComposed: isComposed, to: &builder)
       case .uuid: for byte in UnsafeRawBufferPointer(start: start, count: 16) { builder.append(byte) }
       default:
         let (size, signBit) = Self.width(of: kind)
@@ -100,13 +104,13 @@ struct KeyLayout: Sendable {
 
   /// Appends the normalized UTF-8, which is equal if Swift's strings are. Counter-example to the string's own bytes:
   /// "é" has two spellings, which are one key in the dictionary of an old replica, and two in the table of a new one.
-  private static func append(_ text: String, to builder: inout RowKey.Builder) {
+  private static func append(_ text: String, isComposed: Bool, to builder: inout RowKey.Builder) {
     func append(_ byte: UInt8) {
       // A zero ends the string, so 0 and 1 are escaped.
       if byte <= 1 { builder.append(1) }
       builder.append(byte <= 1 ? byte + 1 : byte)
     }
-    if text.utf8.allSatisfy({ $0 < 0x80 }) {
+    if !isComposed || text.utf8.allSatisfy({ $0 < 0x80 }) {
       for byte in text.utf8 { append(byte) }
     } else {
       text._withNFCCodeUnits(append)

@@ -8,12 +8,15 @@ struct MachineTables: Sendable {
   /// For each table, whether it still stands for a `Dictionary`, because no command of its first version has run. It is
   /// then written as one, so that old replicas can read the snapshot.
   var isDictionary: [Bool]
+  /// For each table, the number of its rows in the machine's initial state.
+  let initialCounts: [Int]
   /// The rows from before the running command. It is empty between commands.
   private var saved: [TableRows] = []
 
   init<State: CodableStateMachine>(of state: inout State) {
     let layout = TableLayout(of: state)
     (slots, fault, isDictionary) = (layout.slots, layout.fault, layout.slots.map { $0.firstVersion > 1 })
+    initialCounts = layout.slots.map { [state] in $0.table(in: state).count }
     withUnsafeMutablePointer(to: &state) { settle(in: $0) }
   }
 
@@ -32,7 +35,11 @@ struct MachineTables: Sendable {
   }
 
   func settle(in state: UnsafeMutableRawPointer) {
-    for position in slots.indices { slots[position].storage(in: state).pointee.settle() }
+    for position in slots.indices {
+      let table = slots[position].storage(in: state)
+      table.pointee.settle()
+      table.pointee.spellings.settle(isDictionary: isDictionary[position])
+    }
   }
 
   /// Returns the state with a marker in the place of each table, or of those that don't stand for a dictionary.
@@ -54,7 +61,7 @@ struct MachineTables: Sendable {
     for (position, slot) in slots.enumerated() {
       switch try fields.leaf(at: slot.path) {
       case nil: slot.set(slot.table(in: initial).rows, in: &state)
-      case .string(TableSlot.marker)?:
+      case .string(let text)? where text.hasPrefix(TableSlot.marker):
         isDictionary[position] = false
         apart.append(position)
       default: try markAsDictionary(position, of: State.self)

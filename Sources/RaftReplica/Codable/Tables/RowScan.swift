@@ -1,10 +1,12 @@
 import RaftCore
 import RaftStore
 
-/// The rows of a table between two keys, in ascending order. Later changes don't affect it.
+/// The rows of a table between two keys, in ascending or descending order. Later changes don't affect it.
 struct RowScan: Sendable {
   private let rows: TableRows
+  private let lower: RowKey
   private let upper: RowKey?
+  private let isDescending: Bool
   /// The newest first.
   private var layers: [RowTree.Cursor] = []
   private var stored: StoredRows.Cursor?
@@ -12,32 +14,43 @@ struct RowScan: Sendable {
   private var isAtFloor: Bool
 
   /// Scans the keys with `lower <= key < upper`. Nil is no bound.
-  init(_ table: TableStorage, from lower: RowKey = .lowest, to upper: RowKey? = nil) {
-    (rows, self.upper) = (table.rows, upper)
+  init(
+    _ table: TableStorage, from lower: RowKey = .lowest, to upper: RowKey? = nil, isDescending: Bool = false
+  ) {
+    (rows, self.lower, self.upper, self.isDescending) = (table.rows, lower, upper, isDescending)
     let floor = rows.lowerBound
     let start = floor < lower ? lower : floor
-    isAtFloor = start == floor && table.pending.isEmpty
+    isAtFloor = start == floor && table.pending.isEmpty && !isDescending
     guard table.count > 0 else { return }
+    func cursor(_ tree: RowTree, from key: RowKey) -> RowTree.Cursor {
+      isDescending ? RowTree.Cursor(tree, below: upper) : RowTree.Cursor(tree, from: key)
+    }
     if !table.pending.isEmpty {
       var pending = RowTree()
       for change in table.pending { pending.put(change) }
-      layers.append(RowTree.Cursor(pending, from: lower))
+      layers.append(cursor(pending, from: lower))
     }
-    for tree in [rows.recent] + rows.older { layers.append(RowTree.Cursor(tree, from: start)) }
-    stored = rows.stored.map { StoredRows.Cursor($0, from: start, to: upper) }
+    for tree in [rows.recent] + rows.older { layers.append(cursor(tree, from: start)) }
+    stored = rows.stored.map { StoredRows.Cursor($0, from: start, to: upper, isDescending: isDescending) }
+  }
+
+  /// Returns whether a key comes before that of an entry, or there is no entry.
+  private func precedes(_ key: RowKey, _ entry: RowEntry?) -> Bool {
+    guard let entry else { return true }
+    return isDescending ? entry.key < key : key < entry.key
   }
 
   mutating func next() throws(StoreError) -> (key: RowKey, row: TableObject)? {
     while true {
       var least: RowEntry?
       for position in layers.indices {
-        if let entry = layers[position].current, least.map({ entry.key < $0.key }) ?? true { least = entry }
+        if let entry = layers[position].current, precedes(entry.key, least) { least = entry }
       }
       if let key = try stored?.currentKey() {
-        if least.map({ key < $0.key }) ?? true { least = RowEntry(key: key, value: try stored?.row()) }
+        if precedes(key, least) { least = RowEntry(key: key, value: try stored?.row()) }
         if least?.key == key { stored?.advance() }
       }
-      guard let least, upper.map({ least.key < $0 }) ?? true else {
+      guard let least, isDescending ? !(least.key < lower) : upper.map({ least.key < $0 }) ?? true else {
         if let upper { noteFirstKey(upper) }
         return nil
       }

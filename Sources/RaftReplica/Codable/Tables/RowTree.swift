@@ -154,12 +154,19 @@ struct RowTree: Sendable {
     private let tree: RowTree
     private var leaf: [RowEntry] = []
     private var position = 0
-    /// The lower bound of the next leaf; nil if this is the last.
+    /// The bound between this leaf and the next one; nil if this is the last.
     private var following: RowKey?
+    private var isDescending = false
 
     init(_ tree: RowTree, from key: RowKey) {
       self.tree = tree
       seek(key)
+    }
+
+    /// Creates a cursor that descends from the last entry below a key. Nil is no bound.
+    init(_ tree: RowTree, below key: RowKey?) {
+      (self.tree, isDescending) = (tree, true)
+      seek(below: key)
     }
 
     /// The entry; nil at the end.
@@ -167,7 +174,25 @@ struct RowTree: Sendable {
 
     mutating func advance() {
       position += 1
-      if position == leaf.count, let following { seek(following) }
+      guard position == leaf.count, let following else { return }
+      if isDescending { seek(below: following) } else { seek(following) }
+    }
+
+    private mutating func seek(below key: RowKey?) {
+      func count(in node: Node) -> Int {
+        guard let key else { return node.entries.count }
+        let place = node.position(of: key)
+        return place >= 0 && node.entries[place].key == key ? place : place + 1
+      }
+      var node = Node.node(tree.root)
+      following = nil
+      while !node.isLeaf {
+        let place = max(count(in: node) - 1, 0)
+        if place > 0 { following = node.entries[place].key }
+        node = node.child(place)
+      }
+      (leaf, position) = (node.entries[..<count(in: node)].reversed(), -1)
+      advance()
     }
 
     private mutating func seek(_ key: RowKey) {

@@ -54,21 +54,22 @@ final class StoredRows: Sendable {
   /// A position among the rows. It reads a few at first, so that a scan that ends early costs little.
   struct Cursor: Sendable {
     private let rows: StoredRows
-    /// The record from which to read next; nil if there are no more.
-    private var following: Bytes?
-    private let end: Bytes
+    /// The records that remain to be read; nil if there are none.
+    private var unread: (start: Bytes, end: Bytes)?
+    private let isDescending: Bool
     private var portion: [(key: RowKey, bytes: Bytes)] = []
     private var position = 0
 
-    init(_ rows: StoredRows, from lower: RowKey, to upper: RowKey?) {
-      self.rows = rows
-      end = upper.map(rows.range.key) ?? rows.range.end
-      if upper.map({ lower < $0 }) ?? true { following = rows.range.key(lower) }
+    init(_ rows: StoredRows, from lower: RowKey, to upper: RowKey?, isDescending: Bool = false) {
+      (self.rows, self.isDescending) = (rows, isDescending)
+      if upper.map({ lower < $0 }) ?? true {
+        unread = (rows.range.key(lower), upper.map(rows.range.key) ?? rows.range.end)
+      }
     }
 
     /// Returns the key of the current row; nil at the end.
     mutating func currentKey() throws(StoreError) -> RowKey? {
-      if position == portion.count, let start = following.take() { try read(from: start) }
+      while position == portion.count, let (start, end) = unread.take() { try read(from: start, to: end) }
       return position < portion.count ? portion[position].key : nil
     }
 
@@ -81,16 +82,21 @@ final class StoredRows: Sendable {
 
     mutating func advance() { position += 1 }
 
-    private mutating func read(from start: Bytes) throws(StoreError) {
-      let (wanted, range) = (min(max(4 * portion.count, 2), 2_048), rows.range)
-      var (found, size, next) = ([(key: RowKey, bytes: Bytes)](), 0, Bytes?.none)
-      try rows.view.scan(from: start, to: end) { key, bytes in
+    private mutating func read(from start: Bytes, to end: Bytes) throws(StoreError) {
+      let (wanted, range) = ((count: min(max(4 * portion.count, 2), 2_048), bytes: 1 << 20), rows.range)
+      var (found, size) = ([(key: RowKey, bytes: Bytes)](), 0)
+      let first =
+        isDescending
+        ? try rows.view.startOfLast(wanted.count, bytes: wanted.bytes, from: start, to: end) : start
+      var rest: (start: Bytes, end: Bytes)? = first == start ? nil : (start, first)
+      try rows.view.scan(from: first, to: end) { [isDescending] key, bytes in
         found.append((range.rowKey(in: key), bytes))
         size += bytes.count
-        if found.count == wanted || size >= 1 << 20 { next = key + [0] }
-        return next == nil
+        guard !isDescending, found.count == wanted.count || size >= wanted.bytes else { return true }
+        rest = (key + [0], end)
+        return false
       }
-      (portion, position, following) = (found, 0, next)
+      (portion, position, unread) = (isDescending ? found.reversed() : found, 0, rest)
     }
   }
 }

@@ -29,10 +29,15 @@ public struct Table<Key: Codable & Hashable & Sendable, Row: Codable & Sendable>
   public subscript(key: Key) -> Row? {
     get { Self.row(in: storage.find(rowKey(key))) }
     _modify {
-      let key = rowKey(key)
-      var row = Self.row(in: storage.find(key))
+      let stored = rowKey(key)
+      var row = Self.row(in: storage.find(stored))
       let existed = row != nil
-      defer { storage.set(row.map(RowBox.init), for: key, existed: existed) }
+      defer {
+        storage.set(row.map(RowBox.init), for: stored, existed: existed)
+        if existed != (row != nil) {
+          withUnsafePointer(to: key) { storage.respell(stored, as: $0, hasRow: !existed) }
+        }
+      }
       yield &row
     }
   }
@@ -91,7 +96,7 @@ extension Table: Codable {
     if let marker = storage.rows.marker { return try container.encode(marker) }
     var (rows, scan) = ([Key: Row](minimumCapacity: count), RowScan(storage))
     while let found = try scan.next() {
-      rows[Self.key(found.key, of: storage.type)] = Self.row(in: found.row)
+      rows[Self.key(storage.spellings.shown(found.key), of: storage.type)] = Self.row(in: found.row)
     }
     try container.encode(rows)
   }
@@ -99,7 +104,7 @@ extension Table: Codable {
   /// Decodes what a table or a `Dictionary` has encoded.
   public init(from decoder: any Decoder) throws {
     self.init()
-    guard (try? String(from: decoder)) != TableSlot.marker else { return }
+    guard (try? String(from: decoder))?.hasPrefix(TableSlot.marker) != true else { return }
     let rows = try decoder.singleValueContainer().decode([Key: Row].self)
     for (key, row) in rows { self[key] = row }
   }

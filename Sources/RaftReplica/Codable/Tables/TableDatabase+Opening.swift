@@ -15,33 +15,31 @@ extension TableDatabase {
   }
 
   /// Checks some tables, and then gives them their rows. If it refuses one, it has changed nothing.
-  ///
-  /// - Returns: The fields that rows have lacked, and that had no default.
-  func open<State>(_ positions: [Int], of tables: inout MachineTables, in machine: inout State) throws
-    -> [String]
-  {
+  func open<State>(_ positions: [Int], of tables: inout MachineTables, in machine: inout State) throws {
     var records: [(position: Int, record: TableRecord, isOutdated: Bool)] = []
-    var emptied: [String] = []
     for position in positions {
       let record = try TableRecord(decoding: state.get(TableRecord.key(of: slots[position].name)) ?? [])
       if record.isDictionary { try tables.markAsDictionary(position, of: State.self) }
       if record.count > 0 { try slots[position].expect(keyFormat: record.keyFormat) }
       var isOutdated = false
       if record.rowFormat != rowFormats[position] {
-        emptied += try forEachOutdatedRow(position) { _, _ in isOutdated = true }
+        try forEachOutdatedRow(position) { _, _ in isOutdated = true }
       }
       records.append((position, record, isOutdated))
     }
     for (position, record, isOutdated) in records {
       if isOutdated { try rewrite(position, record) }
       try attach(position, count: record.count, to: &machine)
+      withUnsafeMutablePointer(to: &machine) {
+        slots[position].storage(in: $0).pointee.spellings = record.spellings
+      }
     }
     removeUnknownTables()
-    return emptied
+    withUnsafeMutablePointer(to: &machine) { tables.settle(in: $0) }
   }
 
   /// Decodes all rows of a table, and visits those that this build encodes in another way.
-  private func forEachOutdatedRow(_ position: Int, _ visit: (RowKey, Bytes) -> Void) throws -> [String] {
+  private func forEachOutdatedRow(_ position: Int, _ visit: (RowKey, Bytes) -> Void) throws {
     let rows = try storedRows(position)
     var (cursor, attempt) = (StoredRows.Cursor(rows, from: .lowest, to: nil), SharedDecodingState?.none)
     while let key = try cursor.currentKey() {
@@ -49,7 +47,6 @@ extension TableDatabase {
       if bytes != cursor.bytes { visit(key, bytes) }
       cursor.advance()
     }
-    return attempt?.emptiedNames ?? []
   }
 
   /// Stores the rows as this build encodes them, as a snapshot does for a table in memory. Counter-example to leaving them: one
@@ -60,7 +57,7 @@ extension TableDatabase {
     // After a crash, any build checks the rows again.
     record.rowFormat = []
     state.put(record.encoded(), for: TableRecord.key(of: name))
-    _ = try forEachOutdatedRow(position) { key, bytes in
+    try forEachOutdatedRow(position) { key, bytes in
       state.put(bytes, for: rows.key(key))
       state.spillIfFull()
     }

@@ -23,6 +23,7 @@ final class TableDatabase: @unchecked Sendable {
     var rowFormat: Bytes
     var count: Int
     var isDictionary: Bool
+    var spellings = KeySpellings()
 
     static func key(of table: String) -> Bytes { [Record.table.rawValue] + table.utf8 }
 
@@ -31,6 +32,7 @@ final class TableDatabase: @unchecked Sendable {
       writer.write(rowFormat)
       writer.write(UInt64(count))
       writer.write(isDictionary)
+      spellings.encode(into: &writer)
     }
   }
 
@@ -98,7 +100,7 @@ final class TableDatabase: @unchecked Sendable {
       let isKnown = rows.origin === origins[position]
       let record = TableRecord(
         keyFormat: slot.type.keys.format, rowFormat: rowFormats[position], count: rows.count,
-        isDictionary: isDictionary[position])
+        isDictionary: isDictionary[position], spellings: slot.table(in: machine).spellings)
       parts.append(TableChanges(name: slot.name, record: record, rows: rows, isWhole: !isKnown))
       // The device has all earlier flushes, unless one still runs.
       let stored = isKnown && !state.isSealed ? try? storedRows(position) : nil
@@ -154,5 +156,6 @@ extension TableDatabase.TableRecord {
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     (keyFormat, rowFormat) = (try reader.readString(), try reader.readBytes())
     (count, isDictionary) = (Int(clamping: try reader.readUInt64()), try reader.readBool())
+    spellings = try KeySpellings(from: &reader)
   }
 }

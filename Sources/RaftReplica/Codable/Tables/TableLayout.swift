@@ -25,7 +25,11 @@ struct TableSlot: Sendable {
   }
 
   func set<State>(_ rows: TableRows, in state: inout State) {
-    withUnsafeMutablePointer(to: &state) { storage(in: $0).pointee = TableStorage(rows) }
+    withUnsafeMutablePointer(to: &state) { state in
+      var table = TableStorage(rows)
+      table.spellings = storage(in: state).pointee.spellings
+      storage(in: state).pointee = table
+    }
   }
 
   func storage(in state: UnsafeMutableRawPointer) -> UnsafeMutablePointer<TableStorage> {

@@ -92,6 +92,7 @@ struct TableStorage: Sendable {
   private(set) var rows: TableRows
   private(set) var pending: [RowEntry] = []
   private var pendingCount = 0
+  var spellings = KeySpellings()
 
   init(_ rows: TableRows) { self.rows = rows }
 
@@ -115,6 +116,13 @@ struct TableStorage: Sendable {
       pending.append(RowEntry(key: key, value: value))
     }
     if pending.count > Self.pendingMax || isKnownUniquelyReferenced(&rows) { settle() }
+  }
+
+  /// Notes the spelling of a key that has got its first row, or has lost it.
+  @usableFromInline
+  mutating func respell(_ key: RowKey, as original: UnsafeRawPointer, hasRow: Bool) {
+    guard type.keys.hasStrings else { return }
+    spellings.set(hasRow ? type.keys.encode(original, size: .max, isComposed: false).key : nil, for: key)
   }
 
   /// Moves the waiting changes into the rows.

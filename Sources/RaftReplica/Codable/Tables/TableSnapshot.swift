@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// The rows of tables in a snapshot. They follow the other fields, one table after the other, and pass through memory in chunks.
 ///
@@ -28,6 +29,19 @@ enum TableSnapshot {
     }
     if chunk.count > 0 { writer.write(chunk.bytes) }
     writer.write(Bytes())
+  }
+
+  /// Returns a marker with the rows of a table in it.
+  static func marker(holding table: TableStorage, named name: String) throws -> String {
+    var writer = SnapshotWriter()
+    try write(table, named: name, into: &writer)
+    return TableSlot.marker + writer.writer.bytes.hexadecimalText
+  }
+
+  /// Returns a reader for the heading and the rows in such a marker; nil for any other value.
+  static func rows(inMarker value: CodableValueTree?) -> SnapshotReader? {
+    guard case .string(let text)? = value, text != TableSlot.marker else { return nil }
+    return SnapshotReader(Bytes(hexadecimal: text.dropFirst(TableSlot.marker.count)) ?? [])
   }
 
   /// The beginning of a table.

@@ -14,14 +14,25 @@ final class TableType: Sendable {
   let encode: @Sendable (TableObject, inout ByteWriter) throws -> Void
   /// Decodes a row that an earlier version of its type may have written.
   let decode: @Sendable (inout ByteReader, inout SharedDecodingState?) throws(MalformedBytes) -> TableObject
+  /// Encodes a key of a type that has a fault. Such a table keeps its rows in no useful order, so that the initial state can be
+  /// made, and the replica can name the fault.
+  private let unorderedKey: @Sendable (UnsafeRawPointer) -> RowKey
 
   private init<Key, Row>(_: Table<Key, Row>.Type) {
+    unorderedKey = { start in
+      var writer = ByteWriter()
+      CodableValueCodec.write(start.assumingMemoryBound(to: Key.self).pointee, into: &writer)
+      // A key loses its trailing zeros.
+      return RowKey(writer.bytes + [1])
+    }
     (keys, row, rowStride) = (KeyLayout(of: Key.self), Row.self, MemoryLayout<Row>.stride)
     encode = { box, writer in
       try CodableByteEncoder.write(unsafeDowncast(box, to: RowBox<Row>.self).row, into: &writer)
     }
     decode = { reader, attempt throws(MalformedBytes) in
-      RowBox(try CodableValueCodec.read(Row.self, from: &reader, in: &attempt))
+      let row = try CodableValueCodec.read(Row.self, from: &reader, in: &attempt)
+      try attempt?.expectDefaults()
+      return RowBox(row)
     }
   }
 
@@ -38,14 +49,15 @@ final class TableType: Sendable {
 
   /// Returns a key, or the lowest one that begins with a part, from the first `size` bytes of its memory.
   @usableFromInline
-  func key(at start: UnsafeRawPointer, size: Int) -> RowKey { builder(start, size).key }
+  func key(at start: UnsafeRawPointer, size: Int) -> RowKey {
+    keys.fault == nil ? keys.encode(start, size: size).key : unorderedKey(start)
+  }
 
   /// Returns the lowest key above all that begin with the same; nil if there is none.
-  func key(after start: UnsafeRawPointer, size: Int) -> RowKey? { builder(start, size).end }
+  func key(after start: UnsafeRawPointer, size: Int) -> RowKey? { keys.encode(start, size: size).end }
 
-  private func builder(_ start: UnsafeRawPointer, _ size: Int) -> RowKey.Builder {
-    if let fault = keys.fault { preconditionFailure("a Table can't be used: \(fault)") }
-    return keys.encode(start, size: size)
+  func preconditionOrdered() {
+    if let fault = keys.fault { preconditionFailure("this Table has no ranges: \(fault)") }
   }
 
   func encoded(_ row: TableObject) throws -> Bytes {
