@@ -275,6 +275,7 @@ let package = Package(
     program("Examples/ClusterWithKey", "RaftCore RaftTransport RaftReplica"),
     program("Examples/StandbySite", "RaftCore RaftReplica"),
     program("Examples/SeatBooking", "RaftCore RaftReplica"),
+    program("Examples/Escrow", "RaftCore RaftReplica"),
     program("Examples/Ledger", "RaftCore RaftStore RaftReplica"),
     program("Examples/RollingUpgrade/ShopVersion1", "RaftCore RaftReplica"),
     program("Examples/RollingUpgrade/ShopVersion2", "RaftCore RaftReplica"),

@@ -26,6 +26,9 @@ let package = Package(
       dependencies: [.product(name: "RaftCore", package: "raftnode"), "AllocationCounter"],
       swiftSettings: settings),
     .executableTarget(
+      name: "bench-service", dependencies: [.product(name: "RaftReplica", package: "raftnode")],
+      swiftSettings: settings),
+    .executableTarget(
       name: "bench-library", dependencies: [.product(name: "RaftReplica", package: "raftnode")],
       swiftSettings: settings),
   ]

@@ -52,10 +52,10 @@ case $name in
     [[ " $*" == *" --program"[\ =]* ]] || Scripts/build.sh --package-path Benchmarks --configuration release --product bench-library
     python3 -m Benchmarks.libraries "$@"
     ;;
-  tables)
+  tables | service)
     Scripts/prerequisites.sh
-    Scripts/build.sh --package-path Benchmarks --configuration release --product bench-tables
-    Benchmarks/.build/release/bench-tables "$@"
+    Scripts/build.sh --package-path Benchmarks --configuration release --product "bench-$name"
+    "Benchmarks/.build/release/bench-$name" "$@"
     ;;
   store)
     Scripts/prerequisites.sh
@@ -89,7 +89,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
+    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
     exit 64
     ;;
 esac

@@ -185,6 +185,14 @@ extension EndToEnd {
       }
     }
 
+    @Test("a hold lapses unless it is settled, and a broker learns of both")
+    func escrow() throws {
+      let result = try run([try BuiltProduct.path("RaftEscrow")])
+      #expect(result.end == .exited(0), "\(result)")
+      let lines = result.output.split(separator: "\n")
+      #expect(lines.filter { $0.hasSuffix(")") } == ["settled(1)", "lapsed(2)"])
+    }
+
     @Test("an embedder's own state machine runs on three replicas in one process")
     func customStateMachine() throws {
       let ports = try (0..<3).map { _ in try Port() }

@@ -1,41 +1,36 @@
 import RaftService
 
 struct Queue: TypedStateMachine {
-  static let commands: [any TypedCommand<Queue>.Type] = [Submit.self, Finish.self]
-  var jobs: [String] = []
-  var results: [String] = []
+  static let commands: [any TypedCommand<Queue>.Type] = [Submit.self, Start.self]
+  static let queries: [any TypedQuery<Queue>.Type] = [Waiting.self]
+  var waiting = Table<UInt64, String>()
+  var timers = Timers<Queue>()
+  var started = Outbox<String>()
 }
 
 struct Submit: TypedCommand {
   static let name = "submit"
   var text: String
+  var delay: UInt32
 
-  func apply(to queue: inout Queue, at context: ApplyContext) -> Int {
-    queue.jobs.append(text)
-    return queue.jobs.count - 1
+  func apply(to queue: inout Queue, at context: ApplyContext) -> UInt64 {
+    queue.waiting[context.revision] = text
+    queue.timers.schedule(Start(job: context.revision), at: context.time + UInt64(delay))
+    return context.revision
   }
 }
 
-struct Finish: TypedCommand {
-  static let name = "finish"
-  var number: Int
-  var result: String
+struct Start: TypedCommand {
+  static let name = "start"
+  var job: UInt64
 
   func apply(to queue: inout Queue, at context: ApplyContext) {
-    // A replaced leader may still be at work, so only the first result counts.
-    if number == queue.results.count { queue.results.append(result) }
+    if let text = queue.waiting.removeValue(forKey: job) { queue.started.append(text) }
   }
 }
 
-func makeWorker(on replica: CodableReplica<Queue>) -> LeaderWorker {
-  replica.whileLeader { _ in
-    while !Task.isCancelled {
-      // The open jobs, and every change after that moment.
-      let (open, changes) = try await replica.follow { $0.jobs.dropFirst($0.results.count) }
-      for number in open.indices {
-        try await replica.propose(Finish(number: number, result: open[number].uppercased()))
-      }
-      for try await _ in changes { break }
-    }
-  }
+struct Waiting: TypedQuery {
+  static let name = "waiting"
+
+  func read(from queue: Queue) -> [String] { Array(queue.waiting.values.prefix(100)) }
 }

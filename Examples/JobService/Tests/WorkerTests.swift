@@ -1,18 +1,21 @@
 import RaftTestCluster
+import Synchronization
 import Testing
 
 @testable import JobService
 
-@Test func eachJobIsFinishedOnce() async throws {
+@Test func eachJobRunsOnce() async throws {
   try await TestCluster.search(Queue(), seeds: 1...50) { cluster in
-    cluster.onEachNode { replica, _ in try await makeWorker(on: replica).work() }
+    let done = Mutex<Set<EventID>>([])
+    cluster.onEachNode { replica, _ in
+      try await replica.deliver(\.started) { batch in done.withLock { $0.formUnion(batch.map(\.id)) } }.work()
+    }
     for number in 0..<10 {
-      let submit = Submit(text: "job \(number)")
+      let submit = Submit(text: "job \(number)", delay: 500)
       try await cluster.withRetries { try await $0.propose(submit, idempotencyKey: "\(number)") }
     }
     try await cluster.settle()
-    try await cluster.advance(by: .seconds(1))
-    let results = try await cluster[0].read { $0.results }
-    try #require(results == (0..<10).map { "JOB \($0)" })
+    try await cluster.advance(by: .seconds(2))
+    try #require(done.withLock { $0.count } == 10)
   }
 }
