@@ -37,10 +37,12 @@ final class QueueClock: @unchecked Sendable {
     }
   }
 
+  func lookSoon() { task?.runSoon() }
+
   private func look<Machine>(at replica: Replica<Machine>) {
     let host = replica.host
     guard host.leadingTerm != nil, host.committedLevel >= FeatureLevel.ofQueues else { return }
-    guard !isLooking else { return task?.runSoon() ?? () }
+    guard !isLooking else { return lookSoon() }
     isLooking = true
     let (now, time) = (replica.loop.milliseconds, replica.proposalTime)
     if now < nextProposal { task?.run(by: nextProposal) }
@@ -66,7 +68,7 @@ final class QueueClock: @unchecked Sendable {
       then: { [self, loop = host.loop] result in
         proposals -= 1
         if case .failure = result { nextProposal = loop.milliseconds + Self.times.retry }
-        if proposals == 0 { task?.runSoon() }
+        if proposals == 0 { lookSoon() }
       })
   }
 }

@@ -19,9 +19,9 @@ extension Replica {
     precondition(batchSize > 0, "deliver needs a batchSize of at least 1")
     let offset = MemoryLayout<State>.offset(of: outbox)
     guard let name = access.blank.machine.queues.outboxes.first(where: { $0.table.offset == offset })?.name,
-      let signal = queueClock?.waitingEvents
+      let clock = queueClock
     else { preconditionFailure("deliver needs the key path of a stored property of \(State.self)") }
-    let delivery = OutboxDelivery(replica: self, name: name, signal: signal, send: send) { state, last in
+    let delivery = OutboxDelivery(replica: self, name: name, clock: clock, send: send) { state, last in
       state[keyPath: outbox].entries(after: last, countMax: batchSize)
     }
     return whileLeader { _ in try await delivery.run() }
@@ -46,7 +46,7 @@ private struct OutboxDelivery<State: TypedStateMachine, Event: Codable & Sendabl
 
   let replica: CodableReplica<State>
   let name: String
-  let signal: ObserverBroadcaster<Void>
+  let clock: QueueClock
   let send: @Sendable ([Outbox<Event>.Entry]) async throws -> Void
   let batch: @Sendable (State, _ after: EventID?) -> [Outbox<Event>.Entry]
 
@@ -63,15 +63,15 @@ private struct OutboxDelivery<State: TypedStateMachine, Event: Codable & Sendabl
 
   private func sendAll(didDeliver: (EventID) -> Void) async throws {
     var last: EventID?
-    for await _ in signal.lossyStream(buffering: 1, withRecent: false) {
+    let signals = clock.waitingEvents.lossyStream(buffering: 1, withRecent: false)
+    replica.loop.async { [clock] in clock.lookSoon() }
+    for await _ in signals {
       while true {
         // All applied events are committed, so even the state of a replaced leader has none that could be undone.
         let entries = try await replica.read(.stale) { [last] (state: State) in batch(state, last) }
         guard let end = entries.last?.id else { break }
         try await sendUntilAccepted(entries)
-        if let observers = replica.queueClock?.deliveries, observers.isObserved {
-          observers.send(.sent(outbox: name, entries.map(\.id)))
-        }
+        if clock.deliveries.isObserved { clock.deliveries.send(.sent(outbox: name, entries.map(\.id))) }
         last = end
         didDeliver(end)
       }
