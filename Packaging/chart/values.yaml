@@ -74,7 +74,7 @@ removedUsers: []
 
 # Settings of the cluster, such as `maxmemory: 2gb`.
 settings: {}
-# Settings of namespaces: maxmemory, maxmemory-policy, work-limit and reply-limit. The value `cluster` resets one.
+# Settings of namespaces: maxmemory, maxmemory-policy, work-limit, reply-limit and keep-versions. The value `cluster` resets one.
 namespaces: {}
 #  "1":
 #    maxmemory: 2gb

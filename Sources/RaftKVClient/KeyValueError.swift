@@ -130,7 +130,9 @@ extension KeyValueError {
 
   /// Whether the state machine itself rejected the write. A session gives every copy of a write the same
   /// such answer, so no earlier copy has taken effect either.
-  var isVerdict: Bool { [.conditionFailed, .wrongType, .overflow, .namespaceMoving].contains(code) }
+  var isVerdict: Bool {
+    [.conditionFailed, .wrongType, .overflow, .namespaceMoving, .notKept, .noVersions].contains(code)
+  }
 
   var isTemporary: Bool { code.isTemporary }
 

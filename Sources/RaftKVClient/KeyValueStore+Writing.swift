@@ -94,7 +94,7 @@ extension KeyValueStore {
 
   // MARK: - Batches
 
-  private static var unreadableOutcome: KeyValueError {
+  static var unreadableOutcome: KeyValueError {
     var error = KeyValueError.unreadable
     error.mayHaveBeenApplied = true
     return error

@@ -49,7 +49,7 @@ public struct NamespaceLimits: Hashable, Sendable {
 }
 
 extension KeyValueStore {
-  /// Replaces all own settings of the store's namespace. With users, this needs an admin who isn't confined to namespaces.
+  /// Replaces all own limits of the store's namespace. With users, this needs an admin who isn't confined to namespaces.
   ///
   /// ```swift
   /// try await store.inNamespace("pages").setLimits(NamespaceLimits(maxMemory: 2 << 30, policy: .allKeysLRU))
@@ -77,7 +77,7 @@ extension KeyValueStore {
       request.with("value", values).with("force", force ? true : Bool?.none), until: deadline(timeout))
   }
 
-  /// Returns the own settings of the store's namespace.
+  /// Returns the own limits of the store's namespace.
   public func limits(timeout: Duration? = nil) async throws(KeyValueError) -> NamespaceLimits {
     let request = EncodedClientRequest("config", on: .read).with("namespace", namespace)
     let answer = try await perform(request, until: deadline(timeout))

@@ -35,14 +35,23 @@ package enum NamespaceRecount {
         if rest.starts(with: start), isMeasured(StoredTable.values.prefix + rest) { index += key.count }
         return true
       }
+      // The first record of a namespace's versions doesn't count.
+      let prefix = StoredTable.versions.prefix + start
+      var versions = 0
+      backend.scan(from: prefix + [1], to: prefix + [0xFF], upTo: 0) { stored, value in
+        versions += stored.count + value.total
+        return true
+      }
       let usage = record.usage
-      let counted = [usage.valueBytes, usage.memberBytes, usage.expiring, usage.indexBytes]
-      let found = [values, members, expiring, isIndexExact ? index : min(index, usage.indexBytes)]
+      let counted = [
+        usage.valueBytes, usage.memberBytes, usage.expiring, usage.indexBytes, usage.versionBytes,
+      ]
+      let found = [values, members, expiring, isIndexExact ? index : min(index, usage.indexBytes), versions]
       guard counted != found else { continue }
       let name = String(decoding: record.name, as: UTF8.self)
       throw FuzzFailure(
         reason:
-          "namespace \(name) counts \(counted) for values, members, expiring keys and index, but has \(found)"
+          "namespace \(name) counts \(counted) for values, members, expiring keys, index and versions, but has \(found)"
       )
     }
   }

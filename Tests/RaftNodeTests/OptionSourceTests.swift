@@ -58,11 +58,11 @@ struct OptionSourceTests {
 
   @Test("every setting of the cluster has an option for its first value")
   func firstSettings() throws {
-    let variables = ClusterSetting.allCases.map { setting in
+    let variables = ClusterSetting.ofCluster.map { setting in
       (MergedNodeOptions.variable(of: setting.name), setting.text(of: setting.range.upperBound))
     }
     let plan = try node(["--ip", "a:1"], Dictionary(uniqueKeysWithValues: variables))
-    let expected = ClusterSetting.allCases.map { SettingChange($0, to: $0.range.upperBound) }
+    let expected = ClusterSetting.ofCluster.map { SettingChange($0, to: $0.range.upperBound) }
     #expect(Set(plan.settings.firstSettings.changes) == Set(expected))
     let typed = try node(["--ip", "a:1"], file: Bytes("maxmemory 1.5 GB\nmaxmemory-policy ALLKEYS-LRU".utf8))
     #expect(

@@ -60,6 +60,13 @@ def test_an_owner_keeps_its_scripts_while_another_loads_too_many(worlds):
     assert not differences, report(differences)
 
 
+def test_an_owner_does_not_notice_the_versions_of_another(worlds):
+    only = r"json (put|delete|history|get_at|diff|revert|erase_versions)|set|mset|del|rename|flushall"
+    steps = conversation(worlds.catalog, SEED, only, 200)
+    differences = worlds.differences(Round(("kept", "kept2"), (1, 2), versions=20), steps)
+    assert not differences, report(differences)
+
+
 def confined_differences(worlds, number, only):
     plan = Round((str(2 * number + 2), str(2 * number + 3)), (1, 1), "write", CONFINED)
     return worlds.differences(plan, conversation(worlds.catalog, 1, only, 60))

@@ -147,7 +147,7 @@ extension JSONWriter {
     }
   }
 
-  private mutating func write(seconds milliseconds: UInt64?) {
+  mutating func write(seconds milliseconds: UInt64?) {
     guard let milliseconds else { return write(raw: "null") }
     write(milliseconds / 1_000)
     guard milliseconds % 1_000 > 0 else { return }

@@ -20,6 +20,9 @@ extension JSONRequestFieldReader {
       return .write(document["force"]?.bool == true ? .configure(changes) : .configure(changes, within: .max))
     }
     let setting = try setting(named: document["name"].map(Self.word), among: ClusterSetting.allCases)
+    guard ClusterSetting.ofCluster.contains(setting) else {
+      throw refusal(.badConfig, "\(setting.name) is a setting of a namespace, and the request names none")
+    }
     return .write(.set([SettingChange(setting, to: try number(in: Self.word(value), of: setting))]))
   }
 
@@ -87,7 +90,8 @@ extension JSONWriter {
     let namespace = template.document?["namespace"]?.bytes
     let own = namespace.flatMap(figures.record)?.settings ?? NamespaceSettings()
     let settings = figures.settings.overridden(by: own)
-    let members = ClusterSetting.allCases.map { JSONValue.Member($0.name, $0.text(of: settings[$0]).json) }
+    let known = namespace == nil ? ClusterSetting.ofCluster : ClusterSetting.allCases
+    let members = known.map { JSONValue.Member($0.name, $0.text(of: settings[$0]).json) }
     object(type: "config") {
       $0.field("data", JSONValue.object(members))
       if namespace != nil {
@@ -99,6 +103,9 @@ extension JSONWriter {
   /// Writes the answer to a write whose outcome has replies: a change of settings, a ``NamespaceOperation``, or a write to a
   /// full namespace.
   mutating func write(_ replies: [Reply], for template: JSONReplyContext) {
+    if template.kind.isAboutVersions, let reply = replies.first, write(versions: reply, for: template) {
+      return
+    }
     if case .array(let parts)? = replies.first { return write(namespace: parts) }
     let invalid: RequestRefusal.Code = template.kind == .namespace ? .badNamespace : .badConfig
     guard case .error(let text)? = replies.first else { return writeDone(template.kind) }

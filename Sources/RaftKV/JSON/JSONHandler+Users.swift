@@ -221,8 +221,9 @@ extension ClientOperation {
   fileprivate var isAdministrative: Bool {
     switch self {
     case .backup(.show): false
-    // The only calls of a JSON client are changes of settings and namespaces.
-    case .administer, .snapshot, .users, .backup, .verify, .write(.run), .writeOnce(.run, _): true
+    // The other calls that a JSON client writes are changes of settings and namespaces.
+    case .write(.run(let calls, _)), .writeOnce(.run(let calls, _), _): VersionOperation(calls) == nil
+    case .administer, .snapshot, .users, .backup, .verify: true
     default: false
     }
   }

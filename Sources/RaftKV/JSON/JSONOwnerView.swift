@@ -30,6 +30,7 @@ struct JSONOwnerView {
     case .change(var changes):
       for index in changes.indices { changes[index].namespace = place(changes[index].namespace) }
       return .change(changes)
+    case .run(let calls, let watched): return .run(placing(calls), watched: watched)
     default: return command
     }
   }
@@ -38,16 +39,20 @@ struct JSONOwnerView {
     switch query {
     case .get(let name, let key): return .get(namespace: place(name), key: key)
     case .lookup(let name, let key): return .lookup(namespace: place(name), key: key)
-    case .run(var calls):
-      for index in calls.indices where !calls[index].isReserved {
-        calls[index].namespace = place(calls[index].namespace)
-      }
-      return .run(calls)
     case .page(var page):
       page.namespace = place(page.namespace)
       return .page(page)
+    case .run(let calls): return .run(placing(calls))
     default: return query
     }
+  }
+
+  private func placing(_ calls: [KeyValueCall]) -> [KeyValueCall] {
+    var calls = calls
+    for index in calls.indices where !calls[index].isReserved {
+      calls[index].namespace = place(calls[index].namespace)
+    }
+    return calls
   }
 
   /// Whether ``limiting(_:)`` changes the answer to an operation.

@@ -189,7 +189,7 @@ extension JSONRequestFieldReader {
   }
 
   /// Reads the position to continue a scan from, which is the next key in hexadecimal.
-  private func cursor() throws(RequestRefusal) -> Bytes? {
+  func cursor() throws(RequestRefusal) -> Bytes? {
     guard let field = document["cursor"]?.unlessNull else { return nil }
     guard field.kind == .string, let key = Bytes(hexadecimal: field.text.dropFirst().dropLast()) else {
       throw refusal(.badScan, "a 'cursor' must come from the reply to the previous request")

@@ -92,6 +92,11 @@ struct JSONRequest: Hashable, Sendable {
     case clock
     case config
     case namespace
+    case history
+    case getAt = "get_at"
+    case diff
+    case revert
+    case eraseVersions = "erase_versions"
   }
 
   let operation: ClientOperation
@@ -117,7 +122,7 @@ struct JSONRequest: Hashable, Sendable {
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
           + "transfer, session, snapshot, incr, get_path, put_path, merge, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
-          + "config, namespace, site, clock, verify and repair"
+          + "history, get_at, diff, revert, erase_versions, config, namespace, site, clock, verify and repair"
       )
     }
     let operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
@@ -188,6 +193,11 @@ struct JSONRequestFieldReader: JSONRequestFields {
     case .repair: return .verify(try repairRequest())
     case .config: return try configOperation()
     case .namespace: return .write(try namespaceOperation().command)
+    case .history: return try versionOperation(.list)
+    case .getAt: return try versionOperation(.read)
+    case .diff: return try versionOperation(.compare)
+    case .revert: return try versionOperation(.revert)
+    case .eraseVersions: return try versionOperation(.erase)
     case .member:
       return .administer(try administration())
     case .site:

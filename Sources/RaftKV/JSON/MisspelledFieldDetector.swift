@@ -54,7 +54,7 @@ enum MisspelledFieldDetector {
   static func refusal(of document: JSONDocument, _ kind: JSONRequest.Kind, hasWarning: Bool) -> String? {
     switch kind {
     case .put, .delete, .incr, .batch: guard hasWarning else { return nil }
-    case .putPath, .merge: break
+    case .putPath, .merge, .revert, .eraseVersions: break
     case .config, .session, .lease, .transfer, .member, .site, .user, .backup: break
     default: return nil
     }
@@ -83,6 +83,8 @@ enum MisspelledFieldDetector {
     case .incr: ofKeys + ["by"]
     case .batch: ["namespace"]
     case .config: ["namespace", "name", "force"]
+    case .revert: ["namespace", "if_unchanged_since"]
+    case .eraseVersions: ["namespace"]
     case .session: ["close"]
     case .lease: ["on"]
     case .transfer: ["addr"]
@@ -97,7 +99,7 @@ enum MisspelledFieldDetector {
   private static func mistake(among names: [ArraySlice<UInt8>], for fields: [String]) -> String? {
     let absent = fields.filter { field in !names.contains { $0.elementsEqual(field.utf8) } }
     let spelled = absent.map { (name: $0, letters: letters(ArraySlice($0.utf8))) }
-    for name in names where name.count <= 16 {
+    for name in names where name.count <= 20 {
       let typed = letters(name)
       let synonym = synonyms[String(decoding: typed, as: UTF8.self)]
       guard let meant = spelled.first(where: { $0.name == synonym || isSlip(typed, of: $0.letters) }) else {

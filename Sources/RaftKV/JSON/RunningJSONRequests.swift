@@ -60,7 +60,10 @@ extension ClientOperation {
   /// The lane in which the operation runs by itself.
   var lane: RunningJSONRequests.ExecutionPath {
     switch self {
-    // The only calls that a JSON client writes are changes of settings and namespaces, and it reads figures only for the settings in them.
+    case .write(.run(let calls, _)) where VersionOperation(calls) != nil,
+      .writeOnce(.run(let calls, _), _) where VersionOperation(calls) != nil:
+      .write
+    // The other calls that a JSON client writes are changes of settings and namespaces, and it reads figures only for the settings in them.
     case .write(.run), .writeOnce(.run, _), .administer, .users, .backup, .verify: .administration
     case .read(.figures), .status, .ping, .unwatch, .leases, .logIn, .usage: .aside
     case .write, .writeOnce, .session: .write

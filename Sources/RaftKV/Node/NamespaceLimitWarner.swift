@@ -78,8 +78,9 @@ final class NamespaceLimitWarner: @unchecked Sendable {
     var problems: [Problem] = []
     let limited = figures.namespaces.compactMap { record in record.settings.bytesMax.map { (record, $0) } }
     let fixed = limited.filter { record, _ in !record.mayEvict(inheriting: figures.settings.policy) }
-    let full = fixed.filter { record, limit in record.usage.bytes > limit }
-    let almostFull = fixed.filter { record, limit in (limit - limit / 10...limit).contains(record.usage.bytes)
+    let full = fixed.filter { record, limit in record.usage.bytesWithoutVersions > limit }
+    let almostFull = fixed.filter { record, limit in
+      (limit - limit / 10...limit).contains(record.usage.bytesWithoutVersions)
     }
     if !full.isEmpty {
       let effect = "full, and can't evict. Writes that add data are rejected."

@@ -69,7 +69,7 @@ package enum CommandInterpreter {
 
   /// Keeps the changes of a command, or undoes them if it fails.
   @inline(__always)
-  private static func conclude(
+  static func conclude(
     on keyspace: inout Keyspace, _ command: (inout Keyspace) throws(CommandError) -> Reply
   )
     -> Reply

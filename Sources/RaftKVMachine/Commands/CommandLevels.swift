@@ -15,6 +15,8 @@ extension FeatureLevel {
   static var ofOutageReplies: UInt8 { 11 }
   /// The level from which documents can be edited, and have the dumps of Redis.
   static var ofDocuments: UInt8 { 12 }
+  /// The level from which namespaces can keep versions.
+  static var ofVersions: UInt8 { 12 }
 
   /// The commands that a log may contain below the highest level, by the level that they need. When you raise
   /// ``highest``, add the commands of the level before it.

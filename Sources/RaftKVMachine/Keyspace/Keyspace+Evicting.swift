@@ -85,12 +85,18 @@ extension Keyspace {
     if hasClaims, claims.preserves(victim.namespace) { return nil }
     guard let (found, total) = backend.summary(of: stored), let header = found.header else { return nil }
     guard header.version == victim.version, header.expiry != nil || !needsExpiry else { return nil }
+    var versionBytes = 0
+    if namespaces.keepsVersions {
+      guard recorder.evictedCount < Self.garbageStepsMax else { return nil }
+      versionBytes = VersionRecorder.evict(victim.key, in: victim.namespace, &self)
+    }
     if !header.isExpired(at: time) { counts.evicted &+= 1 }
     erase((found, total), at: stored, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
     backend.store.state?.cache?.forget(stored.memory)
     let indexBytes = rules.countsIndexes && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
     return (
-      stored.count + total + Int(found.singlePageBytes) + max(indexBytes, EvictionBatch.overheadBytes),
+      stored.count + total + Int(found.singlePageBytes) + max(indexBytes, EvictionBatch.overheadBytes)
+        &+ versionBytes,
       found.collection
     )
   }

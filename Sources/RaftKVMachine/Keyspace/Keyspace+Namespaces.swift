@@ -98,6 +98,7 @@ extension Keyspace {
   mutating func flush(_ namespace: Bytes?) {
     let before = counts.keys
     keepPages(in: namespace)
+    if namespaces.keepsVersions { VersionRecorder.recordFlush(of: namespace, &self) }
     if let namespace { empty(namespace) } else { emptyAll() }
     let keys = before - counts.keys
     notableActions.add(
@@ -164,6 +165,9 @@ extension Keyspace {
     }
     counts.clear()
     namespaces.clearAll()
+    if namespaces.keepsVersions {
+      counts.change(bytes: namespaces.records.reduce(0) { $0 &+ $1.usage.versionBytes })
+    }
     note(.cleared, namespace, Bytes())
   }
 

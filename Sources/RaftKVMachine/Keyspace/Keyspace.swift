@@ -47,6 +47,7 @@ package struct Keyspace: Sendable {
   var hasClaims = false
   var activity = NamespaceEventCounters()
   var notableActions = CommandAuditNotes()
+  var recorder = VersionRecorder()
   var replyArrays = ReplyBufferPool()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
   /// that says more, such as `set|expire`.
@@ -334,6 +335,12 @@ extension Keyspace {
       if let id = new.collection { discard(GarbageItem(id: id, namespace: namespace)) }
       return erase(namespace, stored.part(from: stored.count - keyBytes))
     }
+    if namespaces.keepsVersions {
+      record.lend {
+        VersionRecorder.record(
+          $0, whole: whole, of: stored.part(from: stored.count - keyBytes), in: namespace, &self)
+      }
+    }
     let nameBytes = namespace.count + keyBytes
     var (old, oldBytes): (KeyRecordMetadata?, Int) = (nil, -stored.count)
     backend.exchange(record, for: stored) { (old, oldBytes) = (KeyRecordMetadata($0), $1) }
@@ -381,13 +388,15 @@ extension Keyspace {
     KeyLayout.lend(key, in: namespace) { stored in
       var found: (KeyRecordMetadata, Int)?
       backend.seek(stored, upTo: StoredValue.headRange.count) { found = (KeyRecordMetadata($0), $1) }
-      if let found {
-        erase(found, at: stored, keyBytes: key.count, in: namespace, keepsMembers: keepsMembers)
+      guard let found else { return }
+      if namespaces.keepsVersions {
+        VersionRecorder.record(.empty, of: stored.part(from: stored.count - key.count), in: namespace, &self)
       }
+      erase(found, at: stored, keyBytes: key.count, in: namespace, keepsMembers: keepsMembers)
     }
   }
 
-  /// Removes a record that was just looked up.
+  /// Removes a record that was just looked up. The caller has seen to its versions.
   mutating func erase(
     _ found: (KeyRecordMetadata, Int), at stored: BorrowedBytes, keyBytes: Int, in namespace: Bytes,
     keepsMembers: Bool

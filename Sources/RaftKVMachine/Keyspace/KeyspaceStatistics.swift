@@ -46,7 +46,7 @@ struct KeyspaceStatistics: Hashable, Sendable {
     change(namespace, keys: -1, bytes: -stored.count - valueBytes, expiring: expires ? -1 : 0)
   }
 
-  /// Counts a change in the size of a collection's member. The total may have started as an estimate.
+  /// Counts a change in the size of a collection's member, or of versions. The total may have started as an estimate.
   mutating func change(bytes change: Int) { bytes = max(bytes &+ change, 0) }
 
   /// Returns the size of a namespace with some number of keys; nil if it shares its count with other namespaces.
@@ -131,7 +131,9 @@ extension KeyspaceStatistics {
 
   private mutating func count(_ key: Bytes, head: Bytes, valueBytes: Int) {
     let table = StoredTable(of: key)
-    if table == .members { change(bytes: key.count + valueBytes) }
+    if table == .members || table == .versions && VersionLayout.isCounted(key) {
+      change(bytes: key.count + valueBytes)
+    }
     if table == .keyCounts { indexBytes &+= key.count + valueBytes }
     guard table == .values else { return }
     if ExpiryIndex.time(of: head) != nil { indexBytes &+= ExpiryIndex.recordBytes(of: key) }
@@ -211,7 +213,7 @@ extension KeyspaceStatistics {
   /// data for good.
   init?(reading backend: NodeBackend) {
     var (counts, budget) = (KeyspaceStatistics(), Self.startBudget)
-    for table in [StoredTable.values, .keyCounts, .members] {
+    for table in [StoredTable.values, .keyCounts, .members, .versions] {
       backend.scan(from: table.prefix, to: table.end, upTo: StoredValue.headRange.count) { stored, value in
         counts.count(stored, head: value.bytes, valueBytes: value.total)
         budget -= stored.count + value.total + Self.recordCost

@@ -19,7 +19,7 @@ enum StoredSettings {
 
   static func read(from backend: NodeBackend) -> ClusterSettings {
     var settings = ClusterSettings()
-    for setting in ClusterSetting.allCases {
+    for setting in ClusterSetting.ofCluster {
       if let number = backend.get(key(of: setting)).flatMap({ number(in: $0, of: setting) }) {
         settings[setting] = number
       }
@@ -36,7 +36,7 @@ enum StoredSettings {
     {
       return value.count == 8
     }
-    return ClusterSetting.allCases.contains { key == self.key(of: $0) && number(in: value, of: $0) != nil }
+    return ClusterSetting.ofCluster.contains { key == self.key(of: $0) && number(in: value, of: $0) != nil }
   }
 
   private static func number(in value: Bytes, of setting: ClusterSetting) -> Int? {

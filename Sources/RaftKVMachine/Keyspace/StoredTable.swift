@@ -44,6 +44,8 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case namespaceCode = 16
   /// What the deletions of each namespace have left behind. See ``GarbageQueues``.
   case garbageQueues = 17
+  /// The former values of keys. See ``VersionLayout``.
+  case versions = 18
 
   /// The length of the group and the table number in bytes.
   static var prefixBytes: Int { 5 }

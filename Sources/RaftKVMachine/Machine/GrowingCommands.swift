@@ -6,6 +6,7 @@ extension KeyValueCall {
   /// Whether it runs a command that can make the data grow, and that meets a condition.
   fileprivate func mayGrowData(where isCounted: (CommandInfo) -> Bool) -> Bool {
     guard let info else {
+      if let operation = VersionOperation(self) { return operation.action == .revert }
       return PackedCallBatch(self)?.commands.contains { $0.map { $0.mayGrowData && isCounted($0) } ?? false }
         ?? false
     }

@@ -7,7 +7,7 @@ import RaftStateMachine
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
 /// 5 victims, 7 start, 9 reads, 10 query, 11 limit memory, 12 configure, 13 evict from namespaces, 14 namespace victims,
 /// 15 counted, 20 store provision, 21 provision, 22 namespace), and the fields of that kind, with integers little-endian. Kind 6 is a ``PackedCallBatch``,
-/// and kind 8 is ``KeyValueCall/transaction(of:)``.
+/// kind 8 is ``KeyValueCall/transaction(of:)``, and kind 23 is a ``VersionOperation``.
 package enum InternalOperationCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
   case marks(CallListFlags)
@@ -58,7 +58,9 @@ package enum InternalOperationCall: Hashable, Sendable {
 
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
-    guard call.namespace.isEmpty, let kind = call.kind else { return FeatureLevel.lowest }
+    guard let kind = call.kind else { return FeatureLevel.lowest }
+    if kind == VersionOperation.kind { return FeatureLevel.ofVersions }
+    guard call.namespace.isEmpty else { return FeatureLevel.lowest }
     if kind == queryKind, call.arguments.withWord(0, { $0.count > 2 && $0[2] == LoggedReadQuery.rankKind }) {
       return FeatureLevel.ofBackpressure
     }
@@ -68,6 +70,9 @@ package enum InternalOperationCall: Hashable, Sendable {
       if !marks.isDisjoint(with: [.onlyReservedRoom, .beyondMargin]) { return FeatureLevel.ofReservedRoom }
       if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
+    }
+    if kind == 12, case .configure(let changes) = Self(call), changes.includeVersions {
+      return FeatureLevel.ofVersions
     }
     if namespaceKinds.contains(kind) { return FeatureLevel.ofNamespaceSettings }
     if provisionKinds.contains(kind) { return ReplicatedProvisionState.level }
@@ -161,7 +166,8 @@ package enum InternalOperationCall: Hashable, Sendable {
       var changes: [SettingChange] = []
       for _ in 0..<(try reader.readCount(elementBytes: 9)) {
         guard let setting = ClusterSetting(rawValue: try reader.readUInt8()),
-          let number = Int(exactly: try reader.readUInt64()), setting.range.contains(number)
+          let number = Int(exactly: try reader.readUInt64()), setting.range.contains(number),
+          setting != .keepVersions
         else { return nil }
         changes.append(SettingChange(setting, to: number))
       }

@@ -44,7 +44,8 @@ extension UserPermissions {
         try check(equivalent, change.namespace, change.key, access, &meter)
       }
     case .users, .backup: try check(.setUser)
-    case .run, .tick, .by: break
+    case .run(let calls, _): try VersionOperation(calls)?.check(self, &meter)
+    case .tick, .by: break
     }
   }
 
@@ -69,7 +70,8 @@ extension UserPermissions {
     case .namespaces, .namespacePage:
       try check(.namespaces)
       try checkDatabase(nil)
-    case .run, .clock, .changed, .messages, .position, .figures, .users, .backups, .by: break
+    case .run(let calls): try VersionOperation(calls)?.check(self, &meter)
+    case .clock, .changed, .messages, .position, .figures, .users, .backups, .by: break
     }
   }
 

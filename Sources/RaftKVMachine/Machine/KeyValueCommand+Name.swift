@@ -24,6 +24,7 @@ extension KeyValueCommand: NamedCommand {
     }
     for call in calls {
       add(call.info)
+      if VersionOperation(call) != nil { return "a revert, or the erasure of versions" }
       if let bundle = PackedCallBatch(call) { for info in bundle.commands { add(info) } }
     }
     guard !names.isEmpty else { return "a setting or an eviction" }

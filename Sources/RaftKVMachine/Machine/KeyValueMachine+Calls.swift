@@ -26,7 +26,8 @@ extension KeyValueMachine {
     where keyspace.rules.hasFirstSettings && userPermissions == nil
       && InternalOperationCall(calls[0], by: keyspace.rules) != nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
-    case .reserved(.configure(let changes)) where keyspace.rules.isolatesNamespaces:
+    case .reserved(.configure(let changes))
+    where keyspace.rules.isolatesNamespaces && (keyspace.rules.keepsVersions || !changes.includeVersions):
       let capacity = keyspace.rules.reservesRoom ? calls[0].capacity(after: changes) : nil
       return .replies([change(namespaces: changes, within: capacity, with: userPermissions)])
     case .reserved(.query(let read)) where keyspace.rules.sharesGroups:
@@ -238,6 +239,9 @@ extension KeyValueMachine {
     if case .set(let changes) = InternalOperationCall(call, by: keyspace.rules) {
       if let refusal = refusal(of: changes, with: context.userPermissions) { return refusal }
       return change(settings: changes, selecting: call.selectedNamespace(after: changes))
+    }
+    if keyspace.rules.keepsVersions, let operation = VersionOperation(call) {
+      return VersionOperationRunner.run(operation, with: context.userPermissions, on: &keyspace)
     }
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
   }

@@ -10,7 +10,6 @@ extension KeyValueMachine {
   mutating func concludeNotableActions(of command: KeyValueCommand) {
     let notableActions = exchange(&keyspace.notableActions, with: CommandAuditNotes())
     guard let kind = notableActions.kept.first?.kind else { return }
-    let login = if case .by(let login, _) = command { login } else { Login.anonymous }
     var text = notableActions.kept.map(\.text).joined(separator: ", ")
     if notableActions.count > notableActions.kept.count {
       text += ", and \(notableActions.count - notableActions.kept.count) more"
@@ -18,7 +17,8 @@ extension KeyValueMachine {
     if notable.count == Self.notableMax { notable.removeFirst() }
     notable.append(
       AuditEvent(
-        kind, "\(text): user \(login.user.quotedName)", revision: keyspace.revision, time: keyspace.date,
+        kind, "\(text): user \(command.login.user.quotedName)", revision: keyspace.revision,
+        time: keyspace.date,
         keys: notableActions.kept.map(\.keys).max() ?? 0))
   }
 }

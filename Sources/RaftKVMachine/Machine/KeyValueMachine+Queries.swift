@@ -62,7 +62,11 @@ extension KeyValueMachine {
         keyspace.hasGarbage || keyspace.expiries.mayBeStale || keyspace.namespaces.isMeasuring
         || keyspace.claims.isPruning
         || LayoutMigrationCursor.position(in: keyspace) != nil
-      return .clock(now: keyspace.time, nextExpiry: hasWork ? keyspace.time : keyspace.nextExpiry)
+      var next = hasWork ? keyspace.time : keyspace.nextExpiry
+      if keyspace.namespaces.keepsVersions, let due = VersionSweeper.dueTime(in: keyspace) {
+        next = min(next ?? due, due)
+      }
+      return .clock(now: keyspace.time, nextExpiry: next)
     case .lookup(let namespace, let key):
       let value = ValueJSONRenderer.value(of: key, in: namespace, &keyspace)
       return .found(KeyFinding(value: value, time: keyspace.currentTime(before: value?.expiry ?? .max)))
@@ -251,8 +255,12 @@ extension KeyValueMachine {
       // The permissions for its calls are already checked, and paid for.
       return execute(bundle, in: .standalone) { $0.read(other: $1, takesBundle: false) }.reply
     }
-    guard call.info?.isWrite != true else {
+    let operation = VersionOperation(call)
+    guard call.info?.isWrite != true, operation?.isWrite != true else {
       return .error("ERR a command that changes something is proposed, not asked")
+    }
+    if let operation {
+      return VersionOperationRunner.run(operation, with: readContext.userPermissions, on: &keyspace)
     }
     return CommandInterpreter.execute(
       call.arguments, namespace: call.namespace, in: readContext, on: &keyspace)

@@ -72,7 +72,7 @@ extension KeyValueMachine {
     let former = keyspace.namespaces.summary.directory
     let bytesMax = capacity.flatMap { settings.dataBytesMax(own: $0) }
     do throws(CommandError) {
-      try keyspace.namespaces.make(changes, within: bytesMax, in: &keyspace.backend)
+      try keyspace.configure(changes, within: bytesMax)
     } catch {
       return .error(error.text)
     }

@@ -92,6 +92,7 @@ private struct SnapshotPairLoader {
       recordCount += 1
       isKnown = recordCount <= NamespaceTable.countMax && NamespaceRecord(key: key, value: value) != nil
     case .namespaceCode: isKnown = Self.isCode(key, value)
+    case .versions: isKnown = VersionLayout.isReadable(key, value, isValue: StoredValue.isReadable)
     case nil: isKnown = false
     }
     guard isKnown else {

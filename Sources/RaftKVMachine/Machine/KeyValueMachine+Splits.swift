@@ -92,7 +92,7 @@ extension KeyValueMachine {
     let changes = names.flatMap { name in
       NamespaceSettings.supported.map { NamespaceSettingChange($0, of: name, to: nil) }
     }
-    if !changes.isEmpty { try? keyspace.namespaces.make(changes, in: &keyspace.backend) }
+    if !changes.isEmpty { try? keyspace.configure(changes) }
   }
 
   /// Returns the error for a change of a user who is confined to a frozen namespace. The child would lack that change.

@@ -76,7 +76,7 @@ public struct KeyValueMachine: StateMachine {
   /// Applies a command to the store.
   public mutating func apply(_ command: KeyValueCommand, at context: ApplyContext) -> KeyValueOutcome {
     defer { keepCounts() }
-    defer { if keyspace.namespaces.hasChanges { keyspace.namespaces.store(in: &keyspace.backend) } }
+    defer { if keyspace.namespaces.hasChanges { storeNamespaces() } }
     defer { if keyspace.touched.hasDigests { noteUses() } }
     keyspace.revision = context.revision
     keyspace.rules = Rules(context)
@@ -94,7 +94,8 @@ public struct KeyValueMachine: StateMachine {
       entryBytes &+= keyspace.meter.heldBytes
       count(work: keyspace.meter.units, in: command.firstNamespace, isRead: false)
     }
-    if context.time > keyspace.time {
+    let formerTime = keyspace.time
+    if context.time > formerTime {
       let gap = context.time - keyspace.time
       if gap >= OutageProtectedRenewableKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
       if context.time / 1_000 > keyspace.time / 1_000 {
@@ -102,6 +103,9 @@ public struct KeyValueMachine: StateMachine {
       }
       keyspace.time = context.time
       keyspace.storeTime()
+    }
+    if keyspace.namespaces.keepsVersions {
+      VersionRecorder.begin(by: command.login.user, after: formerTime, &keyspace)
     }
     defer { if keyspace.notableActions.count > 0 { concludeNotableActions(of: command) } }
     if keyspace.legacyGarbage.mayExist, keyspace.rules.ownsGarbage { keyspace.adoptLegacyGarbage() }
@@ -111,6 +115,12 @@ public struct KeyValueMachine: StateMachine {
     case .users: return perform(command, by: .anonymous)
     default: return users.isOpen ? perform(command) : perform(command, by: .anonymous)
     }
+  }
+
+  @inline(never)
+  private mutating func storeNamespaces() {
+    if keyspace.namespaces.keepsVersions { VersionSweeper.makeRoom(&keyspace) }
+    keyspace.namespaces.store(in: &keyspace.backend)
   }
 
   @inline(never)
@@ -137,6 +147,7 @@ public struct KeyValueMachine: StateMachine {
       if keyspace.claims.isPruning { prune() }
       keyspace.reclaimGarbage(limit: membersWithTick)
       CollectionLayoutMigrator.advance(&keyspace)
+      if keyspace.namespaces.keepsVersions { VersionSweeper.advance(&keyspace) }
       if !keyspace.rules.ownsGarbage { ExpiryIndexCleanupCursor.advance(&keyspace, steps: membersWithTick) }
       if keyspace.namespaces.isMeasuring {
         // Measuring may move the slots that the changes so far refer to.

@@ -39,3 +39,8 @@ public struct Login: ByteCodable, Hashable {
   /// Attributes a query to this user.
   package func marking(_ query: KeyValueQuery) -> KeyValueQuery { isAnonymous ? query : .by(self, query) }
 }
+
+extension KeyValueCommand {
+  /// The login with which the command runs.
+  var login: Login { if case .by(let login, _) = self { login } else { .anonymous } }
+}

@@ -80,7 +80,7 @@ package struct NamespaceSizeReport: Hashable, Sendable {
     values: TableSizeEstimate, members: TableSizeEstimate, index: TableSizeEstimate
   ) {
     if let record = store.namespaces[name], record.isMeasured, case let usage = record.usage {
-      let parts = [usage.valueBytes, usage.memberBytes, usage.indexBytes].map {
+      let parts = [usage.valueBytes, usage.memberBytes &+ usage.versionBytes, usage.indexBytes].map {
         TableSizeEstimate(bytes: Double($0))
       }
       return (parts[0], parts[1], parts[2])
@@ -108,6 +108,7 @@ package struct NamespaceSizeReport: Hashable, Sendable {
     }
     var members = sample(.members, of: name, in: store, &budget) { _, _ in }
     if !members.isExact { members.bytes *= max(memberCount * scale / max(members.sampled, 1), 1) }
+    members.bytes += Double(store.namespaces[name]?.usage.versionBytes ?? 0)
     return (values, members, index)
   }
 

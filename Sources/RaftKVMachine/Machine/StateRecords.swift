@@ -78,7 +78,7 @@ extension KeyValueMachine {
       (owner.namespace, owner.name) = (namespace, key(ofCollection: id, in: namespace))
       owner.end = StoredCollection.prefix(of: id, in: namespace).afterAllWithPrefix ?? owner.end
     case .keyCounts, .namespaces: owner.namespace = rest
-    case .garbageQueues: owner.namespace = KeyLayout.splitNamespace(record)?.namespace
+    case .garbageQueues, .versions: owner.namespace = KeyLayout.splitNamespace(record)?.namespace
     case .users, .scripts, .libraries, .functions: owner.name = rest
     case .namespaceCode:
       guard let (namespace, shared) = CodeScope.split(record) else { break }

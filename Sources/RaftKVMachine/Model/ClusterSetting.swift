@@ -27,6 +27,11 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
   case databases = 8
   /// The raw value of the ``OutageReplyStyle``. It needs feature level 11.
   case outageReplies = 9
+  /// The number of versions that are kept of each key. Only a namespace can have it, from feature level 12.
+  case keepVersions = 10
+
+  /// The settings that the cluster as a whole can have.
+  package static let ofCluster = allCases.filter { $0 != .keepVersions }
 
   /// The meaning of a setting's number.
   package enum Kind: Sendable {
@@ -46,6 +51,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .redisMode: "redis-mode"
     case .databases: "databases"
     case .outageReplies: "outage-replies"
+    case .keepVersions: "keep-versions"
     }
   }
 
@@ -55,7 +61,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .workMemoryLimit, .replyLimit, .valueLimit, .dataLimit: .bytes
     case .evictionPolicy, .redisMode, .outageReplies: .choice
     case .notices: .letters
-    case .databases: .count
+    case .databases, .keepVersions: .count
     }
   }
 
@@ -70,6 +76,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .evictionPolicy, .redisMode, .outageReplies: 0...choices.count - 1
     case .notices: 0...1 << Self.noticeLetters.count - 1
     case .databases: NumberedDatabases.count...NumberedDatabases.countMax
+    case .keepVersions: 0...1_000
     }
   }
 
@@ -81,7 +88,7 @@ package enum ClusterSetting: UInt8, CaseIterable, Sendable {
     case .replyLimit: 256 << 20
     case .valueLimit: 64 << 20
     case .databases: NumberedDatabases.count
-    case .dataLimit, .evictionPolicy, .notices, .redisMode, .outageReplies: 0
+    case .dataLimit, .evictionPolicy, .notices, .redisMode, .outageReplies, .keepVersions: 0
     }
   }
 

@@ -2,7 +2,8 @@
 package struct ClusterSettings: Hashable, Sendable {
   /// The numbers by raw value; negative for a setting that was never set.
   private var numbers = InlineArrayOfFour(repeating: SIMD2<Int>(repeating: -1))
-  private var databases: Int32 = -1
+  private var databases: Int16 = -1
+  private var keptVersions: Int16 = -1
   private var outageStyle: Int16 = -1
   /// One bit for each setting whose value is that of a namespace.
   private var ownBits: UInt16 = 0
@@ -14,7 +15,8 @@ package struct ClusterSettings: Hashable, Sendable {
     @inline(__always) get { isSet(setting) ? number(of: setting) : setting.standard }
     set {
       switch setting {
-      case .databases: databases = Int32(clamping: newValue)
+      case .databases: databases = Int16(clamping: newValue)
+      case .keepVersions: keptVersions = Int16(clamping: newValue)
       case .outageReplies: outageStyle = Int16(clamping: newValue)
       default: numbers[Int(setting.rawValue) / 2][Int(setting.rawValue) % 2] = newValue
       }
@@ -25,6 +27,7 @@ package struct ClusterSettings: Hashable, Sendable {
   private func number(of setting: ClusterSetting) -> Int {
     switch setting {
     case .databases: Int(databases)
+    case .keepVersions: Int(keptVersions)
     case .outageReplies: Int(outageStyle)
     default: numbers[Int(setting.rawValue) / 2][Int(setting.rawValue) % 2]
     }
@@ -50,12 +53,17 @@ package struct ClusterSettings: Hashable, Sendable {
   /// Returns the settings as they apply to a namespace.
   package func overridden(by own: NamespaceSettings) -> ClusterSettings {
     var settings = self
-    for setting in NamespaceSettings.supported {
-      guard let number = own[setting] else { continue }
-      settings[setting] = number
-      settings.ownBits |= 1 << setting.rawValue
+    for setting in NamespaceSettings.inherited {
+      if let number = own[setting] { settings.setOwn(setting, to: number) }
     }
+    if let number = own[.keepVersions] { settings.setOwn(.keepVersions, to: number) }
     return settings
+  }
+
+  @inline(__always)
+  private mutating func setOwn(_ setting: ClusterSetting, to number: Int) {
+    self[setting] = number
+    ownBits |= 1 << setting.rawValue
   }
 
   /// Takes one value from other settings.

@@ -2,25 +2,36 @@ import RaftCore
 
 /// The settings that a namespace has instead of the cluster's. They need feature level 10.
 package struct NamespaceSettings: Hashable, Sendable {
-  /// The settings that a namespace can have. Its stored record has them in this order.
-  package static let supported: [ClusterSetting] = [.dataLimit, .evictionPolicy, .workLimit, .replyLimit]
+  /// The settings that a namespace has from the cluster, unless it has its own. Its stored record has them in this order.
+  package static let inherited: [ClusterSetting] = [.dataLimit, .evictionPolicy, .workLimit, .replyLimit]
+  /// The settings that a namespace can have.
+  package static let supported = inherited + [.keepVersions]
   /// The most namespaces with settings, and the longest name of one. A new value for either needs a new feature level.
   package static var countMax: Int { 1_024 }
   package static var nameBytesMax: Int { 1_024 }
 
   /// Negative for a setting that follows the cluster.
   private var numbers = InlineArrayOfFour(repeating: -1)
+  private var versions = -1
 
   /// Creates settings that all follow the cluster.
   package init() {}
 
   /// The namespace's own value; nil if it has none.
   package subscript(setting: ClusterSetting) -> Int? {
-    get { Self.supported.firstIndex(of: setting).flatMap { numbers[$0] < 0 ? nil : numbers[$0] } }
-    set { if let position = Self.supported.firstIndex(of: setting) { numbers[position] = newValue ?? -1 } }
+    get {
+      guard setting != .keepVersions else { return versions < 0 ? nil : versions }
+      return Self.inherited.firstIndex(of: setting).flatMap { numbers[$0] < 0 ? nil : numbers[$0] }
+    }
+    set {
+      if setting == .keepVersions { versions = newValue ?? -1 }
+      if let position = Self.inherited.firstIndex(of: setting) { numbers[position] = newValue ?? -1 }
+    }
   }
 
-  package var isEmpty: Bool { numbers == InlineArrayOfFour(repeating: -1) }
+  package var isEmpty: Bool { numbers == InlineArrayOfFour(repeating: -1) && versions < 0 }
+  /// The number of versions that it keeps of each key; nil for none.
+  package var keptVersions: Int? { versions > 0 ? versions : nil }
   /// The limit on its data; nil if only the cluster's applies.
   package var bytesMax: Int? { numbers[0] > 0 ? numbers[0] : nil }
   package var policy: EvictionPolicy? { EvictionPolicy(rawValue: numbers[1]) }
@@ -58,6 +69,11 @@ package struct NamespaceSettingChange: ByteCodable, Hashable {
     NamespaceSettings.supported.contains(setting) && namespace.count <= NamespaceSettings.nameBytesMax
       && number.map(setting.range.contains) ?? true
   }
+}
+
+extension [NamespaceSettingChange] {
+  /// Whether only a log of feature level 12 may contain them.
+  var includeVersions: Bool { contains { $0.setting == .keepVersions } }
 }
 
 extension CommandError {

@@ -214,6 +214,8 @@ struct Rules: Hashable, Sendable {
   var exchangesDocuments: Bool { logLevel >= 12 }
   /// Whether the scripts of a namespace's owners count toward its size, and have to fit into its room.
   var countsScripts: Bool { level >= 12 }
+  /// Whether a namespace can keep versions, and a call can be a ``VersionOperation``. Before, both were unknown commands.
+  var keepsVersions: Bool { level >= 12 }
   /// Whether the ``NamespaceClaims`` keep the users that a split has taken away.
   var remembersMovedUsers: Bool { level >= 12 }
   /// Whether limits have their ``ReservedRoom``, and a raise beyond the capacity is refused. Reads follow the log in this, as in

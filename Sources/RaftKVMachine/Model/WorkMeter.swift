@@ -197,6 +197,15 @@ package struct WorkMeter: Hashable, Sendable {
     units += max(count, 0)
   }
 
+  /// Counts work and memory that can't be refused any more. If they use up the budget, the next charge fails.
+  mutating func spend(_ count: Int, holding bytes: Int) {
+    units += min(count, max(budget - units, 0))
+    guard limits.memoryBytes != nil else { return }
+    memoryBytesLeft -= min(bytes, memoryBytesLeft)
+    bytesUntilDraw &-= bytes
+    if bytes >= Self.drawBytes { try? makeRoom(for: 0, valueBytes: bytes) }
+  }
+
   /// Gives back the units that were charged since the count was `start`, as far as they exceed a cap.
   ///
   /// It gives back no more than two changes cost. Otherwise, members that were chosen to collide could split and merge forty

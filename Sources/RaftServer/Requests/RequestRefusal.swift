@@ -56,6 +56,8 @@ package struct RequestRefusal: Error, Hashable, Sendable {
     case badConsistency = "bad_consistency"
     /// The key range or the cursor is invalid.
     case badScan = "bad_scan"
+    /// The moment is neither a revision nor a time.
+    case badMoment = "bad_moment"
     /// The watch has no target, or its id is already in use.
     case badWatch = "bad_watch"
     /// The connection has reached its limit of watches.

@@ -18,6 +18,11 @@ package enum RFC3339DateText {
     return time.text(decimals: decimals)
   }
 
+  /// Returns the milliseconds since 1970 of a timestamp with a zone; nil if it is invalid, or earlier.
+  package static func milliseconds(_ text: String) -> UInt64? {
+    seconds(text).flatMap { UInt64(exactly: (($0 + Double(origin)) * 1_000).rounded()) }
+  }
+
   /// Parses a timestamp with a zone; nil if it is invalid.
   package static func seconds(_ text: String) -> Double? {
     let start = String(text.prefix(19).map { $0 == " " || $0 == "t" ? "T" : $0 })

@@ -27,7 +27,7 @@ INFO_FIELDS = "|".join(
 )
 INFO_PARTS = r"\b(usec|usec_per_call|avg_ttl)=[\d.]+"
 # Revisions, sessions and times. `more` says whether two writes have the same revision.
-JSON_FIELDS = {"version", "index", "from", "oldest", "session", "ttl", "age", "more"}
+JSON_FIELDS = {"version", "index", "from", "oldest", "session", "ttl", "age", "more", "revision", "time"}
 # Waits, and rates over the last seconds.
 JSON_FIELDS |= {"longest_wait_us", "wait_us_per_second", "work_us_per_second"}
 # The replies that describe the nodes. Only the names of their fields count.
@@ -81,7 +81,8 @@ def masked_json(value: Any) -> Any:
     if isinstance(value, list):
         return [masked_json(item) for item in value]
     if isinstance(value, str):
-        return re.sub(r"(127\.0\.0\.1:|the version of the key is )[1-9]\d*", r"\1", value)
+        value = re.sub(r"\d{4}-\d\d-\d\dT[\d:.]+Z", "time", value)
+        return re.sub(r"(127\.0\.0\.1:|the version of the key is |revision )[1-9]\d*", r"\1", value)
     if not isinstance(value, dict):
         return value
     if value.get("type") in JSON_TOPOLOGY and "error" not in value:

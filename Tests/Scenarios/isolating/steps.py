@@ -81,6 +81,11 @@ FIELDS = {
     "session": "| close",
     "login": "user password",
     "config": "| namespace name value",
+    "history": "key | namespace",
+    "get_at": "key at | namespace",
+    "diff": "key from | namespace",
+    "revert": "key to | namespace",
+    "erase_versions": "key | namespace",
     "add_peer": "payload",
     "ping": "",
     "peers": "",
@@ -100,6 +105,7 @@ VALUES: dict[str, list[Any]] = {
     "prefix": ["", "str"],
     "ttl": [10**6],
     "id": ["w"],
+    **dict.fromkeys(["at", "from", "to"], ["<own start>"] * 3 + ["2000-01-01T00:00:00Z", "2100-01-01T00:00:00Z"]),
     **dict.fromkeys(["session", "close"], ["<own session>", "<other session>"]),
     **dict.fromkeys(["addr", "payload"], ["<node address>"]),
     **dict.fromkeys(["by", "limit", "if_value"], [1, 7]),
@@ -202,6 +208,9 @@ class Steps(ComparedCommands):
         needed, _, optional = FIELDS.get(kind, "| action addr namespace name user on").partition("|")
         names = needed.split() + [name for name in optional.split() if self.random.random() < 0.4]
         request = {name: self.word(name) if name == "value" else self.random.choice(VALUES[name]) for name in names}
+        if kind in ("diff", "revert") and self.random.random() < 0.5:
+            del request["key"]
+            request["prefix"] = "str"
         if "session" in request:
             self.writes += 1
             request["seq"] = self.writes

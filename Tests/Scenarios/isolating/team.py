@@ -70,6 +70,7 @@ class Team:
         self.session = self.json.insist({"type": "session"})["session"]
         # Without a neighbor, its ID, address and session are those of nobody.
         self.meanings: dict[str, Any] = {
+            "<own start>": self.json.insist({"type": "scan", "limit": 1, "namespace": account.namespace})["index"],
             "<own user>": account.user,
             "<own password>": account.password,
             "<own namespace>": account.namespace,

@@ -26,6 +26,7 @@ class Round:
     nodes: tuple[int, int]
     role: str = "owner"
     grants: Sequence[str] = ("+@all", "allkeys", "allchannels")
+    versions: int = 0
 
 
 @dataclass(frozen=True)
@@ -59,6 +60,10 @@ class World:
             stdout=subprocess.DEVNULL,
             check=True,
         )
+        if plan.versions:
+            with leader.json() as json:
+                setting = {"name": "keep-versions", "value": plan.versions, "namespace": account.namespace}
+                json.insist({"type": "config", "auth": list(ADMIN), **setting})
         with leader.redis() as client:
             client.insist("AUTH", *ADMIN)
             client.insist("ACL", "SETUSER", account.user, *plan.grants)

@@ -87,7 +87,7 @@ struct KeyspaceNotice {
     "": ["set"], "setnx": ["set"], "getset": ["set"], "mset": ["set"], "msetnx": ["set"], "bitop": ["set"],
     "set|expire": ["set", "expire"], "setex": ["set", "expire"], "psetex": ["set", "expire"],
     "incr": ["incrby"], "decr": ["incrby"], "decrby": ["incrby"], "bitfield": ["setbit"],
-    "pfmerge": ["pfadd"],
+    "pfmerge": ["pfadd"], "revert": ["set"],
     "pexpire": ["expire"], "expireat": ["expire"], "pexpireat": ["expire"],
     "rename": ["rename_to"], "renamenx": ["rename_to"], "move": ["move_to"], "copy": ["copy_to"],
     "hmset": ["hset"], "hsetnx": ["hset"], "sort": ["sortstore"],

@@ -19,7 +19,7 @@ struct ScriptRoom {
   init(of namespace: Bytes, usedBytes: Int, in store: borrowing Keyspace) {
     if let record = store.namespaces[namespace], let limit = record.settings.bytesMax {
       cachedBytes = max(min(limit / 4, NamespaceRecord.margin(of: limit)), Self.bytesMin)
-      bytes = max(limit &- (record.usage.bytes &- record.usage.scriptBytes), cachedBytes)
+      bytes = max(limit &- (record.usage.bytesWithoutVersions &- record.usage.scriptBytes), cachedBytes)
       refusal = .full(namespace: namespace)
     }
     // On a full node, new scripts can only replace others.

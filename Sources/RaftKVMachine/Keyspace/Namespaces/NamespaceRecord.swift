@@ -15,12 +15,18 @@ package struct NamespaceUsage: Hashable, Sendable {
   /// The bytes of its own functions and scripts. Their ``CodeScope`` stores these numbers, so the record doesn't.
   package internal(set) var functionBytes = 0
   package internal(set) var scriptBytes = 0
+  /// The bytes of the versions of its keys. They count from the start, wherever the record's cursor is.
+  package internal(set) var versionBytes = 0
 
   /// The size that the namespace's `maxmemory` limits.
-  package var bytes: Int { valueBytes &+ indexBytes &+ memberBytes &+ codeBytes }
+  package var bytes: Int { bytesWithoutVersions &+ versionBytes }
+  /// The part that can make the namespace full. Versions give way to it.
+  package var bytesWithoutVersions: Int { valueBytes &+ indexBytes &+ memberBytes &+ codeBytes }
   package var codeBytes: Int { functionBytes &+ scriptBytes }
   /// The part that outlasts a flush of all keys.
-  var ofCode: Self { Self(functionBytes: functionBytes, scriptBytes: scriptBytes) }
+  var afterFlush: Self {
+    Self(functionBytes: functionBytes, scriptBytes: scriptBytes, versionBytes: versionBytes)
+  }
 
   /// Returns the share of one key, given the size of its record and a summary of that; nothing if there is no record.
   static func of(_ stored: some ByteString, _ summary: KeyRecordMetadata?, recordBytes: Int) -> Self {
@@ -43,7 +49,7 @@ package struct NamespaceUsage: Hashable, Sendable {
       valueBytes: one.valueBytes &+ other.valueBytes, indexBytes: one.indexBytes &+ other.indexBytes,
       memberBytes: one.memberBytes &+ other.memberBytes, expiring: one.expiring &+ other.expiring,
       functionBytes: one.functionBytes &+ other.functionBytes,
-      scriptBytes: one.scriptBytes &+ other.scriptBytes)
+      scriptBytes: one.scriptBytes &+ other.scriptBytes, versionBytes: one.versionBytes &+ other.versionBytes)
   }
 
   static func - (one: Self, other: Self) -> Self {
@@ -51,15 +57,15 @@ package struct NamespaceUsage: Hashable, Sendable {
       valueBytes: one.valueBytes &- other.valueBytes, indexBytes: one.indexBytes &- other.indexBytes,
       memberBytes: one.memberBytes &- other.memberBytes, expiring: one.expiring &- other.expiring,
       functionBytes: one.functionBytes &- other.functionBytes,
-      scriptBytes: one.scriptBytes &- other.scriptBytes)
+      scriptBytes: one.scriptBytes &- other.scriptBytes, versionBytes: one.versionBytes &- other.versionBytes)
   }
 }
 
 /// The replicated settings and size of a namespace. It needs feature level 10.
 ///
 /// A key in ``StoredTable/namespaces`` is the unmodified namespace. The value has nine numbers (8 bytes each, little-endian):
-/// the ``NamespaceSettings/supported`` settings, with -1 for none, the fields of the ``NamespaceUsage``, and the ``lastVictim``. The ``cursor``
-/// follows if there is one.
+/// the ``NamespaceSettings/inherited`` settings, with -1 for none, four fields of the ``NamespaceUsage``, and the ``lastVictim``. If it has
+/// `keep-versions`, a byte 1 follows, with that setting and the size of the versions. The ``cursor`` comes last, and starts with a byte 0.
 package struct NamespaceRecord: Hashable, Sendable {
   package let name: Bytes
   package internal(set) var settings = NamespaceSettings()
@@ -75,6 +81,7 @@ package struct NamespaceRecord: Hashable, Sendable {
   var isOwned = false
 
   private static var fixedBytes: Int { 72 }
+  private static var versionFieldBytes: Int { 17 }
 
   /// Creates a record whose measuring hasn't begun.
   init(_ name: Bytes) { (self.name, cursor) = (name, KeyLayout.range(of: name).lower) }
@@ -84,7 +91,7 @@ package struct NamespaceRecord: Hashable, Sendable {
     guard value.count >= Self.fixedBytes else { return nil }
     name = Bytes(key.dropFirst(StoredTable.prefixBytes))
     let numbers = (0..<8).map { Int(truncatingIfNeeded: value.littleEndian(at: 8 * $0) as UInt64) }
-    for (setting, number) in zip(NamespaceSettings.supported, numbers) where number != -1 {
+    for (setting, number) in zip(NamespaceSettings.inherited, numbers) where number != -1 {
       guard NamespaceSettingChange(setting, of: name, to: number).isValid else { return nil }
       settings[setting] = number
     }
@@ -92,19 +99,35 @@ package struct NamespaceRecord: Hashable, Sendable {
     usage = NamespaceUsage(
       valueBytes: numbers[4], indexBytes: numbers[5], memberBytes: numbers[6], expiring: numbers[7])
     lastVictim = value.littleEndian(at: 64)
-    cursor = value.count > Self.fixedBytes ? Bytes(value[Self.fixedBytes...]) : nil
+    var end = Self.fixedBytes
+    if value.count >= end + Self.versionFieldBytes, value[end] == 1 {
+      let kept = Int(truncatingIfNeeded: value.littleEndian(at: end + 1) as UInt64)
+      usage.versionBytes = Int(truncatingIfNeeded: value.littleEndian(at: end + 9) as UInt64)
+      guard ClusterSetting.keepVersions.range.contains(kept),
+        (-1 << 56...1 << 56).contains(usage.versionBytes)
+      else {
+        return nil
+      }
+      (settings[.keepVersions], end) = (kept, end + Self.versionFieldBytes)
+    }
+    cursor = value.count > end ? Bytes(value[end...]) : nil
   }
 
   var key: Bytes { StoredTable.namespaces.prefix + name }
 
   var value: Bytes {
-    Bytes(upTo: Self.fixedBytes + (cursor?.count ?? 0)) {
-      for setting in NamespaceSettings.supported { $0.append(littleEndian: settings[setting] ?? -1) }
+    Bytes(upTo: Self.fixedBytes + Self.versionFieldBytes + (cursor?.count ?? 0)) {
+      for setting in NamespaceSettings.inherited { $0.append(littleEndian: settings[setting] ?? -1) }
       $0.append(littleEndian: usage.valueBytes)
       $0.append(littleEndian: usage.indexBytes)
       $0.append(littleEndian: usage.memberBytes)
       $0.append(littleEndian: usage.expiring)
       $0.append(littleEndian: lastVictim)
+      if let kept = settings[.keepVersions] {
+        $0.append(1)
+        $0.append(littleEndian: kept)
+        $0.append(littleEndian: usage.versionBytes)
+      }
       if let cursor { $0.append(cursor) }
     }
   }
@@ -112,7 +135,10 @@ package struct NamespaceRecord: Hashable, Sendable {
   package var isMeasured: Bool { cursor == nil }
 
   /// The bytes beyond its own limit; 0 if there are none.
-  var excessBytes: Int { settings.bytesMax.map { max(usage.bytes &- $0, 0) } ?? 0 }
+  var excessBytes: Int { settings.bytesMax.map { max(usage.bytesWithoutVersions &- $0, 0) } ?? 0 }
+
+  /// Whether versions have to go because of its limit.
+  var hasExcessVersions: Bool { usage.versionBytes > 0 && usage.bytes > settings.bytesMax ?? .max }
 
   /// The part of its own limit that is free. It is 0 during measuring, when the rest of the data would count twice.
   var unusedBytes: Int { isMeasured ? settings.bytesMax.map { max($0 &- usage.bytes, 0) } ?? 0 : 0 }
@@ -123,11 +149,12 @@ package struct NamespaceRecord: Hashable, Sendable {
   /// The bytes beyond its own limit and the margin. It is negative if there is room. Scripts have a bound of their own, because a
   /// full namespace must be able to store one that deletes.
   var bytesBeyondMargin: Int {
-    settings.bytesMax.map { usage.bytes &- usage.scriptBytes &- $0 &- Self.margin(of: $0) } ?? .min
+    settings.bytesMax.map { usage.bytesWithoutVersions &- usage.scriptBytes &- $0 &- Self.margin(of: $0) }
+      ?? .min
   }
 
   /// The bytes to evict. That is a hundredth more than the excess, so that not every write needs an eviction.
-  var bytesToEvict: Int { settings.bytesMax.map { usage.bytes &- ($0 - $0 / 100) } ?? 0 }
+  var bytesToEvict: Int { settings.bytesMax.map { usage.bytesWithoutVersions &- ($0 - $0 / 100) } ?? 0 }
 
   /// Returns whether evictions can make room, given the policy of the cluster.
   package func mayEvict(inheriting policy: EvictionPolicy) -> Bool {

@@ -30,6 +30,7 @@ struct NamespaceTable: Sendable {
   private(set) var hasSettings = false
   private(set) var hasChanges = false
   private(set) var hasOwners = false
+  private(set) var keepsVersions = false
   /// Whether this replica has seen keys in several namespaces, and the first of those. No result depends on them.
   private var hasSeenSeveral = false
   private var firstSeen: Bytes?
@@ -88,6 +89,16 @@ struct NamespaceTable: Sendable {
     records[slot].excessBytes > 0 && !records[slot].mayEvict(inheriting: cluster.policy)
   }
 
+  /// Returns the number of versions that a slot keeps of each key; nil for none.
+  func keptVersions(at slot: Int) -> Int? { records[slot].settings.keptVersions }
+
+  var versionedSlots: [Int] { records.indices.filter { keptVersions(at: $0) != nil } }
+
+  /// The slots that the command has changed, and whose versions exceed their limit.
+  var slotsWithExcessVersions: [Int] {
+    journal.compactMap { records[$0.slot].hasExcessVersions ? $0.slot : nil }.sorted().withoutRepeats
+  }
+
   private mutating func slot(ofStored stored: BorrowedBytes) -> Int? {
     let rest = stored.part(from: StoredTable.prefixBytes)
     if let (start, slot) = latest, start.lend({ rest.part(upTo: $0.count).equals($0) }) { return slot }
@@ -130,6 +141,10 @@ struct NamespaceTable: Sendable {
     room.unusedBytes &+= records[slot].unusedBytes &- unused
   }
 
+  mutating func count(versionBytes change: Int, at slot: Int) {
+    if change != 0 { set(records[slot].usage + NamespaceUsage(versionBytes: change), at: slot) }
+  }
+
   /// Changes the ``NamespaceRecord/lastVictim``. Evictions are never undone.
   mutating func set(lastVictim id: UInt64, at slot: Int) {
     set(records[slot].usage, at: slot)
@@ -140,7 +155,7 @@ struct NamespaceTable: Sendable {
   mutating func clearValues(of namespace: Bytes) {
     guard let slot = slot(of: namespace) else { return }
     let usage = records[slot].usage
-    set(NamespaceUsage(memberBytes: usage.memberBytes) + usage.ofCode, at: slot)
+    set(NamespaceUsage(memberBytes: usage.memberBytes) + usage.afterFlush, at: slot)
   }
 
   /// Notes the new size of a namespace's functions.
@@ -162,7 +177,7 @@ struct NamespaceTable: Sendable {
   /// Notes that all values and members are gone.
   mutating func clearAll() {
     for slot in records.indices {
-      let rest = records[slot].usage.ofCode
+      let rest = records[slot].usage.afterFlush
       if records[slot].usage != rest { set(rest, at: slot) }
     }
   }
@@ -259,6 +274,9 @@ struct NamespaceTable: Sendable {
       let slot = changed.add(change.namespace, in: backend)
       changed.records[slot].settings[change.setting] = change.number
     }
+    for slot in changed.records.indices where changed.keptVersions(at: slot) == nil {
+      changed.records[slot].usage.versionBytes = 0
+    }
     guard changed.records.count(where: { !$0.settings.isEmpty }) <= NamespaceSettings.countMax else {
       throw Self.tooMany
     }
@@ -344,6 +362,7 @@ struct NamespaceTable: Sendable {
     summarize(NamespaceSettingsCache.SettingsByNamespace(records))
     (isEmpty, hasSettings, latest) = (records.isEmpty, summary.directory.count > 0, nil)
     isMeasuring = records.contains { !$0.isMeasured }
+    keepsVersions = records.contains { $0.settings.keptVersions != nil }
     codeBytes = records.reduce(0) { $0 &+ $1.usage.codeBytes }
     room = ReservedRoom(records)
   }

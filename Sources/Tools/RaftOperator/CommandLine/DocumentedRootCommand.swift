@@ -17,7 +17,8 @@ extension DocumentedRootCommand {
       PutCommand.self,
       DeleteCommand.self, ScanCommand.self, WatchCommand.self, LockCommand.self, RegisterCommand.self,
       UserCommand.self, SnapshotCommand.self, BackupCommand.self,
-      HistoryCommand.self, importCommand, ExportCommand.self,
+      HistoryCommand.self, DiffCommand.self, RevertCommand.self, EraseVersionsCommand.self, importCommand,
+      ExportCommand.self,
       ConfigCommand.self, NamespacesCommand.self, ClockCommand.self, VerifyCommand.self,
       OfflineDataCheckCommand.self,
       RecoverCommand.self,
@@ -30,7 +31,7 @@ extension DocumentedRootCommand {
   /// The part of a node's help that follows its options.
   package static var overview: String {
     let commands = operatorCommands.map { command in
-      "  \(command._commandName.padded(to: 12)) \(command.configuration.abstract)"
+      "  \(command._commandName.padded(to: 14)) \(command.configuration.abstract)"
     }
     let examples = ManualPage.examples.map { title, lines in
       "  \(title)\n" + lines.map { "    \($0)" }.joined(separator: "\n")

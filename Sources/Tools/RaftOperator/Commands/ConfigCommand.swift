@@ -70,6 +70,9 @@ struct ConfigCommand: ParsableCommand {
       let (setting, text) = (change.setting, change.setting.text(of: change.number))
       let current = scope.namespace == nil ? nil : try scope.read(from: node)
       try MaxmemoryChangePreview.confirm([(setting, text)], of: scope.name, at: node, with: confirmation)
+      if setting == .keepVersions {
+        try scope.confirm(keeping: change.number, after: current, with: confirmation)
+      }
       let reply =
         scope.namespace == nil
         ? try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
@@ -100,8 +103,14 @@ struct ConfigCommand: ParsableCommand {
 
     func perform() throws {
       let settings = try scope.settingsToReset(name)
-      let own = try scope.read(from: node)["own"]?.elements ?? []
-      let changes = settings.map { ($0, String?.none) }
+      let current = try scope.read(from: node)
+      let own = current["own"]?.elements ?? []
+      // A cluster below feature level 12 rejects any change of that setting.
+      let hasVersions = own.contains { $0.string == ClusterSetting.keepVersions.name }
+      let changes = settings.filter { $0 != .keepVersions || hasVersions }.map { ($0, String?.none) }
+      if settings.contains(.keepVersions) {
+        try scope.confirm(keeping: 0, after: current, with: confirmation)
+      }
       try MaxmemoryChangePreview.confirm(changes, of: scope.name, at: node, with: confirmation)
       let reply = try scope.write(changes, to: node)
       let subject =

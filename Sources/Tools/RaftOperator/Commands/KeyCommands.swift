@@ -19,13 +19,21 @@ struct GetCommand: OperatorCommand {
     false
   @Option(help: "Print only these parts of the value, one on each line, such as pool.size or '$.hosts[*]'.")
   var path: String?
+  @Option(
+    help: MomentArgument.help("Print a former value, from the key's versions"), transform: MomentArgument.init
+  )
+  var at: MomentArgument?
   @Argument(help: "The key.") var key: String
 
   func validate() throws {
     guard !raw || !node.json else { throw UsageError("--raw and --json are two forms of output; use one") }
+    guard at == nil || path == nil || !node.json else {
+      throw UsageError("with --at, --json prints the whole version; leave out --path or --json")
+    }
   }
 
   func perform() throws {
+    if let at { return try printFormerValue(at: at) }
     if let path { return try printValues(at: path) }
     var request = NodeRequest("get", [("key", key), ("namespace", namespace)])
     if showVersion { request.add("version", true) }
@@ -59,6 +67,10 @@ struct GetCommand: OperatorCommand {
       throw NodeError.unreadable(node.ip)
     }
     let version = showVersion ? Bytes("\(data["version"]?.digits ?? "0")\t".utf8) : []
+    try printSelection(values, after: version, of: reply)
+  }
+
+  private func printSelection(_ values: [JSONSlice], after version: Bytes, of reply: NodeReply) throws {
     let lines = values.map { version + ((raw ? $0.bytes : nil) ?? $0.copiedText) }
     let text = Bytes(lines.joined(separator: [UInt8(ascii: "\n")]))
     if raw {
@@ -67,6 +79,25 @@ struct GetCommand: OperatorCommand {
       node.show(reply, String(decoding: text, as: UTF8.self))
     }
     if values.isEmpty { throw ExitCode(ExitStatus.negative.rawValue) }
+  }
+
+  private func printFormerValue(at moment: MomentArgument) throws {
+    var request = NodeRequest("get_at", [("key", key), ("namespace", namespace)])
+    request.add("at", try moment.json(of: "--at", at: node))
+    let reply = try node.ask(request)
+    guard let version = ReportedVersion(reply["data"]) else { throw NodeError.unreadable(node.ip) }
+    let start = showVersion ? "\(version.isAbsent ? 0 : version.revision)\t" : ""
+    if let path {
+      return try printSelection(try version.values(at: path), after: Bytes(start.utf8), of: reply)
+    }
+    let isNull = version.isAbsent || version.fields["value"]?.kind == .null
+    if raw {
+      try printBare(Bytes(start.utf8) + (isNull ? [] : version.bytes ?? []))
+    } else {
+      let text = version.fields["value"].map { Bytes($0.text) } ?? (version.value ?? .null).text
+      node.show(reply, start + String(decoding: text, as: UTF8.self))
+    }
+    if isNull { throw ExitCode(ExitStatus.negative.rawValue) }
   }
 
   /// Adds a newline only on a terminal, so that a stored file comes back unchanged.

@@ -31,7 +31,7 @@ package struct NamespaceOption: ParsableArguments {
   /// The words that follow a setting in messages.
   var suffix: String { name.map { " of namespace \(Bytes($0.utf8).legibleWord)" } ?? "" }
   var settings: [ClusterSetting] {
-    namespace == nil ? ClusterSetting.allCases : NamespaceSettings.supported
+    namespace == nil ? ClusterSetting.ofCluster : NamespaceSettings.supported
   }
 
   func setting(named name: String) throws(ValidationError) -> ClusterSetting {
@@ -41,6 +41,9 @@ package struct NamespaceOption: ParsableArguments {
         "there is no setting '\(name)'; the settings are \(settings.map(\.name).joined(separator: ", "))")
     }
     guard settings.contains(setting) else {
+      guard namespace != nil else {
+        throw ValidationError("\(setting.name) is a setting of a namespace; add --namespace NAME")
+      }
       throw ValidationError(
         "\(setting.name) is a setting of the whole cluster; a namespace can have its own \(TextFormatting.list(Self.ownNames))"
       )
@@ -61,6 +64,16 @@ package struct NamespaceOption: ParsableArguments {
   /// Returns the settings as they apply here.
   func read(from node: NodeConnectionOptions) throws -> NodeReply {
     try node.ask(NodeRequest("config", [("namespace", name)]))
+  }
+
+  /// Asks at a terminal before the namespace keeps fewer versions than in its current settings.
+  func confirm(keeping count: Int, after current: NodeReply?, with confirmation: ConfirmationPrompt) throws {
+    let text = current?.fields["data"]?[ClusterSetting.keepVersions.name]?.string
+    guard confirmation.isNeeded, let former = text.flatMap({ Int($0) }), count < former else { return }
+    let lost =
+      count == 0
+      ? "all versions of the keys" : "all but the last \(TextFormatting.count(count, "version")) of each key"
+    try confirmation.ask("This removes \(lost)\(suffix).")
   }
 
   /// Changes settings of the namespace.

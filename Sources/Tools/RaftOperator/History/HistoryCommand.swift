@@ -10,9 +10,10 @@ import RaftText
 
 struct HistoryCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
-    commandName: "history", abstract: "List the changes in the log archive.",
+    commandName: "history", abstract: "List the versions of a key, or the changes in the log archive.",
     discussion: """
-      Without a destination, it first waits until the cluster has archived its latest changes. With one, it works without the \
+      For a key in a namespace with the setting keep-versions, it lists the versions with their values. Otherwise, it reads \
+      the log archive. Without a destination, it first waits until the cluster has archived its latest changes. With one, it works without the \
       cluster. It replays the log, so --since makes it faster. If the list may lack changes, as when a segment of the log is \
       missing, the command says why, and exits with status 1.
       """)
@@ -30,6 +31,7 @@ struct HistoryCommand: OperatorCommand {
   var limit = 0
   @Flag(help: "Also list the writes that changed nothing, such as DEL of an absent key.") var allWrites =
     false
+  @Flag(help: "Read the log archive, even if the key has versions.") var archive = false
   @OptionGroup var node: NodeConnectionOptions
 
   /// Whether the first argument is the place. A directory without `file://` gets the error for a place.
@@ -44,6 +46,7 @@ struct HistoryCommand: OperatorCommand {
     guard first?.milliseconds ?? 0 <= last?.milliseconds ?? .max else {
       throw UsageError("--since is later than --until")
     }
+    if try listVersions(from: first, to: last) { return }
     if let user = node.login.user, hasPlace, authors.by == nil {
       StandardError.write(
         "raftnode: --user is a login; to see only that user's changes, use --by \(user.shellWord)")
@@ -74,6 +77,32 @@ struct HistoryCommand: OperatorCommand {
     }
     for text in omissions { StandardError.write("raftnode: \(text)") }
     guard hasNoGap, omissions.isEmpty else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+  }
+
+  /// Prints the versions of the key. Returns false if the request is one for the log archive.
+  private func listVersions(from first: TimeArgument?, to last: TimeArgument?) throws -> Bool {
+    guard let key = place, !hasPlace, !archive, !allWrites, keys.match == nil,
+      let all = try ReportedVersion.all(
+        of: key, in: keys.only.map { String(decoding: $0, as: UTF8.self) } ?? "default", at: node)
+    else { return false }
+    let skew = first == nil && last == nil ? nil : ClusterTimeOffset(of: node)
+    let start = first.flatMap { skew?.convert($0, of: "--since") } ?? 0
+    let end = last.flatMap { skew?.convert($0, of: "--until") } ?? .max
+    let includes = authors.includes
+    let wanted = all.filter { version in
+      let time = version.time.flatMap(RFC3339DateText.milliseconds) ?? 0
+      return time >= start && time <= end && includes(version.user.map { Bytes($0.utf8) }, [version.command])
+    }
+    let shown = Array(wanted.prefix(limit > 0 ? limit : .max))
+    if node.json {
+      for version in shown { print(String(decoding: version.fields.text, as: UTF8.self)) }
+    } else if !shown.isEmpty {
+      print(ReportedVersion.table(of: shown))
+    }
+    if shown.isEmpty {
+      StandardError.write("raftnode: no such version is kept; --archive reads the log archive")
+    }
+    return true
   }
 
   /// Prints the changes. After a gap, it continues from the next backup. Returns whether there was no gap.

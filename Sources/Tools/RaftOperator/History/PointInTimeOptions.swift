@@ -64,13 +64,18 @@ package struct ChangeAuthorFilter: ParsableArguments {
   package init() {}
 
   var filter: (LoggedChange) -> Bool {
+    { [includes] in includes($0.author, [$0.command, $0.script, $0.caller]) }
+  }
+
+  /// Returns the test for the user of a change, and the names of its commands.
+  var includes: (Bytes?, [String?]) -> Bool {
     let user = by.map { Bytes($0.utf8) }
     var names = command.map { ArgumentParsing.list($0.lowercased()) }
     // Libraries choose between the two by themselves.
     if names?.contains("eval") == true { names?.append("evalsha") }
-    return { change in
-      guard user == nil || user == change.author else { return false }
-      return names?.contains { $0 == change.command || $0 == change.script || $0 == change.caller } ?? true
+    return { author, commands in
+      guard user == nil || user == author else { return false }
+      return names?.contains { commands.contains($0) } ?? true
     }
   }
 }

@@ -1,0 +1,225 @@
+import RaftCore
+import RaftStore
+
+import struct RaftSystem.ByteArrayBuilder
+
+/// The versions of one key in a namespace that keeps them.
+///
+/// A flush, an expiry and the first value of a key don't touch its ``VersionList``. They are ``implied(in:)`` by other records, until
+/// ``catchUp(keepsValue:_:)`` stores them.
+struct KeyTimeline {
+  /// A version that isn't stored yet. Without an author, it only says what is known.
+  struct Implied {
+    let entry: VersionList.Entry
+    let author: VersionAuthor?
+
+    init(_ state: VersionList.State, at moment: VersionMoment, by author: VersionAuthor? = nil) {
+      (entry, self.author) = (VersionList.Entry(moment: moment, state: state), author)
+    }
+  }
+
+  /// The time for which the versions of a deleted key are kept, in milliseconds. A new value needs a new feature level.
+  static var deletedLifetime: UInt64 { 30 * 86_400_000 }
+
+  let namespace: Bytes
+  let key: Bytes
+  private(set) var list = VersionList()
+  /// The start of the key's own record, even if it has expired, and the size of that record.
+  private(set) var current: KeyRecordMetadata?
+  private var currentBytes = 0
+  private let listKey: Bytes
+  /// The size of the stored list with its key; 0 if there is none.
+  private var listBytes = 0
+  /// The bytes that the changes so far have added, less those that they have removed.
+  private var growth = 0
+  /// The records that they have added or removed, and the bytes that they have copied.
+  private(set) var work = (records: 0, bytes: 0)
+
+  init(_ key: Bytes, in namespace: Bytes, _ backend: inout NodeBackend) {
+    let listKey = VersionLayout.key(.lists, of: namespace, key)
+    (self.namespace, self.key, self.listKey) = (namespace, key, listKey)
+    var (stored, found): (VersionList?, (KeyRecordMetadata, Int)?)
+    listKey.lend { backend.seek($0) { value, _ in stored = VersionList(value) } }
+    KeyLayout.lend(key, in: namespace) {
+      backend.seek($0, upTo: StoredValue.headRange.count) { found = (KeyRecordMetadata($0), $1) }
+    }
+    if let stored { (list, listBytes) = (stored, listKey.count + stored.bytes.count) }
+    if let found { (current, currentBytes) = found }
+  }
+
+  func recordKey(at revision: UInt64) -> Bytes {
+    VersionLayout.key(.records, of: namespace, number: revision, key)
+  }
+
+  // MARK: - Implied versions
+
+  /// Returns what has happened after the last stored entry.
+  func implied(in store: borrowing Keyspace) -> [Implied] {
+    var (found, last) = ([Implied](), list.last)
+    if last == nil {
+      let horizon = NamespaceVersionState(of: namespace, in: store).horizon
+      guard let header = current?.header, !header.isExpired(at: horizon.time) else {
+        return [Implied(.absent, at: horizon)]
+      }
+      let moment = VersionMoment(revision: min(header.version, horizon.revision), time: horizon.time)
+      found = [Implied(VersionList.State(rawValue: header.kind.rawValue), at: moment, by: .unknown)]
+      last = found[0].entry
+    }
+    guard let last, last.state != .absent else { return found }
+    guard let header = current?.header else { return flush(after: last, in: store) }
+    guard let expiry = header.expiry, expiry <= store.time else { return found }
+    if let revision = ExpiryRevisions.revision(passing: expiry, in: store.backend) {
+      return found + [Implied(.absent, at: VersionMoment(revision: revision, time: expiry), by: .expiry)]
+    }
+    let now = store.versionMoment
+    return found + [
+      Self.doubt(from: expiry, after: last, until: now), Implied(.absent, at: now, by: .expiry),
+    ]
+  }
+
+  private func flush(after last: VersionList.Entry, in store: borrowing Keyspace) -> [Implied] {
+    let stored = store.backend.get(VersionLayout.key(.flushes, of: namespace, number: list.flushes))
+    guard let mark = stored.flatMap({ FlushMark($0) }) else {
+      let now = store.versionMoment
+      return [
+        Self.doubt(from: last.moment.time, after: last, until: now), Implied(.absent, at: now, by: .unknown),
+      ]
+    }
+    let deletion = Implied(.absent, at: mark.moment, by: mark.author)
+    guard mark.hadExpiredKeys,
+      let start = store.backend.part(0..<1_024, of: recordKey(at: last.moment.revision))?.bytes,
+      let author = VersionAuthor(start),
+      let expiry = StoredValue.Header(Bytes(start[author.bytes...]))?.expiry,
+      expiry <= mark.moment.time, last.moment.revision < mark.moment.revision
+    else { return [deletion] }
+    return [Self.doubt(from: expiry, after: last, until: mark.moment), deletion]
+  }
+
+  /// Returns the entry for a key that has vanished at an unknown revision.
+  private static func doubt(from time: UInt64, after last: VersionList.Entry, until end: VersionMoment)
+    -> Implied
+  {
+    Implied(.unknown, at: VersionMoment(revision: min(last.moment.revision &+ 1, end.revision), time: time))
+  }
+
+  /// The size of the key's value as a record without pages.
+  func valueBytes(in backend: borrowing NodeBackend) -> Int {
+    guard current?.header?.isPaged == true, let record = backend.get(storedKey) else { return currentBytes }
+    return currentBytes + (PagedValueHead(record: record)?.count ?? 0)
+  }
+
+  /// Returns the key's value as a record without pages.
+  func valueRecord(in backend: borrowing NodeBackend) -> Bytes {
+    Self.unpaged(backend.get(storedKey) ?? [], in: namespace, backend)
+  }
+
+  static func unpaged(_ record: Bytes, in namespace: Bytes, _ backend: borrowing NodeBackend) -> Bytes {
+    guard let paged = PagedValueHead(record: record) else { return record }
+    return paged.value(in: namespace, backend).encoded
+  }
+
+  private var storedKey: Bytes { KeyLayout.storedKey(namespace: namespace, key: key) }
+
+  // MARK: - Changing
+
+  /// Stores the implied versions.
+  ///
+  /// - Parameter keepsValue: Whether to copy a value that has no version yet. If not, the key's past is unknown.
+  mutating func catchUp(keepsValue: Bool = true, _ store: inout Keyspace) {
+    for version in implied(in: store) {
+      guard let author = version.author else {
+        list.append(version.entry)
+        continue
+      }
+      guard keepsValue || !version.entry.state.hasValue else { continue }
+      let record = version.entry.state.hasValue ? valueRecord(in: store.backend) : []
+      add(version.entry.state, at: version.entry.moment, by: author, record, &store)
+    }
+  }
+
+  /// Adds a version. It replaces one of the same revision, which no read could name.
+  mutating func add(
+    _ state: VersionList.State, at moment: VersionMoment, by author: VersionAuthor, _ value: some ByteString,
+    _ store: inout Keyspace
+  ) {
+    let follows = list.last.map { $0.state.kind != nil } ?? false
+    while var last = list.last, last.moment.revision >= moment.revision {
+      remove(list.count - 1..<list.count, &store.backend)
+      // An expiry has its own time, which a read can name.
+      guard last.state.kind == nil, last.moment.revision == moment.revision, last.moment.time < moment.time
+      else {
+        continue
+      }
+      last.recordBytes = 0
+      list.append(last)
+      break
+    }
+    let stored = recordKey(at: moment.revision)
+    let record = InlineBytes(upTo: author.bytes + value.count) {
+      author.write(to: &$0)
+      $0.append(string: value)
+    }
+    store.backend.put(record, for: stored, isAbsent: false)
+    let size = stored.count + record.count
+    list.append(VersionList.Entry(moment: moment, state: state, recordBytes: size))
+    (growth, work) = (growth &+ size, (work.records + 1, work.bytes + size))
+    // An ordinary overwrite needs no look at the namespace's state.
+    guard !follows || state == .absent else { return }
+    var flushes: UInt64 = 0
+    NamespaceVersionState.update(of: namespace, in: &store) {
+      flushes = $0.flushes
+      $0.oldestRevision = min($0.oldestRevision, moment.revision)
+      if state == .absent { $0.sweepTime = min($0.sweepTime, moment.time &+ Self.deletedLifetime) }
+    }
+    list.flushes = flushes
+  }
+
+  /// Removes the oldest versions beyond a number, but not more than `limit`. Returns how many those were.
+  @discardableResult
+  mutating func trim(to kept: Int, limit: Int = .max, _ backend: inout NodeBackend) -> Int {
+    guard list.count > kept else { return 0 }
+    let count = max(min(list.versionCount - kept, limit), 0)
+    var (end, left) = (0, count)
+    while left > 0 {
+      if list[end].recordBytes > 0 { left -= 1 }
+      end += 1
+    }
+    remove(0..<end, &backend)
+    return count
+  }
+
+  private mutating func remove(_ range: Range<Int>, _ backend: inout NodeBackend) {
+    for entry in list[range] where entry.recordBytes > 0 {
+      backend.delete(recordKey(at: entry.moment.revision))
+      growth &-= entry.recordBytes
+      work.records += 1
+      if backend.undoLog.isOpen { work.bytes &+= entry.recordBytes }
+    }
+    list.remove(range)
+  }
+
+  /// Removes all versions. The namespace then knows nothing before the key's last change.
+  mutating func forget(through moment: VersionMoment, _ store: inout Keyspace) {
+    remove(list.indices, &store.backend)
+    let exists = current?.header?.isExpired(at: store.time) == false
+    NamespaceVersionState.update(of: namespace, in: &store) {
+      $0.forget(through: moment)
+      if exists { $0.hasGaps = true }
+    }
+  }
+
+  /// Notes that the key itself is about to go without a trace.
+  mutating func noteEviction() { current = nil }
+
+  /// Stores the list, and counts the changes. Returns the growth of the data.
+  @discardableResult
+  mutating func save(at slot: Int, _ store: inout Keyspace) -> Int {
+    guard work.records > 0 else { return 0 }
+    let size = list.contains { $0.recordBytes > 0 } ? listKey.count + list.bytes.count : 0
+    if size > 0 { store.backend.put(list.bytes, for: listKey) } else { store.backend.delete(listKey) }
+    let change = growth &+ size &- listBytes
+    store.count(versionBytes: change, at: slot)
+    (growth, listBytes, work.bytes) = (0, size, work.bytes + size)
+    return change
+  }
+}
