@@ -83,7 +83,8 @@ struct JSONPathTests {
     arguments: [
       (3.0, "3.0"), (-0.0, "-0.0"), (0.1 + 0.2, "0.30000000000000004"), (1e15, "1000000000000000.0"),
       (1e16, "1e16"),
-      (0.00001, "0.00001"), (-1.5e-7, "-1.5e-7"), (1e23, "1e23"), (5e-324, "5e-324"), (123.456, "123.456"),
+      (0.00001, "0.00001"), (-1.5e-7, "-1.5e-7"), (1e23, "1e23"), (Double.leastNonzeroMagnitude, "5e-324"),
+      (123.456, "123.456"),
     ])
   func doubles(number: Double, text: String) { #expect(JSONNumber(number).text == Bytes(text.utf8)) }
 

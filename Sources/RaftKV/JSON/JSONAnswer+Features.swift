@@ -60,7 +60,7 @@ extension JSONWriter {
     case .notADocument: (code, message) = ("not_a_document", "the value is neither JSON nor text")
     case .tooDeep:
       (code, message) = (
-        RequestRefusal.Code.tooDeep.rawValue, "a document has at most \(JSONText.depthMax) levels"
+        "document_too_deep", "a document has at most \(JSONText.depthMax) levels"
       )
     case .tooMuchWork:
       code = "too_large"

@@ -49,7 +49,8 @@ extension JSONWriter {
     case .error(let text):
       let (error, reply) = (CommandError(text), Reply.error(text))
       if error.refusalOfSplit != nil || error.isAboutPermission { return write([reply], for: template) }
-      let code = reply.signal == .wrongType ? "not_a_document" : reply.isOverBudget ? "too_large" : "too_deep"
+      let code =
+        reply.signal == .wrongType ? "not_a_document" : reply.isOverBudget ? "too_large" : "document_too_deep"
       return writeError(type: template.typeText, code: code, message: error.message, mayBeExecuted: false)
     default:
       return writeError(

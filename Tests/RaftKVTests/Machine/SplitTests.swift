@@ -42,7 +42,7 @@ extension MachineLog {
 }
 
 extension Reply {
-  fileprivate func isError(naming words: String...) -> Bool {
+  func isError(naming words: String...) -> Bool {
     if case .error(let text) = self { words.allSatisfy { text.firstRange(of: $0) != nil } } else { false }
   }
 }
