@@ -78,7 +78,7 @@ case $name in
     build raftnode
     Scripts/python.sh Benchmarks/bench-sites.py $raftnode "$@"
     ;;
-  failover | split | snapshots)
+  failover | split | snapshots | documents)
     Scripts/prerequisites.sh python3
     build raftnode
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
@@ -89,7 +89,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces or collections" >&2
+    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents or collections" >&2
     exit 64
     ;;
 esac

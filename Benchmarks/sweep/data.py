@@ -74,6 +74,11 @@ def sketches(size: int) -> Iterator[Command]:
     yield from adding(["BF.MADD", "filter"], size, member)
 
 
+def documents(size: int) -> Iterator[Command]:
+    """A document whose size is in its array `long`."""
+    yield ["JSON.SET", "doc", "$", f'{{"n":1,"b":true,"s":"","a":[1],"o":{{"x":1}},"long":{list(range(size))}}}']
+
+
 @dataclass(frozen=True)
 class DataSet:
     commands: Callable[[int], Iterator[Command]]
@@ -92,4 +97,5 @@ DATA_SETS = {
     "places": DataSet(places, "places"),
     "streams": DataSet(streams, "stream"),
     "sketches": DataSet(sketches, "count"),
+    "documents": DataSet(documents, "doc"),
 }
