@@ -28,6 +28,7 @@ enum BenchTables {
     print(
       "| accounts | kept in | start, s | memory at the start / at most, MiB | stop, s | µs per transfer: 1 caller / 64 / 64 among all "
         + "| longest write, ms: idle / snapshot / check / view |\n|---|---|---|---|---|---|---|")
+    fflush(nil)
     var (misses, dictionary) = ([String](), Figures?.none)
     for accounts in sizes {
       for kind in Kind.allCases where kind == .database || accounts <= inMemoryMax {
