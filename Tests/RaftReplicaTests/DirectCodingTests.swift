@@ -169,9 +169,10 @@ struct DirectCodingTests {
 
   @Test("any calls of the encoder lead to the bytes of the tree")
   func encoding() throws {
+    var spare: CodableByteEncoder?
     for seed in 0..<600 as Range<UInt64> {
       var writer = ByteWriter()
-      try CodableByteEncoder.write(Writer(seed: seed), into: &writer)
+      try CodableByteEncoder.write(Writer(seed: seed), into: &writer, reusing: &spare)
       #expect(try writer.bytes == CodableValueTree(encoding: Writer(seed: seed)).bytes, "seed \(seed)")
     }
   }
@@ -221,6 +222,34 @@ struct DirectCodingTests {
       let tree = try CodableValueTree(encoding: command)
       #expect(CodableMachine<Shelf>.Command(command).encoded() == tree.bytes)
       expectEqualDecoding(of: changed(tree).bytes, as: AnyTypedCommand<Shelf>.self, seed: seed)
+    }
+  }
+
+  private struct Denied: Error, Codable { var code = 3 }
+
+  private struct Ask<Reply: Codable & Sendable>: TypedCommand {
+    static var name: String { "ask" }
+    var reply: Reply
+    var isDenied = false
+
+    func apply(to state: inout Shelf, at context: ApplyContext) throws(Denied) -> Reply {
+      guard !isDenied else { throw Denied() }
+      return reply
+    }
+  }
+
+  @Test("a reply or a refusal has the bytes of its tree")
+  func replies() throws {
+    let commands: [any TypedCommand<Shelf>] = [
+      Put(count: 3, records: [], color: .red, data: Data()), Ask(reply: -5), Ask(reply: 5, isDenied: true),
+      Ask(reply: "text"), Ask(reply: Int?.none), Ask(reply: Int?.some(2)), Ask(reply: Data([1, 2])),
+      Ask(reply: Set(0..<20)), Ask(reply: [UInt8]()), Ask(reply: Record(a: 1, run: [2], b: .dot)),
+    ]
+    for command in commands {
+      var shelf = Shelf()
+      let reply = command.reply(applyingTo: &shelf, at: ApplyContext(revision: 1, time: 0))
+      let tree = try CodableValueTree(encoding: CodableOutcomeWrapper(reply))
+      #expect(CodableMachine<Shelf>.Outcome(reply).encoded() == tree.bytes, "\(command)")
     }
   }
 }

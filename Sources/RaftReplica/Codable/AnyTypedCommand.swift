@@ -1,3 +1,5 @@
+import RaftCore
+
 /// Any command of a ``TypedStateMachine``. You meet it in a replica's changes, and in simulations.
 ///
 /// It is stored like the case of an enum: as one field, which has the command's ``TypedCommand/name``.
@@ -80,12 +82,25 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
   }
 }
 
+extension AnyTypedReply: SelfWritingOutcome {
+  func write(into writer: inout ByteWriter) throws {
+    CodableValueTree.write(.fields, 1, into: &writer)
+    CodableValueTree.write(stored.name, into: &writer)
+    CodableValueTree.write(.fields, 1, into: &writer)
+    CodableValueTree.write(stored.isRefusal ? "failure" : "success", into: &writer)
+    try stored.writeValue(into: &writer)
+  }
+}
+
 @usableFromInline
 protocol StoredCommandResult: Encodable, Sendable, CustomStringConvertible {
   /// The name of the command.
   var name: String { get }
   /// Whether the command has thrown.
   var isRefusal: Bool { get }
+
+  /// Appends the reply or the refusal.
+  func writeValue(into writer: inout ByteWriter) throws
 }
 
 @usableFromInline
@@ -100,6 +115,13 @@ struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodab
 
   @usableFromInline func encode(to encoder: any Encoder) throws {
     try CodableOutcomeWrapper(result).encode(to: encoder)
+  }
+
+  @usableFromInline func writeValue(into writer: inout ByteWriter) throws {
+    switch result {
+    case .success(let reply): try CodableOutcomeWrapper.write(reply, into: &writer)
+    case .failure(let refusal): try CodableByteEncoder.write(refusal, into: &writer)
+    }
   }
 
   @usableFromInline var name: String { Command.name }

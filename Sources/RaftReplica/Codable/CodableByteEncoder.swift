@@ -7,6 +7,8 @@ final class CodableByteEncoder: Encoder {
   /// A field or an element.
   fileprivate struct Part {
     var name = ""
+    /// The first 8 bytes of the name, as a number that sorts like them.
+    var rank: UInt64 = 0
     /// The bytes of a field's value. For an element, they are those of the elements before it that aren't parts.
     var bytes: Range<Int>
     /// The container that may still write to it.
@@ -36,11 +38,29 @@ final class CodableByteEncoder: Encoder {
   ///
   /// - Throws: Whatever the value's `encode(to:)` throws.
   static func write<Value: Encodable>(_ value: Value, into writer: inout ByteWriter) throws {
+    var spare: CodableByteEncoder?
+    try write(value, into: &writer, reusing: &spare)
+  }
+
+  /// Does the same for one of many values, which share the buffers of an encoder unless somebody keeps it.
+  static func write<Value: Encodable>(
+    _ value: Value, into writer: inout ByteWriter, reusing spare: inout CodableByteEncoder?
+  ) throws {
     guard !isPlain(Value.self) else { return writePlain(value, into: &writer) }
-    let encoder = CodableByteEncoder(at: .root)
+    if isKnownUniquelyReferenced(&spare) { spare?.reset() } else { spare = CodableByteEncoder(at: .root) }
+    guard let encoder = spare else { return }
     encoder.rootType = Value.self
     try encoder.take(value)
     encoder.write(into: &writer)
+  }
+
+  private func reset() {
+    (enteredName, elementCount, isRun) = (nil, nil, false)
+    if single.count > 0 { single.bytes.removeAll(keepingCapacity: true) }
+    if elements.count > 0 { elements.bytes.removeAll(keepingCapacity: true) }
+    if !openElements.isEmpty { openElements = [] }
+    fields.removeAll(keepingCapacity: true)
+    values.bytes.removeAll(keepingCapacity: true)
   }
 
   /// Returns the encoder if it was made for a whole value of the type, so that nobody else will use it.
@@ -161,7 +181,7 @@ final class CodableByteEncoder: Encoder {
   }
 
   private func sortFields() {
-    guard fields.count > 1 else { return }
+    guard fields.count > 1, !sortFewFields() else { return }
     // By bytes, because the order of strings follows the Unicode version of the toolchain. The sort is stable, so of
     // two fields with one name, the later one stays.
     fields.sort { one, other in
@@ -176,17 +196,44 @@ final class CodableByteEncoder: Encoder {
     if last + 1 < fields.count { fields.removeLast(fields.count - last - 1) }
   }
 
+  /// Sorts the fields of a usual struct by their ranks. Returns false unless those have decided, and no two names can be equal.
+  private func sortFewFields() -> Bool {
+    guard fields.count <= 16 else { return false }
+    return fields.withUnsafeMutableBufferPointer { fields in
+      for next in fields.indices {
+        // Outside of ASCII, equal strings can have different bytes.
+        guard fields[next].rank & 0x8080_8080_8080_8080 == 0 else { return false }
+        var place = next
+        while place > 0, fields[place - 1].rank >= fields[place].rank {
+          guard fields[place - 1].rank != fields[place].rank else { return false }
+          fields.swapAt(place - 1, place)
+          place -= 1
+        }
+      }
+      return true
+    }
+  }
+
   @inline(__always)
   fileprivate func addField(
     _ name: String, open: CodableByteEncoder? = nil, _ write: (inout ByteWriter) -> Void
   ) {
-    if fields.isEmpty {
+    if fields.capacity == 0 {
       fields.reserveCapacity(4)
       values.bytes.reserveCapacity(56)
     }
     let start = values.count
     write(&values)
-    fields.append(Part(name: name, bytes: start..<values.count, open: open))
+    fields.append(Part(name: name, rank: Self.rank(of: name), bytes: start..<values.count, open: open))
+  }
+
+  private static func rank(of name: String) -> UInt64 {
+    var name = name
+    return name.withUTF8 { bytes in
+      var rank: UInt64 = 0
+      for place in 0..<min(bytes.count, 8) { rank |= UInt64(bytes[place]) &<< UInt64(56 &- 8 &* place) }
+      return rank
+    }
   }
 }
 

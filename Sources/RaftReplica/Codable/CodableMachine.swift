@@ -66,8 +66,11 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     public var description: String { String(describing: value) }
 
     public func encode(into writer: inout ByteWriter) {
-      if State.Outcome.self != Void.self {
-        CodableValueCodec.write(CodableOutcomeWrapper(value), into: &writer)
+      guard State.Outcome.self != Void.self else { return }
+      let start = writer.count
+      do { try CodableOutcomeWrapper.write(value, into: &writer) } catch {
+        writer.bytes.removeSubrange(start...)
+        writer.writeRaw(CodableValueTree.unreadable)
       }
     }
 

@@ -1,3 +1,5 @@
+import RaftCore
+
 /// An outcome, or a part of one: `Void`, a `Codable` type, or a `Result` of those.
 struct CodableOutcomeWrapper<Value>: Codable {
   let value: Value
@@ -16,6 +18,20 @@ struct CodableOutcomeWrapper<Value>: Codable {
     try (value as? any ResultCodable)?.store(to: encoder)
   }
 
+  /// Appends the bytes of a wrapped value. Each replica does that for a command with a key or a session, so it spares
+  /// the encoders of the wrappers.
+  static func write(_ value: Value, into writer: inout ByteWriter) throws {
+    if Value.self == Void.self { return CodableValueTree.write(.fields, 0, into: &writer) }
+    if Value.self == Int.self {
+      return try CodableByteEncoder.write(_identityCast(value, to: Int.self), into: &writer)
+    }
+    if let type = Value.self as? any SelfWritingOutcome.Type { return try type.write(value, into: &writer) }
+    guard let encodable = value as? any Encodable else {
+      return try CodableByteEncoder.write(Self(value), into: &writer)
+    }
+    try CodableByteEncoder.write(encodable, into: &writer)
+  }
+
   init(from decoder: any Decoder) throws {
     var decoded: Any = ()
     if let type = Value.self as? any Decodable.Type {
@@ -28,6 +44,17 @@ struct CodableOutcomeWrapper<Value>: Codable {
         .init(codingPath: decoder.codingPath, debugDescription: "\(Value.self) is not Codable"))
     }
     self.value = value
+  }
+}
+
+/// An outcome that appends the bytes of its `encode(to:)` without an encoder.
+protocol SelfWritingOutcome {
+  func write(into writer: inout ByteWriter) throws
+}
+
+extension SelfWritingOutcome {
+  fileprivate static func write(_ value: some Any, into writer: inout ByteWriter) throws {
+    try _identityCast(value, to: Self.self).write(into: &writer)
   }
 }
 

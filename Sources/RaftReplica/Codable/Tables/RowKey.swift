@@ -17,7 +17,7 @@ struct RowKey: Equatable, Sendable {
 
   init(_ bytes: ArraySlice<UInt8>) {
     var builder = Builder()
-    for byte in bytes { builder.append(byte) }
+    bytes.withUnsafeBufferPointer { for byte in $0 { builder.append(byte) } }
     self = builder.key
   }
 
@@ -34,7 +34,10 @@ struct RowKey: Equatable, Sendable {
   }
 
   func write(into writer: inout ByteWriter) {
-    for position in 0..<byteCount { writer.write(self[position]) }
+    withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) {
+      writer.bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: $0[..<min(byteCount, 16)]))
+    }
+    if let rest { writer.writeRaw(rest) }
   }
 
   subscript(position: Int) -> UInt8 {
@@ -57,6 +60,7 @@ struct RowKey: Equatable, Sendable {
     private var partial = RowKey()
     private var count = 0
 
+    @inline(__always)
     mutating func append(_ byte: UInt8) {
       defer { count += 1 }
       switch count {

@@ -76,9 +76,10 @@ struct RowTree: Sendable {
 
     /// Returns whether the key is new. `isLast` says whether this is the last node of its level.
     func put(_ entry: RowEntry, isLast: Bool) -> Bool {
-      let position = position(of: entry.key)
+      let last = entries.count - 1
+      let position = isLast && last >= 0 && entries[last].key < entry.key ? last : position(of: entry.key)
       guard isLeaf else {
-        let (child, isLast) = (Self.owned(&entries[position].value), isLast && position == entries.count - 1)
+        let (child, isLast) = (Self.owned(&entries[position].value), isLast && position == last)
         guard child.put(entry, isLast: isLast) else { return false }
         split(position, isAppending: isLast && child.isLeaf && child.entries.last?.key == entry.key)
         return true

@@ -15,12 +15,13 @@ enum TableSnapshot {
     writer.write(name)
     writer.write(table.type.keys.format)
     var (scan, chunk, encode) = (RowScan(table), ByteWriter(), table.type.encode)
+    var spare: CodableByteEncoder?
     while let (key, row) = try scan.next() {
       chunk.write(UInt32(key.byteCount))
       key.write(into: &chunk)
       let start = chunk.count
       chunk.write(UInt32(0))
-      try encode(row, &chunk)
+      try encode(row, &chunk, &spare)
       chunk.overwrite(UInt32(chunk.count - start - 4), at: start)
       guard chunk.count >= chunkBytes else { continue }
       writer.write(chunk.bytes)

@@ -11,7 +11,7 @@ final class TableType: Sendable {
   let row: any (Decodable & Sendable).Type
   /// The size of a row in memory, without the strings and collections that it refers to.
   let rowStride: Int
-  let encode: @Sendable (TableObject, inout ByteWriter) throws -> Void
+  let encode: @Sendable (TableObject, inout ByteWriter, _ spare: inout CodableByteEncoder?) throws -> Void
   /// Decodes a row that an earlier version of its type may have written.
   let decode: @Sendable (inout ByteReader, inout SharedDecodingState?) throws(MalformedBytes) -> TableObject
   /// Encodes a key of a type that has a fault. Such a table keeps its rows in no useful order, so that the initial state can be
@@ -26,8 +26,9 @@ final class TableType: Sendable {
       return RowKey(writer.bytes + [1])
     }
     (keys, row, rowStride) = (KeyLayout(of: Key.self), Row.self, MemoryLayout<Row>.stride)
-    encode = { box, writer in
-      try CodableByteEncoder.write(unsafeDowncast(box, to: RowBox<Row>.self).row, into: &writer)
+    encode = { box, writer, spare in
+      try CodableByteEncoder.write(
+        unsafeDowncast(box, to: RowBox<Row>.self).row, into: &writer, reusing: &spare)
     }
     decode = { reader, attempt throws(MalformedBytes) in
       let row = try CodableValueCodec.read(Row.self, from: &reader, in: &attempt)
@@ -61,8 +62,8 @@ final class TableType: Sendable {
   }
 
   func encoded(_ row: TableObject) throws -> Bytes {
-    var writer = ByteWriter(capacity: 64)
-    try encode(row, &writer)
+    var (writer, spare) = (ByteWriter(capacity: 64), CodableByteEncoder?.none)
+    try encode(row, &writer, &spare)
     return writer.bytes
   }
 
