@@ -159,6 +159,7 @@ redis-compare: release ## Compare with Redis 7.4, also through a Cluster client,
 apps: release ## Run Redis libraries and whole programs (needs micromamba) against three nodes, and kill a node halfway; ONLY=NAME runs one
 	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq php=php-cli php-predis php-redis
 	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
+	@$(if $(ONLY),true,Scripts/install-python.sh python && Scripts/python.sh Scripts/redis-py-json.py .build/release/raftnode)
 
 life: bundle ## Check that a node's writes, files and memory follow its clients' work, with 1 GiB (needs root); ARGUMENTS: --short, --only SCENE
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2

@@ -39,7 +39,7 @@ ABSENT = {
     ),
 }
 # The sections and fields that only a node has.
-ADDED = "Raft|raft_.*|server_name"
+ADDED = "Raft|raft_.*|server_name|module"
 # A node's `os` lacks the kernel's version, and its `run_id` is its shorter id. Replication ids are random.
 TEXTS = {"os", "run_id", "master_replid"}
 # The fields that depend on earlier requests, except those that this comparison causes.
