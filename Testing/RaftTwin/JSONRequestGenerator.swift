@@ -4,7 +4,7 @@ import RaftCore
 package enum JSONRequestGenerator {
   private static let types = [
     "put", "get", "get", "delete", "incr", "batch", "scan", "namespaces", "session", "get_path", "put_path",
-    "merge",
+    "merge", "history", "get_at", "diff", "revert", "erase_versions",
   ]
   private static let keys = [
     "a", "b", "c", "counter", "text", "hash", "set", "zset", "list", "stream", "bloom", "", "\\u0000", "é",
@@ -41,6 +41,9 @@ package enum JSONRequestGenerator {
     if type != "scan" { members.append("\"key\":\"\(random.element(of: keys) ?? "")\"") }
     if type.hasSuffix("_path") {
       members.append("\"path\":\"\(random.one(of: "$", "a", "$..*", "a[1].b", "$["))\"")
+    }
+    if let name = ["get_at": "at", "diff": "from", "revert": "to"][type] {
+      members.append("\"\(name)\":\(random.one(of: "\(random.below(100))", #""2100-01-01T00:00:00Z""#))")
     }
     if ["put", "put_path", "merge"].contains(type) { members.append("\"value\":\(value(&random))") }
     for _ in 0..<random.below(3) {

@@ -126,7 +126,11 @@ struct LogEntryGenerator {
       CommandExamples.commands("set \(["a", "k", "z"][$0 % 3])\($0) v px \(1_000 * $0 + 500)")
     }
     let counted = Self.namespaces.prefix(2).map { NamespaceSettingChange(.dataLimit, of: $0, to: 1 << 40) }
-    return [.run(keys.map { call($0, in: namespace) }), .configure(counted)]
+    // With a copy of the generator, this draw doesn't change the other entries of a seed.
+    var copy = random
+    let kept = level == FeatureLevel.highest ? copy.one(of: nil, 2, 20) : nil
+    let versions = kept.map { [NamespaceSettingChange(.keepVersions, of: Self.namespaces[0], to: $0)] } ?? []
+    return [.run(keys.map { call($0, in: namespace) }), .configure(counted + versions)]
   }
 
   /// Returns an entry about the limits of namespaces.
@@ -153,9 +157,18 @@ struct LogEntryGenerator {
     default:
       guard case .replies(let replies) = machine.read(.run([InternalOperationCall.namespaceVictims.call])),
         case .bulk(let word) = replies.first
-      else { return .tick }
+      else { return revert(in: namespace, for: machine) ?? .tick }
       return .run([call([word], in: [])])
     }
+  }
+
+  /// Sometimes returns the entry that undoes the latest changes of a namespace with versions.
+  private func revert(in namespace: Bytes, for machine: KeyValueMachine) -> KeyValueCommand? {
+    let (revision, record) = (machine.keyspace.revision, machine.keyspace.figures.record(of: namespace))
+    guard record?.settings.keptVersions != nil, revision.isMultiple(of: 2) else { return nil }
+    var operation = VersionOperation(.revert, of: [], in: namespace)
+    (operation.isPrefix, operation.from) = (true, .revision(revision - min(revision, 3)))
+    return .run([operation.call])
   }
 
   /// Returns the entry that sets small limits, or nil if the level has no settings.

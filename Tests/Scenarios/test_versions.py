@@ -6,7 +6,7 @@ import pty
 import subprocess
 
 import pytest
-from harness.cluster import Cluster, eventually
+from harness.cluster import Cluster
 from harness.shell import Shell
 
 
@@ -103,13 +103,12 @@ def test_history_still_reads_the_log_archive(raftnode, tmp_path):
         shell.run(f"raftnode backup schedule {(tmp_path / 'bucket').as_uri()} --every 1h && raftnode backup now")
         shell.run("raftnode config set keep-versions 5 -n kept; raftnode put k 1 -n kept; raftnode put k 2 -n plain")
         assert "VALUE" in shell.run("raftnode history k -n kept")
+        shell.run("raftnode put k 3 -n kept; raftnode put other 4 -n kept")
+        first = json.loads(shell.run("raftnode history k -n kept --limit 1 --json"))["revision"]
+        shell.run(f"raftnode revert --prefix '' --to {first} -n kept")
+        assert shell.run("raftnode history -n kept --command revert").count(" revert ") == 2
         for arguments in ("-n kept --archive", "-n plain"):
-            script = f"raftnode history k {arguments} || true"
-            assert "VALUE" not in eventually("the change is archived", lambda s=script: archived(shell.run(s)))
-
-
-def archived(output):
-    return output if "NAMESPACE" in output else None
+            assert "NAMESPACE" in shell.run(f"raftnode history k {arguments}")
 
 
 def test_a_cluster_below_level_12_refuses_the_setting_and_still_resets(raftnode, tmp_path):

@@ -36,6 +36,7 @@ extension KeyValueCall {
   /// The words of a client's call, or of an operator's change of a namespace; nil for any other call.
   package var inWords: (namespace: Bytes, words: [Bytes])? {
     guard info == nil else { return (namespace, Array(arguments)) }
+    if let operation = VersionOperation(self) { return operation.words.map { (namespace, $0) } }
     guard case .namespace(let operation) = InternalOperationCall(self) else { return nil }
     func words(_ names: String...) -> [Bytes] { names.map { Bytes($0.utf8) } }
     return switch operation.action {

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStateMachine
+import RaftText
 
 /// A client's request about the versions of a key, or of all keys with a prefix. It needs feature level 12.
 ///
@@ -38,6 +39,18 @@ package struct VersionOperation: Hashable, Sendable {
   }
 
   package var isWrite: Bool { action == .revert || action == .erase }
+
+  /// The arguments of `raftnode` that do the same; nil for a read.
+  var words: [Bytes]? {
+    guard action == .revert else { return action == .erase ? [Bytes("erase-versions".utf8), key] : nil }
+    let moment =
+      switch from {
+      case .revision(let revision): "\(revision)"
+      case .date(let date): CalendarTime.text(milliseconds: date)
+      case nil: "now"
+      }
+    return (["revert", "--to", moment] + (isPrefix ? ["--prefix"] : [])).map { Bytes($0.utf8) } + [key]
+  }
 
   package var call: KeyValueCall {
     var writer = ByteWriter()

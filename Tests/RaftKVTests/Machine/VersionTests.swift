@@ -242,6 +242,13 @@ struct VersionTests {
     #expect(log.run(["MGET", "app/k", "secret"], as: "half") == .array([.bulk("1"), .bulk("2")]))
   }
 
+  @Test("the list of truncated commands names a revert")
+  func words() {
+    var operation = VersionOperation(.revert, of: [0x61], in: MachineLog.namespace)
+    (operation.isPrefix, operation.from) = (true, .revision(7))
+    #expect(operation.call.inWords?.words == ["revert", "--to", "7", "--prefix", "a"].map { Bytes($0.utf8) })
+  }
+
   @Test("a log below level 12 has neither the setting nor the operations")
   func level() {
     var log = MachineLog()

@@ -14,6 +14,9 @@ struct CommandKeyDependencies {
   /// Creates the dependencies of a write that names no key.
   init() {}
 
+  /// Creates those of a write whose new values come from the past of the same keys.
+  init(reverting keys: [Key]) { (inputs, outputs) = (keys, keys) }
+
   /// - Parameters:
   ///   - calls: A client's call, followed by those of its script.
   ///   - owned: The namespace that the client owns, if it does.

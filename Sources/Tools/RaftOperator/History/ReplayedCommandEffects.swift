@@ -64,6 +64,10 @@ struct ReplayedCommandEffects {
         Write(name: Self.removal, isScript: false, keys: CommandKeyDependencies(), changes: changes.indices)
       ]
     }
+    if case .run(let calls, _) = command, VersionOperation(calls)?.action == .revert {
+      let keys = CommandKeyDependencies(reverting: changes.filter { $0.cause == .client }.compactMap(\.key))
+      return [Write(name: "revert", isScript: false, keys: keys, changes: changes.indices)]
+    }
     guard let (name, keys) = CommandKeyDependencies.ofJSON(command, outcome) else {
       return runs.compactMap { calls, changes in
         guard let info = calls.first?.info, info.isWrite else { return nil }

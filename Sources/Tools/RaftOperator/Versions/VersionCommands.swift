@@ -91,7 +91,7 @@ struct RevertCommand: OperatorCommand {
       let text = difference.text(isReversed: true)
       // The person who is asked must see it, wherever the output goes.
       if confirmation.isNeeded {
-        for line in text.split(separator: "\n") { StandardError.write(String(line)) }
+        StandardError.write(text)
       } else if !node.json {
         print(text)
       }
