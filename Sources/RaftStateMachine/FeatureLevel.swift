@@ -69,6 +69,8 @@ extension FeatureLevel {
   @inlinable package static var ofSeparateRows: UInt8 { 12 }
   /// The level from which an idempotency key counts as 64 bytes, and a command removes only a few keys.
   @inlinable package static var ofPackedKeys: UInt8 { 12 }
+  /// The level from which the cluster can skip a command that crashes its nodes.
+  @inlinable package static var ofSkippedCommands: UInt8 { 12 }
   /// The level from which a command may have an idempotency key.
   @inlinable package static var ofIdempotencyKeys: UInt8 { 9 }
 }

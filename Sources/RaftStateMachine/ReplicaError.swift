@@ -49,6 +49,9 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
     case dataFull = "data_full"
     /// This node's disk has no room for a copy of its data.
     case diskFull = "disk_full"
+    /// The command has crashed the nodes, so the cluster has skipped it. A retry with the same idempotency key, or in the same
+    /// session, gets this error too. Any other would crash them again.
+    case skipped
   }
 
   /// The reason for the failure, in either case.
@@ -88,10 +91,11 @@ extension ReplicaError.Reason {
     case .stopping: "the node is stopping"
     case .sessionExpired: "the client session is unknown or has expired"
     case .notReady:
-      "the node is in no cluster yet, is still catching up, or has data that differs from the others' and needs repair; use another node"
+      "the node is in no cluster yet, is still catching up, waits before a command that has crashed it, or has data that differs from the others' and needs repair; use another node"
     case .dataFull:
       "the data has reached its limit, which is the lower of maxmemory and its share of the memory or the disks, or --data-bytes-max. "
         + "The unused maxmemory of other namespaces counts as data; delete something, or see raftnode status"
+    case .skipped: "the command crashed the nodes, so the cluster has skipped it; do not send it again"
     case .diskFull: "the disk of this node has no room for a copy of its data"
     }
   }

@@ -1,4 +1,4 @@
-"""A command ends every node that applies it, and the operator has only the message in the log."""
+"""A command ends every node that applies it. The cluster skips it, or the operator cuts the log before it."""
 
 import json
 import re
@@ -10,6 +10,7 @@ from contextlib import suppress
 import pytest
 from harness.cluster import Cluster, eventually
 from harness.load import Load
+from harness.place import Place
 
 # Plants a trap in an unchanged executable: scripts compute digests with OpenSSL.
 TRAP = """
@@ -28,6 +29,8 @@ int EVP_Digest(void *text, size_t count, void *digest, void *size, void *kind, v
 """
 SCRIPT = "redis.call('set', 'app:half', 1) return redis.sha1hex('fatal')"
 ADVICE = re.compile(r"while it applied revision (\d+) \((.*?)\).*ONE node only: raftnode (.*)")
+# Below level 12, nodes can't decide, and crash at each start.
+HELD = ["--hold-level", "11"]
 
 
 @pytest.fixture
@@ -57,8 +60,65 @@ def run(raftnode, *words):
     return subprocess.run([raftnode, *words], capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=120)
 
 
+def await_crashed(node, is_skipped):
+    """Returns the first command in the node's status, once it is waited for, or skipped."""
+
+    def command():
+        with suppress(OSError):
+            return next((c for c in node.status().get("crashed_commands", []) if c["skipped"] == is_skipped), None)
+        return None
+
+    return eventually("the status names the command", command)
+
+
+def supervise(cluster, crashes):
+    """Sends the command, and restarts nodes until they have crashed so often."""
+    with cluster.nodes[0].redis(seconds=1) as client, suppress(OSError):
+        client.call("EVAL", SCRIPT, 0)
+    for _ in range(crashes):
+        eventually("a node crashes", lambda: next((node for node in cluster.nodes if not node.is_running), None)).start()
+
+
+@pytest.mark.parametrize("store", ["database", "log"])
+def test_the_cluster_skips_a_trap_and_keeps_every_acknowledged_write(raftnode, trapping, store):
+    with Cluster(raftnode, 3, store=store, environment=trapping) as cluster:
+        with Load(cluster) as load:
+            load.await_writes(20)
+            supervise(cluster, crashes=3)
+            for node in cluster.nodes:
+                await_crashed(node, is_skipped=True)
+        assert load.check() >= 60
+        for node in cluster.nodes:
+            del node.environment["LD_PRELOAD"]
+        for stop in (lambda node: node.kill(), lambda node: node.stop()):
+            for node in cluster.nodes:
+                stop(node)
+            cluster.start()
+            for node in cluster.nodes:
+                with node.redis() as client:
+                    assert client.insist("EXISTS", "app:half").text == b"0"
+                assert await_crashed(node, is_skipped=True)["name"].startswith("EVAL")
+        assert run(raftnode, "verify", "--ip", cluster.nodes[0].address).returncode == 0
+
+
+def test_kills_need_the_operator_and_restores_honor_the_skip(raftnode, trapping):
+    with Cluster(raftnode, 1, environment={**trapping, "IS_KILLED": "1"}) as cluster:
+        node, place = cluster.nodes[0], Place(cluster)
+        place.start_archive()
+        supervise(cluster, crashes=3)
+        waiting = await_crashed(node, is_skipped=False)
+        assert "no proof" in waiting["risk"]
+        assert "no proof" in place.run("crash", "skip", waiting["revision"], "--yes").stdout
+        with node.redis() as client:
+            client.insist("SET", "after", 1)
+        place.await_stored()
+        with place.restored() as restored, restored.redis() as client:
+            assert [client.insist("EXISTS", key).text for key in ("app:half", "after")] == [b"0", b"1"]
+        place.run("export", cluster.folder / "dump.rdb")
+
+
 def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
-    with Cluster(raftnode, 3, environment=trapping) as cluster:
+    with Cluster(raftnode, 3, arguments=HELD, environment=trapping) as cluster:
         with Load(cluster) as load:
             load.await_writes(20)
             survivor = end(cluster)
@@ -120,11 +180,14 @@ def test_cutting_applied_writes_needs_an_override(raftnode, trapping):
         node = cluster.nodes[0]
         acknowledge(node)
         node.environment = trapping
-        for _ in range(3):
-            node.start()
-            assert node.await_end() < 0
+        node.start()
+        assert node.await_end() < 0
+        node.start()
+        waiting = await_crashed(node, is_skipped=False)
+        assert f"was applied by {node.address}" in waiting["risk"]
+        node.kill()
         assert "recover --before" not in node.log
-        [revision] = re.findall(r"while it replayed revision (\d+)", node.log)
+        revision = str(waiting["revision"])
         cut = ["recover", "--before", revision, "--volume", node.volume, "--yes"]
         refused = run(raftnode, *cut)
         assert refused.returncode == 1 and "--discard-applied" in refused.stderr
@@ -136,7 +199,7 @@ def test_cutting_applied_writes_needs_an_override(raftnode, trapping):
 
 
 def test_a_mended_version_applies_the_command(raftnode, trapping):
-    with Cluster(raftnode, 1, environment=trapping) as cluster:
+    with Cluster(raftnode, 1, arguments=HELD, environment=trapping) as cluster:
         node = end(cluster)
         del node.environment["LD_PRELOAD"]
         cluster.start()

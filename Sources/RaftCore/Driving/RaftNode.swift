@@ -132,12 +132,25 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   @specialized(where Payload == Bytes)
   public mutating func append(_ payload: Payload, bytes: UInt32) throws(ProposeError) -> EntryID {
     try engine.admit(bytes: Int(bytes))
+    appendAdmitted(payload, bytes: bytes)
+    return engine.log.last
+  }
+
+  /// Appends a short proposal that a blocked state machine waits for, whatever the limits on the backlog say. Returns false if
+  /// this node doesn't lead, or is about to stop leading.
+  package mutating func appendDespiteBacklog(_ payload: Payload, bytes: UInt32) -> Bool {
+    guard engine.isLeader, engine.transfer == nil, !engine.isLeaving else { return false }
+    appendAdmitted(payload, bytes: bytes)
+    return true
+  }
+
+  @inline(__always)
+  private mutating func appendAdmitted(_ payload: Payload, bytes: UInt32) {
     guarded { engine in
       engine.appendOwn(bytes: bytes)
     } reconcile: { [id = EntryID(term: engine.hardState.term, index: engine.log.lastIndex.next)] _, tail in
       tail.append(Entry(id: id, content: .payload(payload), bytes: bytes))
     }
-    return engine.log.last
   }
 
   /// Sends appended entries to the followers. Has no effect unless this node is the leader.

@@ -152,7 +152,7 @@ extension JSONWriter {
       write(status.json)
     case (.member, .administered(let result)), (.transfer, .administered(let result)),
       (.lease, .administered(let result)), (.clock, .administered(let result)),
-      (.site, .administered(let result)):
+      (.site, .administered(let result)), (.crash, .administered(let result)):
       write(result, type: template.kind.rawValue)
     default:
       preconditionFailure("a request is given the answer that its operation asks for")

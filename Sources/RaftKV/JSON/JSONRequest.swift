@@ -90,6 +90,7 @@ struct JSONRequest: Hashable, Sendable {
     case verify
     case repair
     case clock
+    case crash
     case config
     case namespace
     case history
@@ -122,7 +123,7 @@ struct JSONRequest: Hashable, Sendable {
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
           + "transfer, session, snapshot, incr, get_path, put_path, merge, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
-          + "history, get_at, diff, revert, erase_versions, config, namespace, site, clock, verify and repair"
+          + "history, get_at, diff, revert, erase_versions, config, namespace, site, clock, crash, verify and repair"
       )
     }
     let operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
@@ -203,6 +204,7 @@ struct JSONRequestFieldReader: JSONRequestFields {
     case .site:
       if let split = try splitChange() { return .administer(split) }
       return .administer(try siteChange())
+    case .crash: return .administer(try crashDecision())
     case .clock: return .administer(try clockCorrection())
     case .transfer:
       return .administer(try transfer())

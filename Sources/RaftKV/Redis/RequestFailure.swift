@@ -11,6 +11,8 @@ enum RequestFailure {
   init(_ error: ReplicaError) {
     if let failure = TransientFailure(error) {
       self = .transient(failure)
+    } else if error.reason == .skipped {
+      self = .final("ERR \(error.reason.explanation)")
     } else {
       self = .final(error.reason == .dataFull ? Reply.dataFullText : Reply.tooLargeText)
     }

@@ -44,7 +44,8 @@ package struct TransientFailure: Hashable, Sendable {
 extension TransientFailure {
   /// Returns nil if trying again can't help.
   init?(_ error: ReplicaError) {
-    guard error != .notExecuted(.dataFull), error != .notExecuted(.tooLarge) else { return nil }
+    guard error != .notExecuted(.dataFull), error != .notExecuted(.tooLarge), error != .notExecuted(.skipped)
+    else { return nil }
     self.init(
       explanation: error.reason.explanation, mayHaveRun: error.mayHaveRun, isOfStop: error.reason == .stopping
     )

@@ -21,6 +21,10 @@ package enum OperationKind: UInt8, Sendable {
   case keyedCommand = 7
   /// Carries the last part of such a stamp and its large command.
   case keyedPart = 8
+  /// Carries a ``CommandDecision``. Only a leader appends it.
+  case decision = 9
+  /// Wraps the kind and the body of an operation that the cluster has skipped. Only the log archive stores it.
+  case skipped = 10
 
   /// The length of the stamp before a command with an idempotency key.
   package static var keyStampBytes: Int { 56 }
@@ -148,7 +152,7 @@ package struct WriteBatchReader: Sendable {
 
   private static func kind(_ byte: UInt8) throws(MalformedBytes) -> OperationKind {
     guard let kind = OperationKind(rawValue: byte) else {
-      throw MalformedBytes("the operation kind must be 1 to 8", offset: 1)
+      throw MalformedBytes("the operation kind must be 1 to 10", offset: 1)
     }
     return kind
   }

@@ -25,6 +25,8 @@ package enum PeerFrameFuzzParser {
       _ = try ConsistencyCheckMessage(from: &reader)
     case .history: try read(LogHistoryHandshake.self, frame)
     case .repair: try read(RepairMessage.self, frame)
+    case .rescue: try read(RescueNote.self, frame)
+    case .decisionHints: try read(DecisionHints.self, frame)
     default: break
     }
   }

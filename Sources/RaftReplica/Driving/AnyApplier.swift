@@ -18,6 +18,7 @@ package protocol AnyApplier: AnySnapshottableApplier {
   var hasOwnFiles: Bool { get }
   /// The backup state that the replica keeps for the machine.
   var backupState: BackupState? { get }
+  var skips: SkippedCommands { get }
   var snapshotLabel: SnapshotMachineHeader { get }
   /// The sizes of the timers and outboxes; nil if the machine has none.
   var queueBacklog: QueueBacklog? { get }
@@ -31,6 +32,8 @@ package protocol AnyApplier: AnySnapshottableApplier {
   mutating func prepareFlush()
   /// Returns the memory of the idempotency keys at a time of the log.
   func idempotencyKeyUsage(at time: UInt64, millisecondsMin: UInt64, bytesMax: Int) -> IdempotencyKeyUsage
+  /// Returns the name of the command at an offset of an entry; nil if it is a large one.
+  func commandName(at offset: UInt32, in entry: Entry<Bytes>) -> String?
   /// Decodes an outcome that a session has stored.
   func outcome(from bytes: Bytes) -> AnyOutcome?
   /// Returns the current state, which must be between two entries; nil if it can't be read.

@@ -60,7 +60,7 @@ extension DriverCore {
   /// entry makes every replica slow, and leadership goes round and round. Counter-example to never doing so: the
   /// leader's state disk hangs, its heartbeats go on, and soon it accepts no more entries.
   mutating func noteMachine(until ticks: Ticks) {
-    guard machine.isBusy || applyingThrough != nil, ticks > now.ticks else { return }
+    guard machine.isBusy || applyingThrough != nil, ticks > now.ticks, rescue.wait == nil else { return }
     if let since = machine.busySince {
       guard ticks < since + StateMachineActivity.stallMilliseconds / options.tickMilliseconds else { return }
       if node.isLeader { node.excuseApplier() }
@@ -124,7 +124,8 @@ extension Driver {
     guard core.obstacle == nil, !core.machine.isBusy else { return false }
     if core.disk.isFlushUrgent, core.isStateNext, isStorable { return false }
     if core.areChangesAtLimit, freeApplier.isBetweenEntries, core.awaitFlush() { return false }
-    return core.takeCommitted() != nil
+    core.scanForDecisions()
+    return core.rescue.gate.isActive ? passesGate() : core.takeCommitted() != nil
   }
 
   /// Moves the applier and the next committed entries into a job. Call this if ``hasJob()``, then run the job, and
@@ -138,6 +139,9 @@ extension Driver {
       // A snapshot has replaced these entries in the log, and is about to replace the state.
       core.applyingThrough = nil
     }
+    if core.rescue.gate.isActive { core.rescue.gate.prepare(&job.work.entries) }
+    job.work.traps = core.rescue.gate.journal
+    job.work.traps?.horizon = core.rescue.gate.horizon
     if !core.largeWrites.isEmpty { job.work.known = core.largeWrites.known(at: core.id) }
     if let check = core.machine.replayCheck {
       check.storedIndex = core.disk.flushed ?? core.disk.newest?.last.index ?? .zero
@@ -162,6 +166,7 @@ extension Driver {
     core.disk.applyMilliseconds += milliseconds
     takeEndings()
     settle(&job.work)
+    if core.rescue.gate.isActive { noteSkips() }
     if let fault = job.work.fault { core.stop(at: job.work.last.index.next, because: "\(fault)") }
     core.machine.dataBytes = job.work.dataBytes
     if job.work.chains != core.machine.chains { core.note(job.work.chains) }
@@ -241,6 +246,7 @@ extension Driver {
     case .configured: result = .success(.configured)
     case .sessionExpired: result = .failure(.unknown(.sessionExpired))
     case .unreadable: result = .failure(.notExecuted(.unreadable))
+    case .skipped: result = .failure(.notExecuted(.skipped))
     case .reusedKey: result = .failure(.idempotencyKey(.reused))
     case .tooManyKeys: result = .failure(.idempotencyKey(.tooManyKeys))
     }

@@ -12,8 +12,8 @@ extension DriverCore {
     let read = WaitingRead(ticket: takeTicket(), arrival: now.ticks, deadline: deadline, isShared: isShared)
     if !isLinearizable {
       readQueue.add(read)
-    } else if isWithdrawn || !admission.accepts(besides: requestCount) {
-      readQueue.fail(read.ticket, isWithdrawn ? .notReady : .busy)
+    } else if isWithdrawn || isStuck || !admission.accepts(besides: requestCount) {
+      readQueue.fail(read.ticket, isWithdrawn || isStuck ? .notReady : .busy)
     } else if isCurrentAlone {
       reads.currentAsOf = now.ticks
       readQueue.add(read)

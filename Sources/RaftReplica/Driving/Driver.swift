@@ -51,6 +51,8 @@ package struct Driver: Sendable {
     core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
     core.machine.dataBytes = ownApplier.dataBytes
     core.machine.mayRunAhead = !blank.hasOwnFiles
+    core.rescue.hasOwnFiles = blank.hasOwnFiles
+    core.rescue.gate.adopt(ownApplier.skips)
     core.disk.peakBytes = core.machine.dataBytes
     core.time.resume(ownApplier.timeOffset, at: ownApplier.last.index, of: recovered.entries)
     core.time.didApply(at: ownApplier.time)
@@ -375,6 +377,7 @@ package struct Driver: Sendable {
           freeApplier = next
           core.machine.hasChanged = true
         }
+        core.rescue.gate.adopt(next.skips)
         core.time.adopt(next.timeOffset, at: next.last)
         core.didInstall(installed.snapshot, time: next.time)
         core.didReplaceState(at: installed.snapshot.last, aside: installed.aside)

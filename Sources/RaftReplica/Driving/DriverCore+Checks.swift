@@ -74,7 +74,8 @@ extension DriverCore {
   /// Asks the core to install the copy of a repair, if that is possible.
   private mutating func installCopy() {
     // A snapshot of the old state may end at the same entry, and would then be offered to peers.
-    guard let snapshot = repair.completeCopy, applyingThrough == nil, !disk.isSaving else { return }
+    guard let snapshot = repair.completeCopy, applyingThrough == nil || rescue.wait != nil, !disk.isSaving
+    else { return }
     // No other node has taken over so far. One that isn't serving may have to.
     if node.isLeader { node.stepDown(into: &outputs) }
     if node.replaceState(with: snapshot, into: &outputs) { repair.willInstall() }

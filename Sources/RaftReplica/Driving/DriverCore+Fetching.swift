@@ -87,6 +87,9 @@ extension DriverCore {
       request.count == 0 || term == request.entriesTerm,
       let rest = after == last ? [] : node.entries(after: after, through: last)
     else { return }
+    if request.previous.index < rescue.gate.lastDecision {
+      sendHints(to: message.to, after: request.previous.index)
+    }
     let (entries, boot) = (stored.isEmpty ? rest : stored + rest, boot)
     effects.write(to: message.to, .consensus) {
       MessageCodec.writeFrame(message, entries: entries, boot: boot, into: &$0)

@@ -148,6 +148,7 @@ extension DriverCore {
       status.failoverSite = site
     }
     addLevel(to: &status)
+    addCrashedCommands(to: &status)
     status.problems += problemsOfHistory + problemsOfSnapshots(in: status)
     if let reason = admission.reasonOfLongWaits(at: now.ticks) {
       status.problems.append(reason.problem(at: address))

@@ -51,7 +51,7 @@ extension DriverCore {
   /// Returns whether the node accepts a write of any size. If not, it completes the write.
   private mutating func admits(_ ticket: UInt64, level: UInt8, version: Int) -> Bool {
     let reason: ReplicaError.Reason
-    if isWithdrawn {
+    if isWithdrawn || isStuck {
       reason = .notReady
     } else if level > FeatureLevel.lowestServed && level > committedLevel
       || version > 1 && version > committedVersion
@@ -199,6 +199,7 @@ extension DriverCore {
           guard isReadable(operation.command) else { return false }
           continue
         }
+        if operation.kind == .decision || operation.kind == .skipped { return false }
         if operation.kind == .keyedCommand {
           var command = operation.command
           _ = try IdempotentCommandPrefix(from: &command)

@@ -60,6 +60,7 @@ struct DriverCore: Sendable {
   /// stops.
   var isStopping = false
   var machine = StateMachineActivity()
+  var rescue = RescueActivity()
 
   // Reads.
   var reads: LinearizableReadBatches
@@ -145,6 +146,7 @@ struct DriverCore: Sendable {
       raiseLevel()
       advanceChecks()
       advanceHistory()
+      advanceRescue()
     }
     if time.isReadingDue(tickMilliseconds: options.tickMilliseconds) {
       for member in node.configuration.members where member.id != id { tellTime(to: member.id) }
@@ -203,6 +205,8 @@ struct DriverCore: Sendable {
         carryOut(checks.receive(try ConsistencyCheckMessage(from: &reader), from: peer, in: situation))
       case .history: try receiveHistory(frame, from: peer)
       case .repair: receive(try decode(RepairMessage.self, from: frame), from: peer)
+      case .rescue: receive(try decode(RescueNote.self, from: frame), from: peer)
+      case .decisionHints: rescue.gate.expect(try decode(DecisionHints.self, from: frame))
       default:
         break
       }
@@ -214,9 +218,13 @@ struct DriverCore: Sendable {
   /// Whether so many entries wait for the state machine that new ones are dropped, as if the network had lost them.
   /// Counter-example to storing them: a follower's state disk hangs, the leader goes on, and the log fills its memory.
   ///
-  /// A repair applies nothing until the log has reached its copy, so it is exempt.
+  /// A repair applies nothing until the log has reached its copy, so it is exempt. So is a node that waits for a decision
+  /// that the leader has announced.
   private var isFarBehind: Bool {
-    mutating get { node.unappliedBytes / 2 > UInt64(options.raft.unappliedBytesMax) && !repair.isRunning }
+    mutating get {
+      node.unappliedBytes / 2 > UInt64(options.raft.unappliedBytesMax) && !repair.isRunning
+        && !(rescue.wait != nil && rescue.gate.expectsDecision)
+    }
   }
 
   /// The maximum number of terms that a message may be ahead of this node, equal to three weeks of continuous
@@ -247,6 +255,7 @@ struct DriverCore: Sendable {
   mutating func flushRequests() {
     sendWrites()
     askForReads()
+    if rescue.gate.needsHorizon { requestHorizon() }
     announceCommits()
     if hasAppended, !isGathering {
       hasAppended = false
@@ -310,7 +319,7 @@ struct DriverCore: Sendable {
   var nextDeadline: Ticks {
     var deadline = now.ticks + Int(clamping: node.ticksUntilNextDeadline)
     if requestCount > 0 || machine.isBusy || readQueue.views > 0 || links.hasUnreportedSilence
-      || repair.isRunning || admission.hasWaiters || erasure.isActive
+      || repair.isRunning || admission.hasWaiters || erasure.isActive || rescue.wait != nil
     {
       deadline = min(deadline, nextDeadlineCheck)
     }
@@ -342,7 +351,10 @@ struct DriverCore: Sendable {
       }
     }
     sendPacedChunks()
-    for outcome in outputs.reads { reads.settle(outcome, now: now.ticks) }
+    for outcome in outputs.reads {
+      reads.settle(outcome, now: now.ticks)
+      if rescue.gate.needsHorizon { noteHorizon(in: outcome) }
+    }
     effects.trace(outputs.events)
     outputs.removeAll()
     chunksSeen = 0

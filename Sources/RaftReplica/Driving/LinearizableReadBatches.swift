@@ -66,7 +66,7 @@ struct LinearizableReadBatches: Sendable {
     return id
   }
 
-  private mutating func nextID() -> ReadID {
+  mutating func nextID() -> ReadID {
     lastNumber += 1
     return ReadID(boot: boot, number: lastNumber)
   }

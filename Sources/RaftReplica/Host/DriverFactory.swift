@@ -8,6 +8,8 @@ final class DriverFactory {
   var applier: (any AnyApplier)?
   /// The check of outcomes for the next driver.
   var replayCheck: ReplayDeterminismCheck?
+  /// The journal of traps for the next driver.
+  var traps: TrapJournal?
   private let context: HostComponentContext
   /// An applier in its initial state.
   private let blank: any AnyApplier
@@ -22,6 +24,7 @@ final class DriverFactory {
     self.blank = blank
     applier = opened.applier
     replayCheck = opened.replayCheck
+    traps = opened.traps
     directory = opened.folder
     self.random = random
   }
@@ -48,6 +51,7 @@ final class DriverFactory {
     driver.adaptToRealLinks()
     driver.setVolumeSpace(space)
     driver.checkReplay(with: replayCheck.take())
+    driver.recordTraps(in: traps.take())
     driver.resumeHistory(
       from: history, on: ConsistencyCheckFileStorage(forHistoryIn: directory, of: identity.node, cluster))
     resumeErasure(of: &driver, in: cluster)

@@ -9,4 +9,6 @@ struct LogReplayProgress {
   /// The start time in milliseconds.
   let beganAt: UInt64
   var reportedAt: UInt64
+  /// Whether the node waits for a decision about a command that has crashed it.
+  var isWaiting = false
 }

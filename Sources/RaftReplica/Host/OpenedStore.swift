@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftSystem
 
 /// A store and the data recovered from it.
 struct OpenedStore<Machine: StateMachine>: Sendable {
@@ -18,6 +19,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   /// The request to join anew after a failover; nil if there is none, or the node has joined.
   var rejoin: RejoinFile?
   private(set) var replayCheck: ReplayDeterminismCheck?
+  private(set) var traps: TrapJournal?
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
   ///
@@ -79,6 +81,20 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
       "this node is a member of the site '\(own.site)', and can't change to '\(site)': start it with --site \(own.site). "
         + "To move it, remove the member, and start a node with an empty directory"
     ])
+  }
+
+  /// Makes the replica record the commands that crash it, and report those that have.
+  mutating func recordCrashes(in folder: String, isFirstProcess: Bool) throws(StoreError) {
+    let applied = applier.last.index
+    traps = try TrapJournal.open(
+      in: folder, of: identity.node, isFirstProcess: isFirstProcess, applied: applied, machine: Machine.self)
+    guard let log = recovered else { return }
+    let waiting = (traps?.records ?? []).map(\.position).filter {
+      log.configuration(at: $0.index)?.configuration.level ?? 0 >= FeatureLevel.ofSkippedCommands
+    }
+    applier.witness = CrashingCommandRecorder(
+      in: folder, applied: applied, end: log.base.index.advanced(by: log.entries.count), waiting: waiting
+    ) { StandardError.write("raftnode: \($0)") }
   }
 
   /// Makes the replica record its outcomes in `files`, and compare those that they have, if the options ask for that.

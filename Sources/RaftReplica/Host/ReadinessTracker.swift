@@ -77,6 +77,7 @@ final class ReadinessTracker {
     if isFenced { return "the node is fenced, because another site has taken over" }
     if running.driver.isClaimed { return "the node's address is that of a member of another cluster" }
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
+    if running.driver.isWaitingForDecision { return "the node waits before a command that has crashed nodes" }
     if lifecycle.isReplaying { return "the node is replaying its log after a restart" }
     if let reason = leaderlessReason { return reason }
     if !running.driver.isLevelServed {
@@ -132,7 +133,7 @@ final class ReadinessTracker {
   func isOutOfService(in lifecycle: NotReadyFlags) -> Bool {
     guard let running = context.running else { return true }
     return lifecycle.isJoining || lifecycle.isReplaying || lifecycle.isRemoved || isCutOff
-      || running.driver.isWithdrawn || !running.driver.isLevelServed
+      || running.driver.isWithdrawn || !running.driver.isLevelServed || running.driver.core.isStuck
   }
 
   func countBeat() {
@@ -147,6 +148,6 @@ final class ReadinessTracker {
     guard let running = context.running, running.driver.hasLeader, !lifecycle.isReplaying,
       !lifecycle.isJoining, running.driver.isLevelServed
     else { return nil }
-    return running.driver.isWithdrawn ? nil : .success(())
+    return running.driver.isWithdrawn || running.driver.isWaitingForDecision ? nil : .success(())
   }
 }

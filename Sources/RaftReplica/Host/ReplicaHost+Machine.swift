@@ -94,7 +94,8 @@ extension ReplicaHost {
   /// Handles the beginning or the end of a driver, or of reapplying the log.
   func noticeAvailability() {
     if let running { summarize(running) } else { dataSize.bytes = 0 }
-    machine.setAvailable(running != nil && replay == nil)
+    // An operator must be able to log in and decide about a command that has stopped the replay.
+    machine.setAvailable(running != nil && (replay == nil || replay?.isWaiting == true))
   }
 
   // MARK: - Observers

@@ -95,7 +95,7 @@ extension ReplicaHost {
       snapshot = .init(task: NoncopyableBox(task), cleanup: running.driver.makeLastCompaction())
     }
     endDriver()
-    (driverFactory.applier, driverFactory.replayCheck) = (nil, nil)
+    (driverFactory.applier, driverFactory.replayCheck, driverFactory.traps) = (nil, nil, nil)
     if let left = shutdown.whenLeft.take() { shutdown.whenClosed(left) }
     // The store is closed before any caller learns that the node has stopped, because callers may then reopen
     // it.

@@ -55,7 +55,9 @@ extension ReplicaHost {
     if applied >= replay.through {
       report(.recovered(entries: replay.entries, milliseconds: now - replay.beganAt))
       self.replay = nil
-    } else if now >= replay.reportedAt + 1_000 {
+    } else if replay.isWaiting != running?.driver.isWaitingForDecision {
+      self.replay?.isWaiting.toggle()
+    } else if now >= replay.reportedAt + 1_000, !replay.isWaiting {
       report(.replaying(applied: applied, through: replay.through))
       self.replay?.reportedAt = now
     }

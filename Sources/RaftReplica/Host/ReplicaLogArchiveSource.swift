@@ -118,6 +118,10 @@ final class ReplicaLogArchiveSource: LogArchiveSource, @unchecked Sendable {
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void
   ) {
     guard let running = context.running, !context.isStopped else { return handler([]) }
+    // A restore then honors a skip, even if it ends before the decision.
+    let skipped = running.driver.core.rescue.gate.skips.records.map(\.position)
+    let handler: @Sendable ([Entry<Bytes>]) -> Void = { [handler] in handler($0.map { $0.skipping(skipped) })
+    }
     let border = min(max(after, running.driver.withNode { $0.loadedBase }), through)
     let loaded = Array(running.driver.withNode { $0.entries(after: border, through: through) } ?? [])
     guard after < border else { return handler(loaded) }

@@ -137,11 +137,9 @@ extension ReplicaStore {
       }
       try opened.confirm(site: replica.site)
       try machineFile?.claim(holding: opened.recovered)
-      if case .durable(let volume) = self, let log = opened.recovered {
-        opened.applier.witness = CrashingCommandRecorder(
-          in: volume.path, applied: opened.applier.last.index,
-          end: log.base.index.advanced(by: log.entries.count)
-        ) { StandardError.write("raftnode: \($0)") }
+      if let directoryPath {
+        let isNew = opened.recovered == nil && opened.identity.node == newNode
+        try opened.recordCrashes(in: directoryPath, isFirstProcess: isNew)
       }
       // Like the witness, it is no reason to refuse a directory on a full disk.
       opened.checkReplay(

@@ -22,6 +22,8 @@ package enum AppliedOperationResult<Outcome: Sendable>: Sendable {
   case reusedKey
   /// There is no room for another idempotency key, so nothing ran.
   case tooManyKeys
+  /// The command, or an earlier copy of it, has crashed the nodes, so nothing ran.
+  case skipped
 
   func map<Other>(_ convert: (Outcome) -> Other) -> AppliedOperationResult<Other> {
     switch self {
@@ -35,6 +37,7 @@ package enum AppliedOperationResult<Outcome: Sendable>: Sendable {
     case .unreadable: .unreadable
     case .reusedKey: .reusedKey
     case .tooManyKeys: .tooManyKeys
+    case .skipped: .skipped
     }
   }
 }

@@ -5,7 +5,8 @@ import RaftStore
 package struct Applier<Machine: StateMachine>: Sendable {
   package private(set) var machine: Machine
   private var sessions: SessionTable
-  private(set) var chains = LargeCommandAssembler()
+  var chains = LargeCommandAssembler()
+  package internal(set) var skips = SkippedCommands()
   package var backups = BackupTable()
   private(set) var idempotency = IdempotencyTable()
   /// The last entry that has been applied completely.
@@ -13,6 +14,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The remaining operations of the entry being applied; nil between entries.
   private var batch: WriteBatchReader?
   private var underway = EntryID.zero
+  /// The position of the operation being applied.
+  private(set) var position = OperationPosition(endOf: .zero)
   /// Whether a command of that entry has run.
   private var hasRunCommand = false
   /// The time of the last applied command. It is part of the replicated state, so that time never runs
@@ -20,7 +23,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package private(set) var time: UInt64 = 0
   package private(set) var timeOffset = LogToWallClockOffset.zero
   /// The last ``Revision`` that was assigned.
-  package private(set) var revision = Revision.zero
+  package internal(set) var revision = Revision.zero
   /// The cluster's ``FeatureLevel`` as of the last applied entry.
   package private(set) var level = FeatureLevel.lowest
   /// The highest level that this node supports.
@@ -36,6 +39,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
   /// The witness of the entries that the node had when it started; nil once they are applied.
   var witness: CrashingCommandRecorder?
+  /// Where a job notes its current command for the case of a trap; nil if the node records none.
+  var running: RunningCommandSlot?
   /// The check of outcomes while a job runs; nil if there is none.
   var replayCheck: ReplayDeterminismCheck?
 
@@ -75,7 +80,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// - Throws: `MalformedBytes` if this version can't read the entry. Nothing after it may then be applied.
   package mutating func begin(_ entry: Entry<Bytes>) throws(MalformedBytes) {
     precondition(entry.id.index == last.index.next, "entries are applied in order, without a gap, each once")
-    underway = entry.id
+    (underway, position) = (entry.id, OperationPosition(entry: entry.id, offset: 0))
     hasRunCommand = false
     switch entry.content {
     case .empty: last = underway
@@ -123,6 +128,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
     let next = isOld ? Revision(underway.index.rawValue) : nextRevision(at: time)
     witness?.willRun(in: underway, as: next)
     let effect = try run(operation, as: next, at: underway.index, known)
+    running?.end()
+    position.offset &+= 1
     witness?.didRun()
     if case .part = effect { return (.none, effect) }
     return (operation.stamp, effect)
@@ -174,6 +181,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return try run(command, of: operation, as: next, at: index)
     case .part: return try run(part: operation, as: next, at: index, known)
     case .keyedCommand, .keyedPart: return try run(keyed: operation, as: next, at: index)
+    case .skipped, .decision: return try run(rescue: operation, as: next)
     }
   }
 
@@ -225,6 +233,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       if operation.kind == .keyedPart { return .unreadable }
       throw error
     }
+    if !skips.isEmpty, skips.isRepeated(by: stamp, at: time) { return .skipped }
     switch idempotency.judge(stamp, at: time, level: level, in: state) {
     case .answer(let outcome): return .repeated(outcome)
     case .reused: return .reusedKey
@@ -276,12 +285,14 @@ package struct Applier<Machine: StateMachine>: Sendable {
     at index: LogIndex,
     isKeyed: Bool = false
   ) throws(MalformedBytes) -> AppliedOperationResult<AnyOutcome> {
+    if !skips.isEmpty, skips.isRepeated(by: operation.stamp) { return .skipped }
     switch sessions.judge(operation.stamp, at: index) {
     case .expired: return .sessionExpired
     case .answer(let outcome): return .repeated(outcome)
     case .execute: break
     }
     revision = next
+    running?.begin(position, as: next.number)
     witness?.didDecode(command)
     var context = ApplyContext(revision: revision.number, time: time, level: level)
     context.isOfFirstFormat = batch?.source == nil
@@ -316,31 +327,17 @@ extension Applier {
   func snapshot(into writer: inout SnapshotWriter) {
     var head = SnapshotContentHeader(level: level, last: last, time: time, revision: revision.number)
     (head.hasChains, head.hasBackups) = (!chains.isEmpty, backups.current != nil)
-    head.hasIdempotencyKeys = !idempotency.isEmpty
+    (head.hasIdempotencyKeys, head.hasSkips) = (!idempotency.isEmpty, !skips.isEmpty)
     if timeOffset != .zero { head.timeOffset = timeOffset.milliseconds }
     writer.write(raw: head.mark)
     for number in head.numbers { writer.write(number) }
     sessions.encode(into: &writer)
     if !chains.isEmpty { chains.encode(into: &writer) }
+    if !skips.isEmpty { writer.write(skips.bytes) }
     if let backups = backups.current { writer.write(backups) }
     if !idempotency.isEmpty { idempotency.encode(into: &writer) }
     (writer.level, writer.countsChunks) = (level, level < FeatureLevel.ofUncountedChunks)
     machine.snapshot(into: &writer)
-  }
-
-  /// Returns the snapshot in memory.
-  package func snapshot() -> Bytes {
-    var writer = SnapshotWriter()
-    snapshot(into: &writer)
-    return writer.writer.bytes
-  }
-
-  /// Returns an applier restored from a snapshot in memory. Call this on an applier in its initial state.
-  func restored(from bytes: Bytes, last: EntryID) throws(MalformedBytes) -> Applier {
-    var restored = self
-    var reader = SnapshotReader(bytes)
-    try restored.restore(from: &reader, last: last)
-    return restored
   }
 
   /// Restores a snapshot. Call this on an applier in its initial state.
@@ -364,6 +361,7 @@ extension Applier {
     if let offset = head.timeOffset { store(LogToWallClockOffset(milliseconds: offset)) }
     guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber,
       head.timeOffset == nil || level >= FeatureLevel.ofTimeOffsets,
+      !head.hasSkips || level >= FeatureLevel.ofSkippedCommands,
       !head.hasBackups || level >= FeatureLevel.ofReplicaBackups,
       !head.hasIdempotencyKeys || level >= FeatureLevel.ofIdempotencyKeys
     else {
@@ -372,6 +370,7 @@ extension Applier {
     }
     try sessions.restore(from: &reader, last: last.index)
     if head.hasChains { try chains.restore(from: &reader, in: state) }
+    if head.hasSkips { try skips.restore(from: reader.read(), in: state) }
     if head.hasBackups { backups.set(try reader.read(), in: state) }
     if head.hasIdempotencyKeys { try idempotency.restore(from: &reader, in: state) }
     try machine.restore(from: &reader)
@@ -413,6 +412,7 @@ extension Applier {
         try readSessions(from: state)
         try chains.load(from: state)
         try backups.load(from: state)
+        try skips.load(from: state)
         try idempotency.load(from: state)
         if let record = state.own(Self.offsetKey) { timeOffset = try LogToWallClockOffset(decoding: record) }
       } catch {

@@ -10,6 +10,8 @@ package struct ApplyBatch: Sendable {
   /// That node's large command, if the entries may complete it.
   var known: CachedLargeCommand?
   var replayCheck: ReplayDeterminismCheck?
+  /// The journal for a trap of one of the commands; nil if the node has none.
+  var traps: TrapJournal?
 
   /// Whether the first entry was begun by an earlier job.
   var isResumed = false
@@ -34,7 +36,7 @@ package struct ApplyBatch: Sendable {
   mutating func reset() {
     entries.recycle(upTo: .max)
     effects.recycle(upTo: .max)
-    (begunCount, endedCount, fault, known, replayCheck) = (0, 0, nil, nil, nil)
+    (begunCount, endedCount, fault, known, replayCheck, traps) = (0, 0, nil, nil, nil, nil)
   }
 }
 
@@ -46,6 +48,7 @@ extension Applier {
   package mutating func perform(_ work: inout ApplyBatch, until isOverdue: () -> Bool) {
     work.isResumed = !isBetweenEntries
     if let check = work.replayCheck { replayCheck = check }
+    running = work.traps?.beginJob()
     do throws(MalformedBytes) {
       for entry in work.entries {
         if isBetweenEntries { try begin(entry) }
@@ -61,6 +64,8 @@ extension Applier {
     } catch {
       work.fault = error
     }
+    work.traps?.endJob()
+    running = nil
     if let current = witness {
       current.pause()
       if last.index > current.end { witness = nil }

@@ -28,6 +28,10 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
     public static let backup = Kind(rawValue: "backup")
     /// This replica could not copy its state, write a backup, or remove old ones.
     public static let backupFailed = Kind(rawValue: "backup_failed")
+    /// This replica waits before a command that has crashed it; see ``NodeStatus/crashedCommands``.
+    public static let commandCrashed = Kind(rawValue: "command_crashed")
+    /// This replica has skipped such a command, as the cluster has decided.
+    public static let commandSkipped = Kind(rawValue: "command_skipped")
     /// The work of a ``LeaderWorker`` has thrown a passing error, and starts again after a pause.
     public static let workerRestarted = Kind(rawValue: "worker_restarted")
     /// The receiver of an outbox has thrown, and gets the batch again.
@@ -42,5 +46,7 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
   package init(kind: Kind, description: String) { (self.kind, self.description) = (kind, description) }
 
   /// Whether an operator has to act.
-  public var isError: Bool { [.difference, .outvoted, .repairFailed, .backupFailed].contains(kind) }
+  public var isError: Bool {
+    [.difference, .outvoted, .repairFailed, .backupFailed, .commandCrashed, .commandSkipped].contains(kind)
+  }
 }

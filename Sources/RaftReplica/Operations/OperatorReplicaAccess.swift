@@ -36,5 +36,6 @@ package protocol OperatorReplicaAccess: BackupSource {
 
   func beginCheck() -> Result<LogIndex, MembershipError>
   func beginRepair(from member: NodeID) -> Result<Void, RepairError>
+  func beginDecision(_ decision: CrashedCommand.Decision, revision: UInt64) -> Result<Void, MembershipError>
   func correctTime(then handler: @escaping (Result<Void, ReplicaError>) -> Void)
 }

@@ -33,7 +33,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
     case .replica(let error):
       .init(
         Self.temporary.contains(error.reason) ? .temporary : .permanent, mayHaveRun: error.mayHaveRun,
-        isVerdict: false)
+        isVerdict: error.reason == .skipped)
     case .idempotencyKey(let error): .init(.permanent, mayHaveRun: false, isVerdict: error == .reused)
     case .unsupported, .invalid: .init(.permanent, mayHaveRun: false, isVerdict: false)
     case .refused: .init(.rejection, mayHaveRun: false, isVerdict: false)

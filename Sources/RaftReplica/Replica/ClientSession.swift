@@ -43,6 +43,8 @@ public actor ClientSession<Machine: StateMachine> {
         return try await replica.propose(command, stamp: stamp, within: timeout?.wholeMilliseconds)
       } catch {
         mayHaveRun = mayHaveRun || error.mayHaveRun
+        // All copies of a skipped command are skipped, so none has run.
+        if error == .notExecuted(.skipped) { throw error }
         let isFinal =
           error.reason == .sessionExpired || error.reason == .stopping || error.reason == .tooLarge
           || Task.isCancelled

@@ -102,7 +102,7 @@ extension Replica {
     let answers = call.answers(after: await inbox.run(call))
     span?.end(after: answers.first { if case .failure = $0 { true } else { false } } ?? answers[0])
     for case .failure(.replica(let error)) in answers
-    where ![.unreadable, .tooLarge, .notSupportedYet].contains(error.reason) {
+    where ![.unreadable, .tooLarge, .notSupportedYet, .skipped].contains(error.reason) {
       return answers
         + repeatElement(.failure(.notExecuted(error.reason)), count: positions.count - call.count)
     }

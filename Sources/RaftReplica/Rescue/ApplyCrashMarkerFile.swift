@@ -43,7 +43,7 @@ extension ApplyingOperationMarker {
 }
 
 /// The file `APPLYING` in a node's directory. A mark only has to outlive the process, so it isn't synced. A failed write is
-/// ignored, because it can only cost a hint.
+/// ignored, because it can only cost a hint. The slots of the ``TrapJournal`` follow those of the marks, and are synced.
 final class ApplyCrashMarkerFile: Sendable {
   enum MarkerKind: Int, CaseIterable {
     /// The operation that is running, or that ended the last run.
@@ -75,12 +75,16 @@ final class ApplyCrashMarkerFile: Sendable {
 
   deinit { close(descriptor) }
 
+  /// The operation during which the last run has ended, if an earlier one did too.
+  var repeated: ApplyingOperationMarker? {
+    self[.current].flatMap { self[.suspect]?.isSame(as: $0) == true ? $0 : nil }
+  }
+
   /// Returns the furthest operation beyond a state that has failed, or at which the node has ended twice. Counter-example
   /// to the most recent one: the operator kills the looping node while it applies an old write again, and is advised to
   /// cut that off.
   func furthest(after applied: LogIndex) -> ApplyingOperationMarker? {
-    let repeated = self[.current].flatMap { self[.suspect]?.isSame(as: $0) == true ? $0 : nil }
-    return [self[.fatal], repeated].compactMap { $0 }.filter { $0.entry.index > applied }
+    [self[.fatal], repeated].compactMap { $0 }.filter { $0.entry.index > applied }
       .max { $0.isBefore($1) }
   }
 
@@ -97,23 +101,57 @@ final class ApplyCrashMarkerFile: Sendable {
 
   /// The mark in a slot; nil if the slot is empty or damaged.
   subscript(slot: MarkerKind) -> ApplyingOperationMarker? {
-    get {
-      var bytes = Bytes(repeating: 0, count: Self.slotBytes)
-      guard pread(descriptor, &bytes, bytes.count, off_t(slot.rawValue * Self.slotBytes)) > 0 else {
-        return nil
-      }
-      var reader = ByteReader(bytes)
-      guard let body = try? reader.readBytes(), (try? reader.readUInt32()) == FastChecksum.crc32c(body) else {
-        return nil
-      }
-      return try? ApplyingOperationMarker(decoding: body)
+    get { try? ApplyingOperationMarker(decoding: contents(ofSlot: slot.rawValue) ?? []) }
+    set { _ = write(newValue?.encoded() ?? [], inSlot: slot.rawValue) }
+  }
+
+  /// Returns nil beyond the end of the file, and no bytes for a damaged slot.
+  private func contents(ofSlot number: Int) -> Bytes? {
+    var bytes = Bytes(repeating: 0, count: Self.slotBytes)
+    guard pread(descriptor, &bytes, bytes.count, off_t(number * Self.slotBytes)) > 0 else { return nil }
+    var reader = ByteReader(bytes)
+    guard let body = try? reader.readBytes(), (try? reader.readUInt32()) == FastChecksum.crc32c(body) else {
+      return []
     }
-    set {
-      let body = newValue?.encoded() ?? []
-      var writer = ByteWriter(capacity: body.count + 8)
-      writer.write(body)
-      writer.write(FastChecksum.crc32c(body))
-      _ = pwrite(descriptor, writer.bytes, writer.count, off_t(slot.rawValue * Self.slotBytes))
+    return body
+  }
+
+  private func write(_ body: Bytes, inSlot number: Int) -> Bool {
+    var writer = ByteWriter(capacity: body.count + 8)
+    writer.write(body)
+    writer.write(FastChecksum.crc32c(body))
+    return pwrite(descriptor, writer.bytes, writer.count, off_t(number * Self.slotBytes)) == writer.count
+  }
+}
+
+extension ApplyCrashMarkerFile: TrapSlots {
+  private static let firstTrapSlot = MarkerKind.allCases.count
+
+  /// Opens the file. If the node has ever trapped, this makes sure that no power failure changes what it reads now, because the
+  /// last process may have ended before its sync.
+  ///
+  /// - Returns: Nil if the file has no records, and can't be opened.
+  static func openForTraps(in folder: String) throws(StoreError) -> ApplyCrashMarkerFile? {
+    var status = stat()
+    let path = "\(folder)/\(name)"
+    guard lstat(path, &status) == 0, status.st_size > firstTrapSlot * slotBytes else {
+      return try? ApplyCrashMarkerFile(in: folder)
     }
+    let file = try ApplyCrashMarkerFile(in: folder)
+    let count = (Int(status.st_size) + slotBytes - 1) / slotBytes - firstTrapSlot
+    guard file.readTraps().count == count else { throw .file(path, cannotBe: "read") }
+    guard PlatformFileOperations.sync(file.descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
+    try VolumeDirectory.syncDirectory(folder)
+    return file
+  }
+
+  func readTraps() -> [Bytes] {
+    var slots: [Bytes] = []
+    while let next = contents(ofSlot: Self.firstTrapSlot + slots.count) { slots.append(next) }
+    return slots
+  }
+
+  func writeTrap(_ bytes: Bytes, in slot: Int) -> Bool {
+    write(bytes, inSlot: Self.firstTrapSlot + slot) && PlatformFileOperations.sync(descriptor) == 0
   }
 }

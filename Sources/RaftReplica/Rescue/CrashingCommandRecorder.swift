@@ -24,9 +24,13 @@ final class CrashingCommandRecorder: @unchecked Sendable {
   ///   - folder: The node's directory.
   ///   - applied: The last entry in the state that the node starts from.
   ///   - end: The last entry of its log.
+  ///   - waiting: The commands before which the node will wait for a decision.
   ///   - tell: Writes a line before it returns. Counter-example to an event: the process traps again before a task has
   ///     logged it.
-  init?(in folder: String, applied: LogIndex, end: LogIndex, tell: @escaping (String) -> Void) {
+  init?(
+    in folder: String, applied: LogIndex, end: LogIndex, waiting: [OperationPosition] = [],
+    tell: @escaping (String) -> Void
+  ) {
     guard let file = try? ApplyCrashMarkerFile(in: folder) else { return nil }
     fatal = file.furthest(after: applied)
     suspect = file[.current] ?? file[.suspect]
@@ -37,6 +41,12 @@ final class CrashingCommandRecorder: @unchecked Sendable {
     file[.current] = nil
     file[.suspect] = suspect
     guard let fatal else { return }
+    guard !waiting.contains(where: { $0.entry == fatal.entry && $0.offset == fatal.position }) else {
+      tell(
+        "this node crashed while it applied \(fatal.title), and lets the cluster decide about that command; see raftnode status"
+      )
+      return
+    }
     tell(file.wasApplied(fatal) ? Self.notice(of: fatal) : Self.advice(on: fatal, in: folder))
   }
 
@@ -81,7 +91,7 @@ final class CrashingCommandRecorder: @unchecked Sendable {
     guard let mark = fatal, !current.isBefore(mark) else { return }
     fatal = nil
     file.clear([.current, .fatal])
-    tell("this node has now applied \(mark.title), so there is nothing to recover")
+    tell("this node is now past \(mark.title), so there is nothing to recover")
   }
 
   /// Removes the mark. An operation that is still running has failed, which no kill can cause, so once is enough.

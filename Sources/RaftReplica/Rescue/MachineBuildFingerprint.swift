@@ -22,6 +22,10 @@ enum MachineBuildFingerprint {
     return "\(executable) \(libraries.sorted())"
   }()
 
+  /// The same, but equal for all builds on a system that doesn't list those files. Otherwise, each restart after a trap would count
+  /// as a fix, and run the command again.
+  static var ofProcessIfKnown: String { access("/proc/self/exe", R_OK) == 0 ? ofProcess : "" }
+
   /// Returns whether a mapped file is a library of the program. A package has those in a directory of its own, such as `/usr/lib/shop`.
   static func isOwnLibrary(_ path: String) -> Bool {
     let directory = path.split(separator: "/").dropLast().drop { $0 == "usr" }

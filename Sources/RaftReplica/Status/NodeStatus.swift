@@ -71,6 +71,8 @@ public struct NodeStatus: Hashable, Sendable {
   public var isRegaining = false
   /// The checks that compare the members' states; nil if they are off.
   public var checks: StateCheckStatus?
+  /// The commands before which members wait, and then the latest 16 skipped ones that nobody has dismissed.
+  public var crashedCommands: [CrashedCommand] = []
   /// The reason why a cluster didn't let the node join or vote when it last asked; nil if it isn't asking.
   public var joinObstacle: String?
   /// The addresses of the nodes that must appear before the cluster can be bootstrapped.
@@ -152,6 +154,7 @@ extension NodeStatus: JSONRecord {
     fields.pass("outboxes", ifAny: &outboxes)
     fields.pass("regaining", &isRegaining)
     fields.pass("checks", ifAny: &checks)
+    fields.pass("crashed_commands", ifAny: &crashedCommands)
     fields.pass("join_obstacle", &joinObstacle)
     fields.pass("awaited", &awaited)
     fields.pass("founders", &founders)

@@ -58,6 +58,9 @@ extension [Problem] {
     let stranded = filter(\.isOfFailover).compactMap(\.node)
     removeAll { !$0.isOfFailover && $0.node.map(stranded.contains) == true }
     if contains(where: { $0.kind == .maxLagExceeded }) { removeAll { $0.kind == .writesFailing } }
+    if contains(where: { $0.kind == .commandCrashed }) {
+      removeAll { [.behind, .catchingUp, .writesFailing].contains($0.kind) }
+    }
     let stopped = filter { $0.kind == .conflictingHistory }.compactMap(\.node)
     removeAll { $0.kind != .conflictingHistory && $0.node.map(stopped.contains) == true }
     // If slow writes keep clients waiting at another node too, this one's machine isn't the cause of its lag.

@@ -65,6 +65,8 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   // Data and limits
   case dataDiffers = "data_differs"
   case notServing = "not_serving"
+  case commandCrashed = "command_crashed"
+  case commandSkipped = "command_skipped"
   case dataFull = "data_full"
   case namespaceFull = "namespace_full"
   case namespaceAlmostFull = "namespace_almost_full"
@@ -113,7 +115,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
       .clusterTime,
       .certificateInvalid, .dataDiffers, .dataFull, .namespaceFull, .outboxFull, .clientsRejected,
       .writesFailing,
-      .maxLagExceeded, .fenced, .splitUnfinished:
+      .maxLagExceeded, .fenced, .commandCrashed, .splitUnfinished:
       .critical
     default: .warning
     }

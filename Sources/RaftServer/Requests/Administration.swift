@@ -21,6 +21,8 @@ package enum Administration: Hashable, Sendable {
   case leases(Bool)
   /// Sets the cluster's time to the clocks of its members.
   case correctTime
+  /// Decides about the command with a revision, which has crashed nodes.
+  case decide(CrashedCommand.Decision, revision: UInt64)
   /// Changes a site through the leader.
   case site(SiteChange)
   /// Makes this node's site take over without the active one.
@@ -33,7 +35,8 @@ package enum Administration: Hashable, Sendable {
   /// Whether it is meant for a cluster that can't confirm a read, and so can't confirm its users.
   package var isForOutage: Bool {
     switch self {
-    case .failOver, .rejoin, .lostEntries, .site(.limitLag(_, nil)): true
+    case .failOver, .rejoin, .lostEntries, .decide(.skip, _), .decide(.retry, _), .site(.limitLag(_, nil)):
+      true
     default: false
     }
   }
@@ -48,6 +51,8 @@ package enum Administration: Hashable, Sendable {
     case .replace(let name, let address): "began to replace member \(name) with \(address)"
     case .transfer(let name): "began to transfer leadership to \(name ?? "another voter")"
     case .correctTime: "set the cluster's time to the clocks of its members"
+    case .decide(let decision, let revision):
+      "decided to \(decision.rawValue) the command of revision \(revision)"
     case .site(.activate(let name)): "switched to the site \(name)"
     case .site(.remove(let name)): "removed the site \(name)"
     case .site(.designate(let name)): "designated the site \(name) for a failover"
@@ -75,6 +80,17 @@ extension JSONRequestFields {
       throw refusal(.badAction, "the only 'action' is correct")
     }
     return .correctTime
+  }
+
+  package func crashDecision() throws(RequestRefusal) -> Administration {
+    guard let decision = CrashedCommand.Decision(rawValue: try text(of: "action", isRequired: true) ?? "")
+    else {
+      throw refusal(.badAction, "an 'action' must be skip, retry or dismiss")
+    }
+    guard let revision = document["revision"]?.integer(UInt64.self) else {
+      throw refusal(.badAction, "'revision' must be the number that the status shows for the command")
+    }
+    return .decide(decision, revision: revision)
   }
 
   package func siteName() throws(RequestRefusal) -> String {
@@ -191,6 +207,7 @@ extension OperatorReplicaAccess {
       guard let id = departingMember(named: name) else { return handler(.failure(.unknownMember)) }
       return replaceMember(id, at: place, then: handler)
     case .correctTime: return correctTime { handler($0.mapError { .failed($0) }) }
+    case .decide(let decision, let revision): return handler(beginDecision(decision, revision: revision))
     case .site(let site): return self.change(site, then: handler)
     case .failOver(let site): return failOver(to: site, then: handler)
     case .rejoin(let site): return rejoin(site: site, then: handler)

@@ -31,7 +31,7 @@ struct OperatorRequest: JSONRequestFields {
     }
     switch name {
     case "status": reply { $0.write(replica.currentStatus.json) }
-    case "member", "site", "transfer", "clock":
+    case "member", "site", "transfer", "clock", "crash":
       replica.administer(try change(), as: nil, from: address) { result in
         reply { $0.write(result, type: name) }
       }
@@ -55,7 +55,8 @@ struct OperatorRequest: JSONRequestFields {
       throw refusal(
         .unknownType,
         "this node runs a custom state machine, without keys, users or settings; "
-          + "its requests are status, member, site, transfer, clock, verify, repair, snapshot and backup")
+          + "its requests are status, member, site, transfer, clock, crash, verify, repair, snapshot and backup"
+      )
     }
   }
 
@@ -64,6 +65,7 @@ struct OperatorRequest: JSONRequestFields {
     case "member": try administration()
     case "site": try siteChange()
     case "clock": try clockCorrection()
+    case "crash": try crashDecision()
     default: try transfer()
     }
   }

@@ -11,8 +11,9 @@ package struct SnapshotContentHeader {
   /// The flags in the revision.
   private static var backupsFlag: UInt64 { 1 << 63 }
   private static var offsetFlag: UInt64 { 1 << 62 }
-  /// The flag in the time.
+  /// The flags in the time.
   private static var idempotencyFlag: UInt64 { 1 << 63 }
+  private static var skipsFlag: UInt64 { 1 << 62 }
 
   package let level: UInt8
   /// The last applied entry, so that the snapshot can't be mistaken for another one.
@@ -27,6 +28,8 @@ package struct SnapshotContentHeader {
   package var hasBackups = false
   /// Whether idempotency keys come directly before the machine.
   package var hasIdempotencyKeys = false
+  /// Whether the skipped commands follow the parts of large commands.
+  package var hasSkips = false
 
   package init(level: UInt8, last: EntryID, time: UInt64, revision: UInt64) {
     (self.level, self.last, self.time, self.revision) = (level, last, time, revision)
@@ -41,7 +44,8 @@ package struct SnapshotContentHeader {
     self.init(level: Self.level(in: mark), last: last, time: try next(), revision: last.index.rawValue)
     hasChains = mark & Self.chainsFlag != 0
     hasIdempotencyKeys = time & Self.idempotencyFlag != 0
-    time &= ~Self.idempotencyFlag
+    hasSkips = time & Self.skipsFlag != 0
+    time &= ~(Self.idempotencyFlag | Self.skipsFlag)
     guard mark & Self.revisionFlag != 0 else { return }
     let number = try next()
     revision = number & ~(Self.backupsFlag | Self.offsetFlag)
@@ -54,7 +58,7 @@ package struct SnapshotContentHeader {
 
   package var numbers: [UInt64] {
     let flags = (hasBackups ? Self.backupsFlag : 0) | (timeOffset == nil ? 0 : Self.offsetFlag)
-    let flaggedTime = time | (hasIdempotencyKeys ? Self.idempotencyFlag : 0)
+    let flaggedTime = time | (hasIdempotencyKeys ? Self.idempotencyFlag : 0) | (hasSkips ? Self.skipsFlag : 0)
     var numbers = [last.term.rawValue, last.index.rawValue, flaggedTime, revision | flags]
     if let timeOffset { numbers.append(UInt64(bitPattern: timeOffset)) }
     return numbers

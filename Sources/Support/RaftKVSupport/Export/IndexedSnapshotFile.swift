@@ -89,6 +89,7 @@ private struct SnapshotRecordCursor {
       _ = try take(24)
       for _ in 0..<(try number(8)) { _ = try take(try number(4)) }
     }
+    if head.hasSkips { _ = try take(try number(4)) }
     for _ in 0..<(head.hasIdempotencyKeys ? try number(8) : 0) { _ = (try take(40), try take(try number(4))) }
   }
 

@@ -21,7 +21,7 @@ extension DocumentedRootCommand {
       ExportCommand.self,
       ConfigCommand.self, NamespacesCommand.self, ClockCommand.self, VerifyCommand.self,
       OfflineDataCheckCommand.self,
-      RecoverCommand.self,
+      CrashCommand.self, RecoverCommand.self,
       ClusterKeyCommand.self,
       BenchCommand.self,
       ManualCommand<Self>.self, CompletionsCommand<Self>.self,

@@ -1,0 +1,96 @@
+import ArgumentParser
+import RaftServer
+import RaftSystem
+
+/// Decides about a committed command that has crashed nodes.
+struct CrashCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "crash", abstract: "Decide about a command that has crashed nodes.",
+    subcommands: [Skip.self, Retry.self, Dismiss.self])
+
+  struct Skip: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Go on without the command, on all nodes and for good.",
+      discussion:
+        "Says what is at risk, and then asks. A command that a running node has applied can't be skipped.")
+
+    @OptionGroup var target: Target
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+
+    func perform() throws {
+      let command = try target.command()
+      if let command, !command.isSkipped, command.applied.isEmpty {
+        if !target.node.json { print("This skips the command of \(command.title). \(command.risk)") }
+        if !yes {
+          try ConfirmationPrompt.demand("the revision") { TextFile.trimmed($0) == "\(command.revision)" }
+        }
+      } else if command == nil {
+        // The leader could learn of the command a moment later, and would then skip it without the warning.
+        throw NodeError.senseless(
+          "no member waits before a command of revision \(target.revision); see raftnode status")
+      }
+      let reply = try target.send(.skip)
+      try target.wait(until: "the command is skipped") { $0?.isSkipped == true }
+      target.node.show(reply, "the command of revision \(target.revision) is skipped")
+    }
+  }
+
+  struct Retry: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Let the waiting nodes run the command again.",
+      discussion: "A node that crashes again then waits again.")
+
+    @OptionGroup var target: Target
+
+    func perform() throws {
+      target.node.show(
+        try target.send(.retry), "the waiting nodes run the command again; see raftnode status")
+    }
+  }
+
+  struct Dismiss: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Clear the message about a skipped command, and about earlier ones.")
+
+    @OptionGroup var target: Target
+
+    func perform() throws {
+      let reply = try target.send(.dismiss)
+      try target.wait(until: "the message is cleared") { $0 == nil }
+      target.node.show(reply, "the message about revision \(target.revision) is cleared")
+    }
+  }
+
+  /// The cluster, and the command in it.
+  struct Target: ParsableArguments {
+    @OptionGroup var node: NodeConnectionOptions
+    @Argument(help: "The revision of the command, as raftnode status shows it.") var revision: UInt64
+
+    /// Returns the command as the leader knows it.
+    func command() throws(NodeError) -> CrashedCommand? {
+      var status = try node.statusOfMember().view
+      if let leader = status.leaderAddress, leader != status.address {
+        status = try NodeStatus(
+          try NodeRequestClient.ask(.status, anyOf: [leader], seconds: node.patience), of: leader)
+      }
+      return status.crashedCommands.first { $0.revision == revision }
+    }
+
+    func send(_ decision: CrashedCommand.Decision) throws(NodeError) -> NodeReply {
+      var request = NodeRequest("crash", [("action", decision.rawValue)])
+      request.add("revision", revision)
+      return try node.ask(request)
+    }
+
+    /// Asks until the command is as expected. Nodes may restart meanwhile, because the next command can crash them too.
+    func wait(until goal: String, _ isReached: (CrashedCommand?) -> Bool) throws(NodeError) {
+      let deadline = SystemClock.milliseconds + node.patience * 1_000
+      while (try? isReached(command())) != true {
+        guard SystemClock.milliseconds < deadline else {
+          throw .notInTime("it is unknown after \(node.patience) s whether \(goal); see raftnode status")
+        }
+        usleep(100_000)
+      }
+    }
+  }
+}
