@@ -282,8 +282,8 @@ let package = Package(
     program("Examples/ReadmeExample", "RaftCore RaftReplica"),
 
     // Two builds of one program, which a scenario test upgrades from one to the other.
-    program("Tests/Programs/ShopWithBug", "RaftCore RaftReplica"),
-    program("Tests/Programs/ShopWithFix", "RaftCore RaftReplica"),
+    program("Tests/Programs/ShopWithBug", "RaftCore RaftServer"),
+    program("Tests/Programs/ShopWithFix", "RaftCore RaftServer"),
 
     .testTarget(name: "RaftTestSupport", path: "Tests/TestSupport", swiftSettings: settings + [asWhole]),
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),

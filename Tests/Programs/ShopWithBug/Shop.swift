@@ -1,9 +1,9 @@
 import Foundation
 import RaftCore
-import RaftReplica
+import RaftServer
 import Synchronization
 
-/// One replica of a shop, for `test_changed_apply.py`. The targets ShopWithBug and ShopWithFix share this file.
+/// One replica of a shop, for `test_changed_apply.py` and `test_crashed_commands.py`. The targets ShopWithBug and ShopWithFix share this file.
 ///
 /// Its arguments are the kind of state machine, the directory or `memory`, the code of an accepted replay or `-`, its address,
 /// and those of all replicas. It answers each line of its input: `orders`, `replace ADDRESS`, or `CUSTOMER COUNT [KEY]`.
@@ -16,6 +16,7 @@ enum Shop {
     let (address, peers) = (arguments[3], Array(arguments[4...]))
     var options = ReplicaOptions()
     (options.electionMilliseconds, options.settleMilliseconds) = (1_000, 0)
+    options.servesOperators = true
     if arguments[2] != "-" { options.acceptedReplay = arguments[2] }
     switch arguments[0] {
     case "typed":
@@ -98,6 +99,8 @@ struct Order: TypedCommand, ByteCodable {
     receipt.gifts.append(ProcessInfo.processInfo.arguments[4])
     if customer == "process" { receipt.gifts.append(Self.process) }
     precondition(isFixed || count > 0, "an order has an item")
+    // The price of a huge order overflows.
+    if !isFixed, count * 100 > 100_000 { receipt.gifts.append("discount") }
     guard count > 0, isFixed ? count <= stock.left : count < stock.left else {
       receipt.refusal = Refusal(line: isFixed ? 201 : 185)
       return receipt
