@@ -1,6 +1,5 @@
 import RaftCore
 import RaftStore
-import RaftSystem
 
 /// The database of a ``CodableMachine``. Commands change only the tables in memory. A flush takes those changes, and its own
 /// thread encodes them, so a row that changes again and again is encoded once.
@@ -106,8 +105,6 @@ final class TableDatabase: @unchecked Sendable {
       let stored = isKnown && !state.isSealed ? try? storedRows(position) : nil
       origins[position] = TableObject()
       slot.set(rows.sealed(above: stored, origin: origins[position]), in: &machine)
-      // Freeing all rows of a flush would hold up the commands.
-      if rows.older.contains(where: { $0.count > 4_096 }) { SystemAllocator.releaseLater(rows.older) }
     }
     bytes = state.estimatedBytes
     state.lateChanges = { [parts] writer throws(StoreError) in

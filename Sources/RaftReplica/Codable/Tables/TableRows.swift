@@ -1,3 +1,4 @@
+import Dispatch
 import RaftCore
 import RaftStore
 import Synchronization
@@ -7,6 +8,8 @@ import Synchronization
 ///
 /// It is `@unchecked Sendable` because only its sole owner changes it.
 final class TableRows: @unchecked Sendable {
+  private static let releasing = DispatchQueue(label: "raftnode.rows")
+
   let type: TableType
   private(set) var count = 0
   private(set) var recent = RowTree()
@@ -29,6 +32,13 @@ final class TableRows: @unchecked Sendable {
   convenience init(_ stored: StoredRows, count: Int, origin: TableObject) {
     self.init(stored.type)
     (self.stored, self.count, self.origin) = (stored, count, origin)
+  }
+
+  /// Freeing many rows would hold up the commands, the log or a stop, whichever has let go of them last.
+  deinit {
+    guard older.reduce(recent.count, { $0 + $1.count }) > 4_096 else { return }
+    let trees = Mutex(exchange(&older, with: []) + [exchange(&recent, with: RowTree())])
+    Self.releasing.async { _ = trees.withLock { exchange(&$0, with: []) } }
   }
 
   var isLayered: Bool { stored != nil || !older.isEmpty }
