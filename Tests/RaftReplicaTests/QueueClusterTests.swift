@@ -98,6 +98,15 @@ struct QueueClusterTests {
       await #expect(throws: OutboxFullError(outbox: "events", limit: 5)) {
         try await cluster[0].propose(Depot.Post(texts: ["f"]), idempotencyKey: "f")
       }
+      let untyped = AnyTypedCommand(Depot.Post(texts: ["g"]))
+      await #expect(throws: ReplicaError.notExecuted(.busy)) { try await leader.propose(untyped) }
+      await #expect(throws: OutboxFullError.self) { try await leader.propose(untyped, idempotencyKey: "g") }
+      let results: [Result<AnyTypedReply<Depot>, any Error>] = await leader.propose(contentsOf: [untyped])
+      #expect(throws: OutboxFullError.self) { try results[0].get() }
+      let client = try await cluster.connect()
+      await #expect(throws: OutboxFullError.self) { try await client.propose(Depot.Post(texts: ["g"])) }
+      await client.close()
+      try await cluster.advance(by: .milliseconds(100))
       let last = await leader.status().lastIndex
       try await cluster.advance(by: .seconds(30))
       let status = await leader.status()
@@ -172,10 +181,10 @@ struct QueueClusterTests {
   }
 
   @Test("under random faults, each timer runs once unless it is cancelled, and each event arrives in order")
-  func faults() async throws { try await Self.search(seeds: 1...3) }
+  func faults() async throws { try await Self.search(seeds: 1...2) }
 
   @Test("the same holds for many seeds", .long)
-  func manyFaults() async throws { try await Self.search(seeds: 4...60) }
+  func manyFaults() async throws { try await Self.search(seeds: 3...60) }
 
   @Test("a standby neither runs timers nor delivers; after a failover it does, with new IDs")
   func failover() async throws {

@@ -36,6 +36,21 @@ private struct Foreign: TypedStateMachine {
   var timers = Timers<Depot>()
 }
 
+private struct Mailer: TypedStateMachine {
+  static let commands: [any TypedCommand<Mailer>.Type] = [Send.self]
+  var mails = Outbox<Int>()
+  var receipts = Outbox<Int>()
+
+  struct Send: TypedCommand {
+    static let name = "send"
+
+    func apply(to mailer: inout Mailer, at context: ApplyContext) {
+      mailer.mails.append(1)
+      mailer.receipts.append(1)
+    }
+  }
+}
+
 @Suite("Timers and outboxes in one machine")
 struct QueueMachineTests {
   /// What a ``Depot`` must hold, as arrays.
@@ -71,8 +86,15 @@ struct QueueMachineTests {
 
   @Test(
     "they match arrays through rollbacks, full outboxes, flushes, restarts and snapshots",
-    arguments: TablePlace.Kind.allCases, 1...3 as ClosedRange<UInt64>)
-  func model(kind: TablePlace.Kind, seed: UInt64) throws {
+    arguments: TablePlace.Kind.allCases)
+  func model(kind: TablePlace.Kind) throws { try compare(kind: kind, seed: 1) }
+
+  @Test("the same holds for many seeds", .long, arguments: TablePlace.Kind.allCases)
+  func models(kind: TablePlace.Kind) throws {
+    for seed in 2...12 as ClosedRange<UInt64> { try compare(kind: kind, seed: seed) }
+  }
+
+  private func compare(kind: TablePlace.Kind, seed: UInt64) throws {
     let place = try TablePlace(kind)
     var (random, model, time) = (RandomSource(seed: seed), Model(), UInt64(0))
     var machine: CodableMachine<Depot>? = try place.start(Depot())
@@ -161,6 +183,9 @@ struct QueueMachineTests {
     filled.events.append("early")
     #expect(CodableMachine(Depot()).fault == nil)
     #expect(CodableMachine(filled).fault?.contains("'events' of Depot must start empty") == true)
+    filled = Depot()
+    filled.timers.schedule(Depot.Limit(count: 1), at: 0)
+    #expect(CodableMachine(filled).fault?.contains("'timers' of Depot must start empty") == true)
     #expect(CodableMachine(Foreign()).fault?.contains("must be a Timers<Foreign>") == true)
     #expect(CodableMachine(Alarms<Reserved, Int>()).fault?.contains("a command of the library") == true)
   }
@@ -176,6 +201,16 @@ struct QueueMachineTests {
     machine.didSkip(.init(AnyTypedCommand(TimerCommand<Depot>())), at: 10)
     #expect(machine.state.timers.map { ($0.command as? Depot.Lapse)?.number } == [1])
     #expect(machine.state.lapsed == [])
+  }
+
+  @Test("the events of one command have different IDs, also in two outboxes")
+  func twoOutboxes() {
+    var machine = CodableMachine(Mailer())
+    _ = machine.perform(Mailer.Send(), revision: 1)
+    let entries = [machine.state.mails, machine.state.receipts].flatMap {
+      $0.entries(after: nil, countMax: 9)
+    }
+    #expect(Set(entries.map(\.id)).count == 2)
   }
 
   @Test("the text of an ID sorts like the ID, and leads back to it")

@@ -25,7 +25,8 @@ struct QueueRestoreTests {
   }
 
   @Test(
-    "waiting events keep their IDs, new ones get others, and waiting timers run", arguments: [false, true])
+    "waiting events keep their IDs, new ones get others, and waiting timers run", .long,
+    arguments: [false, true])
   func restore(isOnDisk: Bool) async throws {
     let (folder, address) = (try TemporaryDirectory(), try reservedAddress())
     defer { folder.remove() }

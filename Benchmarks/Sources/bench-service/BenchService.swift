@@ -101,7 +101,8 @@ struct BenchService {
   private func measureOutbox(callers: Int) async throws {
     let leader = leader
     let first = try await leader.read { $0.posted }
-    let (last, gaps) = (Atomic(first), Atomic(0))
+    let last = Atomic(first)
+    let gaps = Atomic(0)
     let worker = leader.deliver(\.events) { batch in
       for entry in batch where last.exchange(entry.event, ordering: .relaxed) != entry.event - 1 {
         gaps.add(1, ordering: .relaxed)

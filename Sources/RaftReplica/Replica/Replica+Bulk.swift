@@ -24,7 +24,8 @@ extension Replica {
   public func propose<State>(
     contentsOf commands: [State.Command], idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async -> [Result<State.Outcome, any Error>] where Machine == CodableMachine<State> {
-    await propose(commands, key: idempotencyKey, timeout: timeout, wrap: { .init($0) }, unwrap: { $0.value })
+    await propose(
+      commands, key: idempotencyKey, timeout: timeout, wrap: { .init($0) }, unwrap: { try value(of: $0) })
   }
 
   /// Runs many commands in their order, and returns the reply or the error of each. It takes less CPU time than a task for each

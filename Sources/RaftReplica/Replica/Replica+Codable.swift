@@ -22,7 +22,17 @@ extension Replica {
   public func propose<State>(
     _ command: State.Command, timeout: Duration? = nil
   ) async throws(ReplicaError) -> State.Outcome where Machine == CodableMachine<State> {
-    try await propose(Machine.Command(command), stamp: .none, within: timeout?.wholeMilliseconds).value
+    let outcome = try await propose(
+      Machine.Command(command), stamp: .none, within: timeout?.wholeMilliseconds)
+    do { return try value(of: outcome) } catch { throw .notExecuted(.busy) }
+  }
+
+  /// Unwraps an outcome for a caller that doesn't name the command's type, and so would take a refusal for a reply.
+  @usableFromInline
+  func value<State>(of outcome: Machine.Outcome) throws(OutboxFullError) -> State.Outcome
+  where Machine == CodableMachine<State> {
+    if queueClock != nil, let error = outcome.fullOutbox { throw error }
+    return outcome.value
   }
 
   /// Returns what `query` finds in the state. It runs on the replica's thread, so keep it short.
@@ -92,7 +102,9 @@ extension ClientSession {
   public func propose<State>(
     _ command: State.Command, attempts: Int = 5, timeout: Duration? = nil
   ) async throws(ReplicaError) -> State.Outcome where Machine == CodableMachine<State> {
-    try await propose(Machine.Command(command), attempts: attempts, timeout: timeout).value
+    let outcome = try await propose(Machine.Command(command), attempts: attempts, timeout: timeout)
+    guard outcome.fullOutbox == nil else { throw .notExecuted(.busy) }
+    return outcome.value
   }
 }
 

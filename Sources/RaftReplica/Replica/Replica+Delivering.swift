@@ -114,11 +114,14 @@ private struct OutboxDelivery<State: TypedStateMachine, Event: Codable & Sendabl
   private func remove(through id: EventID) async throws {
     let command = OutboxCommand<State>(outbox: name, through: id, countMax: Self.removalsMax)
     let bytes = CodableMachine<State>.Command(AnyTypedCommand(command)).encoded()
-    while true {
+    while !Task.isCancelled {
       let answer = await replica.write(.command, .none, bytes, level: FeatureLevel.ofQueues, within: nil)
-      let removed = try CodableReplica<State>.outcome(in: answer).get().value.reply(
-        to: OutboxCommand<State>.self)
-      if removed.count < Self.removalsMax { return }
+      // Counter-example to throwing: under overload, the worker starts over, and sends all of its backlog again.
+      guard case .success(let outcome) = CodableReplica<State>.outcome(in: answer) else {
+        await replica.loop.sleep(milliseconds: Self.pauses.lowerBound)
+        continue
+      }
+      if try outcome.value.reply(to: OutboxCommand<State>.self).count < Self.removalsMax { return }
     }
   }
 }

@@ -55,7 +55,9 @@ extension Replica {
   public func propose<State>(_ command: State.Command, idempotencyKey: String?, timeout: Duration? = nil)
     async throws -> State.Outcome where Machine == CodableMachine<State>
   {
-    try await propose(Machine.Command(command), idempotencyKey: idempotencyKey, timeout: timeout).value
+    let outcome: Machine.Outcome = try await propose(
+      Machine.Command(command), idempotencyKey: idempotencyKey, timeout: timeout)
+    return try value(of: outcome)
   }
 
   /// Returns the body of the operation for an encoded command.

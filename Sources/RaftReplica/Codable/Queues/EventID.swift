@@ -1,6 +1,6 @@
 /// The name of an event of an ``Outbox``, with which a receiver can drop repeats.
 ///
-/// No other event of that outbox ever has it, also after a restore or a failover. Within one history, later events have higher
+/// No other event of any outbox of the machine ever has it, also after a restore or a failover. Within one history, later events have higher
 /// IDs. Its text has 42 characters, sorts like the ID, and is also its encoding.
 public struct EventID: Hashable, Comparable, Sendable {
   // The names and the order of these properties are the format of stored keys.

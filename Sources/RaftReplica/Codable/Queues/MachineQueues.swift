@@ -17,17 +17,18 @@ struct MachineQueues: Sendable {
     for table in tables {
       guard let type = found[table.offset] else { continue }
       let name = table.path.dropLast().joined(separator: ".")
+      var isEmpty = table.table(in: state).count == 0
       if let headOffset = (type as? any AnyOutbox.Type)?.headOffset {
         let outbox = OutboxSlot(name: name, table: table, headOffset: table.offset + headOffset)
         outboxes.append(outbox)
-        guard withUnsafePointer(to: state, { !outbox.head(in: $0).appended.isEmpty }) else { continue }
-        fault =
-          "the outbox '\(name)' of \(State.self) must start empty, because only a command gives events their IDs"
+        isEmpty = isEmpty && withUnsafePointer(to: state) { outbox.head(in: $0).appended.isEmpty }
       } else if type == Timers<State>.self {
         timers.append((name, table))
       } else {
         fault = "'\(name)' is a \(type), and must be a Timers<\(State.self)>"
       }
+      // Only a command gives events their IDs. And a timer of a new build would run while old builds, which lack it, are members.
+      if !isEmpty { fault = "'\(name)' of \(State.self) must start empty, so let a command fill it" }
     }
   }
 
@@ -63,11 +64,12 @@ struct MachineQueues: Sendable {
 
   /// Stores or drops the events of a command. Returns whether it has stored any.
   func endCommand(in state: UnsafeMutableRawPointer, at context: ApplyContext, hasThrown: Bool) -> Bool {
-    var hasStored = false
-    for position in outboxes.indices {
-      if outboxes[position].endCommand(in: state, at: context, hasThrown: hasThrown) { hasStored = true }
+    // It runs through all outboxes, because they may share a receiver.
+    var position: UInt32 = 0
+    for index in outboxes.indices {
+      outboxes[index].endCommand(in: state, at: context, hasThrown: hasThrown, position: &position)
     }
-    return hasStored
+    return position > 0
   }
 }
 
@@ -88,21 +90,21 @@ struct OutboxSlot: Sendable {
     (state + table.offset).assumingMemoryBound(to: TableStorage.self).pointee.count
   }
 
-  fileprivate func endCommand(in state: UnsafeMutableRawPointer, at context: ApplyContext, hasThrown: Bool)
-    -> Bool
-  {
+  fileprivate func endCommand(
+    in state: UnsafeMutableRawPointer, at context: ApplyContext, hasThrown: Bool, position: inout UInt32
+  ) {
     let (head, rows) = (
       (state + headOffset).assumingMemoryBound(to: OutboxHead.self), table.storage(in: state)
     )
     if hasThrown { head.pointee = OutboxHead(limit: formerLimit) }
-    guard !head.pointee.appended.isEmpty else { return false }
-    for (position, event) in head.pointee.appended.enumerated() {
-      let id = EventID(revision: context.revision, origin: context.origin, position: UInt32(position))
+    guard !head.pointee.appended.isEmpty else { return }
+    for event in head.pointee.appended {
+      let id = EventID(revision: context.revision, origin: context.origin, position: position)
+      position += 1
       rows.pointee.set(event, for: key(of: id), existed: false)
     }
     head.pointee.appended = []
     rows.pointee.settle()
-    return true
   }
 
   /// Removes the first events up to an ID, and returns their IDs.
