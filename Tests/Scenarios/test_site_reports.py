@@ -197,8 +197,8 @@ def test_a_node_in_an_unfinished_failover_shows_no_table(pair):  # noqa: F811
 
     def answer(listener):
         with listener.accept()[0] as connection:
-            for line in connection.makefile():
-                connection.sendall(json.dumps({"type": json.loads(line)["type"], "data": status}).encode() + b"\n")
+            for _ in connection.makefile():
+                connection.sendall(json.dumps(status).encode() + b"\n")
 
     with socket.create_server(("127.0.0.1", 0)) as listener:
         Thread(target=answer, args=[listener], daemon=True).start()
