@@ -76,7 +76,8 @@ def supervise(cluster, crashes):
     with cluster.nodes[0].redis(seconds=1) as client, suppress(OSError):
         client.call("EVAL", SCRIPT, 0)
     for _ in range(crashes):
-        eventually("a node crashes", lambda: next((node for node in cluster.nodes if not node.is_running), None)).start()
+        crashed = eventually("a node crashes", lambda: [node for node in cluster.nodes if not node.is_running])
+        crashed[0].start()
 
 
 @pytest.mark.parametrize("store", ["database", "log"])

@@ -18,16 +18,21 @@ struct CrashCommand: ParsableCommand {
     @Flag(help: "Do not ask for confirmation.") var yes = false
 
     func perform() throws {
-      let command = try target.command()
-      if let command, !command.isSkipped, command.applied.isEmpty {
+      // The leader refuses these cases too, but may know otherwise a moment later, and would then skip without a warning.
+      guard let command = try target.command() else {
+        throw NodeError.senseless(
+          "no member waits before a command of revision \(target.revision); see raftnode status")
+      }
+      guard command.applied.isEmpty else {
+        throw NodeError.senseless(
+          "the command was applied by \(command.applied.joined(separator: ", ")), so it can't be skipped; see raftnode status"
+        )
+      }
+      if !command.isSkipped {
         if !target.node.json { print("This skips the command of \(command.title). \(command.risk)") }
         if !yes {
           try ConfirmationPrompt.demand("the revision") { TextFile.trimmed($0) == "\(command.revision)" }
         }
-      } else if command == nil {
-        // The leader could learn of the command a moment later, and would then skip it without the warning.
-        throw NodeError.senseless(
-          "no member waits before a command of revision \(target.revision); see raftnode status")
       }
       let reply = try target.send(.skip)
       try target.wait(until: "the command is skipped") { $0?.isSkipped == true }
