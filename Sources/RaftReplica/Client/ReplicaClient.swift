@@ -78,6 +78,7 @@ public final class ReplicaClient<State: TypedStateMachine>: Sendable {
     request.version = UInt32(clamping: Machine.version(of: wrapped))
     let span = tracer?.begin(.propose, named: Command.name, .client)
     let bytes = try await perform(.command, request, in: span, timeout: timeout)
+    if let reply = CodableCommandResult<Command>.readDirectly(bytes) { return reply }
     guard let outcome = try? Machine.Outcome(decoding: bytes) else { throw ReplicaError.unknown(.unreadable) }
     return try outcome.value.reply(to: Command.self)
   }

@@ -1,0 +1,23 @@
+import RaftCore
+
+extension CodableCommandResult {
+  /// Returns the reply in the bytes of an outcome; nil if they hold anything else. It spares a client the wrappers around the
+  /// reply, which each take a decoder and several dynamic casts.
+  static func readDirectly(_ bytes: Bytes) -> Command.Reply? {
+    var prefix = ByteWriter(capacity: 64)
+    for name in [Command.name, "success"] {
+      CodableValueTree.write(.fields, 1, into: &prefix)
+      CodableValueTree.write(name, into: &prefix)
+    }
+    guard bytes.starts(with: prefix.bytes) else { return nil }
+    if Command.Reply.self == Void.self { return .some(_identityCast((), to: Command.Reply.self)) }
+    func read<Same: Decodable>(as type: Same.Type) throws -> Command.Reply {
+      var reader = ByteReader(bytes, in: prefix.count..<bytes.count)
+      var attempt: SharedDecodingState?
+      return _identityCast(
+        try CodableValueCodec.read(type, from: &reader, in: &attempt), to: Command.Reply.self)
+    }
+    guard let type = Command.Reply.self as? any Decodable.Type else { return nil }
+    return try? read(as: type)
+  }
+}
