@@ -156,6 +156,23 @@ struct ReplicaClientTests {
     }
   }
 
+  @Test("doesn't send a query to a third replica after two have crashed with it")
+  func crashingQuery() async throws {
+    try await TestCluster.run(Ledger()) { cluster in
+      let (client, leader) = (try await cluster.connect(), try await cluster.leader())
+      try await client.propose(Note(text: "first"))
+      cluster.partition([0], [1], [2])
+      let start = cluster.clock.now
+      let read = Task(executorPreference: cluster.executor) { try await client.read(Notes()) }
+      for node in [leader, (leader + 1) % 3] {
+        try await cluster.advance(by: .milliseconds(200))
+        cluster.crash(node)
+      }
+      await #expect(throws: ReplicaError.notExecuted(.noLeader)) { try await read.value }
+      #expect(start.duration(to: cluster.clock.now) < .seconds(1))
+    }
+  }
+
   @Test("opens another session when the cluster has dropped its own")
   func expiredSession() async throws {
     var options = ReplicaOptions()

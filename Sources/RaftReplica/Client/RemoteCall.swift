@@ -22,6 +22,8 @@ final class RemoteCall: WaitingCall, @unchecked Sendable {
   var isSent = false
   /// The number of attempts for which the replica's time was too short.
   var slowAttempts = 0
+  /// The number of replicas that have hung up while they had a copy.
+  var hangUps = 0
   var timer: LoopTimer?
   /// The session in which a command has its number.
   var session: WriteSession?

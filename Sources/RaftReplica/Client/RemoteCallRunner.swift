@@ -90,6 +90,10 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
     if case .refused(let text) = failure { failure = .refused("\(link.node): \(text)") }
     let step = pool.changeNode { call.failover.step(after: failure.attempt, at: link.node, among: &$0) }
     guard case .retry(let round) = step else { return fail(call, failure) }
+    // A query that traps would otherwise crash one replica after another, and again after their restarts.
+    guard call.hangUps < 2 || call.kind != .read && call.kind != .staleRead else {
+      return fail(call, failure)
+    }
     obstacle = (failure, link.node)
     if case .replica(let error) = failure, [.deadline, .noLeader].contains(error.reason) {
       call.slowAttempts += 1

@@ -153,6 +153,7 @@ final class ReplicaLink: StreamHandler, @unchecked Sendable {
   }
 
   func closed(_ connection: StreamConnection, reason: String) {
+    for call in sent.values { call.hangUps += 1 }
     // In TLS 1.3, a replica rejects a certificate only after the client has finished its handshake.
     fail(
       greeting == nil && connection.isEncrypted

@@ -18,7 +18,6 @@ final class CallFrameWriter: @unchecked Sendable {
 
   /// The size of the output that the system hasn't accepted yet.
   var unsentBytes: Int { writer.count + connection.pendingBytes }
-  var isEmpty: Bool { writer.count == 0 }
 
   @inline(__always)
   func add(_ kind: UInt8, id: UInt64, _ body: (inout ByteWriter) -> Void = { _ in }) {

@@ -24,11 +24,17 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
   private var heartbeat: LoopTimer?
   /// The cluster and the leader in the last view that the client got; nil if it needs another one anyway.
   private var told: (cluster: ClusterID?, leader: NodeID?)?
+  /// Whether a result of this turn has compared them with the present ones.
+  private var hasCheckedView = false
 
   init(_ connection: StreamConnection, of server: CallServer) {
     (self.connection, self.server) = (connection, server)
     output = CallFrameWriter(for: connection)
-    output.didSend = { [weak self] in if let self, isPaused { serve() } }
+    output.didSend = { [weak self] in
+      guard let self else { return }
+      hasCheckedView = false
+      if isPaused { serve() }
+    }
   }
 
   var mayLeaveRepliesUnread: Bool { false }
@@ -103,7 +109,7 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
     server.release(call.reservedBytes)
     guard connection.isOpen else { return }
     // A client must know of a failover before it gets a reply from the new history, so that it never returns to the old one.
-    if output.isEmpty, !isViewCurrent { sendView() }
+    if kind == .result, !exchange(&hasCheckedView, with: true), !isViewCurrent { sendView() }
     output.add(kind.rawValue, id: call.id, body)
     // A replica that has stopped closes its connections in this turn.
     if server.host?.isStopped != false { output.send() }
