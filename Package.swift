@@ -273,6 +273,7 @@ let package = Package(
     program("Examples/KeyValueExample", "RaftCore RaftServer RaftKV"),
     program("Examples/SimulateYourMachine", "RaftCore RaftReplica RaftSimulation"),
     program("Examples/ClusterWithKey", "RaftCore RaftTransport RaftReplica"),
+    program("Examples/RemoteLedger", "RaftCore RaftTransport RaftReplica"),
     program("Examples/StandbySite", "RaftCore RaftReplica"),
     program("Examples/SeatBooking", "RaftCore RaftReplica"),
     program("Examples/Escrow", "RaftCore RaftReplica"),
