@@ -1,6 +1,6 @@
 import RaftReplica
 
-/// The state machine of the tests of `ReplicaClient`, and of its guide.
+/// The state machine of the tests of `ReplicaClient`.
 enum Remote {
   struct Ledger: TypedStateMachine {
     static let commands: [any TypedCommand<Ledger>.Type] = [Deposit.self, Transfer.self, Note.self]

@@ -175,6 +175,7 @@ struct ReplicaClientSocketTests {
     var unreadable = (0..<body(note(3)).count).map { Bytes(body(note(3)).prefix($0)) }
     unreadable += [3, 20_000, 80_000].flatMap { [body(note($0) + [0]), body(note($0).dropLast())] }
     unreadable += [body(note(3)) { $0.stamp.owner = 0 }, body(note(3)) { $0.stamp.session = 0 }]
+    unreadable.append(body(CodableMachine<Ledger>.Command(AnyTypedCommand(TimerCommand())).encoded()))
     for bytes in unreadable { #expect(try client.ask(1, bytes) == .failure(.notExecuted(.unreadable))) }
     for count in [110_000, 300_000] {
       #expect(try client.ask(1, body(note(count))) == .failure(.notExecuted(.tooLarge)))
@@ -188,6 +189,18 @@ struct ReplicaClientSocketTests {
     #expect(await replica.status().lastIndex == last)
     #expect(try client.ask(1, body(note(3))) == client.ask(1, body(note(3))))
     #expect(try await replica.read(Remote.Notes()) == ["xxx"])
+    var (random, accepted) = (RandomSource(seed: 1), 1)
+    for sequence: UInt64 in 2...200 {
+      var damaged = note(3)
+      damaged[.random(in: damaged.indices, using: &random)] = .random(in: 0...255, using: &random)
+      let answer = try client.ask(1, body(damaged) { $0.stamp.sequence = sequence })
+      if case .success = answer {
+        accepted += 1
+      } else {
+        #expect(answer == .failure(.notExecuted(.unreadable)))
+      }
+    }
+    #expect(try await replica.read(Remote.Notes()).count == accepted)
     let later = try RawClient(to: replica.address, preface: [0xF3, 0x52, 0x43, 2]).answer()
     #expect(later == .failure(.refused("it doesn't speak this version of the protocol of ReplicaClient")))
     await replica.stop()

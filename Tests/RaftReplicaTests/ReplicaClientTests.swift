@@ -37,6 +37,29 @@ struct ReplicaClientTests {
     }
   }
 
+  private struct Mailer: TypedStateMachine {
+    static let commands: [any TypedCommand<Mailer>.Type] = [Mail.self]
+    var events = Outbox<Int>()
+  }
+
+  private struct Mail: TypedCommand {
+    static let name = "mail"
+
+    func apply(to mailer: inout Mailer, at context: ApplyContext) {
+      mailer.events.limit = 1
+      mailer.events.append(1)
+    }
+  }
+
+  @Test("gets the error of a full outbox")
+  func fullOutbox() async throws {
+    try await TestCluster.run(Mailer(), nodes: 1) { cluster in
+      let client = try await cluster.connect()
+      try await client.propose(Mail())
+      await #expect(throws: OutboxFullError.self) { try await client.propose(Mail()) }
+    }
+  }
+
   @Test("shares idempotency keys with replicas and other clients")
   func keys() async throws {
     try await TestCluster.run(Ledger()) { cluster in

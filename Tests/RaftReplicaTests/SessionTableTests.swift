@@ -48,6 +48,21 @@ struct SessionTableTests {
     return applier
   }
 
+  @Test("a check ignores the bytes of outcomes, but not which commands have run")
+  func comparing() {
+    func compared(_ outcome: Bytes, of sequence: UInt64) -> Bytes {
+      var table = SessionTable(sessionsMax: 1, outcomesMax: 1)
+      table.open(1, at: LogIndex(1))
+      table.remember(outcome, for: stamp(1, sequence))
+      table.omitOutcomes()
+      var writer = SnapshotWriter()
+      table.encode(into: &writer)
+      return writer.writer.bytes
+    }
+    #expect(compared([1], of: 1) == compared([2, 3], of: 1))
+    #expect(compared([1], of: 1) != compared([1], of: 2))
+  }
+
   @Test("a command that arrives twice runs once, and returns the same outcome twice")
   func repeatedCommand() {
     var applier = applier()
