@@ -31,7 +31,7 @@ public enum FeatureLevel {
   package static var ofForkNonces: UInt8 { 12 }
   /// The level from which a leader runs timers, and delivers the events of outboxes.
   package static var ofQueues: UInt8 { 12 }
-  /// The first level at which a check of a program's own state machine leaves out the outcomes in sessions.
+  /// The level from which the outcomes in the sessions of a program's own state machine are neither compared nor close a session.
   package static var ofUncomparedOutcomes: UInt8 { 12 }
 }
 

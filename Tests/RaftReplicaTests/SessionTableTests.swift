@@ -63,6 +63,30 @@ struct SessionTableTests {
     #expect(compared([1], of: 1) != compared([1], of: 2))
   }
 
+  @Test("the size of a program's outcomes never decides whether a command runs")
+  func largeOutcomes() {
+    var table = SessionTable(sessionsMax: 2, outcomesMax: 100)
+    let outcomes: [UInt64: Bytes] = [1: [7], 2: Bytes(repeating: 0, count: 1 << 20)]
+    func answer(_ session: UInt64, _ sequence: UInt64) -> Bytes? {
+      guard case .answer(let bytes) = table.judge(stamp(session, sequence), at: LogIndex(1)) else {
+        return nil
+      }
+      return bytes
+    }
+    for session: UInt64 in [1, 2] { table.open(session, at: .zero) }
+    for sequence: UInt64 in 1...50 {
+      for session: UInt64 in [1, 2] {
+        guard case .execute = table.judge(stamp(session, sequence), at: LogIndex(1)) else {
+          Issue.record("command \(sequence) of session \(session) doesn't run")
+          return
+        }
+        table.remember(outcomes[session] ?? [], for: stamp(session, sequence))
+        table.limitOutcomes(at: FeatureLevel.ofUncomparedOutcomes, isOfProgram: true)
+      }
+    }
+    #expect(answer(1, 1) == [7] && answer(2, 1) == [] && answer(2, 50)?.count == 1 << 20)
+  }
+
   @Test("a command that arrives twice runs once, and returns the same outcome twice")
   func repeatedCommand() {
     var applier = applier()

@@ -310,8 +310,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     if case .some = replayCheck, !isKeyed {
       checkReplay(of: command, outcome: outcome, keyedAs: nil, in: underway)
     }
-    if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
-    if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }
+    if operation.stamp.session != 0 {
+      sessions.remember(outcome.encoded(), for: operation.stamp)
+      sessions.limitOutcomes(at: level, isOfProgram: !hasShortcuts)
+    }
     return .outcome(outcomeBox.init(outcome))
   }
 }

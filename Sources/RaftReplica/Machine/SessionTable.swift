@@ -12,7 +12,7 @@ struct SessionTable: Sendable {
   /// The maximum number of outcomes to keep per session. A client that leaves more of them unacknowledged
   /// loses the session.
   let outcomesMax: Int
-  /// The maximum size of all outcomes together, in bytes; see ``shed()``.
+  /// The maximum size of all outcomes together, in bytes; see ``limitOutcomes(at:isOfProgram:)``.
   static let outcomeBytesMax = 32 << 20
 
   private struct Session: ByteCodable {
@@ -35,6 +35,8 @@ struct SessionTable: Sendable {
     func isNewest(_ sequence: UInt64) -> Bool {
       outcomes.isEmpty || outcomes[outcomes.count - 1].sequence < sequence
     }
+
+    mutating func emptyOutcomes() { outcomes = outcomes.map { ($0.sequence, []) } }
 
     static func bytes(of outcome: Bytes) -> Int { outcome.count + 48 }
 
@@ -153,6 +155,29 @@ struct SessionTable: Sendable {
     bytesAtMost += Session.bytes(of: outcome)
   }
 
+  /// Keeps all outcomes together within their limit.
+  ///
+  /// - Parameter isOfProgram: Whether the state machine is a program's own, so that two builds may encode one outcome in
+  ///   different ways. If sizes then closed a session, only some replicas would run its next command.
+  mutating func limitOutcomes(at level: UInt8, isOfProgram: Bool) {
+    if isOfProgram, level >= FeatureLevel.ofUncomparedOutcomes { return forgetLargestOutcomes() }
+    if level >= FeatureLevel.ofBoundedOutcomes { shed() }
+  }
+
+  /// Empties the outcomes of the sessions that hold the most. Their numbers stay, so no command runs again.
+  private mutating func forgetLargestOutcomes() {
+    guard bytesAtMost > Self.outcomeBytesMax else { return }
+    // Only bytes that can be freed count, and a quarter is left free. Otherwise, each command would come here again.
+    let sizes = sessions.map { $0.outcomes.reduce(0) { $0 + $1.outcome.count } }
+    bytesAtMost = sizes.reduce(0, +)
+    for position in sizes.indices.sorted(by: { sizes[$0] > sizes[$1] }) {
+      guard bytesAtMost > Self.outcomeBytesMax / 4 * 3 else { return }
+      sessions[position].emptyOutcomes()
+      bytesAtMost -= sizes[position]
+      note(sessions[position].id)
+    }
+  }
+
   /// Closes the sessions that hold the most, until the outcomes are within their limit. Counter-example to closing
   /// the least recently used: one client that never acknowledges costs all others their sessions.
   mutating func shed() {
@@ -167,9 +192,7 @@ struct SessionTable: Sendable {
 
   /// Empties the outcomes, for a comparison of replicas. Two builds of a program may encode one outcome in different ways.
   mutating func omitOutcomes() {
-    for position in sessions.indices {
-      sessions[position].outcomes = sessions[position].outcomes.map { ($0.sequence, []) }
-    }
+    for position in sessions.indices { sessions[position].emptyOutcomes() }
   }
 
   /// Writes the table to a snapshot.
