@@ -40,6 +40,18 @@ struct CallFrameTests {
     for failure in failures { try expectCodec(failure) }
   }
 
+  @Test("after a copy was lost, only an answer that every copy gets rules out that the command has run")
+  func verdicts() {
+    var failover = RequestFailoverState(isRepeatable: true)
+    failover.note(CallFailure.unreachable("reset", mayHaveArrived: true).attempt)
+    let failures: [CallFailure] = [
+      .notExecuted(.skipped), .idempotencyKey(.reused), .idempotencyKey(.tooManyKeys), .notExecuted(.busy),
+      .refused("go"),
+    ]
+    #expect(failures.map { failover.mayHaveRun(despite: $0.attempt) } == [false, false, true, true, true])
+    #expect(failures[0].attempt.kind == .permanent)
+  }
+
   @Test("an error of a later release keeps its outcome", arguments: [false, true])
   func unknownError(mayHaveRun: Bool) throws {
     var writer = ByteWriter()

@@ -196,6 +196,21 @@ struct ReplicaClientTests {
     }
   }
 
+  @Test("returns to a leader that it has left, but only if that has answered", arguments: [false, true])
+  func followingLeader(hasAnswered: Bool) {
+    var (nodes, view) = (NodeSelector(["a:1", "b:1", "c:1"]), ClusterView())
+    (view.leader, view.term) = ("b:1", Term(2))
+    nodes.followLeader(in: view)
+    #expect(nodes.current == "b:1")
+    if hasAnswered { nodes.noteAnswerOfLeader() }
+    nodes.leave("b:1")
+    nodes.followLeader(in: view)
+    #expect(nodes.current == "c:1")
+    nodes.noteSuccess()
+    nodes.followLeader(in: view)
+    #expect(nodes.current == (hasAnswered ? "b:1" : "c:1"))
+  }
+
   @Test("opens another session when the cluster has dropped its own")
   func expiredSession() async throws {
     var options = ReplicaOptions()

@@ -88,6 +88,9 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
     call.failover.note(failure.attempt)
     if failure == .notExecuted(.sessionExpired), call.kind == .command { return renumber(call) }
     if case .refused(let text) = failure { failure = .refused("\(link.node): \(text)") }
+    if case .replica = failure, link.greeting?.view.leader == link.node {
+      pool.changeNode { $0.noteAnswerOfLeader() }
+    }
     let step = pool.changeNode { call.failover.step(after: failure.attempt, at: link.node, among: &$0) }
     guard case .retry(let round) = step else { return fail(call, failure) }
     // A query that traps would otherwise crash one replica after another, and again after their restarts.

@@ -65,11 +65,14 @@ package struct NodeSelector: Sendable {
   /// Turns to the leader if its address was given, which saves a hop. It does so only once in a term, because the client may
   /// not reach that node.
   mutating func followLeader(in view: ClusterView) {
-    guard let leader = view.leader, exchange(&leaderTerm, with: view.term) != view.term, leader != current,
-      given.contains(leader), !failed.contains(leader)
+    guard let leader = view.leader, given.contains(leader), !failed.contains(leader),
+      exchange(&leaderTerm, with: view.term) != view.term, leader != current
     else { return }
     turn(to: leader)
   }
+
+  /// Notes that the leader has answered, if only with an error. A client that leaves it for that may return in the same term.
+  mutating func noteAnswerOfLeader() { leaderTerm = nil }
 
   /// Turns to the active site, unless the client has always used a standby. It tries a learned address only once for each switch.
   private mutating func followSwitch(in view: ClusterView) {
