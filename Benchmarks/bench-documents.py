@@ -1,4 +1,5 @@
 """Measures a change to one field of a document beside a SET of all of it, and how that cost grows with the document.
+It also measures a SET with versions beside one without.
 
 A cost is the processor time of all nodes for one request. Exits with 1 if a target is missed."""
 
@@ -16,6 +17,7 @@ from harness.redis_server import insist_all
 from sizes.loads import Cost, Row, usage
 
 ROUNDS = 3
+KEPT_VERSIONS = 20
 # The field in the middle, so that a search from either end covers half of the document.
 PATH = "$.service.pool.size"
 Request = Callable[[str], Command]
@@ -64,6 +66,24 @@ def compare(cluster: Cluster, client: RedisClient, size: int, depth: int, second
     return len(text), field, whole
 
 
+def compare_versions(cluster: Cluster, client: RedisClient, size: int, depth: int, seconds: float) -> Row:
+    """Compares a SET in a namespace with versions and without, which take turns. Each write also removes a version."""
+    keys, text = [f"versioned:{number}" for number in range(1_000)], "v" * size
+
+    def measure(kept: int | None) -> float:
+        with cluster.nodes[0].json() as admin:
+            admin.insist({"type": "config", "namespace": "default", "name": "keep-versions", "value": kept})
+        for _ in range(KEPT_VERSIONS):
+            insist_all(client, [["SET", key, text] for key in keys])
+        return cost(cluster, client, keys, lambda key: ["SET", key, text], depth, seconds)
+
+    rounds = [[measure(kept) for kept in (KEPT_VERSIONS, None)] for _ in range(ROUNDS)]
+    versioned, plain = (Cost(median(costs)) for costs in zip(*rounds, strict=True))
+    client.insist("FLUSHALL")
+    manner = "one at a time" if depth == 1 else f"in pipelines of {depth}"
+    return versioned.compared(plain, f"`SET` of {size:,} bytes with versions to one without, {manner}", 2)
+
+
 def rows(cluster: Cluster, client: RedisClient, seconds: float, largest: int) -> Iterator[Row]:
     _, field, whole = compare(cluster, client, 1_000, 100, seconds)
     yield field.compared(whole, "a field of 1 KB to `SET`, in pipelines of 100", 3)
@@ -75,6 +95,8 @@ def rows(cluster: Cluster, client: RedisClient, seconds: float, largest: int) ->
         figures = f"{field.seconds * 1e6:,.0f} µs, or {field.seconds * 1e9 / size_bytes:.1f} ns for each byte"
         note = f"`SET`: {whole.seconds * 1e6:,.0f} µs"
         yield Row(f"a field of {size // 1_000:,} KB to one of 1 KB, for each byte", growth, 1, figures, note=note)
+    for size, depth in ((1_000, 1), (1_000, 100), (100, 100)):
+        yield compare_versions(cluster, client, size, depth, seconds)
 
 
 def main() -> int:

@@ -18,7 +18,7 @@ struct StoreVersionTests {
       let history = try await store.history(of: "app/user")
       #expect(
         history.map(\.command) == ["put", "put", "delete"] && history.map(\.isAbsent) == [false, false, true])
-      #expect(history[0].revision == good && history[0].user == "default")
+      #expect(history[0].revision == good && history[0].user == (face == .client ? "default" : "cluster key"))
       #expect(try history[1].value() == 7)
       #expect(try await store.get("app/user", at: .revision(good)) == StoredProfile(name: "Ada"))
       let end = KeyValueMoment.time(millisecondsSince1970: try #require(history[2].millisecondsSince1970))

@@ -142,7 +142,8 @@ struct VersionModelTests {
     var parent = try model.log.restored()
     for phase: Split.Phase in [.frozen, .forking, .moved] { parent.machine.follow(split.entering(phase)) }
     parent.settle()
-    #expect(parent.record("ns") == nil && parent.snapshot.firstRange(of: Bytes("a/1".utf8)) == nil)
+    let prefix = KeyLayout.range(of: Bytes("ns".utf8), in: .versions).lower
+    #expect(model.log.snapshot.firstRange(of: prefix) != nil && parent.snapshot.firstRange(of: prefix) == nil)
     model.both { log in
       for phase: Split.Phase in [.frozen, .forking, .taken] { log.machine.follow(split.entering(phase)) }
       // The sweep after a flush is due.

@@ -154,13 +154,15 @@ struct KeyTimeline {
       list.append(last)
       break
     }
-    let stored = recordKey(at: moment.revision)
     let record = InlineBytes(upTo: author.bytes + value.count) {
       author.write(to: &$0)
       $0.append(string: value)
     }
-    store.backend.put(record, for: stored, isAbsent: false)
-    let size = stored.count + record.count
+    var size = record.count
+    VersionLayout.lendKey(.records, of: namespace, number: moment.revision, key) {
+      store.backend.put(record, for: $0, isAbsent: false)
+      size += $0.count
+    }
     list.append(VersionList.Entry(moment: moment, state: state, recordBytes: size))
     (growth, work) = (growth &+ size, (work.records + 1, work.bytes + size))
     // An ordinary overwrite needs no look at the namespace's state.
@@ -189,8 +191,12 @@ struct KeyTimeline {
   }
 
   private mutating func remove(_ range: Range<Int>, _ backend: inout NodeBackend) {
-    for entry in list[range] where entry.recordBytes > 0 {
-      backend.delete(recordKey(at: entry.moment.revision))
+    for position in range {
+      let entry = list[position]
+      guard entry.recordBytes > 0 else { continue }
+      VersionLayout.lendKey(.records, of: namespace, number: entry.moment.revision, key) {
+        backend.delete(borrowed: $0)
+      }
       growth &-= entry.recordBytes
       work.records += 1
       if backend.undoLog.isOpen { work.bytes &+= entry.recordBytes }

@@ -21,11 +21,24 @@ enum VersionLayout {
   static func key(
     _ section: Section, of namespace: Bytes, number: UInt64? = nil, _ rest: some ByteString = Bytes()
   ) -> Bytes {
-    Bytes(upTo: KeyLayout.startBytesMax(in: namespace) + 9 + rest.count) {
+    var key: Bytes = []
+    lendKey(section, of: namespace, number: number, rest) { key = $0.array }
+    return key
+  }
+
+  /// Lends the same key to `body`.
+  @inline(__always)
+  static func lendKey(
+    _ section: Section, of namespace: Bytes, number: UInt64?, _ rest: some ByteString,
+    to body: (BorrowedBytes) -> Void
+  ) {
+    BorrowedBytes.lend(upTo: KeyLayout.startBytesMax(in: namespace) + 9 + rest.count) {
       KeyLayout.writeStart(in: .versions, namespace, to: &$0)
       $0.append(section.rawValue)
       if let number { $0.append(bigEndian: number) }
       $0.append(string: rest)
+    } to: {
+      body($0)
     }
   }
 

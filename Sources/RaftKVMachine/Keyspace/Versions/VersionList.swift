@@ -61,7 +61,13 @@ struct VersionList: RandomAccessCollection {
   }
 
   /// The number of entries that are versions.
-  var versionCount: Int { count { $0.recordBytes > 0 } }
+  var versionCount: Int {
+    bytes.lend { bytes in
+      stride(from: 24, to: bytes.count, by: Self.entryBytes).count {
+        bytes.littleEndian(at: $0) >> 8 & 0xFFFF_FFFF > 0
+      }
+    }
+  }
 
   mutating func append(_ entry: Entry) {
     bytes.splice(bytes.count..<bytes.count, size: Self.entryBytes) {

@@ -11,7 +11,9 @@ struct VersionRecorder: Sendable {
   private static var sweepDelay: UInt64 { 60_000 }
 
   /// The user of the command.
-  var user: Bytes = []
+  private var user: Bytes = []
+  /// The author of the latest change, which the next one of a pipeline usually has too.
+  private var latest: (command: String, author: VersionAuthor)?
   private var copiedBytes = 0
   /// The versions that evictions have removed.
   private(set) var evictedCount = 0
@@ -47,7 +49,7 @@ struct VersionRecorder: Sendable {
     let state = new.header.map { VersionList.State(rawValue: $0.kind.rawValue) } ?? .absent
     // The members of a collection have no versions. Only its beginning and its end do.
     if state.hasValue || state != timeline.list.last?.state {
-      let (author, now) = (author(isDeletion: state == .absent, store), store.versionMoment)
+      let (author, now) = (author(isDeletion: state == .absent, &store), store.versionMoment)
       if new.header?.isPaged == true, state.hasValue {
         let value = whole ?? KeyTimeline.unpaged(record.array, in: namespace, store.backend)
         timeline.add(state, at: now, by: author, value, &store)
@@ -75,11 +77,14 @@ struct VersionRecorder: Sendable {
     return true
   }
 
-  private static func author(isDeletion: Bool, _ store: borrowing Keyspace) -> VersionAuthor {
+  private static func author(isDeletion: Bool, _ store: inout Keyspace) -> VersionAuthor {
     if isDeletion, store.command == "hexpired" { return .expiry }
     // The writes of the JSON protocol have no name.
     let command = store.command.isEmpty ? (isDeletion ? "delete" : "put") : store.command
-    return VersionAuthor(command: command, user: store.recorder.user)
+    if let latest = store.recorder.latest, latest.command == command { return latest.author }
+    let author = VersionAuthor(command: command, user: store.recorder.user)
+    store.recorder.latest = (command, author)
+    return author
   }
 
   /// Notes that the keys of a namespace, or of all if it's nil, are about to be removed. The work doesn't depend on their number.
@@ -89,7 +94,7 @@ struct VersionRecorder: Sendable {
       namespace.map { store.namespaces.slot(of: $0).map { [$0] } ?? [] } ?? store.namespaces.versionedSlots
     let now = store.versionMoment
     let mark = FlushMark(
-      moment: now, hadExpiredKeys: store.overdueExpiry != nil, author: author(isDeletion: true, store)
+      moment: now, hadExpiredKeys: store.overdueExpiry != nil, author: author(isDeletion: true, &store)
     ).encoded
     for slot in slots where store.namespaces.keptVersions(at: slot) != nil {
       let name = store.namespaces.records[slot].name
