@@ -2,7 +2,7 @@ import Foundation
 import RaftServer
 
 /// Measures a ledger in a dictionary, in a table in memory, and in a table on RocksDB. It ends with status 1 if a table misses
-/// a bound. The arguments are the numbers of accounts.
+/// a bound. The arguments are the numbers of accounts, or `keys` for a small ledger with three million idempotency keys.
 @main
 enum BenchTables {
   private enum Kind: String, CaseIterable { case dictionary, memory, database }
@@ -11,18 +11,21 @@ enum BenchTables {
 
   static func main() async throws {
     let arguments = Array(CommandLine.arguments.dropFirst())
-    if arguments.count == 4, let kind = Kind(rawValue: arguments[1]), let accounts = Int(arguments[2]) {
+    if arguments.count == 5, let kind = Kind(rawValue: arguments[1]), let accounts = Int(arguments[2]) {
       let store: ReplicaStore = kind == .database ? .database(arguments[3]) : .folder(arguments[3])
       func live<State: Ledger>(_: State.Type) async throws -> Figures {
-        let run = LedgerRun<State>(accounts: accounts, store: store)
+        let run = LedgerRun<State>(accounts: accounts, store: store, keys: Int(arguments[4]) ?? 0)
         return try await arguments[0] == "fill" ? run.fill() : run.measure()
       }
       let figures = try await kind == .dictionary ? live(DictionaryLedger.self) : live(TableLedger.self)
       return FileHandle.standardOutput.write(try JSONEncoder().encode(figures))
     }
-    let sizes = arguments.isEmpty ? [100_000, 1_000_000, 10_000_000] : arguments.map { Int($0) ?? 0 }
+    let keys = arguments == ["keys"] ? 3_000_000 : 0
+    let sizes =
+      keys > 0
+      ? [10_000] : arguments.isEmpty ? [100_000, 1_000_000, 10_000_000] : arguments.map { Int($0) ?? 0 }
     guard sizes.allSatisfy({ $0 >= LedgerRun<TableLedger>.busyAccounts }) else {
-      print("usage: bench-tables [ACCOUNTS...], with at least 10000 accounts")
+      print("usage: bench-tables [keys | ACCOUNTS...], with at least 10000 accounts")
       exit(64)
     }
     print(
@@ -32,10 +35,11 @@ enum BenchTables {
     var (misses, dictionary) = ([String](), Figures?.none)
     for accounts in sizes {
       for kind in Kind.allCases where kind == .database || accounts <= inMemoryMax {
-        let figures = try measure(kind, accounts: accounts)
+        let figures = try measure(kind, accounts: accounts, keys: keys)
         report(figures, of: kind, accounts: accounts)
         guard kind != .dictionary else {
-          dictionary = figures
+          // The keys would take most of each figure that is compared.
+          dictionary = keys == 0 ? figures : nil
           continue
         }
         misses += Self.misses(of: figures, kind, beside: dictionary).map { "\(accounts) in \(kind): \($0)" }
@@ -46,7 +50,7 @@ enum BenchTables {
   }
 
   /// Fills a directory in one process, and measures in another, whose memory therefore begins with the start.
-  private static func measure(_ kind: Kind, accounts: Int) throws -> Figures {
+  private static func measure(_ kind: Kind, accounts: Int, keys: Int) throws -> Figures {
     let parent = "\(FileManager.default.currentDirectoryPath)/.build/tables-\(UUID())"
     try FileManager.default.createDirectory(atPath: parent, withIntermediateDirectories: true)
     defer { try? FileManager.default.removeItem(atPath: parent) }
@@ -54,7 +58,7 @@ enum BenchTables {
       let (process, output) = (Process(), Pipe())
       process.executableURL = Bundle.main.executableURL
       process.standardOutput = output
-      process.arguments = [step, kind.rawValue, "\(accounts)", "\(parent)/replica"]
+      process.arguments = [step, kind.rawValue, "\(accounts)", "\(parent)/replica", "\(keys)"]
       try process.run()
       defer { process.waitUntilExit() }
       return try JSONDecoder().decode(Figures.self, from: output.fileHandleForReading.readDataToEndOfFile())

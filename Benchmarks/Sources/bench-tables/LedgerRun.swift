@@ -24,6 +24,8 @@ struct LedgerRun<State: Ledger>: Sendable {
 
   let accounts: Int
   let store: ReplicaStore
+  /// The number of idempotency keys to fill in. If there are any, every 16th measured transfer has a key too.
+  var keys = 0
 
   private func start() async throws -> CodableReplica<State> {
     let replica = try await Replica.start(State(), at: "127.0.0.1:0", store: store)
@@ -35,6 +37,12 @@ struct LedgerRun<State: Ledger>: Sendable {
     let replica = try await start()
     for first in stride(from: 0, to: accounts, by: 2_000) {
       try await replica.propose(Open<State>(ids: first..<min(first + 2_000, accounts)))
+    }
+    for first in stride(from: 0, to: keys, by: 10_000) {
+      let transfers = (0..<min(10_000, keys - first)).map { Transfer<State>(from: $0, to: $0, amount: 1) }
+      for result in await replica.propose(contentsOf: transfers, idempotencyKey: "\(first)") {
+        try result.get()
+      }
     }
     await replica.stop()
     return Figures(peakMemory: Self.peakMemory)
@@ -105,8 +113,9 @@ struct LedgerRun<State: Ledger>: Sendable {
           var (random, count, wait) = (RandomSource(seed: .random(in: 0 ... .max)), 0, Duration.zero)
           while !end.hasCome {
             let ids = (Int(random.next() % UInt64(range)), Int(random.next() % UInt64(range)))
+            let key = keys > 0 && count % 16 == 0 ? "\(random.next())" : nil
             let start = ContinuousClock.now
-            try await replica.propose(Transfer<State>(from: ids.0, to: ids.1, amount: 1))
+            try await replica.propose(Transfer<State>(from: ids.0, to: ids.1, amount: 1), idempotencyKey: key)
             (count, wait) = (count + 1, max(wait, start.duration(to: .now)))
           }
           return (count, wait)
