@@ -13,6 +13,10 @@ extension ChangesMissed: PassingError {}
 extension UnsupportedCommandError: PassingError {}
 extension MembershipError: PassingError {}
 
+extension ReplicaClientError: PassingError {
+  package var isPassing: Bool { reason != .invalid }
+}
+
 extension IdempotencyKeyError: PassingError {
   package var isPassing: Bool { self == .tooManyKeys }
 }
