@@ -75,9 +75,10 @@ struct PackedKeyTests {
     var (time, fullCount) = (0 as UInt64, 0)
     for step in 0..<3_000 {
       time += step == 2_500 ? 1 << 40 : step % 700 == 699 ? 200 : random.next() % 2
-      let keysMax = step == 1_390 ? 300 : 600
+      let keysMax = step == 1_390 ? 300 : 500
       let next = try stamp(
-        random.next() % 2_000, command: random.next() % 8 / 7, step == 1_390 ? 1...900 : 400...900,
+        step == 1_390 ? 2_000 : random.next() % 2_000, command: random.next() % 8 / 7,
+        step == 1_390 ? 1...900 : 600...900,
         bytesMax: keysMax * IdempotencyTable.recordBytes(at: level))
       let verdict = model.judge(next, at: time, level: level)
       try #require(table.judge(next, at: time, level: level, in: nil) == verdict, "step \(step)")
@@ -89,7 +90,7 @@ struct PackedKeyTests {
       table.remember(outcome, for: try unlimited(next), at: time, in: nil)
       model.records.append(
         IdempotencyRecord(key: next.key, command: next.command, time: time, outcome: outcome))
-      guard random.next() % 200 == 0 else { continue }
+      guard step % 100 == 0 else { continue }
       var writer = SnapshotWriter()
       writer.write(contentsOf: model.records)
       copies.append((table, writer.writer.bytes))

@@ -68,7 +68,7 @@ struct TableUpgradeTests {
   private struct Plain: Codable, Equatable { var name = "a", note: String? = "old" }
   private struct Short: Codable, Equatable { var name: String }
   private struct Numbered: Codable { var name: Int }
-  private struct Flagged: Codable { var name: String, isActive = true }
+  private struct Flagged: Codable { var name: String, note: String?, isActive = true }
   private struct Rich: Codable, Equatable, CodableDefaults {
     static let codableDefaults = Rich(name: "", isActive: true)
     var name: String
