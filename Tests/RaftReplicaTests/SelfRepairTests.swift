@@ -1,4 +1,6 @@
 import RaftCore
+import RaftStore
+import RaftTestSupport
 import Synchronization
 import Testing
 
@@ -84,6 +86,40 @@ struct SelfRepairTests {
     try cluster.plant(at: roles[1])
     #expect(try watchCheck(in: &cluster).withdrawn == [])
     #expect(try cluster.status(roles[0]).difference != nil && cluster.values[roles[1]] == 104)
+  }
+
+  @Test("a difference among mixed builds is repaired once all members run the same")
+  func afterDeployment() throws {
+    var cluster = try cluster()
+    let roles = try cluster.roles
+    for position in roles.reversed() {
+      cluster.network.options[position].build = 2
+      try cluster.restart(position)
+      try cluster.run(300)
+      guard position == roles[2] else { continue }
+      try cluster.plant(at: position)
+      #expect(try watchCheck(in: &cluster, ticks: 50).withdrawn == [])
+    }
+    try cluster.run(3_500)
+    #expect(cluster.values == [4, 4, 4] && asides(in: cluster) == [104])
+  }
+
+  @Test("of the states from automatic repairs, the first and the latest stay, and so does an operator's")
+  func files() throws {
+    let folder = try TemporaryDirectory()
+    defer { folder.remove() }
+    let shelf = ConsistencyCheckFileStorage(
+      path: folder.path, node: NodeID(1), cluster: ClusterID(1), isDurable: true)
+    var (cluster, names) = (try cluster(), [String]())
+    for place in [shelf.forSelfRepair, shelf, shelf.forSelfRepair, shelf.forSelfRepair] {
+      let leader = try cluster.leader
+      _ = cluster.network.add(1, at: leader)
+      try cluster.run(10)
+      let path = try place.setAside(#require(cluster.network.drivers[leader].frozenState()))
+      names.append(String(path.split(separator: "/").last ?? ""))
+    }
+    names.remove(at: 2)
+    #expect(try VolumeDirectory.names(in: folder.path).sorted() == names.sorted())
   }
 
   @Test("a node that differs again right after its repair reports that, and serves")

@@ -9,6 +9,7 @@ import RaftText
 /// - `HISTORY` has the same form, with a ``StoredLogHistory``.
 /// - `ERASED` has the same form, with the ID of a split; see ``SplitErasure``.
 /// - `aside-INDEX-TIME.snapshot` is a state that was replaced, in the format of a backup.
+/// - `aside-INDEX-TIME.auto.snapshot` is the same from an automatic repair. Only the first and the latest stay.
 struct ConsistencyCheckFileStorage: ConsistencyCheckResultStorage {
   let path: String
   let node: NodeID
@@ -16,6 +17,15 @@ struct ConsistencyCheckFileStorage: ConsistencyCheckResultStorage {
   /// Whether the node's state outlives the process. Otherwise, there is nothing to remember about it.
   let isDurable: Bool
   var recordName = "CHECKS"
+  var isForSelfRepair = false
+
+  private static var automaticSuffix: String { ".auto.snapshot" }
+
+  var forSelfRepair: Self {
+    var place = self
+    place.isForSelfRepair = true
+    return place
+  }
 
   private var recordPath: String { "\(path)/\(recordName)" }
   /// The path for an operator, who doesn't know the node's working directory.
@@ -58,7 +68,9 @@ struct ConsistencyCheckFileStorage: ConsistencyCheckResultStorage {
     // The file begins with the size and the fingerprint, so the state is read twice.
     let snapshot = try state.write(SnapshotDraft { _, _ in })
     let time = UInt64(SystemClock.microseconds(CLOCK_REALTIME) / 1_000)
-    let name = "\(absolutePath)/aside-\(state.last.index)-\(time).snapshot"
+    let suffix = isForSelfRepair ? Self.automaticSuffix : ".snapshot"
+    let name = "\(absolutePath)/aside-\(state.last.index)-\(time)\(suffix)"
+    let former = isForSelfRepair ? automaticStates() : []
     let head = SnapshotFile.Head(
       last: state.last, cluster: cluster, bytes: snapshot.bytes, fingerprint: snapshot.fingerprint,
       takenAt: time)
@@ -72,7 +84,19 @@ struct ConsistencyCheckFileStorage: ConsistencyCheckResultStorage {
     } catch {
       throw .failed("this node's state was not replaced, because a copy of it cannot be saved: \(error)")
     }
+    for old in former.dropFirst() where "\(absolutePath)/\(old)" != name { unlink("\(path)/\(old)") }
     return name
+  }
+
+  /// Returns the names of the states from automatic repairs, by their entries.
+  private func automaticStates() -> [String] {
+    func index(_ name: String) -> UInt64 {
+      name.split(separator: "-").dropFirst().first.flatMap { UInt64($0) } ?? 0
+    }
+    return ((try? VolumeDirectory.names(in: path)) ?? [])
+      .filter { $0.hasPrefix("aside-") && $0.hasSuffix(Self.automaticSuffix) }.sorted {
+        index($0) < index($1)
+      }
   }
 }
 

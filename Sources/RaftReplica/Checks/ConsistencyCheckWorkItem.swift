@@ -51,6 +51,13 @@ package protocol ConsistencyCheckResultStorage: Sendable {
 
   /// Stores a state that is about to be replaced, durably. Returns the name of its place.
   func setAside(_ state: FrozenStateMachineView) throws(StoreError) -> String
+
+  /// The same place for a node that repairs itself. That may happen again and again, so its states must not pile up.
+  var forSelfRepair: Self { get }
+}
+
+extension ConsistencyCheckResultStorage {
+  package var forSelfRepair: Self { self }
 }
 
 /// The work that checks and repairs need from the store, or from a thread in the background.

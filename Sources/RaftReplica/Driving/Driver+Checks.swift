@@ -67,7 +67,8 @@ extension Driver {
     // No client waits for the rest of the entry.
     freeApplier.finishEntry()
     guard freeApplier.isBetweenEntries else { return nil }
-    return freeApplier.frozenState(in: snapshot.configuration).map { ($0, shelf) }
+    let place = core.checks.selfRepair?.isWithdrawn == true ? shelf.forSelfRepair : shelf
+    return freeApplier.frozenState(in: snapshot.configuration).map { ($0, place) }
   }
 
   /// Returns the task that copies the current state for the loan, or refuses the loan.

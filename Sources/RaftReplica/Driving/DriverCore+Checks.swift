@@ -57,10 +57,17 @@ extension DriverCore {
   }
 
   private mutating func beginSelfRepair() {
-    guard let source = checks.selfRepair?.source(among: checks, in: situation) else { return }
     let inputs = situation
+    guard checks.selfRepair?.isDue(among: checks, in: inputs) == true else { return }
     checks.selfRepair?.willAttempt(in: inputs)
-    do throws(RepairError) { try beginRepair(from: source) } catch {
+    do throws(RepairError) {
+      guard let source = checks.selfRepair?.source(among: checks, in: inputs) else {
+        throw RepairError(
+          "no member of the majority is connected and runs this build; give this node their build, or repair it with repairState"
+        )
+      }
+      try beginRepair(from: source)
+    } catch {
       effects.notify(.repairFailed, "the repair can't begin, and is tried again later: \(error)")
     }
   }

@@ -229,9 +229,15 @@ struct ConsistencyChecker: Sendable {
     return round.answers.contains { answer in
       guard let note = note(of: answer.node, in: node) else { return false }
       guard !answer.digest.isEmpty else { return note.applied >= round.entry.index }
-      return note.version != answer.version
-        && Self.release(in: note.version) != Self.release(in: answer.version)
+      guard note.version != answer.version else { return false }
+      return Self.release(in: note.version) != Self.release(in: answer.version)
+        || record.ledger.differing != nil && haveOneBuild(in: node)
     }
+  }
+
+  /// Returns whether all connected members run this build, so that a difference would now lead to a repair.
+  private func haveOneBuild(in node: ConsistencyCheckInputs) -> Bool {
+    node.configuration.members.allSatisfy { (note(of: $0.id, in: node)?.version ?? version) == version }
   }
 
   /// Returns the state of the checks; nil if they are off.

@@ -57,17 +57,22 @@ struct SelfRepair: Sendable {
     return isValid ? voters : []
   }
 
-  /// Returns the member to copy if a repair should begin now.
-  func source(among checks: ConsistencyChecker, in node: ConsistencyCheckInputs) -> NodeID? {
-    guard let verdict, node.now >= nextAttempt, !checks.isRunning(in: node) else { return nil }
+  /// Returns whether a repair should begin now.
+  func isDue(among checks: ConsistencyChecker, in node: ConsistencyCheckInputs) -> Bool {
+    guard let verdict, node.now >= nextAttempt, !checks.isRunning(in: node) else { return false }
     let round = checks.record.ledger.rounds.first { $0.entry == verdict.entry } ?? verdict
     // Outvoted members take turns in the order of the check. One that doesn't know its verdict yet is about to withdraw.
     for earlier in round.answers.prefix(while: { $0.node != id }) where round.outvotes(earlier.node) == true {
       guard let note = checks.note(of: earlier.node, in: node) else { continue }
       let knowsVerdict = note.ledger.rounds.contains { $0.entry > round.entry || $0 == round }
-      if note.isWithdrawn || !knowsVerdict { return nil }
+      if note.isWithdrawn || !knowsVerdict { return false }
     }
-    return majority(in: round).first { member in
+    return true
+  }
+
+  /// Returns the member to copy; nil if there is none just now.
+  func source(among checks: ConsistencyChecker, in node: ConsistencyCheckInputs) -> NodeID? {
+    verdict.map(majority)?.first { member in
       checks.note(of: member, in: node).map { $0.version == version && !$0.isWithdrawn } ?? false
     }
   }
@@ -80,7 +85,7 @@ struct SelfRepair: Sendable {
   mutating func didReplaceState(at last: EntryID) -> [ConsistencyCheckEffect] {
     judgedThrough = max(judgedThrough, last)
     guard verdict.take() != nil else { return [] }
-    isUnconfirmed = true
+    (isUnconfirmed, nextAttempt) = (true, .zero)
     return [.updateWithdrawal]
   }
 }
