@@ -24,7 +24,8 @@ let addresses = Array(arguments.dropFirst(3))
 let services: [any Service]
 if arguments.count > 3, arguments[1] == "replica" {
   var options = ReplicaOptions()
-  (options.servesClients, options.servesOperators) = (true, true)
+  options.servesOperators = true
+  options.servesClients = true
   let replica = try await Replica.start(
     Queue(), at: addresses[0], peers: addresses, store: .folder(arguments[2]), options: options,
     logger: logger)
