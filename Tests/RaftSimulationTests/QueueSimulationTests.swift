@@ -50,7 +50,7 @@ struct QueueSimulationTests {
   @Test("timers run, and the outbox is emptied, so that more of them run than it can hold")
   func progress() {
     // The faults of some seeds let few commands through.
-    let hasRung = (1...8).contains { seed in
+    let hasRung = (UInt64(1)...8).contains { seed in
       let report = simulation(seed: seed).invariant("few rings") { _, _, after in after.rings <= 3 }.run()
       return report.brokenInvariant?.name == "few rings"
     }
