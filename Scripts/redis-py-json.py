@@ -25,7 +25,8 @@ def passes(source: Path, node: Node, protocol: int, title: str) -> bool:
     options = [f"--redis-url={url}", f"--redis-mod-url={url}", f"--protocol={protocol}", "-p", "without_skips"]
     command = [sys.executable, "-m", "pytest", "-q", "--tb=short", *options, "tests/test_json.py"]
     ended = subprocess.run(command, cwd=source, capture_output=True, text=True, check=False)
-    print(f"{title}, RESP{protocol}:", ended.stdout + ended.stderr if ended.returncode else ended.stdout.splitlines()[-1])
+    output = ended.stdout + ended.stderr if ended.returncode else ended.stdout.splitlines()[-1]
+    print(f"{title}, RESP{protocol}: {output}", flush=True)
     return ended.returncode == 0
 
 

@@ -71,8 +71,8 @@ def test_users_need_the_permissions_of_the_commands(raftnode):
         admin.insist("ACL", "SETUSER", "app", "on", ">secret", "~mine", "+@json", "-json.merge")
         client.insist({"type": "login", "user": "app", "password": "secret"})
         for key, expected in ("mine", [None, None, "forbidden"]), ("other", ["forbidden"] * 3):
-            requests = [{"type": kind, "key": key, "path": "a", "value": 3} for kind in ("get_path", "put_path", "merge")]
-            assert [code(client.ask(request)) for request in requests] == expected
+            fields = {"key": key, "path": "a", "value": 3}
+            assert [code(client.ask({"type": t, **fields})) for t in ("get_path", "put_path", "merge")] == expected
         with own.nodes[0].redis() as app:
             app.insist("AUTH", "app", "secret")
             for line in "JSON.MGET mine other $", "JSON.MSET mine $ 1 other $ 1", "JSON.DEBUG MEMORY other":
@@ -81,7 +81,8 @@ def test_users_need_the_permissions_of_the_commands(raftnode):
 
 def test_the_shell_reads_and_writes_paths(raftnode, cluster, tmp_path):
     with Shell(raftnode, tmp_path, [node.port for node in cluster.nodes]) as shell:
-        shell.run(f"raftnode put app '{DOCUMENT}'; raftnode put app --path pool.size 20; raftnode put app --path name db")
+        shell.run(f"raftnode put app '{DOCUMENT}'; raftnode put app --path pool.size 20")
+        shell.run("raftnode put app --path name db")
         assert shell.run("raftnode get app --path '$.pool.*'; raftnode get app --path name --raw") == "20\n1.10\ndb"
         assert shell.run("raftnode get app --path none", status=1) == ""
         version = shell.run("raftnode get app --path name --show-version").split("\t")[0]

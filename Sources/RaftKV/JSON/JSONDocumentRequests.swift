@@ -24,7 +24,7 @@ extension JSONRequestFieldReader {
     let words = [Bytes("json.get".utf8), try key(), Bytes("FORMAT".utf8), Bytes("VERSIONED".utf8)]
     // The space keeps a legacy path such as `indent` from being read as an option.
     let path = try path()
-    let word = path.allSatisfy { $0 >= UInt8(ascii: "A") } ? path + [0x20] : path
+    let word = path.count <= 8 && path.allSatisfy { $0 >= UInt8(ascii: "A") } ? path + [0x20] : path
     return try reading(.run([KeyValueCall(namespace: try namespace(), arguments: words + [word])]))
   }
 
@@ -48,9 +48,13 @@ extension JSONWriter {
       }
     case .error(let text):
       let (error, reply) = (CommandError(text), Reply.error(text))
-      if error.refusalOfSplit != nil || error.isAboutPermission { return write([reply], for: template) }
-      let code =
-        reply.signal == .wrongType ? "not_a_document" : reply.isOverBudget ? "too_large" : "document_too_deep"
+      let code: String? =
+        switch error {
+        case .documentTooDeep: "document_too_deep"
+        case CommandError(PermissionDenial.loginRequired.text): RequestRefusal.Code.loginRequired.rawValue
+        default: reply.signal == .wrongType ? "not_a_document" : reply.isOverBudget ? "too_large" : nil
+        }
+      guard let code else { return write([reply], for: template) }
       return writeError(type: template.typeText, code: code, message: error.message, mayBeExecuted: false)
     default:
       return writeError(

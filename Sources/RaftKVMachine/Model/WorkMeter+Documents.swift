@@ -30,7 +30,7 @@ extension WorkMeter {
 }
 
 extension CommandError {
-  static var documentTooDeep: Self {
+  package static var documentTooDeep: Self {
     Self("ERR recursion limit exceeded: a document has at most \(JSONText.depthMax) levels")
   }
 }

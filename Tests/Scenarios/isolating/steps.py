@@ -58,7 +58,8 @@ WORDS = {
     "document": ["doc:1", "doc:2"],
     "path": ["$", "$", ".", "$..*", "$..*", "$.list", "text", "$.list[?(@>0)]"],
     "filter": ["filter:1", "filter:2"],
-    **dict.fromkeys(["timeout", "numkeys", "numids", "numfields", "numlocal", "numreplicas", "factor", "number"], ["1"]),
+    "number": ["1"],
+    **dict.fromkeys(["timeout", "numkeys", "numids", "numfields", "numlocal", "numreplicas", "factor"], ["1"]),
 }
 SYNONYMS = {"db": "database", "default": "user", "sha1": "sha", "code": "library", "milliseconds": "millis"}
 KEYS_OF_GROUPS = {"string": "str", "sorted-set": "zset", "bf": "filter", "json": "document"}
