@@ -89,22 +89,22 @@ extension JSONText {
   /// Returns the document without some nodes from ``outermost(_:_:)``. None may be the root.
   package func removing(_ nodes: [Node], _ work: inout JSONWork) throws -> JSONText? {
     var parents: [Node] = []
-    var indices: [Int: Set<Int>] = [:]
+    var removed: [Int: Set<Int>] = [:]
     // With a repeated name, removing only the last member would uncover an earlier value.
     var names: [Int: Set<ArraySlice<UInt8>>] = [:]
     for node in nodes {
       try work.charge(4 * JSONWork.stepUnits + node.name.count)
       try work.hold(256)
       let start = node.parent.lowerBound
-      if indices[start] == nil { parents.append(Node(node.parent, level: node.level - 1)) }
-      indices[start, default: []].insert(node.index)
+      if removed[start] == nil { parents.append(Node(node.parent, level: node.level - 1)) }
+      removed[start, default: []].insert(node.index)
       if !node.name.isEmpty { names[start, default: []].insert(bytes[node.name]) }
     }
     return try editing(parents, &work) { position, parent, work in
       let start = parents[position].range.lowerBound
-      let (indices, names) = (indices[start] ?? [], names[start])
+      let (gone, names) = (removed[start] ?? [], names[start])
       return try parent.keeping(&work) { child in
-        !(names?.contains(parent.bytes[child.name]) ?? indices.contains(child.index))
+        !(names?.contains(parent.bytes[child.name]) ?? gone.contains(child.index))
       }
     }
   }

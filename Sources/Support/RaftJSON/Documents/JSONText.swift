@@ -134,7 +134,7 @@ package struct JSONText: Hashable, Sendable {
 
     init(of bytes: Bytes, comparesNames: Bool = false) {
       isCanonical = !bytes.isEmpty
-      var (index, level) = (0, 0)
+      var (index, open) = (0, 0)
       while index < bytes.count {
         let start = index
         index &+= 1
@@ -144,12 +144,12 @@ package struct JSONText: Hashable, Sendable {
           guard comparesNames, index < bytes.count, bytes[index] == UInt8(ascii: ":") else { continue }
           hashes.append(bytes[start..<index].reduce(0) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 })
         case UInt8(ascii: "["), UInt8(ascii: "{"):
-          level &+= 1
-          depth = max(depth, level)
+          open &+= 1
+          depth = max(depth, open)
           if comparesNames { starts.append(hashes.count) }
         case UInt8(ascii: "]"), UInt8(ascii: "}"):
-          level &-= 1
-          if level < 0 { isCanonical = false }
+          open &-= 1
+          if open < 0 { isCanonical = false }
           if comparesNames { compareNames() }
         case ...0x20: isCanonical = false
         default: break
@@ -192,16 +192,16 @@ extension Bytes {
 
   /// Returns the position of the comma after the value at `start`, or the limit.
   fileprivate func endOfValue(at start: Int, before limit: Int) -> Int {
-    var (index, level) = (start, 0)
+    var (index, open) = (start, 0)
     repeat {
       switch self[index] {
       case UInt8(ascii: "\""): index = endOfString(at: index, before: limit) &- 1
-      case UInt8(ascii: "["), UInt8(ascii: "{"): level &+= 1
-      case UInt8(ascii: "]"), UInt8(ascii: "}"): level &-= 1
+      case UInt8(ascii: "["), UInt8(ascii: "{"): open &+= 1
+      case UInt8(ascii: "]"), UInt8(ascii: "}"): open &-= 1
       default: break
       }
       index &+= 1
-    } while index < limit && (level > 0 || self[index] != UInt8(ascii: ","))
+    } while index < limit && (open > 0 || self[index] != UInt8(ascii: ","))
     return index
   }
 }
