@@ -159,7 +159,7 @@ struct TypedInputTests {
     let plain = """
       key value ifValue prefix match namespace name user by shell masterName writeCommand readCommand seed reads
       WatchCommand.command LockCommand.command RegisterCommand.command RegisterCommand.check
-      ImportCommand.into SiteSplitCommand.namespaces library
+      ImportCommand.into SiteSplitCommand.namespaces library KeyCommands.path WriteCommands.path
       """
     // Their types parse them, or their commands do, to name the option or a range in an error.
     let later = """

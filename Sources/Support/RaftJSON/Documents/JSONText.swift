@@ -83,8 +83,8 @@ package struct JSONText: Hashable, Sendable {
     do throws(JSONError) {
       let end = try parser.parse(input)
       try parser.finish()
-      if let extra = input[end...].firstIndex(where: { !" \t\r\n".utf8.contains($0) }) {
-        throw JSONError(.malformed, "more follows the value", offset: extra)
+      if let place = input[end...].firstIndex(where: { !" \t\r\n".utf8.contains($0) }) {
+        throw JSONError(.malformed, "more follows the value", offset: place)
       }
     } catch {
       throw error.kind == .tooDeep ? JSONFailure.tooDeep : JSONFailure.invalid("invalid JSON: \(error)")
