@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from harness.clients import framed
 from harness.cluster import Cluster, eventually
 from harness.shell import Shell
 
@@ -104,6 +105,15 @@ def test_exports_and_imports_carry_documents(raftnode, tmp_path, option, kind):
         assert client.insist("GET", "app").text.decode() == DOCUMENT
         assert client.insist("JSON.TYPE", "app").text == kind
         assert int(client.insist("TTL", "app").text) > 0
+
+
+def test_an_import_replays_the_edits_in_an_append_only_file(raftnode, tmp_path):
+    lines = [f"JSON.SET app $ {DOCUMENT}", "JSON.NUMINCRBY app pool.size 1", "JSON.MSET n $ 1 text $ \"a\""]
+    (tmp_path / "appendonly.aof").write_bytes(b"".join(framed(line.split()) for line in lines))
+    with Cluster(raftnode, 1, store="memory") as own, Shell(raftnode, tmp_path, [own.nodes[0].port]) as shell:
+        shell.run("raftnode import appendonly.aof")
+        output = shell.run("for key in app n text; do raftnode get $key; done")
+        assert output.split() == [DOCUMENT.replace(":5", ":6"), "1", '"a"']
 
 
 def test_a_cluster_that_is_held_at_level_11_refuses_edits(raftnode):
