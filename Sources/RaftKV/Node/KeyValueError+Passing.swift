@@ -1,5 +1,5 @@
 import RaftKVClient
-import RaftReplica
+import RaftServer
 
 // A worker of an embedded store's replica may use the store.
 extension KeyValueError: PassingError {
