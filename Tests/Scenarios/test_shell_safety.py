@@ -257,6 +257,16 @@ def test_a_ping_tells_how_far_a_watch_has_come(single: Cluster) -> None:
             assert line["type"] == "progress" and line["index"] >= version
 
 
+def test_a_ping_after_a_slow_write_tells_of_it(single: Cluster) -> None:
+    # Such a write ends its slice of applying before its entry has ended.
+    with single.nodes[0].json() as watcher, single.nodes[0].redis() as writer:
+        watcher.insist({"type": "watch", "key": "quiet", "progress": True, "id": 1})
+        for _ in range(100):
+            writer.insist("EVAL", "for i = 1, 15000 do end redis.call('SET', 'other', 1)", 0)
+            assert watcher.ask({"type": "ping"})["type"] == "progress"
+            watcher.read_line()
+
+
 def test_a_watch_outlives_its_only_node(raftnode: Path, three: Cluster, tmp_path: Path) -> None:
     leader = three.await_leader()
     first = next(node for node in three.nodes if node is not leader)
