@@ -47,7 +47,8 @@ final class BackupChecker: @unchecked Sendable {
     guard let replica, let cluster = status.clusterID,
       let history = state.history, let claim = state.claim(at: replica.proposalTime)
     else { return }
-    // Right after a failover, the span still describes the former cluster's directory.
+    // Right after a failover, the span and the last backup still describe the former cluster's directory.
+    if state.isLastBackupBeforeFailover(status) { return }
     if let span = state.storedSpan, span.cluster != cluster.rawValue { return }
     let (now, former) = (replica.proposalTime, history.audit?.check)
     var check = state.beginCheck(of: claim, by: status.address, at: now)

@@ -31,7 +31,11 @@ extension BackupState {
   /// Returns whether the last backup is from before a failover, and no other is due. Until the next one, a restore would choose
   /// the history that the failover has replaced.
   func lacksBackupSinceFailover(at time: UInt64, _ status: NodeStatus) -> Bool {
-    guard let fork = status.fork, let success, run == nil, next ?? 0 > time else { return false }
+    run == nil && next ?? 0 > time && isLastBackupBeforeFailover(status)
+  }
+
+  func isLastBackupBeforeFailover(_ status: NodeStatus) -> Bool {
+    guard let fork = status.fork, let success else { return false }
     return fork.formerClusters.contains { success.name.hasPrefix("\($0)/") }
   }
 
