@@ -127,6 +127,15 @@ struct DestinationTests {
     #expect(ArchiveListing(bucket.names(below: ""), in: "c1/").ends.map(\.last) == [110])
   }
 
+  @Test("a first marker that no segment has replaced hides no loss")
+  func earlyBeginning() throws {
+    try bucket.backUp(100)
+    try LogArchive.markBeginning(after: 80, in: "c1", of: bucket)
+    for range in [91...110, 111...120] as [ClosedRange<UInt64>] { try bucket.log(range) }
+    for name in ["c1/000000000111-000000000120.log", "c1/000000000120.end.log"] { bucket.delete(name) }
+    #expect(throws: BackupError.self) { try LogArchive(in: bucket).entries(after: 110, of: Bucket.cluster) }
+  }
+
   @Test("the mark of version 0.5 goes with the next rotation, and then hides no loss")
   func oldMark() throws {
     try bucket.log(101...410)

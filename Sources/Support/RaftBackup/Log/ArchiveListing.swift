@@ -38,8 +38,12 @@ struct ArchiveListing {
     update(from: 0, with: names)
   }
 
-  /// The highest entry that is marked as an end.
-  var end: UInt64? { ends.map(\.last).max() }
+  /// The highest entry that is marked as an end. No segment has replaced a marker that lies apart before all of them, so that
+  /// one would hide the loss of the real marker.
+  var end: UInt64? {
+    guard let last = ends.map(\.last).max() else { return nil }
+    return !pieces.isEmpty && pieces.allSatisfy { $0.first - 1 > last } ? nil : last
+  }
   var count: Int { backups.count + pieces.count + ends.count }
 
   /// Lists the backups again, and the log from an entry on.

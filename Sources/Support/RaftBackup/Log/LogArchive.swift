@@ -49,7 +49,7 @@ package struct LogArchive {
 
   /// Stores an end marker for an archive that has none yet, so that a backup without one beside it shows a loss.
   ///
-  /// - Parameter index: The entry that the first segment will follow. Storing that segment deletes this marker.
+  /// - Parameter index: The entry that the first segment will follow, which then deletes this marker, or an earlier one.
   package static func markBeginning(after index: UInt64, in cluster: String, of store: any BackupStore)
     throws(BackupError)
   {
