@@ -96,6 +96,8 @@ struct JSONPathTests {
       + [0xD8, 0x55, 0x44, 0xCD, 0xCC, 0x8C, 0x3F, 0xDA, 0, 1, 0, 0, 0x42, 0xC0, 0xBF]
     let text = String(decoding: try CBORReader.json(of: bytes, &work), as: UTF8.self)
     #expect(text == "[-100,1.5,[-2,256],[0.3],[1.1],[-1.5]]")
+    var limited = JSONWork(textBytesMax: 10)
+    #expect(throws: JSONFailure.tooLong) { try CBORReader.json(of: [0x62, 1, 1], &limited) }
     for count in 0..<bytes.count {
       #expect(throws: JSONFailure.self) { try CBORReader.json(of: Bytes(bytes.prefix(count)), &work) }
     }

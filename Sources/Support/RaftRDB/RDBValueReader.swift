@@ -129,7 +129,7 @@ struct RDBValueReader {
     let content = try input.string()
     try input.skipModuleData()
     guard version == 4, input.omission == nil else { return try emit(.document(content)) }
-    var work = JSONWork(unitsMax: input.workLeft, heldBytesMax: 8 * RDBInput.stringBytesMax)
+    var work = JSONWork(unitsMax: input.workLeft, textBytesMax: RDBInput.stringBytesMax)
     let text = Result { try CBORReader.json(of: content, &work) }
     try input.spend(work.units)
     switch text {

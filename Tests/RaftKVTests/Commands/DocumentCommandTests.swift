@@ -141,6 +141,10 @@ struct DocumentCommandTests {
     log.set(.valueLimit, 1 << 20)
     #expect(
       log.run("JSON.SET list $.* \"\(String(repeating: "x", count: 6_000))\"").isError(naming: "too long"))
+    log.set(.workMemoryLimit, 1 << 20)
+    let paths = String(repeating: " a" + String(repeating: ".a", count: 1_000), count: 10)
+    #expect(log.run("JSON.GET none" + paths).isError(naming: "too much memory"))
+    log.set(.workMemoryLimit, 512 << 20)
     log.set(.workLimit, 1)
     #expect(log.run("JSON.DEL d $..*..*..*..*").isError(naming: "too much work"))
     #expect(log.run("STRLEN d") == .integer(200))

@@ -5,9 +5,9 @@ import RaftScript
 /// The commands that change the numbers, Booleans and strings in documents.
 enum DocumentScalarCommands {
   static let all: [CommandInfo] = [
-    CommandInfo("json.numincrby", 4, "write @json", keys: .one, run: calculate),
-    CommandInfo("json.nummultby", 4, "write @json", keys: .one, run: calculate),
-    CommandInfo("json.numpowby", 4, "write @json", keys: .one, run: calculate),
+    CommandInfo("json.numincrby", 4, "write denyoom @json", keys: .one, run: calculate),
+    CommandInfo("json.nummultby", 4, "write denyoom @json", keys: .one, run: calculate),
+    CommandInfo("json.numpowby", 4, "write denyoom @json", keys: .one, run: calculate),
     CommandInfo("json.toggle", 3, "write @json", keys: .one, run: toggle),
     CommandInfo("json.strappend", -3, "write denyoom @json", keys: .one, run: append),
   ]

@@ -35,13 +35,17 @@ package struct CBORReader {
   private mutating func value(level: Int, _ work: inout JSONWork) throws {
     let (type, size, number) = try head()
     try work.charge(JSONWork.stepUnits)
+    try work.checkLength(output.bytes.count)
     if (4...6).contains(type), level >= JSONText.depthMax { throw JSONFailure.tooDeep }
     switch (type, size) {
     case (0, _): output.write(number)
     case (1, _) where number <= Int64.max: output.write(raw: JSONNumber(-1 - Int64(number)).text)
     case (3, _):
       let content = try take(number)
-      try work.hold(content.count + 5 * content.count { $0 < 0x20 })
+      let escapes = content.count { $0 < 0x20 || $0 == UInt8(ascii: "\"") || $0 == UInt8(ascii: "\\") }
+      let longEscapes = content.count { $0 < 0x08 || $0 == 0x0B || (0x0E..<0x20).contains($0) }
+      try work.checkLength(output.bytes.count + content.count + escapes + 4 * longEscapes)
+      try work.charge(JSONWork.parseUnits * (escapes + 4 * longEscapes))
       output.write(utf8: content)
     case (4, _), (5, _):
       output.write(raw: type == 4 ? "[" : "{")
@@ -80,7 +84,7 @@ package struct CBORReader {
       let bits = content[start..<start + width].reversed().reduce(0) { $0 << 8 | UInt64($1) }
       let spare = 64 - 8 * width
       try work.charge(JSONWork.stepUnits)
-      try work.hold(4 * width)
+      try work.checkLength(output.bytes.count)
       switch tag {
       case ..<72: output.write(bits)
       case ..<84: output.write(raw: JSONNumber(Int64(bitPattern: bits << spare) >> spare).text)
@@ -107,7 +111,6 @@ package struct CBORReader {
     _ number: Double, precision: (bits: Int, lowestExponent: Int)? = nil, _ work: inout JSONWork
   ) throws {
     try work.charge((precision == nil ? 8 : 64) * JSONWork.stepUnits)
-    try work.hold(24)
     guard number.isFinite else { return output.write(raw: "null") }
     guard let precision, number != 0, precision.bits > 16 || number != number.rounded() else {
       return output.write(raw: JSONNumber(number).text)

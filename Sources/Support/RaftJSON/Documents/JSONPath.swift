@@ -58,6 +58,8 @@ package struct JSONPath: Sendable {
       throw JSONFailure.invalid("the path has \(text.count) bytes; the limit is \(Self.bytesMax)")
     }
     try work.charge(JSONWork.stepUnits * (1 + text.count))
+    // Two bytes such as `.a` become a step with two arrays, and a command may have many paths.
+    try work.hold(64 * text.count)
     let (dollar, dot) = (UInt8(ascii: "$"), UInt8(ascii: "."))
     isLegacy = text.first != dollar || text.count > 1 && text[1] != dot && text[1] != UInt8(ascii: "[")
     var parser = JSONPathParser(text, from: isLegacy ? 0 : 1, work: work)

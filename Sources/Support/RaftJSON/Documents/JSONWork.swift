@@ -53,9 +53,12 @@ package struct JSONWork: Sendable {
     return try body(&self)
   }
 
+  /// Throws if a text of this size is too long.
+  func checkLength(_ bytes: Int) throws { if bytes > textBytesMax { throw JSONFailure.tooLong } }
+
   /// Appends to a text, if the limits allow it.
   package mutating func append(_ part: ArraySlice<UInt8>, to text: inout Bytes) throws {
-    guard part.count <= textBytesMax - text.count else { throw JSONFailure.tooLong }
+    try checkLength(text.count + part.count)
     try charge(32)
     try hold(part.count)
     part.withUnsafeBufferPointer { text.append(contentsOf: $0) }
