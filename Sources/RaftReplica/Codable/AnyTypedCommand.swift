@@ -86,9 +86,7 @@ extension AnyTypedReply: SelfWritingOutcome {
   func write(into writer: inout ByteWriter) throws {
     CodableValueTree.write(.fields, 1, into: &writer)
     CodableValueTree.write(stored.name, into: &writer)
-    CodableValueTree.write(.fields, 1, into: &writer)
-    CodableValueTree.write(stored.isRefusal ? "failure" : "success", into: &writer)
-    try stored.writeValue(into: &writer)
+    try stored.writeResult(into: &writer)
   }
 }
 
@@ -99,8 +97,8 @@ protocol StoredCommandResult: Encodable, Sendable, CustomStringConvertible {
   /// Whether the command has thrown.
   var isRefusal: Bool { get }
 
-  /// Appends the reply or the refusal.
-  func writeValue(into writer: inout ByteWriter) throws
+  /// Appends the bytes of `encode(to:)`.
+  func writeResult(into writer: inout ByteWriter) throws
 }
 
 @usableFromInline
@@ -117,7 +115,11 @@ struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodab
     try CodableOutcomeWrapper(result).encode(to: encoder)
   }
 
-  @usableFromInline func writeValue(into writer: inout ByteWriter) throws {
+  @usableFromInline func writeResult(into writer: inout ByteWriter) throws {
+    // A program may have given `Result` its own coding.
+    if let own = result as? any Encodable { return try CodableByteEncoder.write(own, into: &writer) }
+    CodableValueTree.write(.fields, 1, into: &writer)
+    CodableValueTree.write(isRefusal ? "failure" : "success", into: &writer)
     switch result {
     case .success(let reply): try CodableOutcomeWrapper.write(reply, into: &writer)
     case .failure(let refusal): try CodableByteEncoder.write(refusal, into: &writer)
