@@ -24,6 +24,8 @@ def contents(snapshot: bytes) -> tuple[object, list[tuple[bytes, bytes]]]:
         return stream.read(number("<I"))
 
     sessions = [(stream.read(24), [(number("<Q"), text()) for _ in range(number("<Q"))]) for _ in range(number("<Q"))]
+    if snapshot[24] & 0x40:  # Bit 62 of the time announces the skipped commands.
+        text()
     pairs = []
     while number("B"):
         pairs.append((text(), text()))

@@ -132,7 +132,7 @@ struct CrashedCommandTests {
     let number = try #require(cluster.hosts.firstIndex { $0 !== leader })
     cluster.propose(.on(hosts: [number]), at: leader)
     let crashed = try awaitWaiting(1, in: cluster)
-    #expect(cluster.acknowledged == [1] && crashed.applied.count == 2)
+    #expect(cluster.acknowledged == [1] && crashed.applied.contains(leader.member.address))
     #expect(throws: MembershipError.self) { try cluster.decide(.skip, about: crashed) }
     if isOnce {
       cluster.poisons[1] = nil
@@ -147,6 +147,7 @@ struct CrashedCommandTests {
   func badBuild() throws {
     let (cluster, leader) = try cluster()
     cluster.propose(.inBadBuild, at: leader)
+    try cluster.run(until: "it is acknowledged") { cluster.acknowledged == [1] }
     try expectItems([1], in: cluster)
     func deploy(_ build: TrapSimulationHost.Build) {
       for host in cluster.hosts {
@@ -160,6 +161,24 @@ struct CrashedCommandTests {
     _ = try awaitWaiting(3, in: cluster)
     deploy(.usual)
     try expectItems([1], in: cluster)
+  }
+
+  @Test("a majority that drops entries because of its backlog still gets the decision")
+  func backlog() throws {
+    let cluster = try TrapSimulation(seed: 1, voters: 3)
+    cluster.options.raft.unappliedBytesMax = 256
+    try cluster.run(until: "the cluster starts") { cluster.isSettled }
+    let leader = try #require(cluster.leader)
+    cluster.propose(.on(hosts: cluster.hosts.indices.filter { cluster.hosts[$0] !== leader }), at: leader)
+    for _ in 0..<20 {
+      cluster.propose(at: leader)
+      try cluster.step()
+    }
+    let crashed = try awaitWaiting(2, in: cluster)
+    #expect(cluster.acknowledged.count < 20)
+    cluster.poisons[1] = nil
+    try cluster.decide(.retry, about: crashed)
+    try cluster.run(until: "all members catch up") { cluster.isSettled }
   }
 
   @Test("below its feature level, nothing is decided, and a fixed build applies the command")

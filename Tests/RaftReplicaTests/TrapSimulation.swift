@@ -39,7 +39,8 @@ final class TrapSimulation: @unchecked Sendable {
   var poisons: [Int: Poison] = [:]
   private var random: RandomSource
   private let bug: PlantedBug?
-  private var options = ReplicaOptions()
+  /// The options of the processes that start from now on.
+  var options = ReplicaOptions()
   private let founding: RecoveredState<Bytes>
   private var now = 0
   private var frames: [(from: Int, to: NodeID, frame: Frame)] = []
@@ -68,7 +69,8 @@ final class TrapSimulation: @unchecked Sendable {
     if seed % 3 == 0 { (options.snapshotEntries, options.retainedEntries) = (8, 4) }
     founding = .founding(
       try Configuration(
-        members: hosts.map(\.member), voters: hosts.prefix(voters).map(\.member.id), level: level))
+        members: hosts.map(\.member), voters: hosts.prefix(voters).map(\.member.id),
+        learners: hosts.dropFirst(voters).map(\.member.id), level: level))
     for host in hosts { try host.store.found(founding) }
   }
 

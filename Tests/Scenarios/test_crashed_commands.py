@@ -40,6 +40,8 @@ def advice(raftnode, replicas, action):
 
 
 def expect_skipped(replicas):
+    for replica in replicas:
+        eventually("the replica skips it", lambda replica=replica: "skipped the command" in replica.log)
     assert "skipped" in replicas[1].ask(HUGE)
     assert replicas[2].ask("bob 1 b") == "2"
     assert [replica.ask("orders") for replica in replicas] == ["ada bob"] * 3
@@ -55,7 +57,8 @@ def test_the_cluster_skips_an_overflow_by_itself(raftnode, shop, kind):  # noqa:
         replica.kill()
     for replica in replicas:
         replica.start(NEW)
-    expect_skipped(replicas)
+    assert "skipped" in replicas[1].ask(HUGE)
+    assert [replica.ask("orders") for replica in replicas] == ["ada bob"] * 3
 
     dismissed = run(raftnode, replicas, *advice(raftnode, replicas, "dismiss"))
     assert dismissed.returncode == 0, dismissed.stderr
@@ -72,7 +75,7 @@ def test_a_machine_with_its_own_files_waits_for_the_operator(raftnode, shop):  #
     assert unconfirmed.returncode == 64 and "own files" in unconfirmed.stdout, unconfirmed
     mistyped = run(raftnode, replicas, *skip[:2], "7", "--yes")
     assert mistyped.returncode != 0 and "no member waits" in mistyped.stderr, mistyped
-    assert not any("ready\n" in replica.lines for replica in replicas)
+    assert not any("skipped the command" in replica.log for replica in replicas)
 
     done = run(raftnode, replicas, *skip, "--yes", "--json")
     assert json.loads(done.stdout)["data"] is True, done

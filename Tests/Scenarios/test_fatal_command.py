@@ -115,7 +115,8 @@ def test_kills_need_the_operator_and_restores_honor_the_skip(raftnode, trapping)
         place.await_stored()
         with place.restored() as restored, restored.redis() as client:
             assert [client.insist("EXISTS", key).text for key in ("app:half", "after")] == [b"0", b"1"]
-        place.run("export", cluster.folder / "dump.rdb")
+        # The harness's own key has no numbered database.
+        assert ": 1 key," in place.run("export", cluster.folder / "dump.rdb", status=1).stdout
 
 
 def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):

@@ -81,16 +81,17 @@ struct CommandGate: Sendable {
     (appliedRetries + pending).filter { $0.position == position }
   }
 
-  /// Returns the committed decisions after an entry.
+  /// Returns the decisions after an entry. Counter-example to only committed ones: a waiting majority drops entries because of
+  /// its backlog, so no decision is ever committed.
   func hints(after index: LogIndex, commitIndex: LogIndex) -> DecisionHints {
     let logged = (appliedRetries + pending).filter { $0.decision.kind != .dismiss }.map {
       DecisionHints.Hint(command: $0.position.index, decision: $0.entry, isSkip: $0.isSkip)
     }
-    let applied = skips.records.map {
+    let applied = skips.records.filter { $0.decision.index <= commitIndex }.map {
       DecisionHints.Hint(command: $0.position.index, decision: $0.decision, isSkip: true)
     }
     return DecisionHints(
-      all: (applied + logged).filter { $0.decision.index > index && $0.decision.index <= commitIndex })
+      all: (applied + logged).filter { $0.decision.index > index })
   }
 
   mutating func expect(_ hints: DecisionHints) { expected = hints.all }
@@ -111,7 +112,7 @@ struct CommandGate: Sendable {
     pending.removeAll { $0.entry.index <= applied }
     // A decision counts once this node has stored it. Otherwise, a stored state could lack a command whose skip is in no log of its site.
     let (commitIndex, decided) = (node.commitIndex, min(node.commitIndex, node.durableIndex))
-    // A later term without the decision is that of a failover or a recovery.
+    // A later term without the decision means that the log will never have it.
     let term = node.term(at: commitIndex) ?? .zero
     expected.removeAll {
       $0.command <= applied || $0.decision.index <= commitIndex || $0.decision.term < term

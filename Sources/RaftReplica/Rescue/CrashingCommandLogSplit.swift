@@ -29,6 +29,16 @@ package struct CrashingCommandLogSplit {
         "the node in \(report.path) crashed before it had stored \(mark.title); use another node that crashed at this revision"
       )
     }
+    // The new cluster would run that command, although its caller was told that it never will.
+    let cut = OperationPosition(entry: mark.entry, offset: UInt32(clamping: mark.position))
+    guard
+      !entries.compactMap(CommandDecision.init(in:)).contains(where: { $0.kind == .skip && $0.position < cut }
+      )
+    else {
+      throw StoppedNodeDirectoryError.unfit(
+        "the cut would discard the decision to skip an earlier command; use --force-new-cluster instead, "
+          + "start the node, and run raftnode crash skip \(revision)")
+    }
     self.mark = mark
     wasApplied = report.hasApplied(mark)
     if mark.position > 0 {

@@ -48,7 +48,7 @@ extension RescueNote: ByteCodable {
   }
 }
 
-/// The committed decisions that a peer's log lacks. The leader sends them before its entries, so that a new member with a fixed
+/// The decisions that a peer's log lacks. The leader sends them before its entries, so that a new member with a fixed
 /// build doesn't run a skipped command.
 ///
 /// A hint only makes a node wait for the decision's entry. Counter-example to skipping on a hint: the node's site fails over
