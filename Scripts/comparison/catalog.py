@@ -20,7 +20,7 @@ MASKS = {
     # Redis stores the result of PFCOUNT in the key.
     "key flags": STRICTER + "|pfcount",
     # The time until a field expires is no more fit for a cache than that of a key. Clients cache only replies on data.
-    "tips": r"hp?ttl|(client|cluster|command|function|latency|slowlog)(\|.*)?|memory\|doctor",
+    "tips": r"hp?ttl|(client|cluster|command|function|latency|module|slowlog)(\|.*)?|memory\|doctor",
     # Redis finds no key in PFMERGE without sources.
     "keys": r"pfmerge \S*",
 }
