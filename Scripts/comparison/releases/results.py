@@ -83,6 +83,8 @@ class Reader:
         # The moment of a scan, and the start of a watch, also depend on the node's own entries.
         line = re.sub(rb'(?<="index":)\d+(?=}\n|,"warning")|(?<="from":)\d+|(?<="addr":")[\d.:]+', b"", line)
         line = re.sub(rb'(?:(?<="version":)|(?<="session":)|(?<="index":)|(?<=key is ))\d{10,}', numbered, line)
+        # The error for an unknown type lists the known ones, and a release may add some.
+        line = re.sub(rb'(?<=the types are )[^"]+', b"", line)
         parts = re.split(rb'(?<="ttl":)([\d.]+)', line)
         return parts[::2], [replies.Time(1000 * float(seconds), self.slack) for seconds in parts[1::2]]
 
