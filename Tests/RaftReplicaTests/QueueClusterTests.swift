@@ -87,7 +87,10 @@ struct QueueClusterTests {
     "while the receiver fails, the outbox fills, refuses and holds timers back; afterwards nothing is missing"
   )
   func failingReceiver() async throws {
-    try await TestCluster.run(Depot()) { cluster in
+    // The first check of the states would write an entry after 30 s.
+    var options = ReplicaOptions()
+    options.checksCodableMachine = false
+    try await TestCluster.run(Depot(), options: options) { cluster in
       let (broker, leader) = (Self.deliver(in: cluster), cluster[try await cluster.leader()])
       broker.isDown = true
       try await leader.propose(Depot.Limit(count: 5))
@@ -106,7 +109,6 @@ struct QueueClusterTests {
       let client = try await cluster.connect()
       await #expect(throws: OutboxFullError.self) { try await client.propose(Depot.Post(texts: ["g"])) }
       await client.close()
-      try await cluster.advance(by: .milliseconds(100))
       let last = await leader.status().lastIndex
       try await cluster.advance(by: .seconds(30))
       let status = await leader.status()
