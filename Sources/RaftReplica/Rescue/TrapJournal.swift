@@ -160,9 +160,8 @@ extension TrapJournal {
     if let record = journal.records.first(where: { $0.position.index > applied }) {
       let mark = ApplyingOperationMarker(
         entry: record.position.entry, position: Int(record.position.offset), revision: record.revision)
-      if file[.fatal]?.isSame(as: mark) != true {
-        file[.fatal] = file[.current].flatMap { $0.isSame(as: mark) ? $0 : nil } ?? mark
-      }
+      // Only the mark of a replay has the command's name.
+      file[.fatal] = [file[.current], file[.fatal]].compactMap { $0 }.first { $0.isSame(as: mark) } ?? mark
     }
     return journal
   }
