@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftProcess
 import RaftServer
 import RaftSystem
 
@@ -69,7 +70,9 @@ struct CrashCommand: ParsableCommand {
   /// The cluster, and the command in it.
   struct Target: ParsableArguments {
     @OptionGroup var node: NodeConnectionOptions
-    @Argument(help: "The revision of the command, as raftnode status shows it.") var revision: UInt64
+    @Argument(
+      help: "The revision of the command, as raftnode status shows it.", transform: QuantityParser.count)
+    var revision: Int
 
     /// Returns the command as the leader knows it.
     func command() throws(NodeError) -> CrashedCommand? {
