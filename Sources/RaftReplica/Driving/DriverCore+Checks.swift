@@ -143,7 +143,9 @@ extension DriverCore {
     guard node.status.receivedSnapshotBytes == nil, !node.isInstallDue else {
       throw RepairError("this node is receiving a snapshot from the leader; try again after that")
     }
-    let (number, lowest) = (boot &+ takeTicket(), applyingThrough ?? lastApplied.index)
+    // A state from before the decision to skip a command may include that command.
+    let lastSkip = rescue.gate.pending.last(where: \.isSkip)?.entry.index ?? .zero
+    let (number, lowest) = (boot &+ takeTicket(), max(applyingThrough ?? lastApplied.index, lastSkip))
     carryOut(repair.begin(number, from: source, lowest: lowest, in: situation))
   }
 

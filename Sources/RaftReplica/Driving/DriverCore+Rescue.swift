@@ -188,9 +188,21 @@ extension DriverCore {
             "the command was applied by \(TextFormatting.list(evidence.finishers)), so it can't be skipped; "
             + "run it again, or repair the waiting nodes")
       }
+      guard kind == .retry || keepsState(without: evidence.record.position) else {
+        throw .waiting(reason: "the leader does not wait before that command right now; see raftnode status")
+      }
       decision = kind == .skip ? evidence.skip : evidence.retry(of: evidence.reports)
     }
     guard append(decision) else { throw .failed(.notExecuted(.busy)) }
+  }
+
+  /// Returns whether this node's state lacks a command, and can't gain it before a new decision. A skip needs such a state, from which
+  /// all others can be repaired. Counter-example to trusting a note: its sender has just run the command again, with success.
+  private func keepsState(without position: OperationPosition) -> Bool {
+    guard let own = rescue.wait?.report?.record, own.position <= position, !repair.isRunning else {
+      return false
+    }
+    return !rescue.gate.decisions(about: own.position).contains { $0.ends(own) }
   }
 
   // MARK: - Status
