@@ -70,7 +70,10 @@ extension DriverCore {
   // MARK: - Notes
 
   private var ownNote: RescueNote {
-    RescueNote(applied: lastApplied.index, isWaiting: rescue.wait != nil, report: rescue.wait?.report)
+    // A state that must be replaced counts for nothing. Otherwise, it would prevent the skip of a later command, for which
+    // the sources of its repair wait.
+    if case .diverged = rescue.wait?.obstacle { return RescueNote(applied: .zero, isWaiting: true) }
+    return RescueNote(applied: lastApplied.index, isWaiting: rescue.wait != nil, report: rescue.wait?.report)
   }
 
   mutating func receive(_ note: RescueNote, from peer: NodeID) {
@@ -100,6 +103,13 @@ extension DriverCore {
   /// Leaves leadership to a member that doesn't wait, and replaces a state that includes a skipped command.
   private mutating func seekRemedy() {
     guard let wait = rescue.wait else { return }
+    if case .diverged(let skip) = wait.obstacle, node.isLeader, skip.entry.index <= node.commitIndex,
+      rescue.notes.contains(where: { $0.note.report != nil && node.configuration.isVoter($0.node) })
+    {
+      // Only a leader that waits before that command can skip it.
+      rescue.nextRemedy = now.ticks + 2 * options.raft.electionTimeoutTicksMax
+      return node.stepDown(into: &outputs)
+    }
     let ahead = rescue.notes.filter { [applied = lastApplied.index] in
       !$0.note.isWaiting && $0.note.applied > applied
     }
