@@ -12,7 +12,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from harness.clients import RedisClient
 from harness.cluster import Cluster, Node, eventually
+from harness.dumps import sealed
 from harness.releases import is_since
 from harness.state import contents, is_converting
 
@@ -20,6 +22,8 @@ from .files import administrator, answers, expectation, observe, run
 
 # The tables whose bytes are the same at every level, as in Docs/internals/disk-format.md.
 STABLE_TABLES = {3: "keyCounts", 5: "users", 7: "scripts", 11: "libraries", 12: "functions", 16: "namespaceCode"}
+# The first byte of a document's dump, and the byte that follows a JSON value in the dump of a string.
+MODULE_TYPE, JSON_MARK = b"\x07", b"J"
 
 
 def inventory_file(archive: Path) -> Path:
@@ -43,6 +47,16 @@ def opened(executable: Path, archive: Path, *options: str) -> Iterator[Node]:
         yield node
 
 
+def stable_dump(client: RedisClient, key: str) -> bytes:
+    """Returns the reply to DUMP. From level 12, a short document is put back into the form of the earlier levels."""
+    reply = client.insist("DUMP", key)
+    if not reply.text.startswith(MODULE_TYPE):
+        return reply.raw
+    text = client.insist("GET", key).text
+    dump = sealed(bytes([0, len(text)]) + text + JSON_MARK)
+    return b"$%d\r\n%s\r\n" % (len(dump), dump)
+
+
 def inventory(node: Node, snapshot: bytes) -> dict[str, str]:
     """Returns digests of the sessions, of the stable tables, and of the value, expiry and version of each key."""
     sessions, pairs = contents(snapshot)
@@ -58,7 +72,7 @@ def inventory(node: Node, snapshot: bytes) -> dict[str, str]:
         for key in (key for key in keys if not key.startswith("k")):
             # Only strings show their versions.
             version = (reader.ask({"type": "get", "key": key, "version": True}).get("data") or {}).get("version")
-            found[f"key {key}"] = [client.insist("DUMP", key).raw, client.insist("PEXPIRETIME", key).raw, version]
+            found[f"key {key}"] = [stable_dump(client, key), client.insist("PEXPIRETIME", key).raw, version]
     return {name: hashlib.sha256(repr(parts).encode()).hexdigest()[:16] for name, parts in found.items()}
 
 

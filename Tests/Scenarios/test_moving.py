@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 from harness.clients import Command, RedisClient
 from harness.cluster import Cluster, Node, eventually, free_ports
+from harness.dumps import sealed
 from harness.redis_server import FAR_FUTURE, LIBRARY, RedisServer, contents, insist_all, sample, value
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -125,12 +126,7 @@ def test_dumps(raftnode: Path) -> None:
 def repeated_members(client: RedisClient) -> None:
     """A dump that repeats a member still makes a sound collection."""
     for count, body in (("SCARD", b"\2\2\1a\1a"), ("HLEN", b"\4\2\1a\0\1a\0"), ("ZCARD", b"\3\2\1a\x011\1a\x012")):
-        checksum = 0
-        for byte in (body := body + b"\x0a\0"):
-            checksum ^= byte
-            for _ in range(8):
-                checksum = checksum >> 1 ^ (checksum & 1) * 0x95AC9329AC4BC9B5
-        client.insist("RESTORE", "twice", 0, body + checksum.to_bytes(8, "little"), "REPLACE")
+        client.insist("RESTORE", "twice", 0, sealed(body), "REPLACE")
         assert client.insist(count, "twice").text == b"1"
     assert value(client, b"twice") == [(b"a", 2)]
 

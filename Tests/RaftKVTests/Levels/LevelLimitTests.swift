@@ -130,7 +130,8 @@ struct LevelLimitTests {
   @Test("for each data set of the sweep")
   func coverage() throws {
     let checked = Self.shapes.components(separatedBy: ",").map { $0.components(separatedBy: ":")[0] }
-    #expect(Set(try SweepCase.all().map(\.dataSet)) == Set(checked))
+    // No earlier level writes documents.
+    #expect(Set(try SweepCase.all().map(\.dataSet)) == Set(checked + ["documents"]))
   }
 
   @Test("for many random members", .long, arguments: [0, 200])
