@@ -116,10 +116,15 @@ def test_dumps(raftnode: Path) -> None:
             insist_all(side, [["PFADD", "count", *range(90, 300)], ["PFMERGE", "merged", "count"]])
         assert value(redis, b"merged") == value(client, b"merged")
         repeated_members(client)
-        cluster.nodes[0].json().insist({"type": "put", "key": "json", "value": [1]})
+        cluster.nodes[0].json().insist({"type": "put", "key": "json", "value": 1})
         for side in (redis, client):
-            side.insist("RESTORE", "copy", 0, client.insist("DUMP", "json").text)
-            assert side.insist("GET", "copy").text == b"[1]"
+            side.insist("RESTORE", "number", 0, client.insist("DUMP", "json").text)
+            assert side.insist("GET", "number").text == b"1"
+        # An array is a document, and this Redis lacks the JSON module.
+        cluster.nodes[0].json().insist({"type": "put", "key": "json", "value": [1]})
+        assert redis.call("RESTORE", "copy", 0, client.insist("DUMP", "json").text).is_error
+        client.insist("RESTORE", "copy", 0, client.insist("DUMP", "json").text)
+        assert client.insist("GET", "copy").text == b"[1]"
         assert run(cluster.nodes[0], "get", "copy").strip() == "[1]"
 
 
