@@ -30,6 +30,7 @@ KNOWN = [
     ("as in Redis 7.4", r"^redis 8.*: 'HP?EXPIRE(AT)? .*: Redis b.-ERR .*, node b.-ERR "),
     ("`HSETEX` with a past time", r"events: only Redis \[[^]]* hset'.*only the node \[\], after 'HSETEX .*X(AT)? 0 "),
     ("no ACL changes in transactions", r"node b'-ERR (ACL|AUTH) is not allowed in transactions"),
+    ("`ACL CAT` also lists `json`", r": 'ACL CAT': Redis b'\*21(.*)', node b'\*22\1\$4\\r\\njson\\r\\n'"),
     ("`EVAL_RO` doesn't store", r": (.EVALSHA.*node b'-NOSCRIPT|'SCRIPT EXISTS.*node b'\*1..\\n:0)"),
     (
         "an empty word",

@@ -46,6 +46,18 @@ ROWS = {
     "namespaces print-library": ("raftnode namespaces print-library team lib", "register_function"),
     "namespaces delete-library": ("raftnode namespaces delete-library team lib", "was deleted"),
     "namespaces remove": ("raftnode namespaces remove copy --yes", "was removed"),
+    "diff": (
+        "raftnode config set keep-versions 5 -n kept; raftnode put k 1 -n kept; sleep 0.1; "
+        "date -u +%FT%T.%3NZ >moment;"
+        "sleep 0.1; raftnode put k 2 -n kept; raftnode diff k --from $(cat moment) -n kept",
+        "+ ",
+    ),
+    "revert": ("raftnode revert k --to $(cat moment) -n kept --yes", "reverted 1 key"),
+    "erase-versions": ("raftnode erase-versions k -n kept --yes", "erased 2 versions"),
+    # No command has crashed, and only a member can say so.
+    "crash skip": ("raftnode crash skip 7 --yes || test $? != 75", "no member waits"),
+    "crash retry": ("raftnode crash retry 7 || test $? != 75", "revision 7"),
+    "crash dismiss": ("raftnode crash dismiss 7 || test $? != 75", "revision 7"),
     "clock correct": ("raftnode clock correct", "agrees"),
     "backup schedule": ("mkdir place; raftnode backup schedule file://$PWD/place --log-lag 1s", "backing up"),
     "backup now": ("raftnode backup now", "is complete"),

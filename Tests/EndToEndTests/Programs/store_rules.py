@@ -169,7 +169,9 @@ class Rules(unittest.TestCase):
             RAFTNODE, 1, arguments=["--volume", str(self.volume)], environment=self.settings(self.store), starts=False
         ) as cluster:
             ip = f"--ip {cluster.nodes[0].address}"
-            self.assertIn("are paused", self.run_command(f"snapshot restore s3://vault --volume {self.volume} {ip}"))
+            # The bucket has only the backup, without its log archive.
+            backup = f"s3://vault/{next(iter(self.objects))}"
+            self.assertIn("are paused", self.run_command(f"snapshot restore {backup} --volume {self.volume} {ip}"))
             cluster.start()
             self.assertIn("paused", self.run_command(f"status {ip}"))
             with cluster.nodes[0].json() as client:
