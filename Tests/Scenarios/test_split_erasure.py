@@ -114,7 +114,7 @@ def test_a_node_that_joins_during_the_split_never_gets_them(raftnode):
 
         eventually("the node votes", has_joined)
         # It votes once it has that entry, and serves once the entry is committed.
-        newcomer.await_ready()
+        eventually("the node serves", lambda: not call(newcomer, 2, "GET", "color").startswith("LOADING"))
         assert call(newcomer, 2, "GET", "color") == "red"
         newcomer.stop()
         assert files_with(foreign, newcomer) == []
