@@ -64,7 +64,7 @@ dist: bundle ## Build a release's files in .build/dist (needs root)
 docs: ## Build all documentation as one site, in .build/docs
 	@Scripts/prerequisites.sh python3 markdown_py=python3-markdown
 	Scripts/build.sh
-	@Scripts/docs.py
+	@Scripts/python.sh Scripts/docs.py
 
 clean: ## Stop the demo, and remove everything that was built
 	@Scripts/demo.sh stop
@@ -91,7 +91,7 @@ test-long: ## Run the other tests: real clusters, soaks, simulations, release bu
 
 test-sanitized: ## Run code with pointers under the address sanitizer, and nodes under the thread sanitizer; WHAT is address or thread; OPTIMIZED=1
 	@Scripts/prerequisites.sh python3
-	@OPTIMIZED=$(OPTIMIZED) Scripts/test-sanitized.sh $(or $(WHAT),address thread)
+	@OPTIMIZED=$(OPTIMIZED) Tests/Tools/test-sanitized.sh $(or $(WHAT),address thread)
 
 test-history: release ## Restore a hundred moments of a cluster, undo an accident, and damage the stored log
 	@Scripts/prerequisites.sh python3
@@ -114,11 +114,11 @@ api: ## Check that what the manual of the previous release shows still works; bu
 
 test-fresh: ## Follow the README's "Try it" in a minimal Debian that has only Swift, git and make (needs root)
 	@Scripts/prerequisites.sh mmdebstrap systemd-nspawn=systemd-container
-	@Scripts/test-fresh.sh
+	@Tests/Tools/test-fresh.sh
 
 test-package: package ## Install the package on three minimal Debian machines, and upgrade a cluster there (needs root)
 	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container
-	@Scripts/try-package.py .build/debian/raftnode_*.deb
+	@Tests/Tools/try-package.py .build/debian/raftnode_*.deb
 
 test-dist: dist ## Run clusters from the tarball and the image where Swift isn't installed, and lint the workflows (needs root)
 	@Scripts/prerequisites.sh python3 python3-venv skopeo umoci
@@ -128,7 +128,7 @@ test-dist: dist ## Run clusters from the tarball and the image where Swift isn't
 
 test-workflow: $(if $(BUILT),,release) ## Run the release workflow's packaging steps in a minimal Debian with the packages of Swift's image (needs root and micromamba)
 	@Scripts/prerequisites.sh mmdebstrap
-	@Scripts/test-workflow.sh
+	@Tests/Tools/test-workflow.sh
 
 test-kubernetes: $(if $(RAFTNODE),,release) ## Operate the chart on Kubernetes's control plane (needs root and micromamba); ONLY=TEXT selects tests; RAFTNODE and OLD name the executables of this and the previous release
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2 openssl
@@ -144,7 +144,7 @@ test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk
 
 redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store, also as an owner; UNITS="type/hash" and ROLE=owner select some
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
-	@python3 Scripts/redis-tests.py .build/release/raftnode $(UNITS)
+	@python3 Tests/Tools/redis-tests.py .build/release/raftnode $(UNITS)
 
 redis-compare: release ## Compare with Redis 7.4, also through a Cluster client, and with the newest Redis and Valkey (needs micromamba), on 100,000 generated commands and 2,000 scripts; SEED is the first of ten seeds
 	@Scripts/prerequisites.sh python3 python3-venv
@@ -158,8 +158,8 @@ redis-compare: release ## Compare with Redis 7.4, also through a Cluster client,
 
 apps: release ## Run Redis libraries and whole programs (needs micromamba) against three nodes, and kill a node halfway; ONLY=NAME runs one
 	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq php=php-cli php-predis php-redis
-	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
-	@$(if $(ONLY),true,Scripts/install-python.sh python && Scripts/python.sh Scripts/redis-py-json.py .build/release/raftnode)
+	@python3 Tests/Tools/apps.py .build/release/raftnode $(ONLY)
+	@$(if $(ONLY),true,Scripts/install-python.sh python && Scripts/python.sh Tests/Tools/redis-py-json.py .build/release/raftnode)
 
 life: bundle ## Check that a node's writes, files and memory follow its clients' work, with 1 GiB (needs root); ARGUMENTS: --short, --only SCENE
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2
@@ -169,11 +169,11 @@ life: bundle ## Check that a node's writes, files and memory follow its clients'
 
 simulate: ## Simulate clusters under faults: fixed seeds, then new ones for DURATION seconds (60)
 	@Scripts/prerequisites.sh
-	@Scripts/simulate.sh $(or $(DURATION),60)
+	@Tests/Tools/simulate.sh $(or $(DURATION),60)
 
 soak: ## Simulate clusters with new seeds until interrupted, or until a rule is broken
 	@Scripts/prerequisites.sh
-	@Scripts/simulate.sh forever
+	@Tests/Tools/simulate.sh forever
 
 soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory, log or database
 	@Scripts/prerequisites.sh
@@ -186,33 +186,33 @@ torture: ## Cut the power of disk-backed nodes while clients write, ROUNDS times
 	RAFTNODE_TEST_LONG=1 TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
 
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
-	@Scripts/python.sh Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)
+	@Scripts/python.sh Tests/Tools/faults/faults.py --document .build/faults.md $(ARGUMENTS)
 
 fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address sanitizer; PARSERS="json resp peer tls rdb path", SEED
 	@Scripts/prerequisites.sh
-	@Scripts/fuzz/fuzz.sh $(or $(COUNT),10000000) $(or $(SEED),1) $(PARSERS)
+	@Tests/Tools/fuzz/fuzz.sh $(or $(COUNT),10000000) $(or $(SEED),1) $(PARSERS)
 
 fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alongside a well-behaved client; SEED; LIMITS tight, default or memory
 	@Scripts/prerequisites.sh
-	@Scripts/fuzz/cluster.sh $(or $(SECONDS),600) $(or $(SEED),1)
+	@Tests/Tools/fuzz/cluster.sh $(or $(SECONDS),600) $(or $(SEED),1)
 
 fuzz-guided: ## Let libFuzzer search commands and scripts for traps and malformed replies, for DURATION seconds (600)
 	@Scripts/prerequisites.sh
-	Scripts/fuzz/instrument.sh
-	@Scripts/fuzz/guided.sh $(or $(DURATION),600)
+	Tests/Tools/fuzz/instrument.sh
+	@Tests/Tools/fuzz/guided.sh $(or $(DURATION),600)
 
 ##@ Check the checks
 
 fuzz-coverage: ## Check that generated input reaches 95 % of the commands, the types and the script library; COUNT (30,000), SEED
 	@Scripts/prerequisites.sh python3
-	Scripts/fuzz/instrument.sh
-	@Scripts/fuzz/coverage.py $(if $(COUNT),--count $(COUNT)) $(if $(SEED),--seed $(SEED))
+	Tests/Tools/fuzz/instrument.sh
+	@Tests/Tools/fuzz/coverage.py $(if $(COUNT),--count $(COUNT)) $(if $(SEED),--seed $(SEED))
 
 mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored, nodes, overload, sites, machine or sanitized; BUGS selects some
 	@Scripts/python.sh -m mutants $(or $(WHAT),core) $(BUGS)
 
 classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them
-	@python3 Scripts/explore/classics.py
+	@python3 Tests/Tools/explore/classics.py
 
 ##@ Measure
 

@@ -69,7 +69,7 @@ func shortcuts(_ path: String) -> [SwiftSetting] {
   return tools.contains(name(path)) ? [.unsafeFlags(["-Onone"])] : []
 }
 
-/// Returns the settings with which Scripts/fuzz/instrument.sh counts lines and guides libFuzzer.
+/// Returns the settings with which Tests/Tools/fuzz/instrument.sh counts lines and guides libFuzzer.
 func instruments(_ path: String) -> [SwiftSetting] {
   guard Context.environment["RAFTNODE_INSTRUMENTED"] != nil else { return [] }
   let counted = ["-sanitize=fuzzer", "-profile-generate", "-profile-coverage-mapping"]

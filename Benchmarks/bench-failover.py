@@ -6,7 +6,7 @@ import statistics
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Scripts"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Tests/Tools"))
 
 from harness.sites import TwoSites
 from losing_a_site import FailoverResult, lose_and_regain

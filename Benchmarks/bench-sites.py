@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Scripts"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Tests/Tools"))
 
 from harness.clients import RedisClient, Word
 from harness.sites import TwoSites

@@ -8,7 +8,7 @@ import statistics
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Scripts"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Tests/Tools"))
 
 from splitting import SplitResult, split_under_load
 

@@ -1,6 +1,7 @@
 """Says which checks each phase of `.ci/run` has. `test.py` runs them."""
 
 import re
+import sys
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cache
@@ -127,7 +128,7 @@ def pytest(name: str, marks: str = "not heavy", executable: str = RELEASE) -> Ch
 def build(_: list[Test]) -> list[Check]:
     return [
         tool("debug build", "Scripts/build.sh --build-tests", is_calm=False),
-        tool("allocations", "Scripts/test-release.sh allocations"),
+        tool("allocations", "Tests/Tools/test-release.sh allocations"),
     ]
 
 
@@ -139,11 +140,11 @@ def compute(tests: list[Test]) -> list[Check]:
     for check in checks:
         check.is_calm = True
     return [
-        tool(first, "Scripts/test-release.sh build raftsim", is_calm=False),
-        tool(rest, "Scripts/test-release.sh build raftnode raftfuzz raftbench-sketches", first, is_calm=False),
-        tool("simulations", "Scripts/test-release.sh simulations", first),
+        tool(first, "Tests/Tools/test-release.sh build raftsim", is_calm=False),
+        tool(rest, "Tests/Tools/test-release.sh build raftnode raftfuzz raftbench-sketches", first, is_calm=False),
+        tool("simulations", "Tests/Tools/test-release.sh simulations", first),
         tool("sketches", ".build/release/raftbench-sketches --elements 1000000", rest),
-        tool("async frames", f"Scripts/check-frames.py {RELEASE}", rest),
+        tool("async frames", f"Tests/Tools/check-frames.py {RELEASE}", rest),
         *suites((test for test in own if test.has_processes), "database", after=rest),
         *checks,
         tool("API", "make api BUILT=1", rest),
@@ -173,7 +174,7 @@ def costs(_: list[Test]) -> list[Check]:
 def build_more(tests: list[Test]) -> list[Check]:
     released = "Scripts/python.sh -m api --package"
     return [
-        tool("build for sanitizers", "Scripts/test-sanitized.sh --build address thread"),
+        tool("build for sanitizers", "Tests/Tools/test-sanitized.sh --build address thread"),
         tool("build for upgrades", "Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode --build"),
         tool("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
         tool("build for SQLite", f"Scripts/build.sh --package-path {SQLITE} --build-tests"),
@@ -188,7 +189,7 @@ def build_more(tests: list[Test]) -> list[Check]:
 
 
 def sanitizers(_: list[Test]) -> list[Check]:
-    return [Check("sanitizers", "Scripts/test-sanitized.sh --run address thread".split(), seconds_max=3_000)]
+    return [Check("sanitizers", "Tests/Tools/test-sanitized.sh --run address thread".split(), seconds_max=3_000)]
 
 
 def upgrades(_: list[Test]) -> list[Check]:
@@ -203,6 +204,7 @@ def upgrades(_: list[Test]) -> list[Check]:
 
 def packages(_: list[Test]) -> list[Check]:
     # `make test` must work without the harness.
+    sys.path.append(str(ROOT / "Tests/Tools"))
     from harness.cluster import free_ports
 
     program = f"{SQLITE}/.build/debug/ReplicatedSQLitePackageTests.xctest"

@@ -1,5 +1,5 @@
 #!/bin/sh
 # Python for scenarios and benchmarks: it finds the harness, and the packages in .build/python if they are installed.
 root=$(cd "$(dirname "$0")/.." && pwd)
-export PYTHONPATH="$root/Scripts:$root/Tests/Scenarios" PATH="$root/.build/python/bin:$PATH"
+export PYTHONPATH="$root/Scripts:$root/Tests/Tools:$root/Tests/Scenarios" PATH="$root/.build/python/bin:$PATH"
 exec python3 "$@"

@@ -19,7 +19,7 @@ class Target:
 
 LEAST, MOST = "at least", "at most"
 # A version must not be slower than the release before it.
-OLD_RELEASE = runpy.run_path(str(Path(__file__).resolve().parents[2] / "Scripts/harness/releases.py"))["PREVIOUS"]
+OLD_RELEASE = runpy.run_path(str(Path(__file__).resolve().parents[2] / "Tests/Tools/harness/releases.py"))["PREVIOUS"]
 
 ALL_RIGHTS = "all rights", ("raftnode", "all-rights")
 OLD_ALL_RIGHTS = OLD_RELEASE, ("all-rights", "old")

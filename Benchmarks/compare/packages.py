@@ -92,7 +92,7 @@ def etcd_client() -> str:
 def slow_disk() -> str:
     """Builds the library that slows down disks. Returns its path."""
     install(GCC)
-    disk, source = os.path.join(BUILT, "failing.so"), os.path.join(REPOSITORY, "Scripts", "faults", "failing.c")
+    disk, source = os.path.join(BUILT, "failing.so"), os.path.join(REPOSITORY, "Tests", "Tools", "faults", "failing.c")
     run([find("gcc"), "-O2", "-Wall", "-shared", "-fPIC", "-o", disk, source, "-ldl"], HERE, dict(os.environ))
     return disk
 

@@ -35,7 +35,7 @@ struct ParserFuzz: ParsableCommand {
   @Option(help: "The number of the first block.")
   var from = 0
   @Option(help: "The folder of the inputs to begin with: a file for each parser, with one input a line.")
-  var corpus = "Scripts/fuzz/corpus"
+  var corpus = "Tests/Tools/fuzz/corpus"
   @Option(help: "Where the number of the block that is being run is kept.")
   var last: String?
 

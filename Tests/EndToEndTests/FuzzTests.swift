@@ -14,7 +14,7 @@ extension EndToEnd {
         ("path", 10_000),
       ])
     func mutatedInputs(parser: String, count: Int) throws {
-      let corpus = BuiltProduct.packageDirectory.appendingPathComponent("Scripts/fuzz/corpus").path
+      let corpus = BuiltProduct.packageDirectory.appendingPathComponent("Tests/Tools/fuzz/corpus").path
       let process = try ChildProcess(
         try BuiltProduct.path("raftfuzz"),
         [parser, "--count", "\(count)", "--seed", "1", "--corpus", corpus])

@@ -13,7 +13,7 @@ extension EndToEnd {
         "python3", [folder.appendingPathComponent("Tests/EndToEndTests/Programs/store_rules.py").path],
         environment: [
           "RAFTNODE": try BuiltProduct.path("raftnode"),
-          "PYTHONPATH": folder.appendingPathComponent("Scripts").path,
+          "PYTHONPATH": folder.appendingPathComponent("Tests/Tools").path,
         ])
       #expect(try process.awaitEnd(within: 300) == .exited(0), "\(process.errors)")
     }
@@ -40,7 +40,7 @@ extension EndToEnd {
           "\(folder)/Tests/EndToEndTests/Programs/volume_rules.py", try BuiltProduct.path("raftnode"),
           scenario,
         ],
-        environment: ["PYTHONPATH": "\(folder)/Scripts"])
+        environment: ["PYTHONPATH": "\(folder)/Tests/Tools"])
       #expect(try process.awaitEnd(within: 300) == .exited(0), "\(process.errors)")
     }
   }

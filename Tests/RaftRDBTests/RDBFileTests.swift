@@ -34,7 +34,7 @@ private struct Contents {
   }
 }
 
-/// `Scripts/record-rdb.py` has made the files.
+/// `Tests/Tools/record-rdb.py` has made the files.
 @Suite("The files of Redis")
 struct RDBFileTests {
   private static let farFuture: UInt64 = 4_102_444_800_000

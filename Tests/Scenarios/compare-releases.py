@@ -1,7 +1,7 @@
 """Plays generated conversations to this version and to the previous release, and compares what the clients see.
 
 A pipeline must give the results of its requests sent one at a time. A difference from the release must be listed in
-Scripts/comparison/releases/corrections.py.
+Tests/Tools/comparison/releases/corrections.py.
 """
 
 import argparse

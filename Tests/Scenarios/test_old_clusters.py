@@ -1,6 +1,6 @@
 """Starts this version on what each release has left when its three nodes were killed under load.
 
-`Scripts/recording/crashes.py` has recorded the directories, the backups and the acknowledged writes.
+`Tests/Tools/recording/crashes.py` has recorded the directories, the backups and the acknowledged writes.
 """
 
 import json
@@ -83,7 +83,7 @@ def test_a_restore_has_the_writes_from_before(raftnode, version, kind):
 @pytest.fixture(scope="module")
 def failing(tmp_path_factory):
     library = tmp_path_factory.mktemp("shim") / "failing.so"
-    subprocess.run(["cc", "-shared", "-fPIC", ROOT / "Scripts/faults/failing.c", "-o", library], check=True)
+    subprocess.run(["cc", "-shared", "-fPIC", ROOT / "Tests/Tools/faults/failing.c", "-o", library], check=True)
     return library
 
 

@@ -19,7 +19,7 @@ extension EndToEnd {
       let script = try ChildProcess(
         "python3",
         [
-          "\(root)/Scripts/reopen.py", try BuiltProduct.path("raftnode"),
+          "\(root)/Tests/Tools/reopen.py", try BuiltProduct.path("raftnode"),
           "\(root)/Tests/Recorded/\(name).tar.gz",
         ])
       #expect(try script.awaitEnd(within: 300) == .exited(0), "\(script.errors)")

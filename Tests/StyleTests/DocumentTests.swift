@@ -5,7 +5,8 @@ import Testing
 struct DocumentTests {
   static let documents =
     ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md", "Scripts/README.md"]
-    + [ScenarioTests.document] + ["Docs", "Examples"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
+    + ["Tests/Tools/README.md", ScenarioTests.document]
+    + ["Docs", "Examples"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
 
   /// The lines of a text outside of code blocks.
   private static func prose(of text: String) -> [Substring] {
@@ -78,7 +79,7 @@ struct DocumentTests {
 
   @Test("every page that a comment or a script names exists")
   func pagesNamedInCode() throws {
-    let scripts = ["Scripts", "Benchmarks/compare"].flatMap { folder in
+    let scripts = ["Scripts", "Tests/Tools", "Benchmarks/compare"].flatMap { folder in
       [".py", ".sh"].flatMap { SourceTree.paths(below: folder, suffix: $0) }
     }
     let articles = ["Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
@@ -171,7 +172,8 @@ struct DocumentTests {
 
   @Test("no file names a path of the machine it was written on")
   func noMachinePaths() throws {
-    let files = Self.documents + ["Makefile", ".ci/run"] + SourceTree.paths(below: "Scripts", suffix: ".sh")
+    let scripts = ["Scripts", "Tests/Tools"].flatMap { SourceTree.paths(below: $0, suffix: ".sh") }
+    let files = Self.documents + ["Makefile", ".ci/run"] + scripts
     for file in files {
       #expect(try !SourceTree.text(file).contains(/\/(root|work|home\/\w+)\//), "\(file)")
     }

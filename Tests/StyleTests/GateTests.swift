@@ -14,14 +14,14 @@ struct GateTests {
     #expect(targets.filter { !gated.contains($0) } == [])
   }
 
-  @Test("the index of the scripts lists every file and directory")
-  func scriptIndex() throws {
-    let index = try SourceTree.text("Scripts/README.md")
-    let directory = SourceTree.root.appending(path: "Scripts").path
+  @Test("the index of the scripts lists every file and directory", arguments: ["Scripts", "Tests/Tools"])
+  func scriptIndex(_ folder: String) throws {
+    let index = try SourceTree.text("\(folder)/README.md")
+    let directory = SourceTree.root.appending(path: folder).path
     let names = try FileManager.default.contentsOfDirectory(atPath: directory).filter {
       $0.first?.isLowercase == true
     }
-    #expect(names.count > 20)
+    #expect(names.count > 10)
     #expect(names.filter { !index.contains("](\($0))") } == [])
   }
 }

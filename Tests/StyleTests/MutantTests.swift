@@ -11,7 +11,7 @@ struct MutantTests {
       ("sites.txt", "Sources"),
     ])
   func texts(_ list: String, _ folder: String) throws {
-    let bugs = try SourceTree.text("Scripts/mutants/\(list)").components(separatedBy: "\n== ").dropFirst()
+    let bugs = try SourceTree.text("Tests/Tools/mutants/\(list)").components(separatedBy: "\n== ").dropFirst()
     #expect(!bugs.isEmpty)
     for bug in bugs {
       let lines = bug.components(separatedBy: "\n")

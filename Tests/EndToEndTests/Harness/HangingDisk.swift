@@ -2,7 +2,7 @@ import Foundation
 
 @testable import RaftSmokeTests
 
-/// A disk under a node's directory that can hang. `Scripts/faults/failing.c`, which is preloaded into the node,
+/// A disk under a node's directory that can hang. `Tests/Tools/faults/failing.c`, which is preloaded into the node,
 /// blocks calls until the disk resumes.
 final class HangingDisk: Sendable {
   /// The part of the node's data whose disk hangs.
@@ -20,7 +20,7 @@ final class HangingDisk: Sendable {
   /// The shim, which is built once.
   private static let shim = Result { () throws -> String in
     let library = BuiltProduct.packageDirectory.appending(path: ".build/failing.so").path
-    let source = BuiltProduct.packageDirectory.appending(path: "Scripts/faults/failing.c").path
+    let source = BuiltProduct.packageDirectory.appending(path: "Tests/Tools/faults/failing.c").path
     let compiler = try ChildProcess("clang", ["-O2", "-shared", "-fPIC", "-o", library, source, "-ldl"])
     guard try compiler.awaitEnd() == .exited(0) else {
       throw NeverHappened("the shim is built: \(compiler.errors)")

@@ -14,7 +14,7 @@ enum Answers {
     return bytes
   }
 
-  /// Describes any other effect in the words of `Scripts/recording/recorder.py`.
+  /// Describes any other effect in the words of `Tests/Tools/recording/recorder.py`.
   static func words(for effect: Effect?) throws -> String {
     switch effect {
     case .outcome(let outcome): return words(for: outcome)

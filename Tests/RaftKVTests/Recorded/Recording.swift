@@ -8,7 +8,7 @@ import Testing
 @testable import RaftKVMachine
 
 /// A log that a released executable wrote, with its replies and digests of its state.
-/// `Scripts/recording/recorder.py` describes the format.
+/// `Tests/Tools/recording/recorder.py` describes the format.
 struct Recording: Sendable, CustomTestStringConvertible {
   let version: String
   let name: String

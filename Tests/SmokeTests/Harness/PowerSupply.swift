@@ -1,6 +1,6 @@
 import Foundation
 
-/// The power supply of a node's disk. `Scripts/torture/powerless.c`, which is preloaded into the node,
+/// The power supply of a node's disk. `Tests/Tools/torture/powerless.c`, which is preloaded into the node,
 /// records which of its data is durable. After a kill, ``fail(_:)`` restores that data, as if the power had
 /// failed and not just the process.
 final class PowerSupply: Sendable {
@@ -16,7 +16,8 @@ final class PowerSupply: Sendable {
     let compiler = try ChildProcess(
       "clang",
       [
-        "-O2", "-shared", "-fPIC", "-o", library, root.appending(path: "Scripts/torture/powerless.c").path,
+        "-O2", "-shared", "-fPIC", "-o", library,
+        root.appending(path: "Tests/Tools/torture/powerless.c").path,
         "-ldl",
       ])
     guard try compiler.awaitEnd() == .exited(0) else {
