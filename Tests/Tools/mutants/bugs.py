@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 FOLDER = Path(__file__).resolve().parent
-ROOT = FOLDER.parents[1]
+ROOT = FOLDER.parents[2]
 # The directory at which the paths of a list start, if it isn't Sources.
 BASES = {"mutants.txt": "Sources/RaftCore", "machine.txt": "Sources/RaftKVMachine"}
 
