@@ -148,4 +148,4 @@ def test_json_and_http_show_an_owner_only_its_namespace(cluster):
         assert [json.loads(client.read_line()) for _ in requests][1]["data_bytes"] == 0
     login = {"Authorization": "Basic " + base64.b64encode(b"typed:secret").decode()}
     with pytest.raises(urllib.error.HTTPError, match="403"):
-        urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{node.port}/activity", headers=login))
+        urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{node.port}/health", headers=login))

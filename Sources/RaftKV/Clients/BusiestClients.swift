@@ -35,7 +35,7 @@ final class BusiestClients {
     closed[client] = (sum.connections + 1, sum.commands &+ handler.commandCount)
   }
 
-  /// Returns the ten busiest clients since the last census. After a pause, each connection has its own average.
+  /// Returns the clients since the last census, the busiest first. After a pause, each connection has its own average.
   func busiest(in memory: ClientMemory, at now: UInt64) -> [(key: Client, value: Share)] {
     let age = age(at: now)
     guard age ?? .max >= 1_500 else { return ranking }
@@ -45,12 +45,16 @@ final class BusiestClients {
       shares[client]?.commandsPerSecond += 1_000 * Double(commands) / Double(max(milliseconds, 1_000))
     }
     if let age { for (client, sum) in closed { add(client, sum.connections, sum.commands, in: age) } }
-    for case let handler as BaseClientHandler in memory.holders where handler.commandCount > 0 {
+    for case let handler as BaseClientHandler in memory.holders
+    where !handler.names.user.isEmpty || handler.commandCount > 0 {
       let since = max(handler.connectedAt, takenAt ?? 0)
       add(Self.client(of: handler), 1, handler.commandCount, in: age ?? now - since)
       handler.commandCount = 0
     }
-    ranking = Array(shares.sorted { $0.value.commandsPerSecond > $1.value.commandsPerSecond }.prefix(10))
+    ranking = shares.sorted {
+      ($1.value.commandsPerSecond, $1.value.connections, $0.key.host)
+        < ($0.value.commandsPerSecond, $0.value.connections, $1.key.host)
+    }
     (closed, takenAt) = ([:], now)
     return ranking
   }
@@ -59,6 +63,6 @@ final class BusiestClients {
     let (address, names) = (handler.connection.remoteAddress, handler.names)
     return Client(
       host: String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)]),
-      user: Bytes(names.user.prefix(128)), name: Bytes(names.client.prefix(128)))
+      user: names.user, name: Bytes(names.client.prefix(128)))
   }
 }

@@ -9,18 +9,23 @@ struct SlowLog {
     var request: [Bytes]
     var client: String
     var name: Bytes
+    var login: Login
+    var namespace: Bytes
   }
 
   private(set) var entries: [Entry] = []
   private var next: Int64 = 0
 
   mutating func note(
-    _ request: Words, microseconds: UInt64, at seconds: UInt64, by client: String, _ name: Bytes, max: Int
+    _ call: KeyValueCall, microseconds: UInt64, at seconds: UInt64, by client: String, _ name: Bytes,
+    as login: Login, max: Int
   ) {
+    let request = call.arguments
     let words = request.indices.prefix(32).map { Bytes(request.slice($0).prefix(128)) }
     entries.insert(
       Entry(
-        id: next, seconds: seconds, microseconds: microseconds, request: words, client: client, name: name),
+        id: next, seconds: seconds, microseconds: microseconds, request: words, client: client, name: name,
+        login: login, namespace: call.namespace),
       at: 0)
     next += 1
     if entries.count > max { entries.removeLast(entries.count - max) }

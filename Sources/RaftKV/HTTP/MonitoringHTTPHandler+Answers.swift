@@ -11,6 +11,9 @@ extension MonitoringHTTPHandler {
       if let refusal = refusal(of: login) ?? refusalOfAddress(request, viewer) {
         return send(refusal, to: request)
       }
+      if request.path == "/metrics", let refusal = viewer.refusalOfCluster {
+        return send(refusal, to: request)
+      }
       answer(request, for: viewer) { [self] in send($0, to: request) }
     }
   }
@@ -19,9 +22,6 @@ extension MonitoringHTTPHandler {
     _ request: HTTPRequest, for viewer: StatusPageViewer, then send: @escaping (HTTPResponse) -> Void
   ) {
     switch request.path {
-    case "/activity":
-      send(HTTPResponse(page.activity(of: replica, figures: replica.knownFigures, for: viewer)))
-    case "/namespaces": page.namespaces(of: replica, for: viewer, then: send)
     case "/keys": KeyBrowser(replica: replica, viewer: viewer, request: request, send: send).answer()
     // A browser asks for a password only after a 401, and while `default` is open, no other path has one.
     case "/login":
@@ -36,8 +36,9 @@ extension MonitoringHTTPHandler {
             $0.write(context.namespaces.rows(for: viewer.userPermissions, of: replica))
           })
       }
-    default:
+    case "/metrics":
       send(replica.page(at: request.path) { [self] in $0.write(context, figures: replica.knownFigures) })
+    default: page.answer(request, for: viewer, of: replica, then: send)
     }
   }
 
@@ -101,19 +102,13 @@ extension MonitoringHTTPHandler {
     }
   }
 
-  /// Checks whether the client may see the state of the cluster. Users need the permission for `INFO`, which every
-  /// role has. An owner's covers only its own namespace.
+  /// Checks that the client has a valid login, if it needs one.
   private func refusal(of login: Login) -> HTTPResponse? {
     let access = context.access
     let required = HTTPResponse(.unauthorized, "log in as a user with the role monitor")
     guard !access.needsKey(login), !access.isOutdated(login) else { return required }
     guard let users = access.source?.users() else { return nil }
-    guard let entry = users.entry(for: login) else { return required }
-    guard entry.userPermissions.ownedNamespace == nil else {
-      return HTTPResponse(
-        .forbidden, "this shows all namespaces, so an owner may not see it; use the role monitor")
-    }
-    return entry.userPermissions.allows("info") ? nil : HTTPResponse(.forbidden, "this user may not run INFO")
+    return users.entry(for: login) == nil ? required : nil
   }
 }
 

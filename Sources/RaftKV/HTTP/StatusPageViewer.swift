@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// A client that may see the status page, with its permissions.
 struct StatusPageViewer {
@@ -14,6 +15,19 @@ struct StatusPageViewer {
   /// Returns whether its user may run a command.
   func may(_ call: KeyValueCall) -> Bool {
     call.info.map { userPermissions.denial(of: call.arguments, $0, in: call.namespace) == nil } ?? false
+  }
+
+  /// Whether its user may run `INFO`, as every role may. While the node doesn't know the users, the operator must be able to
+  /// see why.
+  var seesFigures: Bool { userPermissions.needsLogin || userPermissions.allows("info") }
+
+  /// The answer if it may not see the state of the whole cluster. An owner's `INFO` covers only its own namespace.
+  var refusalOfCluster: HTTPResponse? {
+    guard userPermissions.ownedNamespace == nil else {
+      return HTTPResponse(
+        .forbidden, "this shows all namespaces, so an owner may not see it; use the role monitor")
+    }
+    return seesFigures ? nil : HTTPResponse(.forbidden, "this user may not run INFO")
   }
 
   /// The reason why it can't browse keys; nil if it can.

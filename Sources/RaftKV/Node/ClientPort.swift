@@ -41,7 +41,10 @@ package final class ClientPort: @unchecked Sendable {
     redisClients = SharedRedisClientState(
       options: resp ?? RESPOptions(like: json), feed: context.feed,
       trackedBytesMax: min(json.clientBytesMax / 4, budgetBytes / 32))
-    page = KeyValueStatusEndpoints(context) { [settings = redisClients.settings] in settings.slow }
+    page = KeyValueStatusEndpoints(context) {
+      [settings = redisClients.settings, servers = redisClients.servers] namespace in
+      namespace.map { servers[$0]?.slow ?? SlowLog() } ?? settings.slow
+    }
     redisClients.settings.cluster = { [limiter = context.limiter] in limiter.currentSettings() }
   }
 

@@ -96,8 +96,9 @@ extension RESPHandler {
     for (call, microseconds) in timer.takeSlow(among: calls, age: connection.loop.nanoseconds &- arrival) {
       func note(in log: inout SlowLog) {
         log.note(
-          call.arguments, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
-          by: connection.remoteAddress, client.state.session.shortName, max: settings.slowCountMax)
+          call, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
+          by: connection.remoteAddress, client.state.session.shortName, as: client.state.session.login,
+          max: settings.slowCountMax)
       }
       note(in: &settings.slow)
       if let owned = client.state.owned { note(in: &owned.slow) }

@@ -18,7 +18,7 @@ extension OperatorReplicaAccess {
         "memory": (member.load?.residentBytes).json,
       ])
     }
-    return ["now": loop.wallMilliseconds, "events": events, "nodes": nodes]
+    return ["now": loop.wallMilliseconds, "name": clusterName.json, "events": events, "nodes": nodes]
   }
 
   /// The content of `/charts`.

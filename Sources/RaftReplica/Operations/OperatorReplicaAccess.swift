@@ -2,6 +2,7 @@ import RaftCore
 
 /// A replica as its operations see it, whatever its state machine is. Use it on its loop.
 package protocol OperatorReplicaAccess: BackupSource {
+  var clusterName: String? { get }
   var currentMetrics: ReplicaMetrics { get }
   var memoryUsage: MemoryUsage { get }
   var admission: AdmissionGate { get }

@@ -11,7 +11,8 @@ extension Replica: OperatorReplicaAccess {
 
   /// Whether the replica makes backups, and answers operators.
   package var hasOperatorService: Bool { host.options.operatorService != nil }
-  package var backupName: String? { host.options.backupName ?? host.options.clusterName }
+  package var clusterName: String? { host.options.clusterName }
+  package var backupName: String? { host.options.backupName ?? clusterName }
   package var initialPeers: [String] {
     let permanent = host.options.automation.permanentMembers
     return permanent.isEmpty ? host.cluster.around.given + [host.cluster.address] : permanent
