@@ -18,7 +18,9 @@ struct ByteTextTests {
     }
   }
 
-  @Test("a malformed text is not decoded", arguments: ["%", "a%4", "%+5", "%zz", "a===", "abc", "éé"])
+  @Test(
+    "a malformed text is not decoded",
+    arguments: ["%", "a%4", "%+5", "%zz", "a===", "abc", "éé", "====", "AQ=A", "AQL/====", "AQL/="])
   func malformed(_ text: String) {
     #expect(Bytes(percentEncoded: text.utf8) == Bytes(text.utf8))
     #expect(Bytes(base64: text.utf8) == nil)

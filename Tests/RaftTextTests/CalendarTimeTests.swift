@@ -26,6 +26,30 @@ struct CalendarTimeTests {
     }
   }
 
+  /// Version 0.9 has written these texts. Its calendar is the Gregorian one also before 1582, as ISO 8601 demands.
+  @Test(
+    "a stored date keeps its text and its meaning",
+    arguments: [
+      (-63_114_076_800, "0000-12-30T00:00:00Z"), (-13_278_307_200, "1580-03-24T21:20:00Z"),
+      (791_539_200.042, "2026-01-31T08:00:00.042Z"), (791_539_200.1234567, "2026-01-31T08:00:00.123456717Z"),
+      (63_113_904_000, "4001-01-01T00:00:00Z"), (252_423_993_599, "9999-12-31T23:59:59Z"),
+    ] as [(Double, String)])
+  func stored(seconds: Double, text: String) {
+    #expect(RFC3339DateText.text(seconds) == text)
+    #expect(RFC3339DateText.seconds(text) == seconds)
+  }
+
+  @Test("a leap second is read, and no other excess carries over")
+  func excess() {
+    #expect(RFC3339DateText.seconds("2016-12-31T23:59:60Z") == 504_921_600)
+    for text in [
+      "2001-02-29T00:00:00Z", "2001-01-01T25:00:00Z", "2001-01-01T00:00:99Z", "2001-01-01T00:00:00Zjunk",
+      "1500-02-29T00:00:00Z", "2001-1-001T00:00:00Z",
+    ] {
+      #expect(RFC3339DateText.seconds(text) == nil, "\(text)")
+    }
+  }
+
   @Test("times end with the years that have four digits")
   func limits() {
     #expect(CalendarTime(seconds: Int.min).text() == "0000-01-01T00:00:00Z")

@@ -49,6 +49,25 @@ struct ConventionalJSONTests {
     }
   }
 
+  /// The URL and the NaN have no conventional form, so one value has both kinds of form.
+  @Test("a stored value keeps its text and its meaning")
+  func stored() throws {
+    struct Edges: Codable {
+      var at = Date.distantPast
+      var link = URL(string: "b", relativeTo: URL(string: "http://a/"))
+      var nothing = Decimal.nan
+      var price = Decimal(string: "-0.000000000012345678901234567890123456789")
+    }
+    let text = """
+      {"at":"0000-12-30T00:00:00Z","link":{"base":{"relative":"http://a/"},"relative":"b"},"nothing":{"exponent":0,"isCompact":false,\
+      "isNegative":true,"length":0,"mantissa":[0,0,0,0,0,0,0,0]},"price":-0.000000000012345678901234567890123456789}
+      """
+    #expect(try Self.text(Edges()) == text)
+    let found = try #require(Self.read(Edges.self, text))
+    #expect(found.at == Edges().at && found.price == Edges().price && found.nothing.isNaN)
+    #expect(found.link?.absoluteString == "http://a/b")
+  }
+
   @Test("dates and decimals have Foundation's text, and come back equal")
   func roundTrips() throws {
     for step in 0..<300 as Range<UInt64> {
