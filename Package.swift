@@ -82,7 +82,7 @@ func instruments(_ path: String) -> [SwiftSetting] {
   }
 }
 
-/// Embedded files become arrays of bytes, so a program needs neither Foundation nor a bundle beside it.
+/// Embedded files become arrays of bytes, so a program needs no bundle beside it.
 func library(_ path: String, _ imports: String, embedding files: [String] = []) -> Target {
   .target(
     name: name(path), dependencies: dependencies(imports), path: path,
@@ -191,7 +191,7 @@ let package = Package(
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftDigest RaftJSON RaftSystem RaftProcess RaftOperator RaftImport RaftProvisioning ArgumentParser Logging"
     ),
 
-    // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
+    // For Swift servers. It is apart from the rest, so that the executable doesn't link these packages.
     library(
       "Sources/RaftService",
       "RaftCore RaftStore RaftTransport RaftServer RaftLogging CoreMetrics Logging ServiceLifecycle Tracing"),

@@ -2,10 +2,13 @@ import Testing
 
 @Suite("Modules depend on each other in one direction")
 struct ModuleTests {
-  /// The modules of the toolchain, and the modules that may import them. The executable links no Foundation.
+  /// The modules of the toolchain, and the modules that may import them. `Foundation` only stands in where `FoundationEssentials` is missing.
   private static let toolchain = [
     ("Darwin Glibc Musl", "RaftSystem"),
-    ("Foundation FoundationEssentials", "RaftService"),
+    (
+      "Foundation FoundationEssentials",
+      "RaftSystem RaftText RaftBackup RaftReplica RaftKVClient RaftImport RaftService"
+    ),
     ("_Concurrency", "RaftTestCluster"),
     (
       "Dispatch",
@@ -41,6 +44,18 @@ struct ModuleTests {
       else { continue }
       let name = String(match.output.5)
       #expect(rule.imports.contains(name), "\(file.path) imports \(name)")
+    }
+  }
+
+  @Test("no module links ICU, and only RaftService shows Foundation to the programs that import it")
+  func foundation() {
+    for file in SourceTree.sources where file.code.has("import Foundation") {
+      let access = file.module == "RaftService" ? "" : "internal "
+      let allowed =
+        "#if canImport(FoundationEssentials)\n\(access)import FoundationEssentials\n#else\n\(access)import Foundation\n#endif"
+      #expect(
+        !file.codeLines.joined(separator: "\n").replacing(allowed, with: "").has("import Foundation"),
+        "\(file.path)")
     }
   }
 

@@ -1,46 +1,41 @@
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
 /// A time in UTC, with a resolution of one second, in the years 0 to 9999.
 package struct CalendarTime: Hashable, Sendable {
   /// The seconds since 1970, which are negative before that year.
   let signedSeconds: Int
 
+  private static let firstSecond = -62_167_219_200
   /// The last second of the year 9999.
   package static let lastSecond: UInt64 = 253_402_300_799
 
   /// Creates the time that is closest to a number of seconds since 1970.
   package init(seconds: some BinaryInteger) {
-    signedSeconds = max(86_400 * Self.start(of: 0), min(Int(clamping: seconds), Int(Self.lastSecond)))
+    signedSeconds = max(Self.firstSecond, min(Int(clamping: seconds), Int(Self.lastSecond)))
   }
 
   /// The seconds since 1970; 0 before that year.
   package var seconds: UInt64 { UInt64(clamping: signedSeconds) }
 
-  /// Returns the days from 1970 to the start of a year.
-  private static func start(of year: Int) -> Int {
-    let leapDays: Int = (year + 3) / 4 - (year + 99) / 100
-    return 365 * year + leapDays + (year + 399) / 400 - 719_528
-  }
+  private static let style = Date.ISO8601FormatStyle()
 
-  private static func months(of year: Int) -> [Int] {
-    [31, start(of: year + 1) - start(of: year) - 337, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
-  }
+  /// Foundation has the Julian calendar before 1582, and ISO 8601 doesn't. The Gregorian one repeats after 400 years, so
+  /// Foundation gets each time this much later.
+  private static let shift = (years: 2_000, seconds: 5 * 146_097 * 86_400)
 
   // MARK: - Writing
 
   /// Returns the time, such as `2026-01-31T08:00:00Z`, with the given digits as its fraction of a second.
   package func text(decimals: String = "") -> String {
-    let time: Int = (signedSeconds % 86_400 + 86_400) % 86_400
-    var day = (signedSeconds - time) / 86_400
-    var (year, month) = ((day - Self.start(of: 0)) / 366, 1)
-    while Self.start(of: year + 1) <= day { year += 1 }
-    day -= Self.start(of: year)
-    for length in Self.months(of: year) {
-      guard day >= length else { break }
-      (day, month) = (day - length, month + 1)
-    }
-    let date = "\(String(year, digits: 4))-\(String(month, digits: 2))-\(String(day + 1, digits: 2))"
-    let parts: [Int] = [time / 3_600, time / 60 % 60, time % 60]
-    let clock = parts.map { String($0, digits: 2) }.joined(separator: ":")
-    return "\(date)T\(clock)\(decimals.isEmpty ? "" : ".")\(decimals)Z"
+    let later = Self.style.format(Date(timeIntervalSince1970: Double(signedSeconds + Self.shift.seconds)))
+    let year = later.prefix { $0 != "-" }
+    let rest = later[year.endIndex...].dropLast()
+    return
+      "\(String((Int(year) ?? 0) - Self.shift.years, digits: 4))\(rest)\(decimals.isEmpty ? "" : ".")\(decimals)Z"
   }
 
   /// Returns a time of the log, such as `2026-01-31T08:00:00.042Z`.
@@ -56,27 +51,25 @@ package struct CalendarTime: Hashable, Sendable {
 
   // MARK: - Reading
 
-  /// Parses a text of a form in which `#` stands for each of the 14 digits from the year to the second.
-  init?(_ text: some StringProtocol, form: String) {
-    let marks = text.utf8.map { $0 &- 0x30 < 10 ? UInt8(ascii: "#") : $0 }
-    let digits: [Int] = text.utf8.filter { $0 &- 0x30 < 10 }.map { Int($0) - 0x30 }
-    guard marks.elementsEqual(form.utf8), digits.count == 14 else { return nil }
-    func number(_ range: Range<Int>) -> Int { digits[range].reduce(0) { 10 * $0 + $1 } }
-    let (year, month, day) = (number(0..<4), number(4..<6), number(6..<8))
-    let (hour, minute, second) = (number(8..<10), number(10..<12), number(12..<14))
-    let months = Self.months(of: year)
-    // A leap second has the number 60.
-    guard (1...12).contains(month), (1...months[month - 1]).contains(day), hour < 24, minute < 60,
-      second <= 60
+  /// Parses a date and a time without a zone, such as `2026-01-31T08:00:00`.
+  init?(utc text: some StringProtocol) {
+    let isLeapSecond = text.hasSuffix(":60")
+    let whole = (isLeapSecond ? text.dropLast(2) + "59" : String(text)) + "Z"
+    guard whole.utf8.count == 20, let year = Int(whole.prefix(4)),
+      let later = try? Self.style.parse("\(year + Self.shift.years)\(whole.dropFirst(4))")
     else { return nil }
-    let days: Int = months.prefix(month - 1).reduce(Self.start(of: year) + day - 1, +)
-    let minutes: Int = 60 * hour + minute
-    signedSeconds = 86_400 * days + 60 * minutes + second
+    let time = CalendarTime(seconds: Int(later.timeIntervalSince1970) - Self.shift.seconds)
+    // The parser takes February 30 for a day in March.
+    guard time.text() == whole else { return nil }
+    self.init(seconds: time.signedSeconds + (isLeapSecond ? 1 : 0))
   }
 
   /// Parses a time from 1970 on, exactly as ``compact`` writes it.
   package init?(compact text: some StringProtocol) {
-    self.init(text, form: "########T######Z")
+    var spelled = Array(text.dropLast())
+    guard spelled.count == 15 else { return nil }
+    for (position, mark) in zip([13, 11, 6, 4], "::--") { spelled.insert(mark, at: position) }
+    self.init(utc: String(spelled))
     guard signedSeconds >= 0, compact == text else { return nil }
   }
 

@@ -28,7 +28,7 @@ package enum RFC3339DateText {
     let start = String(text.prefix(19).map { $0 == " " || $0 == "t" ? "T" : $0 })
     let rest = text.dropFirst(19)
     let decimals = rest.first == "." ? rest.prefix { $0 == "." || $0.isNumber } : ""
-    guard let time = CalendarTime(start, form: "####-##-##T##:##:##"),
+    guard let time = CalendarTime(utc: start),
       let fraction = decimals.isEmpty ? 0 : Double(decimals),
       let offset = CalendarTime.offset(ofZone: rest.dropFirst(decimals.count))
     else { return nil }
