@@ -1,10 +1,11 @@
 import RaftCore
 import RaftReplica
 
-/// `Codable` values as JSON text, without Foundation. Equal values have equal text.
+/// `Codable` values as JSON text. Equal values have equal text.
 ///
 /// Types appear as their own `Codable` conformance writes them: `Date` as seconds since 2001, and `Data` as an
 /// array of numbers. With `isConventional`, each ``SpecialCasedFoundationType`` appears as other languages write it.
+/// `JSONEncoder` and `JSONDecoder` wouldn't do, because they know only that second form of `URL` and `Decimal`.
 enum CodableJSON {
   /// Returns a tree from which both forms can be written, because a ``KeyValueWrite`` doesn't know its store yet.
   ///

@@ -1,28 +1,20 @@
 import RaftCore
 import RaftReplica
 import RaftText
-import Synchronization
 
-/// The types of Foundation whose own `Codable` form isn't conventional JSON. They go by their names and by that form,
-/// because this module doesn't link Foundation.
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
+/// The types of Foundation whose own `Codable` form isn't conventional JSON.
 enum SpecialCasedFoundationType: String, Sendable {
-  case date = "Date"
-  case data = "Data"
-  case decimal = "Decimal"
-  case url = "URL"
-
-  /// The types seen so far, because finding the name of a type is slow.
-  private static let seen = Mutex<[ObjectIdentifier: SpecialCasedFoundationType?]>([:])
+  case date, data, decimal, url
 
   static func of(_ type: Any.Type) -> SpecialCasedFoundationType? {
-    if let known = seen.withLock({ $0[ObjectIdentifier(type)] }) { return known }
-    let name = String(reflecting: type).split(separator: ".")
-    var found: SpecialCasedFoundationType? = name == ["__C", "NSDecimal"] ? .decimal : nil
-    if name.count == 2, name[0] == "Foundation" || name[0] == "FoundationEssentials" {
-      found = SpecialCasedFoundationType(rawValue: String(name[1]))
-    }
-    seen.withLock { [found] in $0[ObjectIdentifier(type)] = .some(found) }
-    return found
+    type == Date.self
+      ? .date : type == Data.self ? .data : type == Decimal.self ? .decimal : type == URL.self ? .url : nil
   }
 
   /// Returns the conventional form of a value; nil if it has none, such as a URL with a base.
@@ -30,7 +22,7 @@ enum SpecialCasedFoundationType: String, Sendable {
     switch (self, own) {
     case (.date, .double(let seconds)): RFC3339DateText.text(seconds).map(JSONValue.string)
     case (.data, _): (try? own.decode(Bytes.self)).map { .string($0.base64Text) }
-    case (.decimal, _): (try? own.decode(DecimalParts.self))?.text.map(JSONValue.number)
+    case (.decimal, _): (try? own.decode(Decimal.self)).flatMap { $0.isNaN ? nil : .number($0.description) }
     case (.url, _): (try? own.decode([String: String].self))?["relative"].map(JSONValue.string)
     default: nil
     }
@@ -41,7 +33,9 @@ enum SpecialCasedFoundationType: String, Sendable {
     switch self {
     case .date: RFC3339DateText.seconds(text).map(CodableValueTree.double)
     case .data: Bytes(base64: text.utf8).map(CodableValueTree.bytes)
-    case .decimal: DecimalParts(text).flatMap { try? CodableValueTree(encoding: $0) }
+    // `Decimal` stops at the first character that doesn't fit, so it would read "1.2.3" as 1.2.
+    case .decimal where Double(text) == nil || !text.allSatisfy({ "0123456789+-.eE".contains($0) }): nil
+    case .decimal: Decimal(string: text).flatMap { try? CodableValueTree(encoding: $0) }
     case .url: .fields([.init("relative", .string(text))])
     }
   }

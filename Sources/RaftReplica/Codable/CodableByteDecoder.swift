@@ -1,5 +1,11 @@
 import RaftCore
 
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
 extension CodedBytes {
   /// Decodes a value whose fields must all be there.
   ///
@@ -305,23 +311,15 @@ final class CodableByteDecoder: Decoder, SingleValueDecodingContainer {
 
   // MARK: - Runs of bytes
 
-  /// Foundation's `Data`, if the program has it. It goes by the name, because this module doesn't link Foundation.
-  private nonisolated(unsafe) static let dataType =
-    (_typeByName("20FoundationEssentials4DataV") ?? _typeByName("10Foundation4DataV"))
-    as? any RangeReplaceableCollection<UInt8>.Type
-
   private func isRun(of type: Any.Type) -> Bool { value?.tag == .bytes && Self.isRunOfBytes(type) }
 
   /// Returns whether a type is just its bytes. Its own initializer would decode them one by one.
-  static func isRunOfBytes(_ type: Any.Type) -> Bool { type == Bytes.self || type == dataType }
+  static func isRunOfBytes(_ type: Any.Type) -> Bool { type == Bytes.self || type == Data.self }
 
   /// Returns bytes as such a type.
   @inline(never)
   static func run<Value>(_ bytes: ArraySlice<UInt8>, as type: Value.Type) -> Value {
-    func make<Run: RangeReplaceableCollection<UInt8>>(_: Run.Type) -> Value {
-      bytes.withUnsafeBytes { _identityCast(Run($0), to: type) }
-    }
-    if type != Bytes.self, let dataType { return make(dataType) }
+    if type == Data.self { return _identityCast(bytes.withUnsafeBytes { Data($0) }, to: type) }
     return _identityCast(bytes.withUnsafeBytes { Bytes($0) }, to: type)
   }
 }

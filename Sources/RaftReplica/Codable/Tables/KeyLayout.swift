@@ -1,9 +1,14 @@
 import RaftCore
 
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
 /// The numbers, strings and UUIDs that a type of key consists of, and their places in its memory.
 ///
-/// It reads the compiler's metadata. Counter-example to a protocol for keys: `UUID` couldn't conform, because this module
-/// doesn't link Foundation. Counter-example to `Codable`: encoding a key would take longer than finding its row.
+/// It reads the compiler's metadata. Counter-example to `Codable`: encoding a key would take longer than finding its row.
 struct KeyLayout: Sendable {
   /// The raw values are stored, as part of ``format``.
   private enum Kind: String {
@@ -19,7 +24,7 @@ struct KeyLayout: Sendable {
   private static let kinds: [(type: Any.Type, kind: Kind)] = [
     (Int.self, .int64), (Int64.self, .int64), (Int32.self, .int32), (Int16.self, .int16), (Int8.self, .int8),
     (UInt.self, .uint64), (UInt64.self, .uint64), (UInt32.self, .uint32), (UInt16.self, .uint16),
-    (UInt8.self, .uint8), (Bool.self, .bool), (String.self, .string),
+    (UInt8.self, .uint8), (Bool.self, .bool), (String.self, .string), (UUID.self, .uuid),
   ]
 
   private var parts: [Part] = []
@@ -42,8 +47,7 @@ struct KeyLayout: Sendable {
   }
 
   private mutating func add(_ type: Any.Type, path: [String], at offset: Int) {
-    let isUUID = ["Foundation.UUID", "FoundationEssentials.UUID"].contains(String(reflecting: type))
-    if let kind = isUUID ? .uuid : Self.kinds.first(where: { $0.type == type })?.kind {
+    if let kind = Self.kinds.first(where: { $0.type == type })?.kind {
       return parts.append(Part(path: path, offset: offset, kind: kind))
     }
     guard let properties = ReflectedType(type)?.properties, !String(reflecting: type).hasPrefix("Swift.")
