@@ -61,6 +61,17 @@ struct S3SettingsTests {
     }
   }
 
+  @Test(
+    "the URL of a resource keeps its path and its query",
+    arguments: [
+      ("http://localhost:4144/", "/"), ("http://localhost:4144", "/"),
+      ("http://[::1]/v2//role/", "/v2//role/"),
+      ("https://a/b%20c?id=%2F", "/b%20c?id=%2F"), ("http://a/b\r\nc", "/b%0D%0Ac"),
+    ])
+  func resources(_ url: String, _ target: String) throws {
+    #expect(try HTTPEndpoint.resource(url, of: "X").target == target)
+  }
+
   private func profile(_ config: String, _ variables: [String: String] = [:]) -> S3Settings {
     settings(variables.merging(["HOME": "/h"]) { $1 }, ["/h/.aws/config": config])
   }

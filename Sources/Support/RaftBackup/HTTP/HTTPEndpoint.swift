@@ -1,6 +1,12 @@
 import RaftCore
 import RaftSystem
 
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
 /// The address of an HTTP server, such as `https://storage.example.com:9000`.
 package struct HTTPEndpoint: Hashable, Sendable, CustomStringConvertible {
   package var isEncrypted: Bool
@@ -20,31 +26,40 @@ package struct HTTPEndpoint: Hashable, Sendable, CustomStringConvertible {
   ///   - name: The setting that contains it.
   /// - Throws: ``BackupError`` with a message that states the allowed form.
   package init(_ text: String, of name: String) throws(BackupError) {
-    // The message leaves out the URL, because that may contain a password and anyone who looks at the backups
-    // can see the message.
-    let error = BackupError("\(name) must be http://HOST:PORT or https://HOST:PORT, without user or query")
-    let isEncrypted = text.lowercased().hasPrefix("https://")
-    guard isEncrypted || text.lowercased().hasPrefix("http://") else { throw error }
-    let rest = text.dropFirst(isEncrypted ? 8 : 7)
-    let place = rest.prefix { $0 != "/" }
-    guard !place.contains("@"), !rest.contains("?"), !rest.contains(where: \.isWhitespace) else {
-      throw error
+    guard let url = URLComponents(string: text), url.query == nil, !url.path.contains(where: \.isWhitespace),
+      let server = HTTPEndpoint(url)
+    else { throw Self.refusal(of: name, lacking: "user or query") }
+    self = server
+    path = url.path.split(separator: "/").map { "/" + $0 }.joined()
+  }
+
+  /// Parses the URL of one resource. The target for its request has the path and the query as they are written.
+  static func resource(_ text: String, of name: String) throws(BackupError) -> (
+    server: HTTPEndpoint, target: String
+  ) {
+    guard let url = URLComponents(string: text), let server = HTTPEndpoint(url) else {
+      throw refusal(of: name, lacking: "user")
     }
-    // An IPv6 address contains colons itself, inside brackets.
-    let hostEnd = place.lastIndex(of: "]").map { place.index(after: $0) } ?? place.startIndex
-    let colon = place[hostEnd...].firstIndex(of: ":")
-    let host = place[..<(colon ?? place.endIndex)]
-    guard !host.isEmpty else { throw error }
-    var port: UInt16?
-    if let colon {
-      port = UInt16(place[place.index(after: colon)...])
-      guard port ?? 0 > 0 else { throw error }
-    }
+    return (
+      server,
+      (url.path.isEmpty ? "/" : url.percentEncodedPath) + (url.percentEncodedQuery.map { "?" + $0 } ?? "")
+    )
+  }
+
+  private init?(_ url: URLComponents) {
+    guard let scheme = url.scheme?.lowercased(), ["http", "https"].contains(scheme), url.user == nil,
+      url.fragment == nil,
+      let host = url.host, !host.isEmpty, !host.contains(where: \.isWhitespace),
+      (1...65_535).contains(url.port ?? 1)
+    else { return nil }
     self.init(
-      isEncrypted: isEncrypted,
-      host: host.hasPrefix("[") ? String(host.dropFirst().dropLast()) : String(host),
-      port: port)
-    path = rest.dropFirst(place.count).split(separator: "/").map { "/" + $0 }.joined()
+      isEncrypted: scheme == "https", host: host.hasPrefix("[") ? String(host.dropFirst().dropLast()) : host,
+      port: url.port.map { UInt16($0) })
+  }
+
+  /// The message leaves out the URL. That may contain a password, and anyone who looks at the backups can see the message.
+  private static func refusal(of name: String, lacking parts: String) -> BackupError {
+    BackupError("\(name) must be http://HOST:PORT or https://HOST:PORT, without \(parts)")
   }
 
   /// The bytes of the host if it is an IP address, or nil if it is a name.

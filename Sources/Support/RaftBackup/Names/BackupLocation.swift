@@ -1,5 +1,11 @@
 import RaftCore
 
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
 /// A location for backups, either part of a bucket or a directory.
 package enum BackupLocation: Hashable, Sendable, CustomStringConvertible {
   /// The objects in `bucket` whose names begin with `prefix`. The prefix is empty or ends with a slash.
@@ -23,21 +29,17 @@ package enum BackupLocation: Hashable, Sendable, CustomStringConvertible {
     guard text.utf8.allSatisfy({ Self.isPlain($0) || $0 == UInt8(ascii: ":") }) else {
       throw BackupError("'\(text)' has invalid characters: \(Self.allowed)")
     }
-    if text.hasPrefix("s3://") {
-      var parts = text.dropFirst(5).split(separator: "/")
-      guard !parts.isEmpty, !text.hasPrefix("s3:///") else {
-        throw BackupError("'\(text)' names no bucket: \(Self.allowed)")
-      }
-      let bucket = String(parts.removeFirst())
-      try Self.check(parts + [bucket[...]], of: text)
-      self = .bucket(bucket, prefix: parts.map { $0 + "/" }.joined())
-    } else if text.hasPrefix("file:///") {
-      let parts = text.dropFirst(8).split(separator: "/")
-      guard !parts.isEmpty else { throw BackupError("'\(text)' names no directory: \(Self.allowed)") }
-      try Self.check(parts, of: text)
-      self = .folder(parts.map { "/" + $0 }.joined())
+    guard let url = URLComponents(string: text), let host = url.host, url.port == nil,
+      url.scheme == "s3" || (url.scheme == "file" && host.isEmpty)
+    else { throw BackupError("'\(text)' is not a backup destination: \(Self.allowed)") }
+    let parts = url.path.split(separator: "/")
+    try Self.check(parts + [host[...]], of: text)
+    if url.scheme == "s3" {
+      guard !host.isEmpty else { throw BackupError("'\(text)' names no bucket: \(Self.allowed)") }
+      self = .bucket(host, prefix: parts.map { $0 + "/" }.joined())
     } else {
-      throw BackupError("'\(text)' is not a backup destination: \(Self.allowed)")
+      guard !parts.isEmpty else { throw BackupError("'\(text)' names no directory: \(Self.allowed)") }
+      self = .folder(parts.map { "/" + $0 }.joined())
     }
   }
 

@@ -113,11 +113,11 @@ final class S3CredentialProvider {
     } else {
       return nil
     }
-    let endpoint = try HTTPEndpoint(text, of: "AWS_CONTAINER_CREDENTIALS_FULL_URI")
+    let (endpoint, target) = try HTTPEndpoint.resource(text, of: "AWS_CONTAINER_CREDENTIALS_FULL_URI")
     let token =
       settings["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"].flatMap { settings.word(in: $0) }
       ?? settings["AWS_CONTAINER_AUTHORIZATION_TOKEN"]
-    let answer = try ask(endpoint, "GET", endpoint.path, token.map { [("authorization", $0)] } ?? [])
+    let answer = try ask(endpoint, "GET", target, token.map { [("authorization", $0)] } ?? [])
     return try Self.credentials(answer, of: "\(endpoint)")
   }
 

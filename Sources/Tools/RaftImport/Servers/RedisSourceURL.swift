@@ -6,6 +6,12 @@ import RaftSystem
 import RaftText
 import RaftTransport
 
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
 /// The address of a running Redis, with its login and encryption: `redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]`.
 struct RedisSourceURL {
   /// The environment variable with the password, which `redis-cli` reads too.
@@ -33,6 +39,7 @@ struct RedisSourceURL {
     var secret = Environment.value(of: Self.passwordVariable) ?? ""
     while secret.last?.isNewline == true { secret.removeLast() }
     password = secret.isEmpty ? nil : Bytes(secret.utf8)
+    // People don't escape the `#`, `/` and `?` in a password, where `URLComponents` would end the host.
     if let end = rest.lastIndex(of: "@") {
       let login = rest[..<end].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map {
         Bytes(percentEncoded: $0.utf8)
@@ -42,16 +49,16 @@ struct RedisSourceURL {
       if login.count == 2 || password == nil { password = login.last }
       rest = rest[end...].dropFirst()
     }
-    let host = rest.prefix { $0 != "/" && $0 != "?" }
-    let path = rest.dropFirst(host.count)
-    database = path.hasPrefix("/") && path.dropFirst().allSatisfy(\.isNumber) ? UInt64(path.dropFirst()) : nil
-    guard database != nil || ["", "/"].contains(path) else {
+    guard let url = URLComponents(string: "//\(rest)"),
+      let endpoint = try? ArgumentParsing.endpoint("\(url.host ?? ""):\(url.port ?? 6_379)"),
+      url.host?.isEmpty == false
+    else {
+      throw UsageError("the source has no valid HOST:PORT; write redis://[[USER]:PASSWORD@]HOST[:PORT]")
+    }
+    database = url.path.dropFirst().allSatisfy(\.isNumber) ? UInt64(url.path.dropFirst()) : nil
+    guard database != nil || url.path.count <= 1, url.query == nil, url.fragment == nil else {
       throw UsageError(
         "the address of the source must end after its port, or with the number of a database, such as /1")
-    }
-    let hasPort = host.contains(":") && !host.hasSuffix("]")
-    guard let endpoint = try? ArgumentParsing.endpoint(hasPort ? String(host) : "\(host):6379") else {
-      throw UsageError("the source has no valid HOST:PORT; write redis://[[USER]:PASSWORD@]HOST[:PORT]")
     }
     self.endpoint = endpoint
   }
