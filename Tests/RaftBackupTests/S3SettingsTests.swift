@@ -80,7 +80,7 @@ struct S3SettingsTests {
     "keys are found in files as people save them",
     arguments: [
       "[default] # prod\naws_access_key_id = A\naws_secret_access_key = B#;",
-      "\u{FEFF}[default]\r\nAWS_ACCESS_KEY_ID: A # old\r\naws_secret_access_key=B#;\t; new\r\naws_session_token =\r\n",
+      "[default]\r\nAWS_ACCESS_KEY_ID: A # old\r\naws_secret_access_key=B#;\t; new\r\naws_session_token =\r\n",
       "[profile default]\n  aws_access_key_id = A\n  aws_secret_access_key = B#;",
       "[default]\naws_access_key_id = A\ns3 =\n  aws_access_key_id = no\n[x]\n[default]\naws_secret_access_key = B#;",
     ])

@@ -159,7 +159,7 @@ struct OptionSourceTests {
       ("volume = \(directory)", 1), ("master-name:\n- a=b", 1), ("volume = /my disk/a=b", 0),
       ("volume = '/none ; disk'", 0), ("restore-from:\n- s3://bucket/a?region=b", 0),
     ] {
-      #expect(try ConfigurationFile(Bytes(text.utf8), named: "file").warnings.count == count, "\(text)")
+      #expect(try ConfigurationFile(text, named: "file").warnings.count == count, "\(text)")
     }
   }
 

@@ -203,8 +203,26 @@ struct TypedInputTests {
   }
 
   @Test("a password keeps its blanks, and loses what an editor has added")
-  func passwords() {
-    for bytes in savedForms(of: " pä ss \n") { #expect(PasswordInput.firstLine(of: bytes) == " pä ss ") }
+  func passwords() throws {
+    for bytes in savedForms(of: " pä ss \n") {
+      #expect(PasswordInput.firstLine(of: try reading(bytes, WholeFileReader.text)) == " pä ss ")
+    }
+  }
+
+  @Test("a file in an unknown encoding is refused, and not misread")
+  func encodings() {
+    // "pä" in Latin-1, and "pa" in UTF-16 without a mark.
+    for bytes in [[0x70, 0xE4], [0x70, 0, 0x61, 0]] as [Bytes] {
+      let error = #expect(throws: UsageError.self) { try reading(bytes, WholeFileReader.text) }
+      #expect(error?.description.hasSuffix("is not UTF-8 text; save it as UTF-8") == true)
+    }
+  }
+
+  private func reading<Value>(_ bytes: Bytes, _ read: (String) throws -> Value) throws -> Value {
+    let file = FileManager.default.temporaryDirectory.appending(path: "raftnode-\(UUID().uuidString)")
+    try Data(bytes).write(to: file)
+    defer { try? FileManager.default.removeItem(at: file) }
+    return try read(file.path)
   }
 
   @Test("a key may be indented or saved on Windows, and an authority may be in DER")
@@ -212,10 +230,12 @@ struct TypedInputTests {
     let key = try ClusterKey()
     let text = String(decoding: try key.text, as: UTF8.self)
     let changed = [text, "  " + text.replacing("\n", with: " \t\n  "), text.replacing("-\n-", with: "--")]
-    for bytes in changed.flatMap(savedForms) { #expect(try ClusterKey(bytes).name == key.name) }
+    for bytes in changed.flatMap(savedForms) {
+      #expect(try ClusterKey(reading(bytes, WholeFileReader.certificates)).name == key.name)
+    }
     let lines = String(decoding: try key.authorities, as: UTF8.self).split(separator: "\n")
     let binary = Bytes(try #require(Data(base64Encoded: lines.filter { !$0.hasPrefix("-") }.joined())))
-    _ = try TLSContext(authority: binary)
+    _ = try TLSContext(authority: reading(binary, WholeFileReader.certificates))
     #expect(throws: TLSError.self) { try RevokedCertificates(Bytes(binary.dropLast(9))) }
   }
 

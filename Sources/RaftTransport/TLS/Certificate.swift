@@ -155,7 +155,8 @@ enum PEM {
     // DER begins with a sequence, and the length of its length.
     if file.count > 2, file[0] == 0x30, (0x81...0x84).contains(file[1]) { return try read(binary: file) }
     // OpenSSL skips a part whose first line is indented, or follows the previous part without a line end.
-    let lines = TextFile.lines(of: file).map { TextFile.trimmed($0) }.filter { !$0.isEmpty }
+    let lines = TextFile.lines(of: String(decoding: file, as: UTF8.self)).map { TextFile.trimmed($0) }.filter
+    { !$0.isEmpty }
     let text = Bytes(
       (lines.joined(separator: "\n") + "\n").replacing("------BEGIN", with: "-\n-----BEGIN").utf8)
     return Contents(

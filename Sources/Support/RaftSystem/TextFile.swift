@@ -1,13 +1,42 @@
-/// Text as editors and shells save it: in UTF-8 or UTF-16, with or without a byte order mark, and with the
-/// line ends of any system.
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
+/// Text as editors and shells save it.
 package enum TextFile {
-  /// Returns the lines, without their ends and without byte order marks. Blanks stay.
-  package static func lines(of bytes: [UInt8]) -> [Substring] {
-    // Files that were joined have a mark in the middle.
-    let scalars = decoded(bytes).unicodeScalars.filter { $0 != "\u{FEFF}" }
-    return String(String.UnicodeScalarView(scalars)).split(omittingEmptySubsequences: false) {
-      $0 == "\n" || $0 == "\r\n" || $0 == "\r"
+  /// Returns the text of a file; nil if it can't be read, isn't text, or has more than `limit` bytes.
+  ///
+  /// A byte order mark tells the encoding, which is otherwise UTF-8. Pipes are always in UTF-8.
+  package static func text(at path: String, upTo limit: Int) -> String? {
+    guard let size = size(ofRegularFile: path) else {
+      return FileSystemCalls.contents(of: path, upTo: limit + 1).flatMap {
+        $0.count > limit ? nil : text(of: $0)
+      }
     }
+    var encoding = String.Encoding.utf8
+    return size > limit
+      ? nil : (try? String(contentsOfFile: path, usedEncoding: &encoding)).flatMap(withoutZeros)
+  }
+
+  /// Returns the text of bytes in UTF-8; nil if they are something else.
+  package static func text(of bytes: [UInt8]) -> String? {
+    String(bytes: bytes, encoding: .utf8).flatMap(withoutZeros)
+  }
+
+  /// Returns nil for anything that Foundation can't read by its path, such as a pipe.
+  package static func size(ofRegularFile path: String) -> Int? {
+    var status = stat()
+    return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG ? Int(status.st_size) : nil
+  }
+
+  /// UTF-16 without a mark is often valid UTF-8, but a password would then get a zero after each letter.
+  private static func withoutZeros(_ text: String) -> String? { text.utf8.contains(0) ? nil : text }
+
+  /// Returns the lines, without the line ends of any system. Blanks stay.
+  package static func lines(of text: String) -> [Substring] {
+    text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }
   }
 
   /// Returns the text without the white space around it, which includes line ends and invisible characters.
@@ -17,20 +46,5 @@ package enum TextFile {
     }
     let end = text.lastIndex { !isBlank($0) }.map { text.index(after: $0) } ?? text.startIndex
     return String(text[..<end].drop(while: isBlank))
-  }
-
-  private static func decoded(_ bytes: [UInt8]) -> String {
-    guard bytes.count >= 2 else { return String(decoding: bytes, as: UTF8.self) }
-    let isLittleEndian: Bool
-    switch (bytes[0], bytes[1]) {
-    case (0xFF, 0xFE), (1..., 0): isLittleEndian = true
-    case (0xFE, 0xFF), (0, 1...): isLittleEndian = false
-    default: return String(decoding: bytes, as: UTF8.self)
-    }
-    let units = stride(from: 0, to: bytes.count - 1, by: 2).map { position in
-      let unit = UInt16(bytes[position]) << 8 | UInt16(bytes[position + 1])
-      return isLittleEndian ? unit.byteSwapped : unit
-    }
-    return String(decoding: units, as: UTF16.self)
   }
 }

@@ -68,7 +68,7 @@ package struct SecurityFiles: Hashable, Sendable {
 
   /// Returns the bytes of the files. Callers compare them to detect changes.
   package func contents() throws(UsageError) -> [Bytes] {
-    try paths.map(WholeFileReader.smallFile)
+    try paths.map(WholeFileReader.certificates)
   }
 
   private var paths: [String] {
@@ -115,7 +115,7 @@ package struct SecurityFiles: Hashable, Sendable {
   }
 
   private static func advice(onKeyIn certificate: Bytes) -> String {
-    let hasKey = TextFile.lines(of: certificate).contains { $0.contains("PRIVATE KEY") }
+    let hasKey = String(decoding: certificate, as: UTF8.self).contains("PRIVATE KEY")
     return hasKey ? "" : "; if the key has its own file, add --certificate-key FILE"
   }
 

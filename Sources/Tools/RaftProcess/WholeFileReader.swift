@@ -40,13 +40,33 @@ package enum WholeFileReader {
     return bytes
   }
 
-  /// Returns the bytes of a file of options, keys or certificates; `-` is standard input.
+  /// Returns the bytes of a file; `-` is standard input.
   package static func smallFile(at path: String) throws(UsageError) -> Bytes {
     guard path != "-" else { return try standardInput.get() }
     guard let bytes = bytes(of: path) else {
       throw UsageError("\(path) cannot be read: \(systemReason())")
     }
     return bytes
+  }
+
+  /// Returns the text of a file that a person has written; `-` is standard input.
+  package static func text(at path: String) throws(UsageError) -> String {
+    guard let text = text(of: try smallFile(at: path), at: path) else {
+      throw UsageError("\(path == "-" ? "standard input" : path) is not UTF-8 text; save it as UTF-8")
+    }
+    return text
+  }
+
+  /// Returns a file of keys or certificates in UTF-8. One that isn't text stays as it is, because it may be in DER.
+  package static func certificates(at path: String) throws(UsageError) -> Bytes {
+    let bytes = try smallFile(at: path)
+    return text(of: bytes, at: path).map { Bytes($0.utf8) } ?? bytes
+  }
+
+  /// A pipe can't be read again, so its text comes from the bytes that it has given.
+  private static func text(of bytes: Bytes, at path: String) -> String? {
+    path == "-" || TextFile.size(ofRegularFile: path) == nil
+      ? TextFile.text(of: bytes) : TextFile.text(at: path, upTo: bytesMax)
   }
 
   /// Returns the bytes of a file; nil if it can't be read or exceeds the limit, with the reason in `errno`.

@@ -40,7 +40,7 @@ package struct ProvisionFile: Sendable {
   private var removesDefault = false
   private var limitedNamespaces: Set<Bytes> = []
   /// This file and those of the passwords, as they were read.
-  private var sources: [(path: String, bytes: Bytes)] = []
+  private var sources: [(path: String, text: String)] = []
 
   private init(path: String) { self.path = path }
 
@@ -73,12 +73,12 @@ package struct ProvisionFile: Sendable {
   }
 
   /// Whether any of the files has changed since it was read.
-  var isOutdated: Bool { sources.contains { WholeFileReader.bytes(of: $0.path) != $0.bytes } }
+  var isOutdated: Bool { sources.contains { (try? WholeFileReader.text(at: $0.path)) != $0.text } }
 
-  private mutating func load(_ path: String) throws(UsageError) -> Bytes {
-    let bytes = try WholeFileReader.smallFile(at: path)
-    sources.append((path, bytes))
-    return bytes
+  private mutating func load(_ path: String) throws(UsageError) -> String {
+    let text = try WholeFileReader.text(at: path)
+    sources.append((path, text))
+    return text
   }
 
   private mutating func declare(_ words: [String]) throws {
@@ -154,10 +154,10 @@ package struct ProvisionFile: Sendable {
   private mutating func add(_ line: UserLine) throws {
     var passwords: [String] = []
     for path in [line.passwordFile, line.secondPasswordFile].compactMap(\.self) {
-      let bytes = try load(path)
-      let password = PasswordInput.firstLine(of: bytes)
+      let text = try load(path)
+      let password = PasswordInput.firstLine(of: text)
       guard !password.isEmpty else { throw UsageError("the first line of \(path) has no password") }
-      if TextFile.lines(of: bytes).dropFirst().contains(where: { !TextFile.trimmed($0).isEmpty }) {
+      if TextFile.lines(of: text).dropFirst().contains(where: { !TextFile.trimmed($0).isEmpty }) {
         warnings.append(
           "only the first line of \(path) is a password; for another, use --second-password-file")
       }

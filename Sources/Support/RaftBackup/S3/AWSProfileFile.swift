@@ -7,7 +7,7 @@ struct AWSProfileFile {
   init(_ text: String) {
     var section: String?
     var parent: (name: String, indent: Int)?
-    for whole in text.drop(while: { $0 == "\u{FEFF}" }).split(whereSeparator: \.isNewline) {
+    for whole in text.split(whereSeparator: \.isNewline) {
       let line = whole.trimmed
       guard let first = line.first, first != "#", first != ";" else { continue }
       if first == "[", let end = line.firstIndex(of: "]") {

@@ -10,7 +10,7 @@ package struct S3Settings: Sendable {
   /// The settings from the process's environment and its user's files.
   package static let ofProcess = S3Settings(
     variable: { name in getenv(name).map { String(cString: $0) } },
-    file: { path in FileSystemCalls.text(of: path, upTo: 1 << 20) })
+    file: { path in TextFile.text(at: path, upTo: 1 << 20) })
 
   /// Creates settings from another source.
   package init(

@@ -13,7 +13,9 @@ enum AppendOnlyDirectory {
     }
     let file = try InputFile.open(manifest)
     let folder = manifest.lastIndex(of: "/").map { String(manifest[...$0]) } ?? "./"
-    let text = String(decoding: try file.read(0), as: UTF8.self).drop { $0 == "\u{FEFF}" }
+    guard let text = TextFile.text(at: manifest, upTo: InputFile.chunkBytes) else {
+      throw file.refusal("the manifest is not UTF-8 text")
+    }
     var (bases, changes) = ([String](), [String]())
     for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
       .enumerated()

@@ -74,7 +74,7 @@ struct RedisSourceURL {
       throw UsageError("this system has no trusted certificate authorities; add --source-authority FILE")
     }
     let (trusted, own) = (
-      try WholeFileReader.smallFile(at: path), try certificate.map(WholeFileReader.smallFile)
+      try WholeFileReader.certificates(at: path), try certificate.map(WholeFileReader.certificates)
     )
     do {
       context =

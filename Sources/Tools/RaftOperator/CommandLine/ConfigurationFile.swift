@@ -22,11 +22,11 @@ struct ConfigurationFile {
   private(set) var warnings: [String] = []
 
   init(at path: String) throws(UsageError) {
-    try self.init(try WholeFileReader.smallFile(at: path), named: path)
+    try self.init(try WholeFileReader.text(at: path), named: path)
   }
 
-  init(_ bytes: Bytes, named path: String) throws(UsageError) {
-    let lines = TextFile.lines(of: bytes).map { TextFile.trimmed($0) }
+  init(_ text: String, named path: String) throws(UsageError) {
+    let lines = TextFile.lines(of: text).map { TextFile.trimmed($0) }
     guard lines.first(where: { !$0.isEmpty })?.hasPrefix("{") != true else {
       entries = try Self.entries(ofJSON: TextFile.trimmed(lines.joined(separator: "\n")), path)
       return

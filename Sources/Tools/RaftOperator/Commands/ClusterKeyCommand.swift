@@ -148,7 +148,7 @@ struct ClusterKeyCommand: ParsableCommand {
 
 extension ClusterKey {
   fileprivate init(file: String) throws(UsageError) {
-    let bytes = try WholeFileReader.smallFile(at: file)
+    let bytes = try WholeFileReader.certificates(at: file)
     do { self = try ClusterKey(bytes) } catch { throw UsageError("\(file): \(error)") }
   }
 

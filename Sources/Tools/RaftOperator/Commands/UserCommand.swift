@@ -170,12 +170,15 @@ package enum PasswordInput {
   /// The user and password from the environment; nil without a password.
   package static var login: (user: String, password: String)? {
     Environment.value(of: variable).map {
-      (Environment.text(of: userVariable) ?? "default", firstLine(of: Bytes($0.utf8)))
+      (
+        Environment.text(of: userVariable) ?? "default",
+        firstLine(of: TextFile.text(of: Bytes($0.utf8)) ?? $0)
+      )
     }
   }
 
   /// Returns the password in a file or variable, without what an editor has added. Blanks belong to it.
-  package static func firstLine(of bytes: Bytes) -> String { String(TextFile.lines(of: bytes).first ?? "") }
+  package static func firstLine(of text: String) -> String { String(TextFile.lines(of: text).first ?? "") }
 
   /// Asks twice for a new password on a terminal, or else reads the first line of standard input.
   static func read(for name: String) throws(NodeError) -> String {
@@ -184,7 +187,7 @@ package enum PasswordInput {
       while bytes.count < 1 << 20, bytes.last != 0x0A, let byte = UInt8(exactly: getchar()) {
         bytes.append(byte)
       }
-      let line = firstLine(of: bytes)
+      guard let line = TextFile.text(of: bytes).map(firstLine) else { throw notText }
       guard !line.isEmpty else {
         throw .senseless("standard input has no password for \(name)")
       }
@@ -199,10 +202,12 @@ package enum PasswordInput {
 
   /// Refuses a password whose bytes weren't all text. The user would get another one than its clients send.
   private static func whole(_ password: String) throws(NodeError) -> String {
-    guard !password.unicodeScalars.contains("\u{FFFD}") else {
-      throw .senseless("the password is not valid UTF-8; nothing was changed. For any bytes, use ACL SETUSER")
-    }
+    guard !password.unicodeScalars.contains("\u{FFFD}") else { throw notText }
     return password
+  }
+
+  private static var notText: NodeError {
+    .senseless("the password is not valid UTF-8; nothing was changed. For any bytes, use ACL SETUSER")
   }
 
   private static func ask(_ prompt: String) -> String { getpass(prompt).map { String(cString: $0) } ?? "" }

@@ -67,7 +67,7 @@ package struct NodeTLSSettings: Sendable {
 
   /// Returns a context that verifies nodes by their authority, without a certificate of its own.
   private static func trusting(_ path: String) throws(UsageError) -> TLSContext {
-    let text = try WholeFileReader.smallFile(at: try ArgumentParsing.path(path))
+    let text = try WholeFileReader.certificates(at: try ArgumentParsing.path(path))
     do { return try TLSContext(authority: text) } catch { throw UsageError("\(path): \(error)") }
   }
 }
