@@ -138,11 +138,7 @@ struct JSONConnectionWatches: Sendable {
   }
 
   private func position(of number: UInt64) -> Int? {
-    var (low, high) = (0, list.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if list[middle].number < number { low = middle + 1 } else { high = middle }
-    }
+    let low = list.indices.partitionPoint { list[$0].number >= number }
     return low < list.count && list[low].number == number ? low : nil
   }
 

@@ -136,12 +136,7 @@ public struct UserTable: Sendable {
   }
 
   private func position(of name: Bytes) -> Int {
-    var (low, high) = (0, entries.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if entries[middle].user.name.lexicographicallyPrecedes(name) { low = middle + 1 } else { high = middle }
-    }
-    return low
+    entries.indices.partitionPoint { !entries[$0].user.name.lexicographicallyPrecedes(name) }
   }
 
   private mutating func noteDefault() {

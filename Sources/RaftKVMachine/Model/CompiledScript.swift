@@ -41,13 +41,7 @@ struct CompiledScriptMap: Hashable, Sendable {
   }
 
   private func search(_ key: Bytes) -> (position: Int, isThere: Bool) {
-    var (lower, upper) = (0, entries.count)
-    while lower < upper {
-      let middle = (lower + upper) / 2
-      let order = compare(entries[middle].key, key)
-      if order == 0 { return (middle, true) }
-      if order < 0 { lower = middle + 1 } else { upper = middle }
-    }
-    return (lower, false)
+    let position = entries.indices.partitionPoint { compare(entries[$0].key, key) >= 0 }
+    return (position, position < entries.count && entries[position].key == key)
   }
 }

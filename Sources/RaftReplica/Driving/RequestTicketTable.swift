@@ -1,4 +1,5 @@
 import DequeModule
+import RaftCore
 
 /// A table with one element for each ticket in use. Tickets are added in ascending order.
 struct RequestTicketTable<Element> {
@@ -24,11 +25,8 @@ struct RequestTicketTable<Element> {
 
   private func position(of ticket: UInt64) -> Int? {
     // Most requests end in the order of their arrival.
-    var (low, high) = (0, !slots.isEmpty && slots[0].ticket == ticket ? 0 : slots.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if slots[middle].ticket < ticket { low = middle + 1 } else { high = middle }
-    }
+    if !slots.isEmpty, slots[0].ticket == ticket { return 0 }
+    let low = (0..<slots.count).partitionPoint { slots[$0].ticket >= ticket }
     return low < slots.count && slots[low].ticket == ticket ? low : nil
   }
 }

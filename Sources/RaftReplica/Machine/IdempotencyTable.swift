@@ -41,11 +41,7 @@ struct IdempotencyTable: Sendable {
 
   /// Returns the use of the limit at a time of the log.
   func usage(at time: UInt64, level: UInt8, millisecondsMin: UInt64, bytesMax: Int) -> IdempotencyKeyUsage {
-    var (oldCount, end) = (0, count)
-    while oldCount < end {
-      let middle = (oldCount + end) / 2
-      if records.age(at: middle, now: time) >= millisecondsMin { oldCount = middle + 1 } else { end = middle }
-    }
+    let oldCount = (0..<count).partitionPoint { records.age(at: $0, now: time) < millisecondsMin }
     let size = Self.recordBytes(at: level)
     return IdempotencyKeyUsage(
       count: count, bytes: count * size, recentBytes: (count - oldCount) * size, outcomeBytes: outcomeBytes,

@@ -249,12 +249,7 @@ struct SessionTable: Sendable {
   }
 
   private func position(of id: UInt64) -> Int? {
-    var low = 0
-    var high = sessions.count
-    while low < high {
-      let middle = (low + high) / 2
-      if sessions[middle].id < id { low = middle + 1 } else { high = middle }
-    }
+    let low = (0..<sessions.count).partitionPoint { sessions[$0].id >= id }
     return low < sessions.count && sessions[low].id == id ? low : nil
   }
 }

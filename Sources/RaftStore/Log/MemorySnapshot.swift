@@ -16,12 +16,7 @@ final class MemorySnapshot: ReclaimableMemoryOwner {
 
     /// Returns the position of the last chunk that starts at or before an offset.
     func position(of offset: Int) -> Int {
-      var (low, high) = (0, chunks.count)
-      while high - low > 1 {
-        let middle = (low + high) / 2
-        if chunks[middle].offset <= offset { low = middle } else { high = middle }
-      }
-      return low
+      max(chunks.indices.partitionPoint { chunks[$0].offset > offset } - 1, 0)
     }
   }
 

@@ -45,11 +45,6 @@ struct KeyRanges: Sendable {
   /// Returns the position of the first range for which `isBehind` is true. It must also be true for all later
   /// ranges.
   private func position(where isBehind: ((lower: Bytes, upper: Bytes)) -> Bool) -> Int {
-    var (low, high) = (0, ranges.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if isBehind(ranges[middle]) { high = middle } else { low = middle + 1 }
-    }
-    return low
+    ranges.indices.partitionPoint { isBehind(ranges[$0]) }
   }
 }

@@ -46,15 +46,6 @@ struct SegmentIndex {
   }
 
   private func position(of key: Bytes) -> Int {
-    var (low, high) = (0, places.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if compare(ReplicaRecordKeys.entry(places[middle].index), key) < 0 {
-        low = middle + 1
-      } else {
-        high = middle
-      }
-    }
-    return low
+    (0..<places.count).partitionPoint { compare(ReplicaRecordKeys.entry(places[$0].index), key) >= 0 }
   }
 }

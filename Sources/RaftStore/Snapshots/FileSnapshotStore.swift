@@ -34,13 +34,7 @@ package struct FileSnapshotStore: OrderedStore {
     }
 
     func chunks(from lower: Bytes) -> ArraySlice<Chunk> {
-      var range = chunks.indices
-      while !range.isEmpty {
-        let middle = range.lowerBound + range.count / 2
-        let isBefore = compare(key(chunks[middle].offset), lower) < 0
-        range = isBefore ? (middle + 1)..<range.upperBound : range.lowerBound..<middle
-      }
-      return chunks[range.lowerBound...]
+      chunks[chunks.indices.partitionPoint { compare(key(chunks[$0].offset), lower) >= 0 }...]
     }
   }
 

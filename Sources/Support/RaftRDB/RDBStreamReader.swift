@@ -122,11 +122,7 @@ struct RDBStreamReader {
 
   private func claim(_ id: RDBStreamID, among deliveries: inout [ConsumerGroupPendingEntry]) throws {
     guard input.omission == nil else { return }
-    var (low, high) = (0, deliveries.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if deliveries[middle].id < id { low = middle + 1 } else { high = middle }
-    }
+    let low = deliveries.indices.partitionPoint { !(deliveries[$0].id < id) }
     guard low < deliveries.count, deliveries[low].id == id, deliveries[low].count >= 0 else {
       return try input.reject(Self.damaged)
     }

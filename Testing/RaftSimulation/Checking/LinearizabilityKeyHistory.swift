@@ -1,3 +1,5 @@
+import RaftCore
+
 /// The operations of one key, and the search for a contradiction among them.
 struct KeyHistory<Model: SequentialModel> {
   enum Judgement {
@@ -60,12 +62,7 @@ struct KeyHistory<Model: SequentialModel> {
     let times = answers.prefix(answerCount).map(\.time)
     func firstEvent(_ position: Int) -> Int {
       let invocation = history[position].invocation
-      var (low, high) = (0, times.count)
-      while low < high {
-        let middle = (low + high) / 2
-        if times[middle] < invocation { low = middle + 1 } else { high = middle }
-      }
-      return low
+      return times.indices.partitionPoint { times[$0] >= invocation }
     }
     func event(_ position: Int, _ output: Model.Output?) -> LinearizabilityEvent<Model> {
       LinearizabilityEvent(

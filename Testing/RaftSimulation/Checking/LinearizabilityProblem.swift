@@ -1,3 +1,5 @@
+import RaftCore
+
 /// The history of one key, in the numeric form that the search uses.
 ///
 /// Time is counted in *events*. The calls are the answered operations, in order of their answers, and event
@@ -155,12 +157,6 @@ struct LinearizabilityProblem {
 extension [Int] {
   /// Returns the position of the first element that is at least `value`, in an ascending array.
   func lowerBound(of value: Int) -> Int {
-    var low = 0
-    var high = count
-    while low < high {
-      let middle = (low + high) / 2
-      if self[middle] < value { low = middle + 1 } else { high = middle }
-    }
-    return low
+    indices.partitionPoint { self[$0] >= value }
   }
 }

@@ -1,3 +1,5 @@
+import RaftCore
+
 /// The vertical layout of a diagram. Time runs downwards.
 ///
 /// Ticks without events take little room, and busy ticks take as much as they need. The events of one host in
@@ -80,12 +82,7 @@ struct DiagramTimeline {
 
   /// Returns the height of a tick, even if nothing happens in it.
   func height(of tick: UInt64) -> Double {
-    var low = 0
-    var high = ticks.count
-    while low < high {
-      let middle = (low + high) / 2
-      if ticks[middle].tick <= tick { low = middle + 1 } else { high = middle }
-    }
+    let low = ticks.indices.partitionPoint { ticks[$0].tick > tick }
     guard low > 0 else { return 0 }
     guard low < ticks.count else { return tick == ticks[low - 1].tick ? ticks[low - 1].height : bottom }
     let (before, after) = (ticks[low - 1], ticks[low])

@@ -302,12 +302,7 @@ package struct ChangeHistory: Sendable {
 
   /// The position of the first change with an index of at least `index`.
   private func firstPosition(from index: UInt64) -> Int {
-    var (low, high) = (0, count)
-    while low < high {
-      let middle = (low + high) / 2
-      if queue[middle].index < index { low = middle + 1 } else { high = middle }
-    }
-    return low
+    (0..<count).partitionPoint { queue[$0].index >= index }
   }
 }
 

@@ -1,3 +1,5 @@
+import RaftCore
+
 /// The times of past revisions, as far as a replica has applied them itself. It is exact to the second at first, and later to a
 /// thirtieth of the age. It isn't part of the replicated state.
 struct RevisionTimes: Sendable {

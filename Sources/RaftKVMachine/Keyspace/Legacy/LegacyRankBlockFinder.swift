@@ -51,11 +51,6 @@ struct LegacyRankBlockFinder: Sendable {
   }
 
   private func position(of key: Bytes) -> Int {
-    var (low, high) = (0, keys.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if compare(keys[middle], key) < 0 { low = middle + 1 } else { high = middle }
-    }
-    return low
+    keys.indices.partitionPoint { compare(keys[$0], key) >= 0 }
   }
 }

@@ -32,11 +32,7 @@ package final class IndexedSnapshotFile {
 
   /// Visits the records whose keys start with a prefix. `visit` gets the rest of each key, and may scan too.
   func scan(_ prefix: Bytes, _ visit: (ArraySlice<UInt8>, Bytes) throws -> Void) throws {
-    var (low, high) = (0, index.count)
-    while high - low > 1 {
-      let middle = (low + high) / 2
-      if prefix.lexicographicallyPrecedes(index[middle].run) { high = middle } else { low = middle }
-    }
+    let low = max(index.indices.partitionPoint { prefix.lexicographicallyPrecedes(index[$0].run) } - 1, 0)
     guard low < index.count else { return }
     var cursor = latest
     cursor.move(to: index[low].offset)
