@@ -172,7 +172,10 @@ let package = Package(
     library(
       "Sources/RaftServer",
       "RaftCore RaftStore RaftTransport RaftReplica RaftSystem RaftBackup RaftDigest RaftJSON RaftText",
-      embedding: ["page.html", "page.css", "basics.js", "charts.js", "keys.js", "cluster.js"].map {
+      embedding: [
+        "page.html", "page.css", "basics.js", "text.js", "charts.js", "cluster.js", "teams.js", "api.js",
+        "tree.js", "value.js", "editor.js", "main.js",
+      ].map {
         "Page/" + $0
       }),
     library(

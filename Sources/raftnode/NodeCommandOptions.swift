@@ -298,7 +298,7 @@ struct NodeCommandOptions: ParsableArguments {
   )
   var announceOwnSite = false
 
-  @Flag(help: "Let the status page show keys and values to viewers who have not logged in.")
+  @Flag(help: "Let the console show the keys of slow commands to viewers who have not logged in.")
   var browseKeys = false
 
   @Option(

@@ -3,7 +3,6 @@
 import json
 import subprocess
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 from pathlib import Path
@@ -54,7 +53,7 @@ def test_the_limit_of_watches_is_raised_named_and_reported_by_all(raftnode: Path
 @pytest.fixture
 def searched(raftnode: Path) -> Iterator[Node]:
     """A node on which a search for SLOW_PATTERN takes most of a minute."""
-    with Cluster(raftnode, 1, store="memory", arguments=["--browse-keys"]) as cluster:
+    with Cluster(raftnode, 1, store="memory") as cluster:
         with cluster.nodes[0].json() as operator, cluster.nodes[0].redis() as client:
             operator.insist({"type": "config", "name": "work-limit", "value": "60s"})
             client.pipeline([["SET", "a" * 4000 + str(number), 1] for number in range(3000)])
@@ -64,13 +63,6 @@ def searched(raftnode: Path) -> Iterator[Node]:
 def read_long(node: Node) -> None:
     with node.redis(seconds=8) as client:
         assert client.call("KEYS", "*b").raw == b"*0\r\n"
-
-
-def test_searches_of_the_page_stop_at_their_deadline(searched: Node) -> None:
-    with ThreadPoolExecutor() as pool:
-        answers = pool.map(get, [searched] * 2, [f"/keys?sparse=1&match={SLOW_PATTERN}"] * 2)
-        assert [status for status, _ in answers] == [503, 503]
-    read_long(searched)
 
 
 def test_reads_of_clients_that_gave_up_give_way(searched: Node) -> None:

@@ -228,7 +228,7 @@ def test_a_cluster_that_loses_its_users_stays_closed(network: Network, removes_d
 def test_a_web_page_gets_nothing_through_a_browser(network: Network) -> None:
     own = start_alone(network)
     assert say(own, "SET /config/db precious") == "+OK\r\n"
-    for path in ["/", "/health", "/namespaces", "/activity", "/charts", "/metrics", "/keys"]:
+    for path in ["/", "/health", "/namespaces", "/activity", "/charts", "/metrics", "/users", "/settings", "/v1/keys"]:
         status, text = own.get(A, path, "rebound.example.com:5000")
         assert status == 403 and "IP address" in text, path
     for path in ["/livez", "/readyz"]:

@@ -29,7 +29,7 @@ struct ConsoleScope {
   }
 
   private var readsAllKeys: Bool {
-    viewer.obstacleToKeys == nil && viewer.userPermissions.allows("get")
+    viewer.obstacleToKeys == nil
       && users[viewer.login.user]?.user.keys.contains {
         $0.access.contains(.read) && $0.pattern == [UInt8(ascii: "*")]
       } == true

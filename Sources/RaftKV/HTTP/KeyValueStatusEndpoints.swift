@@ -8,7 +8,7 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class KeyValueStatusEndpoints: @unchecked Sendable {
-  /// Whether viewers see keys without a password or a certificate.
+  /// Whether viewers see the keys of slow commands without a password or a certificate.
   var showsKeysToAll = false
   private let context: SharedClientState
   private let slowLog: (_ ownedNamespace: Bytes?) -> SlowLog

@@ -22,7 +22,6 @@ extension MonitoringHTTPHandler {
     _ request: HTTPRequest, for viewer: StatusPageViewer, then send: @escaping (HTTPResponse) -> Void
   ) {
     switch request.path {
-    case "/keys": KeyBrowser(replica: replica, viewer: viewer, request: request, send: send).answer()
     // A browser asks for a password only after a 401, and while `default` is open, no other path has one.
     case "/login":
       send(viewer.isProven ? HTTPResponse(.ok, "ok") : HTTPResponse(.unauthorized, "log in with a password"))

@@ -9,13 +9,8 @@ struct StatusPageViewer {
   /// Whether it has shown a password or a certificate. Counter-example to accepting any login: a user without a
   /// password, such as `default`, lets any web page log in.
   let isProven: Bool
-  /// Whether keys and values may reach it at all.
+  /// Whether the arguments of slow commands may reach it at all.
   let seesData: Bool
-
-  /// Returns whether its user may run a command.
-  func may(_ call: KeyValueCall) -> Bool {
-    call.info.map { userPermissions.denial(of: call.arguments, $0, in: call.namespace) == nil } ?? false
-  }
 
   /// Whether its user may run `INFO`, as every role may. While the node doesn't know the users, the operator must be able to
   /// see why.
@@ -32,11 +27,8 @@ struct StatusPageViewer {
 
   /// The reason why it can't browse keys; nil if it can.
   var obstacleToKeys: String? {
-    guard seesData else {
-      return "To browse keys, log in as a user with a password. Or start the node with --browse-keys."
-    }
     guard !userPermissions.needsLogin else { return "The node has not loaded the users yet." }
-    return userPermissions.allows("scan") && userPermissions.allows("type")
-      ? nil : "To browse keys, a user needs permission to run SCAN and TYPE, as in the role read."
+    return userPermissions.allows("scan") && userPermissions.allows("get")
+      ? nil : "To browse keys, a user needs permission to run SCAN and GET, as in the role read."
   }
 }

@@ -58,7 +58,7 @@ package final class ClientPort: @unchecked Sendable {
   /// Sends Sentinel and Cluster clients only to the node's own site, even while that is a standby. Call it before the replica starts.
   package func announceOwnSite() { redisClients.announcesOwnSite = true }
 
-  /// Lets the status page show keys to viewers without a password or a certificate. Call it before the replica starts.
+  /// Lets the console show the keys of slow commands without a login. Call it before the replica starts.
   package func showKeysToAll() { page.showsKeysToAll = true }
 
   /// Whether anonymous clients are kept out even of a cluster that has no users yet. Set it before the replica starts, or

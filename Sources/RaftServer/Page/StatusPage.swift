@@ -2,16 +2,22 @@ import RaftCore
 import RaftDigest
 import RaftText
 
-/// The page that shows the state of the cluster, as known to one node. It loads nothing from other servers.
+/// The console, which shows the cluster as one node knows it, and the keys if it has any. It loads nothing from other servers.
 ///
 /// Package.swift compiles the web files of this directory into `PackageResources`.
 enum StatusPage {
   private static let style = PackageResources.page_css
-  private static let script = Bytes(
-    [
-      PackageResources.basics_js, PackageResources.charts_js, PackageResources.keys_js,
-      PackageResources.cluster_js,
-    ].joined())
+
+  /// The parts of the script, each after those that it needs at its start.
+  private static var script: Bytes {
+    let parts: [Bytes] = [
+      PackageResources.basics_js, PackageResources.text_js, PackageResources.charts_js,
+      PackageResources.cluster_js, PackageResources.teams_js, PackageResources.api_js,
+      PackageResources.tree_js, PackageResources.value_js, PackageResources.editor_js,
+      PackageResources.main_js,
+    ]
+    return Bytes(parts.joined())
+  }
 
   /// `page.html`, with the style sheet and the script in the two lines that it has for them.
   static let html: Bytes = PackageResources.page_html.split(separator: 0x0A).flatMap { line -> Bytes in
