@@ -92,10 +92,12 @@ extension EndToEnd {
       }
     }
 
-    @Test("a slow first backup triggers no alert, but one that never succeeds does")
-    func firstBackup() throws {
+    @Test(
+      "recorded series trigger the right alerts, for each cluster of a job",
+      arguments: ["alert-cases.yml", "alert-cluster-cases.yml"])
+    func cases(file: String) throws {
       let cases = BuiltProduct.packageDirectory.appending(
-        path: "Tests/EndToEndTests/Programs/alert-cases.yml")
+        path: "Tests/EndToEndTests/Programs/\(file)")
       let tool = try ChildProcess("promtool", ["test", "rules", cases.path])
       #expect(try tool.awaitEnd(within: 60) == .exited(0), "\(tool.output)\(tool.errors)")
     }

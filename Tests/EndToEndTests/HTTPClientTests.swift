@@ -94,10 +94,10 @@ extension EndToEnd {
           let file = BuiltProduct.packageDirectory.appending(path: "Docs/operating/\(name)")
           let names = try String(contentsOf: file, encoding: .utf8).matches(of: /(raftnode|process)_[a-z_]+/)
           for metric in Set(names.map(\.output.0)).sorted() {
-            // A node without a key has no certificate, and one without a schedule has no backup.
+            // A node without a key has no certificate, one without a schedule has no backup, and keys have no outbox.
             let isThere =
               text.contains(try Regex("\n\(metric)[ {]")) || metric.contains("certificate")
-              || metric.contains("backup")
+              || metric.contains("backup") || metric.contains("outbox")
             #expect(isThere, "\(name) has \(metric), which the node does not tell")
           }
         }

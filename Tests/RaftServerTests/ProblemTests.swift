@@ -26,7 +26,7 @@ struct ProblemTests {
     }
     #expect(signal == kind || row?.contains("`\(kind.rawValue)`") == true)
     let severity = #"severity="\#(signal.severity.rawValue)""#
-    #expect(alerts.contains("(raftnode_problem{\(severity)}) == 1"))
+    #expect(alerts.contains("(raftnode_problem{\(severity)} * on (job, instance)"))
     for problems in [[], [Problem(signal, at: nil, "")]] {
       var metrics = PrometheusText()
       metrics.write(problems: problems)

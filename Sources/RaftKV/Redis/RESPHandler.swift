@@ -285,6 +285,8 @@ final class RESPHandler: BaseClientHandler, @unchecked Sendable {
     let now = exchange(&eventTime, with: 0)
     guard !isPumping, !isYielding, !isOver else { return }
     isPumping = true
+    // A blocked command, and the requests behind it, are slow only from the end of its wait on.
+    if waiter != nil, !client.isUnderway { (arrival, laterArrival) = (connection.loop.nanoseconds, nil) }
     if isReadingPaused { client.noteNotReading(at: connection.loop.milliseconds) }
     // Stop serving the client until it reads its answers. A woken client must still take its turn, because no
     // other client was woken for its element.

@@ -76,7 +76,7 @@ extension OperatorReplicaAccess {
   package func metricsText(clients: ((inout PrometheusText) -> Void)? = nil) -> PrometheusText {
     let (status, metrics) = (currentStatus, currentMetrics)
     var text = PrometheusText()
-    text.write(status)
+    text.write(status, clusterName: clusterName)
     if let checks = status.checks { text.write(checks) }
     text.write(metrics)
     text.write(memoryUsage)

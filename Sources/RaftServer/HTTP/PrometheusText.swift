@@ -78,7 +78,7 @@ package struct PrometheusText: Sendable {
 
   // MARK: - Replica
 
-  mutating func write(_ status: NodeStatus) {
+  mutating func write(_ status: NodeStatus, clusterName: String? = nil) {
     write(
       "raftnode_has_leader", .gauge, "Whether the node knows a leader.", status.leaderAddress == nil ? 0 : 1)
     write("raftnode_is_leader", .gauge, "Whether the node leads.", status.role == .leader ? 1 : 0)
@@ -122,8 +122,26 @@ package struct PrometheusText: Sendable {
     write(
       "raftnode_disk_free_bytes", .gauge, "Free space on the disk of the node.", status.space?.freeBytes)
     write("raftnode_disk_bytes", .gauge, "Size of the disk of the node.", status.space?.bytes)
+    // The name alone isn't enough, because both clusters of a split or a failover may have it.
+    let cluster = status.clusterID.map { id in (clusterName.map { "\($0)/" } ?? "") + id.description }
+    begin("raftnode_build_info", "gauge", "The version of the program, and the cluster of the node.")
+    add("raftnode_build_info", .gauge, [("version", status.version), ("raft_cluster", cluster ?? "")], 1)
+    write(workIn: status)
+  }
+
+  /// Writes the work that waits in the replicated state.
+  private mutating func write(workIn status: NodeStatus) {
+    let skipped = status.crashedCommands.count(where: \.isSkipped)
     write(
-      "raftnode_build_info", .gauge, "The version of the program.", by: "version", [(status.version, 1)])
+      "raftnode_crashed_commands", .gauge, "Commands that have crashed replicas.", by: "state",
+      [("waiting", status.crashedCommands.count - skipped), ("skipped", skipped)])
+    write(
+      "raftnode_outbox_events", .gauge, "Events in an outbox that are not delivered yet.", by: "name",
+      status.outboxes.map { ($0.name, $0.count) })
+    write(
+      "raftnode_outbox_limit_events", .gauge, "Events from which an outbox rejects commands.", by: "name",
+      status.outboxes.map { ($0.name, $0.limit) })
+    write("raftnode_timers", .gauge, "Timers that wait in the state machine.", status.timers)
   }
 
   mutating func write(_ metrics: ReplicaMetrics) {

@@ -1,0 +1,74 @@
+"""Metrics and alerts say what an operator takes them to say."""
+
+import re
+import time
+import urllib.request
+from pathlib import Path
+
+import pytest
+import yaml
+from harness.cluster import Cluster, eventually
+
+ALERTS = yaml.safe_load((Path(__file__).parents[2] / "Docs/operating/alerts.yml").read_text())["groups"][0]["rules"]
+BLOCKING = [
+    *(f"{name} {name} 0" for name in ("BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX")),
+    "BLMOVE BLMOVE to LEFT LEFT 0",
+    "BRPOPLPUSH BRPOPLPUSH to 0",
+    "BLMPOP 0 1 BLMPOP LEFT",
+    "BZMPOP 0 1 BZMPOP MIN",
+    "XREAD BLOCK 0 STREAMS XREAD 0",
+    "XREADGROUP GROUP g c BLOCK 0 STREAMS XREADGROUP >",
+]
+WAIT = 2
+
+
+@pytest.fixture(scope="module")
+def node(raftnode):
+    with Cluster(raftnode, 1, store="memory", arguments=["--cluster-name", "prod"]) as cluster:
+        yield cluster.nodes[0]
+
+
+def metrics(node):
+    return urllib.request.urlopen(f"http://{node.address}/metrics").read().decode()
+
+
+def test_waiting_for_data_is_no_latency(node):
+    with node.redis() as feeder, node.json() as watcher:
+        feeder.insist("XGROUP", "CREATE", "XREADGROUP", "g", 0, "MKSTREAM")
+        watcher.insist({"type": "watch", "key": "watched"})
+        # The last two end with a timeout, and with CLIENT UNBLOCK.
+        lines = [*BLOCKING, f"BLPOP never {WAIT}", "BLPOP never 0"]
+        clients = [node.redis() for _ in lines]
+        last = clients[-1].insist("CLIENT", "ID").text
+        for client, line in zip(clients, lines, strict=True):
+            client.send([line.split(), ["GET", "behind"], ["SET", "behind", 1]])
+        eventually("all wait", lambda: f"blocked_clients:{len(lines)}".encode() in feeder.insist("INFO").text)
+        time.sleep(WAIT)
+        for name in (line.split()[0] for line in BLOCKING):
+            fill = ["XADD", name, "*", "a"] if name[0] == "X" else ["ZADD", name, 1] if name[1] == "Z" else ["RPUSH", name]
+            feeder.insist(*fill, "job")
+        feeder.insist("CLIENT", "UNBLOCK", last)
+        feeder.insist("SET", "watched", 1)
+        watcher.read_line()
+        for client in clients:
+            with client:
+                assert not any(client.read().is_error for _ in range(3))
+        commands = feeder.insist("INFO", "commandstats").text.decode()
+    # A single wait would be more than all requests together.
+    sums = re.findall(r"(?m)^raftnode_(?:request|commit|read)_duration_seconds_sum\S* (.*)", metrics(node))
+    assert len(sums) == 4 and all(float(each) < WAIT for each in sums), sums
+    assert all(int(each) < WAIT * 10**6 for each in re.findall(r"usec=(\d+)", commands)), commands
+
+
+def test_the_metrics_name_their_cluster(node):
+    text = metrics(node)
+    assert f',raft_cluster="prod/{node.status()["cluster"]}"}} 1\n' in text
+    assert 'raftnode_crashed_commands{state="waiting"} 0\n' in text
+
+
+@pytest.mark.parametrize("alert", [rule for rule in ALERTS if "alert" in rule], ids=lambda rule: rule["alert"])
+def test_an_alert_has_a_severity_and_names_its_cluster(alert):
+    assert alert["labels"]["severity"] in ("warning", "critical")
+    assert "{{ $labels.raft_cluster }}" in alert["annotations"]["summary"]
+    assert "raft_cluster" in alert["expr"]
+    assert all("raft_cluster" in labels for labels in re.findall(r"(?:max|min|sum) by \((.*?)\)", alert["expr"]))
