@@ -13,7 +13,7 @@ extension EndToEnd {
       arguments: [
         ("{\"type\":\"put\",}", "bad_json"), ("{\"type\": nope}", "bad_json"), ("{'type':'get'}", "bad_json"),
         ("{\"type\":\"put\",\"key\":\"\u{1}\"}", "bad_json"), ("[1,2,3]", "not_an_object"),
-        ("\"text\"", "not_an_object"), ("42", "not_an_object"), ("-1 ", "not_an_object"),
+        ("\u{FEFF} [", "not_an_object"),
       ])
     func malformedRequests(request: String, code: String) async throws {
       try await withNode { node in

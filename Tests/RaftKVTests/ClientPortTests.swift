@@ -9,12 +9,14 @@ struct ClientPortTests {
   @Test(
     "the first bytes determine the protocol",
     arguments: [
-      ("{\"type\"", DetectedProtocol.known(.json)), ("[", .known(.json)), ("-0", .known(.json)),
+      ("{\"type\"", DetectedProtocol.known(.json)), ("[", .known(.json)), ("-0", .known(.resp)),
+      ("# note", .known(.resp)), ("\"SET\"", .known(.resp)), ("\u{FEFF}SET", .known(.resp)),
+      ("\u{FEFF}\r\n{", .known(.json)), ("\u{FEFF}\n", .undecided),
       ("*2\r\n", .known(.resp)),
       ("ping", .undecided), ("ping\n", .known(.resp)), ("SET /config/db HTTP/1.1\r\n", .known(.http)),
       ("GET key\r\n", .known(.resp)), ("GET / HTTP/1.1\r\n", .known(.http)),
       ("HEAD / HTTP/1.0\r\n", .known(.http)), ("GET /", .undecided), ("H", .undecided), ("", .undecided),
-      (" ", .undecided), ("\r\n", .undecided), ("é", .unknown),
+      (" ", .undecided), ("\r\n", .undecided), ("é", .known(.resp)),
     ])
   func languages(text: String, language: DetectedProtocol) {
     #expect(DetectedProtocol(of: Bytes(text.utf8)) == language)

@@ -132,6 +132,11 @@ struct MemoryLimitTests {
     #expect(system.allowance() == 155)
     try system.write(["sys/fs/cgroup/pod/memory.stat": statistics(["anon": 110, "sock": 100])])
     #expect(system.allowance() == 100)
+    // The output of Unix sockets.
+    try system.write([
+      "sys/fs/cgroup/pod/memory.stat": statistics(["anon": 10, "kernel": 230, "slab_reclaimable": 20])
+    ])
+    #expect(system.allowance() == 90)
     let first = try System([
       "proc/self/cgroup": "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "\(256 << 20)\n",
       "sys/fs/cgroup/memory/memory.stat": statistics(["total_cache": 90, "total_rss": 40]),

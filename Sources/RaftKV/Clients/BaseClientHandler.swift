@@ -83,6 +83,11 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
     outage.attach(to: replica, dismissing: context.feed)
     account.holder = self
     connection.limitUnsentBytes(to: context.unsentBytesMax)
+    // What a Unix socket has sent stays charged to the node until the client reads it, even after a reset. So such output must
+    // wait in the node, which can shed it. The shares fall with each client, and 10,000 together take a quarter of the budget.
+    if connection.listener?.kind == .unixSocket {
+      connection.shrinkSendBuffer(to: context.budgetBytes / 64 / max(statistics.connected, 1))
+    }
   }
 
   // MARK: - Overridden by each protocol

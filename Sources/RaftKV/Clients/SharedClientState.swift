@@ -24,6 +24,7 @@ final class SharedClientState: @unchecked Sendable {
   /// The most output that the kernel holds for a client that doesn't read. A cgroup charges it to the node, so 200 such clients
   /// would otherwise take 350 MiB, and lose their connections. With this limit, they take a tenth of the budget.
   let unsentBytesMax: Int
+  let budgetBytes: Int
   private var turn: RequestCoalescer?
   private(set) weak var replica: KeyValueReplica?
   /// The start time by the loop's clock, in milliseconds.
@@ -45,7 +46,7 @@ final class SharedClientState: @unchecked Sendable {
       bytesMax: isLeftToBudget ? budgetBytes : bytesMax,
       extraBytesMax: isLowered ? 0 : 512 << 20)
     unsentBytesMax = min(max(budgetBytes / 2_048, 64 << 10), 1 << 20)
-    self.process = process
+    (self.process, self.budgetBytes) = (process, budgetBytes)
     load = NamespaceLoadMonitor(statistics.namespaces)
     namespaces = NamespaceUsageReporter(statistics.namespaces, load)
     access.accessDidChange = { [weak memory] in memory?.dropListenersWithoutAccess(on: $0) }

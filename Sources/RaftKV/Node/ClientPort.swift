@@ -134,19 +134,28 @@ enum DetectedProtocol: Hashable {
       self = .undecided
       return
     }
+    // As Redis does, the node takes any line for an inline command, unless it's JSON or HTTP.
     switch first {
-    // Requests of the Redis protocol start with `*`, or with a letter if they are inline commands. HTTP
-    // requests also start with a letter.
-    case UInt8(ascii: "*"), 0x41...0x5A, 0x61...0x7A:
+    case UInt8(ascii: "{"), UInt8(ascii: "["): self = .known(.json)
+    case 0x41...0x5A, 0x61...0x7A:
       self = HTTPParser.speaksHTTP(bytes).map { .known($0 ? .http : .resp) } ?? .undecided
-    // A byte order mark.
-    case 0xEF: self = .known(.json)
-    case 0xFE... where bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]):
-      self = .known(.json)
-    case 0x80...: self = .unknown
-    default: self = .known(.json)
+    case 0xEF, 0xFE, 0xFF: self = Self.afterByteOrderMark(bytes)
+    // No text in UTF-8 begins with these.
+    case 0x80...0xC1, 0xF5...: self = .unknown
+    default: self = .known(.resp)
     }
   }
+
+  /// Editors put a mark before either protocol, so the first other character decides.
+  private static func afterByteOrderMark(_ bytes: Bytes) -> Self {
+    let skipped: Bytes = [0xEF, 0xBB, 0xBF, 0xFE, 0xFF, 0]
+    guard
+      let first = bytes.prefix(markedBytesMax).first(where: { !skipped.contains($0) && !isWhiteSpace($0) })
+    else { return bytes.count < markedBytesMax ? .undecided : .known(.json) }
+    return first == UInt8(ascii: "{") || first == UInt8(ascii: "[") ? .known(.json) : .known(.resp)
+  }
+
+  private static var markedBytesMax: Int { 256 }
 
   static func isWhiteSpace(_ byte: UInt8) -> Bool {
     byte == 0x20 || byte == 0x09 || byte == 0x0D || byte == 0x0A

@@ -28,6 +28,13 @@ enum Socket {
     SystemSocket.set(TCP_NOTSENT_LOWAT, of: Int32(IPPROTO_TCP), to: bytes ?? 0, on: descriptor)
   }
 
+  /// Lowers the size of a socket's send buffer, if Linux's default is larger.
+  static func shrinkSendBuffer(to bytes: Int, on descriptor: Int32, of loop: EventLoop) {
+    guard loop.world == nil, bytes < 208 << 10 else { return }
+    // Linux doubles the value, for its own bookkeeping.
+    SystemSocket.set(SO_SNDBUF, of: SOL_SOCKET, to: max(bytes / 2, 2 << 10), on: descriptor)
+  }
+
   /// Returns the pending error of a socket, or 0 if there is none. Reading the error clears it.
   static func pendingError(_ descriptor: Int32, of loop: EventLoop) -> Int32 {
     loop.world?.pendingError(descriptor) ?? SystemSocket.pendingError(descriptor)

@@ -122,6 +122,11 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     if isOpen { Socket.limitUnsentBytes(to: bytes, on: descriptor, of: loop) }
   }
 
+  /// Limits that output for a Unix socket, which ignores the other limit.
+  package func shrinkSendBuffer(to bytes: Int) {
+    Socket.shrinkSendBuffer(to: bytes, on: descriptor, of: loop)
+  }
+
   /// The size of that output in the system; 0 if it doesn't tell.
   package var unsentBytes: Int {
     phase == .closed || loop.world != nil ? 0 : SystemSocket.unsentBytes(descriptor)

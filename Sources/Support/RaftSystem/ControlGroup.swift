@@ -100,7 +100,10 @@ struct ControlGroup: Hashable, Sendable {
         return numbers["total_rss"].map { Charge(bytes: $0 + size("total_shmem"), socketBytes: 0) }
       }
       let sockets = size("sock")
-      let kernel = size("kernel_stack") + size("pagetables") + size("slab_unreclaimable")
+      // Only `kernel` has the pages that Unix sockets hold, and Linux shows it from version 5.18 on.
+      let kernel = max(
+        size("kernel_stack") + size("pagetables") + size("slab_unreclaimable"),
+        size("kernel") - size("slab_reclaimable"))
       return numbers["anon"].map {
         Charge(bytes: $0 + size("shmem") + sockets + kernel, socketBytes: sockets)
       }
