@@ -56,7 +56,7 @@ struct UserTests {
       ("%Z~a", "Syntax error"), ("#12", "exactly 64 characters"), ("<none", "does not exist"),
       ("-select|1", "Unknown command"), ("+select|", "Unknown command"), ("+client|no", "Unknown command"),
       ("db=", "Syntax"), ("+select|shop", "use db=NAME"),
-      ("db=1024", "Syntax"), ("(+get", "not supported"),
+      ("db=a,,b", "Syntax"), ("(+get", "not supported"),
     ])
   func badRules(_ rule: String, _ text: String) {
     var user = User(name: bytes("app"))

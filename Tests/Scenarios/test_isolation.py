@@ -6,7 +6,7 @@
 import os
 
 import pytest
-from isolating.steps import Step, conversation
+from isolating.steps import Step, Steps, conversation
 from isolating.team import LISTENERS
 from isolating.worlds import Round, started
 
@@ -64,6 +64,13 @@ def test_an_owner_does_not_notice_the_versions_of_another(worlds):
     only = r"json (put|delete|history|get_at|diff|revert|erase_versions)|set|mset|del|rename|flushall"
     steps = conversation(worlds.catalog, SEED, only, 200)
     differences = worlds.differences(Round(("kept", "kept2"), (1, 2), versions=20), steps)
+    assert not differences, report(differences)
+
+
+def test_an_owner_does_not_notice_the_self_service_of_another(worlds):
+    teams = [Steps(worlds.catalog, 2 * SEED + each, bool(each)) for each in (0, 1)]
+    steps = [(team.is_neighbor, team.self_service()) for _ in range(100) for team in teams]
+    differences = worlds.differences(Round(("self", "self.help"), (1, 2)), steps)
     assert not differences, report(differences)
 
 

@@ -86,6 +86,11 @@ ROWS = {
     "user password": ("echo other | raftnode user password app", "a new password"),
     "user list": ("raftnode user list", "app"),
     "user remove": ("raftnode user remove app", "was removed"),
+    "namespaces create": (
+        "echo secret | raftnode user add root --role admin; export RAFTNODE_USER=root RAFTNODE_PASSWORD=secret;"
+        "raftnode namespaces create shop; raftnode user remove shop; raftnode user remove root",
+        "is ready",
+    ),
 }
 
 # These need the old site to be a member still, or a key.

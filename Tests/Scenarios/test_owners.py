@@ -52,7 +52,15 @@ def received(listener):
 def test_the_manual_gives_two_teams_a_server_each(single):
     node, shell = single
     text = (ROOT / "Docs/operating/namespaces.md").read_text().split("## Giving each team")[1]
-    shell.run(text.split("```sh\n")[1].split("```")[0])
+    assert "no admin" in shell.run("raftnode namespaces create shop", 64)
+    shell.run("echo secret | raftnode user add root --role admin")
+    shell.environment.update(RAFTNODE_USER="root", RAFTNODE_PASSWORD="secret")
+    printed = shell.run(text.split("```sh\n")[1].split("```")[0])
+    url = re.findall(r"Redis: +(.*)", printed)[0]
+    assert redis.Redis.from_url(url, decode_responses=True).config_get("maxmemory") == {"maxmemory": str(256 << 20)}
+    assert shell.run(re.findall(r"shell: +(.*)", printed)[0] + "; raftnode put a 1") == "done\n"
+    assert "nothing was changed" in shell.run("raftnode namespaces create shop --owner other --maxmemory 1MiB", 64)
+    assert "nothing was changed" in shell.run("raftnode namespaces create new --owner shop", 64)
     check, expected = re.findall(r"(?m)^Check: `(.*?)` prints `(.*?)`", text)[0]
     connect(node).set("other", 1)
     local = check.replace("-h 10.0.0.1 -p 5000", f"-h 127.0.0.1 -p {node.port}")

@@ -175,9 +175,10 @@ extension JSONHandler {
     }
     switch request {
     case .list:
-      access.carryOut(.users, as: login, from: connection) { answer in
-        if case .users(let result) = answer { end(result.map(\.all)) }
+      access.carryOut(.users, as: login, from: connection) { [login] answer in
+        if case .users(let result) = answer { end(result.map { $0.listed(for: login) }) }
       }
+    case .own: end(.success(access.knownUsers.entry(for: login).map { [$0.user] } ?? []))
     case .change(let name, let rules):
       access.change(name, by: rules, as: login) { [self] result in
         if case .success(let generation) = result, name == login.user { login.generation = generation }
@@ -220,7 +221,7 @@ extension ClientOperation {
   /// Whether the operation concerns the cluster, not its data.
   fileprivate var isAdministrative: Bool {
     switch self {
-    case .backup(.show): false
+    case .backup(.show), .users(.own): false
     // The other calls that a JSON client writes are changes of settings and namespaces.
     case .write(.run(let calls, _)), .writeOnce(.run(let calls, _), _): VersionOperation(calls) == nil
     case .administer, .snapshot, .users, .backup, .verify: true
@@ -263,6 +264,18 @@ extension ClientOperation {
   }
 }
 
+extension UserManagementRequest {
+  /// The Redis command that does the same.
+  fileprivate var command: String {
+    switch self {
+    case .list: "acl|list"
+    case .own: "acl|whoami"
+    case .change: "acl|setuser"
+    case .remove: "acl|deluser"
+    }
+  }
+}
+
 extension UserTable {
   /// Returns the reason why a client has no permission for an operation, or nil if it has.
   fileprivate func denial(of operation: ClientOperation, by login: Login) -> PermissionDenial? {
@@ -271,6 +284,15 @@ extension UserTable {
     let permissions = entry.userPermissions
     guard !operation.isOfApplication else { return permissions.denial(ofApplication: operation) }
     switch operation {
+    case .users(.own): return nil
+    case .users(let request) where permissions.ownedNamespace != nil:
+      return permissions.managesNamespace(with: request.command) ? nil : .command(request.command)
+    // The log decides which settings an owner may change.
+    case .write(let command)
+    where command.changesSettings && permissions.managesNamespace(with: "config|set"),
+      .writeOnce(let command, _)
+    where command.changesSettings && permissions.managesNamespace(with: "config|set"):
+      return nil
     case .backup(.show): return permissions.ownedNamespace == nil ? nil : .command("admin")
     case .usage: return permissions.allows("dbsize") ? nil : .command("dbsize")
     case .write, .writeOnce, .administer, .snapshot, .backup, .verify:

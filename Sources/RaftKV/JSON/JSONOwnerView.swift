@@ -30,6 +30,7 @@ struct JSONOwnerView {
     case .change(var changes):
       for index in changes.indices { changes[index].namespace = place(changes[index].namespace) }
       return .change(changes)
+    case .run where command.changesSettings: return command.placingSettings(in: namespace, place)
     case .run(let calls, let watched): return .run(placing(calls), watched: watched)
     default: return command
     }

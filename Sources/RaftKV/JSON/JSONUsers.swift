@@ -3,8 +3,10 @@ import RaftKVSupport
 
 /// A JSON client's request about users.
 package enum UserManagementRequest: Hashable, Sendable {
-  /// Lists all users.
+  /// Lists the users that the client may see.
   case list
+  /// Lists only the client's own user, which needs no permission.
+  case own
   /// Applies the rules of `ACL SETUSER` to a user, which is created if necessary.
   case change(Bytes, rules: [Bytes])
   /// Removes a user.
@@ -42,6 +44,7 @@ extension JSONRequestFieldReader {
   func userRequest() throws(RequestRefusal) -> UserManagementRequest {
     let action = document["action"]?.string
     if action == "list" { return .list }
+    if action == "whoami" { return .own }
     let name = try string(document["user"], "'user'")
     guard User.isName(name) else {
       throw refusal(.badUser, "a user name must have 1 to 256 bytes, and no spaces")
@@ -59,7 +62,7 @@ extension JSONRequestFieldReader {
       var rules: [Bytes] = []
       for element in elements { rules.append(try string(element, "a rule")) }
       return .change(name, rules: rules)
-    default: throw refusal(.badUser, "the 'action' must be list, set or remove")
+    default: throw refusal(.badUser, "the 'action' must be list, whoami, set or remove")
     }
   }
 }
@@ -67,11 +70,13 @@ extension JSONRequestFieldReader {
 extension JSONWriter {
   /// Writes the reply to `list`, without passwords or their digests.
   mutating func write(_ users: [User]) {
-    let rows = users.map {
-      JSONValue(inOrder: [
-        "user": String(decoding: $0.name, as: UTF8.self), "on": $0.isOn, "needs_password": !$0.hasNoPassword,
-        "rules": String(decoding: $0.ruleText, as: UTF8.self),
+    let rows = users.map { user in
+      let fields = JSONValue(inOrder: [
+        "user": String(decoding: user.name, as: UTF8.self), "on": user.isOn,
+        "needs_password": !user.hasNoPassword, "rules": String(decoding: user.ruleText, as: UTF8.self),
       ])
+      let owned = user.ownedNamespace.map { [JSONValue.Member("owner_of", JSONValue(name: $0))] }
+      return JSONValue.object((fields.members ?? []) + (owned ?? []))
     }
     object(type: "user") { $0.field("data", rows.json) }
   }

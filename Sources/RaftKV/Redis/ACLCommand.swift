@@ -67,17 +67,20 @@ enum ACLCommand {
   }
 
   /// Returns the reply to an ACL command that describes users.
-  static func reply(to request: Words, _ users: UserTable, in namespace: Bytes) -> Reply {
-    switch request[1].lowered {
-    case "list": .array(users.all.map { .bulk($0.line) })
-    case "users": .array(users.all.map { .bulk($0.name) })
-    case "getuser": users[request[2]]?.user.description ?? .null
-    default: dryRun(request, users, in: namespace)
+  static func reply(to request: Words, _ users: UserTable, as login: Login, in namespace: Bytes) -> Reply {
+    func named() -> UserTable.Entry? {
+      OwnerAuthority(of: login, among: users)?.manages(request[2]) == false ? nil : users[request[2]]
+    }
+    return switch request[1].lowered {
+    case "list": .array(users.listed(for: login).map { .bulk($0.line) })
+    case "users": .array(users.listed(for: login).map { .bulk($0.name) })
+    case "getuser": named()?.user.description ?? .null
+    default: dryRun(request, as: named(), in: namespace)
     }
   }
 
-  private static func dryRun(_ request: Words, _ users: UserTable, in namespace: Bytes) -> Reply {
-    guard let entry = users[request[2]] else {
+  private static func dryRun(_ request: Words, as entry: UserTable.Entry?, in namespace: Bytes) -> Reply {
+    guard let entry else {
       return .error("ERR User '\(String(decoding: request[2], as: UTF8.self))' not found")
     }
     let command = Words(request.dropFirst(3))
@@ -88,7 +91,7 @@ enum ACLCommand {
     guard part.accepts(argumentCount: command.count) else {
       return .error(CommandError.arity(part.name).text)
     }
-    guard !info.needsNoLogin else { return .ok }
+    guard !info.needsNoLogin, !entry.userPermissions.managesNamespace(with: part) else { return .ok }
     var meter = WorkMeter()
     do throws(PermissionDenial) {
       try entry.userPermissions.check(command, info, in: entry.user.ownedNamespace ?? namespace, &meter)

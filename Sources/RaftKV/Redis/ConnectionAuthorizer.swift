@@ -151,7 +151,7 @@ final class ConnectionAuthorizer {
       return Words(Array(request[..<place]) + Array(request[(place + 3)...]))
     case .loggedIn(.failure(let refusal)): noteLogin(request, refusal)
     case .users(.success(let users)):
-      writer.write(ACLCommand.reply(to: request, users, in: session.namespace))
+      writer.write(ACLCommand.reply(to: request, users, as: session.login, in: session.namespace))
     case .changed(.success(let generation)):
       // Users who change their own password stay logged in.
       if request[2] == session.login.user { session.login.generation = generation }

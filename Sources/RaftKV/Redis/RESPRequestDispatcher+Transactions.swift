@@ -21,6 +21,10 @@ extension RESPRequestDispatcher {
     {
       return refuse("ERR \(info.name.uppercased()) is not allowed in transactions")
     }
+    // The settings of a namespace can't be rolled back with the other commands.
+    if owned != nil, part.touchedState == .management {
+      return refuse("ERR an owner's CONFIG SET is not allowed in transactions")
+    }
     transaction.append(request, info, CommandDispatchKind(part), in: session.namespace)
     respond(.status("QUEUED"))
   }

@@ -101,7 +101,7 @@ extension RESPSession {
       .init(.bulk("proto"), .integer(Int64(version))), .init(.bulk("id"), .integer(Int64(id))),
       .init(.bulk("mode"), .bulk(topology.mode.serverMode)),
       .init(.bulk("role"), .bulk(ReplicationRole(topology: topology).isMaster ? "master" : "replica")),
-      .init(.bulk("modules"), .array([])),
+      .init(.bulk("modules"), ServerCommands.moduleList),
     ])
   }
 

@@ -25,7 +25,10 @@ package final class RedisSettings: @unchecked Sendable {
   var cluster: () -> ClusterSettings = { ClusterSettings() }
   /// Returns whether the node has begun to shut down.
   var isStopping: () -> Bool = { false }
-  private var clusterNotices = (bits: 0, notices: NotifyKeyspaceEventsFlags())
+  /// Returns the settings of namespaces that this node has applied.
+  var namespaces: () -> NamespaceSettingsCache = { .empty }
+  /// The values of `notify-keyspace-events` that were in use lately, by their numbers.
+  private var parsedNotices: [Int: NotifyKeyspaceEventsFlags] = [:]
   /// The running time from which commands are added to the slow log, in microseconds. A negative value turns the
   /// log off.
   private(set) var slowMicroseconds: Int64 = 10_000 { didSet { timer?.slowMicroseconds = slowMicroseconds } }
@@ -39,20 +42,21 @@ package final class RedisSettings: @unchecked Sendable {
 
   package init() {}
 
-  /// The changes that are published. See ``NotifyKeyspaceEventsFlags``.
-  var notices: NotifyKeyspaceEventsFlags {
-    let cluster = cluster()
-    if clusterNotices.bits != cluster[.notices] {
-      let letters = Bytes(ClusterSetting.notices.text(of: cluster[.notices]).utf8)
-      clusterNotices = (cluster[.notices], NotifyKeyspaceEventsFlags(letters) ?? NotifyKeyspaceEventsFlags())
-    }
-    return clusterNotices.notices
+  /// Returns the changes that are published for a namespace with some settings of its own.
+  func notices(for own: NamespaceSettings = NamespaceSettings()) -> NotifyKeyspaceEventsFlags {
+    let bits = own[.notices] ?? cluster()[.notices]
+    guard bits != 0 else { return NotifyKeyspaceEventsFlags() }
+    if let known = parsedNotices[bits] { return known }
+    if parsedNotices.count > NamespaceSettings.countMax { parsedNotices = [:] }
+    let parsed = NotifyKeyspaceEventsFlags(Bytes(ClusterSetting.notices.text(of: bits).utf8))
+    parsedNotices[bits] = parsed
+    return parsed ?? NotifyKeyspaceEventsFlags()
   }
 
-  /// All settings by name.
-  var all: [(String, String)] {
+  /// Returns all settings by name, for such a namespace.
+  func all(for own: NamespaceSettings) -> [(String, String)] {
     (remembered + [
-      ("notify-keyspace-events", notices.text), ("slowlog-log-slower-than", "\(slowMicroseconds)"),
+      ("notify-keyspace-events", notices(for: own).text), ("slowlog-log-slower-than", "\(slowMicroseconds)"),
       ("slowlog-max-len", "\(slowCountMax)"), ("timeout", "\(idleSeconds)"),
     ]).sorted { $0.0 < $1.0 }
   }

@@ -65,7 +65,11 @@ struct ServerCommands: Sendable {
   }
 
   private static func modules(_ request: Words) -> Reply {
-    guard request.count == 2, request[1].lowered == "list" else { return .otherSubcommand(request) }
+    request.count == 2 && request[1].lowered == "list" ? moduleList : .otherSubcommand(request)
+  }
+
+  /// The modules, as MODULE LIST and HELLO show them.
+  static var moduleList: Reply {
     let (name, version) = CommandTable.documentModule
     let fields: [(String, Reply)] = [
       ("name", .bulk(name)), ("ver", .integer(Int64(version))), ("path", .bulk("")), ("args", .array([])),
@@ -81,6 +85,8 @@ struct ServerCommands: Sendable {
     let cluster = settings.cluster()
     let mode = cluster.redisMode
     let kind = mode == .mixed ? [] : [("cluster-enabled", mode == .cluster ? "yes" : "no")]
+    let versions =
+      facts.owned == nil ? [] : [(ClusterSetting.keepVersions.name, "\(facts.own.keptVersions ?? 0)")]
     return [
       ("appendonly", facts.isDurable ? "yes" : "no"),
       ("databases", "\(facts.owned == nil ? cluster[.databases] : 1)"),
@@ -88,7 +94,7 @@ struct ServerCommands: Sendable {
       ("maxmemory", "\(facts.own.bytesMax ?? facts.dataBytesMax ?? 0)"),
       ("maxmemory-policy", (facts.own.policy ?? cluster.policy).name),
       ("proto-max-bulk-len", "\(min(options.valueBytesMax, cluster[.valueLimit]))"), ("save", ""),
-    ] + kind + settings.all
+    ] + kind + versions + settings.all(for: facts.own)
   }
 
   private func config(_ request: Words, _ facts: () -> NodeInfoFields) -> Reply {
@@ -108,12 +114,14 @@ struct ServerCommands: Sendable {
       return .ok
     case ("set", 131...): return .error("ERR CONFIG SET takes at most 64 settings")
     case ("set", 4...) where request.count % 2 == 0:
-      let now = allSettings(facts())
+      let facts = facts()
+      let now = allSettings(facts)
       // Setting an option to its current value always succeeds, even if the option is read-only.
       let pairs = stride(from: 2, to: request.count, by: 2).map {
         (request[$0].lowered, request[$0 + 1])
       }
       .filter { name, value in !now.contains { $0.0 == name && Bytes($0.1.utf8) == value } }
+      guard facts.owned == nil else { return Self.reply(toOwnersChangeOf: pairs) }
       return settings.set(pairs).map { .error($0) } ?? .ok
     case ("rewrite", 2):
       return .error(
@@ -121,6 +129,19 @@ struct ServerCommands: Sendable {
           + "until the node stops")
     default: return .otherSubcommand(request)
     }
+  }
+
+  /// Answers an owner's CONFIG SET that is no ``ConfigChange``, given the settings that it would change.
+  private static func reply(toOwnersChangeOf pairs: [(String, Bytes)]) -> Reply {
+    for (name, value) in pairs {
+      guard let setting = ClusterSetting(named: name), OwnerAuthority.settings.contains(setting) else {
+        break
+      }
+      do throws(CommandError) { _ = try setting.number(of: value) } catch {
+        return .error("ERR CONFIG SET failed (possibly related to argument '\(name)') - \(error.text)")
+      }
+    }
+    return pairs.isEmpty ? .ok : .error(OwnerAuthority.otherSetting.text)
   }
 
   /// Returns the selected settings, each only once. A setting requested by name keeps the spelling of the

@@ -82,6 +82,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
       if let replica { server.channels.attach(to: replica, settings: settings, namespace: server.namespace) }
     }
     if let summary = replica.shortcuts as? KeyValueFastPaths {
+      settings.namespaces = { summary.namespaces }
       replica.alsoWhenApplied { [weak self] in self?.followUsers(in: summary) }
     }
     deliveries = replica.pubSub.ownDeliveries
@@ -117,8 +118,12 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
 
   /// Closes the connections of the subscribers that may have missed something, because nothing else tells them.
   func didMissChanges(isWhole: Bool) {
-    guard isWhole || !settings.notices.isEmpty else { return }
-    for client in registries.flatMap({ $0.clients(ofChannelsFrom: isWhole ? [] : Bytes("__key".utf8)) }) {
+    let directory = settings.namespaces().directory
+    let shared = isWhole || directory.hasNotices || !settings.notices().isEmpty ? [channels] : []
+    let owned = servers.all.filter { isWhole || !settings.notices(for: directory[$0.namespace]).isEmpty }
+    for client in (shared + owned.map(\.channels)).flatMap({
+      $0.clients(ofChannelsFrom: isWhole ? [] : Bytes("__key".utf8))
+    }) {
       handlers[client]?.end(telling: [], .missedMessages)
     }
   }
@@ -131,7 +136,7 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
 
   /// Delivers published messages, and the notices of changes.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
-    let notices = settings.notices
+    let (common, directory) = (settings.notices(), settings.namespaces().directory)
     var round = MessageBatch()
     var sequencer = KeyspaceNotice.Sequencer()
     for event in events ?? [] {
@@ -142,8 +147,10 @@ final class SharedRedisClientState: ChangeFeedSubscriber, @unchecked Sendable {
         else { continue }
         let count = deliver(message, on: channel, in: registry, about: nil, &round)
         if count > 0 { deliveries?.note(count, on: channel.digest, at: event.index) }
-      } else if !notices.isEmpty {
+      } else if directory.hasNotices || !common.isEmpty {
         for notice in sequencer.notices(after: event) {
+          let own = directory.hasNotices ? notice.event.namespace.map { directory[$0] } : nil
+          let notices = own.flatMap { $0[.notices] == nil ? nil : settings.notices(for: $0) } ?? common
           for case let registry? in [channels, ownChannels(of: notice.event)] where !registry.isEmpty {
             for (channel, message) in notices.messages(of: notice, forOwners: registry !== channels) {
               deliver(message, on: PubSubChannelName(channel), in: registry, about: notice.event, &round)

@@ -46,7 +46,9 @@ extension AuthOrACLOperation {
 
 extension UserPermissions {
   fileprivate var mayListUsers: Bool {
-    ["acl|list", "acl|users", "acl|getuser", "acl|dryrun"].contains { allows($0) }
+    ["acl|list", "acl|users", "acl|getuser", "acl|dryrun"].contains {
+      allows($0) || managesNamespace(with: $0)
+    }
   }
 }
 

@@ -19,11 +19,18 @@ extension ClientAuthenticator {
     then handler: @escaping (Result<UInt64, UserTableError>) -> Void
   ) {
     withLatestUsers(orFailing: handler) { [self] source, users in
-      let former = users[name]?.user ?? User(name: name)
+      let owner = OwnerAuthority(of: login, among: users)
+      // The log checks this too. But the error of a rule such as `<password` would already tell of another team's user.
+      if let error = owner?.refusal(ofName: name) { return handler(.failure(.refused(error.text))) }
+      let (former, namespace) = (users[name]?.user ?? User(name: name), owner?.namespace)
       let bytes = rules.reduce(0) { $0 + $1.count }
-      passwords.perform(on: source.loop, from: nil, bytes: bytes) { () -> Result<User, UserTableError> in
+      // An admin's changes go before all logins, and an owner's take turns with them.
+      passwords.perform(on: source.loop, from: owner == nil ? nil : login.owner, bytes: bytes) {
+        () -> Result<User, UserTableError> in
         var user = former
-        do throws(CommandError) { try user.apply(rules) } catch { return .failure(.refused(error.text)) }
+        do throws(CommandError) { try user.apply(rules, asOwnerOf: namespace) } catch {
+          return .failure(.refused(error.text))
+        }
         return .success(user)
       } then: { [self] result in
         switch result {
@@ -56,7 +63,8 @@ extension ClientAuthenticator {
   ) {
     withLatestUsers(orFailing: handler) { [self] _, users in
       var changes: [UserChange] = []
-      for name in Set(names) {
+      let owner = OwnerAuthority(of: login, among: users)
+      for name in Set(names) where owner?.manages(name) != false {
         guard let user = users[name]?.user else { continue }
         changes.append(UserChange(name: name, expected: user.generation, user: nil))
       }

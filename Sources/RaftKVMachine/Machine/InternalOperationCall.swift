@@ -71,7 +71,7 @@ package enum InternalOperationCall: Hashable, Sendable {
       if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedGroups }
     }
-    if kind == 12, case .configure(let changes) = Self(call), changes.includeVersions {
+    if kind == 12, case .configure(let changes) = Self(call), changes.includeLaterSettings {
       return FeatureLevel.ofVersions
     }
     if namespaceKinds.contains(kind) { return FeatureLevel.ofNamespaceSettings }

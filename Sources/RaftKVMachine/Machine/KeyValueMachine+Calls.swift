@@ -27,7 +27,8 @@ extension KeyValueMachine {
       && InternalOperationCall(calls[0], by: keyspace.rules) != nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
     case .reserved(.configure(let changes))
-    where keyspace.rules.isolatesNamespaces && (keyspace.rules.keepsVersions || !changes.includeVersions):
+    where keyspace.rules.isolatesNamespaces
+      && (keyspace.rules.keepsVersions || !changes.includeLaterSettings):
       let capacity = keyspace.rules.reservesRoom ? calls[0].capacity(after: changes) : nil
       return .replies([change(namespaces: changes, within: capacity, with: userPermissions)])
     case .reserved(.query(let read)) where keyspace.rules.sharesGroups:

@@ -46,7 +46,7 @@ extension KeyValueMachine {
     guard keyspace.namespaces.hasSettings, userPermissions?.allows(namespace: nil) == false else {
       return nil
     }
-    return changes.contains { NamespaceSettings.supported.contains($0.setting) } ? Self.confined : nil
+    return changes.contains { NamespaceSettings.inherited.contains($0.setting) } ? Self.confined : nil
   }
 
   /// Changes settings of namespaces. A user who is confined to some of them must not lift their limits.
@@ -58,12 +58,8 @@ extension KeyValueMachine {
   )
     -> Reply
   {
-    do throws(PermissionDenial) {
-      try userPermissions?.checkLogin()
-      guard userPermissions?.allows("config|set") ?? true else { throw .command("config|set") }
-      try userPermissions?.checkDatabase(nil)
-    } catch {
-      return error == .database ? Self.confined : .error(error.text)
+    if let userPermissions, let refusal = refusal(ofNamespaces: changes, with: userPermissions) {
+      return refusal
     }
     // The child of the split would lack the change.
     for change in changes where keyspace.claims[change.namespace]?.state == .frozen {
@@ -84,6 +80,24 @@ extension KeyValueMachine {
     // A namespace may have returned to the cluster's policy, with keys that a search hasn't seen.
     keyspace.latestVolatileRevision = keyspace.revision
     return .ok
+  }
+
+  private func refusal(ofNamespaces changes: [NamespaceSettingChange], with permissions: UserPermissions)
+    -> Reply?
+  {
+    if permissions.ownedNamespace != nil, keyspace.rules.selfServiceLevel != nil {
+      return OwnerAuthority.refusal(of: changes, with: permissions, in: keyspace.namespaces).map {
+        .error($0.text)
+      }
+    }
+    do throws(PermissionDenial) {
+      try permissions.checkLogin()
+      try permissions.check(.configSet)
+      try permissions.checkDatabase(nil)
+      return nil
+    } catch {
+      return error == .database ? Self.confined : .error(error.text)
+    }
   }
 
   private mutating func note(

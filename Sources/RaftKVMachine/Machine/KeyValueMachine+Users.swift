@@ -44,6 +44,11 @@ extension KeyValueMachine {
     if case .run(let calls, let watched) = command {
       return perform(calls, watched: watched, with: userPermissions)
     }
+    if case .users(let changes) = command, let level = keyspace.rules.selfServiceLevel,
+      let owner = OwnerAuthority(of: login, among: users, at: level)
+    {
+      return owner.refusal(of: changes).map { .replies([.error($0.text)]) } ?? change(users: changes)
+    }
     do throws(PermissionDenial) {
       try userPermissions.check(command, &keyspace.meter)
     } catch {

@@ -8,6 +8,11 @@ package struct SettingChange: Hashable, Sendable {
 
   package init(_ setting: ClusterSetting, to number: Int) { (self.setting, self.number) = (setting, number) }
 
+  /// Returns the same change for a namespace.
+  package func placed(in namespace: Bytes) -> NamespaceSettingChange {
+    NamespaceSettingChange(setting, of: namespace, to: number)
+  }
+
   /// The lowest feature level at which a log may contain it.
   package var level: UInt8 {
     if setting == .outageReplies { return FeatureLevel.ofOutageReplies }
@@ -57,6 +62,28 @@ extension KeyValueCommand {
     var word = InternalOperationCall.configure(changes).word
     word.append(littleEndian: UInt64(clamping: capacity))
     return .run([KeyValueCall(namespace: [], arguments: [word])])
+  }
+
+  /// Whether the command changes settings, and nothing else.
+  package var changesSettings: Bool {
+    guard case .run(let calls, _) = self, calls.count == 1 else { return false }
+    return switch InternalOperationCall(calls[0]) {
+    case .set?, .configure?: true
+    default: false
+    }
+  }
+
+  /// Returns such a command as an owner means it, for whom its namespace is the cluster, and has other names too.
+  package func placingSettings(in namespace: Bytes, _ place: (Bytes) -> Bytes) -> Self {
+    guard case .run(let calls, _) = self, calls.count == 1 else { return self }
+    switch InternalOperationCall(calls[0]) {
+    case .set(let changes)? where changes.allSatisfy({ NamespaceSettings.supported.contains($0.setting) }):
+      return .configure(changes.map { $0.placed(in: namespace) })
+    case .configure(let changes)?:
+      return .configure(
+        changes.map { NamespaceSettingChange($0.setting, of: place($0.namespace), to: $0.number) })
+    default: return self
+    }
   }
 
   /// Returns the command with another capacity, if it has one.

@@ -57,6 +57,7 @@ package struct ClusterSettings: Hashable, Sendable {
       if let number = own[setting] { settings.setOwn(setting, to: number) }
     }
     if let number = own[.keepVersions] { settings.setOwn(.keepVersions, to: number) }
+    if let number = own[.notices] { settings.setOwn(.notices, to: number) }
     return settings
   }
 

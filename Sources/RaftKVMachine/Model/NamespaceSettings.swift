@@ -5,14 +5,17 @@ package struct NamespaceSettings: Hashable, Sendable {
   /// The settings that a namespace has from the cluster, unless it has its own. Its stored record has them in this order.
   package static let inherited: [ClusterSetting] = [.dataLimit, .evictionPolicy, .workLimit, .replyLimit]
   /// The settings that a namespace can have.
-  package static let supported = inherited + [.keepVersions]
+  package static let supported = inherited + later
+  /// Those of them that need feature level 12.
+  package static let later: [ClusterSetting] = [.keepVersions, .notices]
   /// The most namespaces with settings, and the longest name of one. A new value for either needs a new feature level.
   package static var countMax: Int { 1_024 }
   package static var nameBytesMax: Int { 1_024 }
 
   /// Negative for a setting that follows the cluster.
   private var numbers = InlineArrayOfFour(repeating: -1)
-  private var versions = -1
+  private var versions: Int32 = -1
+  private var notices: Int32 = -1
 
   /// Creates settings that all follow the cluster.
   package init() {}
@@ -20,18 +23,20 @@ package struct NamespaceSettings: Hashable, Sendable {
   /// The namespace's own value; nil if it has none.
   package subscript(setting: ClusterSetting) -> Int? {
     get {
-      guard setting != .keepVersions else { return versions < 0 ? nil : versions }
+      guard setting != .keepVersions else { return versions < 0 ? nil : Int(versions) }
+      guard setting != .notices else { return notices < 0 ? nil : Int(notices) }
       return Self.inherited.firstIndex(of: setting).flatMap { numbers[$0] < 0 ? nil : numbers[$0] }
     }
     set {
-      if setting == .keepVersions { versions = newValue ?? -1 }
+      if setting == .keepVersions { versions = Int32(clamping: newValue ?? -1) }
+      if setting == .notices { notices = Int32(clamping: newValue ?? -1) }
       if let position = Self.inherited.firstIndex(of: setting) { numbers[position] = newValue ?? -1 }
     }
   }
 
-  package var isEmpty: Bool { numbers == InlineArrayOfFour(repeating: -1) && versions < 0 }
+  package var isEmpty: Bool { numbers == InlineArrayOfFour(repeating: -1) && versions < 0 && notices < 0 }
   /// The number of versions that it keeps of each key; nil for none.
-  package var keptVersions: Int? { versions > 0 ? versions : nil }
+  package var keptVersions: Int? { versions > 0 ? Int(versions) : nil }
   /// The limit on its data; nil if only the cluster's applies.
   package var bytesMax: Int? { numbers[0] > 0 ? numbers[0] : nil }
   package var policy: EvictionPolicy? { EvictionPolicy(rawValue: numbers[1]) }
@@ -54,7 +59,7 @@ package struct NamespaceSettingChange: ByteCodable, Hashable {
   package init(from reader: inout ByteReader) throws(MalformedBytes) {
     namespace = try reader.readBytes()
     let (known, value) = (ClusterSetting(rawValue: try reader.readUInt8()), try reader.readUInt64())
-    (setting, number) = (known ?? .notices, value == .max ? nil : Int(clamping: value))
+    (setting, number) = (known ?? .databases, value == .max ? nil : Int(clamping: value))
     guard isValid else { throw MalformedBytes("a namespace can't have this setting", offset: reader.offset) }
   }
 
@@ -73,7 +78,7 @@ package struct NamespaceSettingChange: ByteCodable, Hashable {
 
 extension [NamespaceSettingChange] {
   /// Whether only a log of feature level 12 may contain them.
-  var includeVersions: Bool { contains { $0.setting == .keepVersions } }
+  var includeLaterSettings: Bool { contains { NamespaceSettings.later.contains($0.setting) } }
 }
 
 extension CommandError {

@@ -209,6 +209,8 @@ struct Rules: Hashable, Sendable {
   /// Whether an admin's existence keeps `default` from managing the cluster, and out of the namespaces of owners, even
   /// former ones. Reads follow the log in this, so that nodes know what they may propose.
   var limitsDefault: Bool { logLevel >= 12 }
+  /// The level by whose commands an owner's rules are compared with others; nil while owners can't manage their namespaces.
+  var selfServiceLevel: UInt8? { logLevel >= 12 ? logLevel : nil }
   /// Whether DUMP writes an array or an object as a document of Redis, and RESTORE reads those. Reads follow the log in
   /// this, as in ``exchangesDumps``.
   var exchangesDocuments: Bool { logLevel >= 12 }

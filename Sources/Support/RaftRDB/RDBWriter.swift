@@ -74,10 +74,7 @@ package final class RDBWriter {
   ///
   /// - Parameter key: The key in a file; nil in a dump.
   package func begin(_ kind: RDBKind, key: Bytes?, expiry: UInt64? = nil) {
-    if let expiry {
-      write(.expiry)
-      write(time: expiry)
-    }
+    write(expiry: expiry)
     let type: RDBType =
       switch kind {
       case .string: .string
@@ -90,6 +87,21 @@ package final class RDBWriter {
       }
     bytes.append(type.rawValue)
     if let key { write(key) }
+  }
+
+  /// Writes a key with the value of a valid dump that has no mark.
+  package func write(dump: Bytes, key: Bytes, expiry: UInt64?) {
+    write(expiry: expiry)
+    bytes += dump.prefix(1)
+    write(key)
+    bytes += dump.dropFirst().dropLast(10)
+    if bytes.count >= 1 << 20 { flush() }
+  }
+
+  private func write(expiry: UInt64?) {
+    guard let expiry else { return }
+    write(.expiry)
+    write(time: expiry)
   }
 
   // MARK: - Numbers and strings

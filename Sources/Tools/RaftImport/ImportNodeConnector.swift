@@ -65,6 +65,8 @@ struct ImportNodeConnector {
       ? ". Add --user NAME, and set the password in \(PasswordInput.variable)"
       : failure.hasPrefix("ERR") && NodeTLSSettings.context == nil
         ? ". If the cluster uses TLS, \(NodeTLSSettings.advice)" : ""
-    throw .notInTime("\(link.address) refuses the connection: \(failure)\(advice)")
+    throw .notInTime(
+      "\(link.address) refuses the connection: \(failure)\(failure.hasPrefix("WRONGPASS") ? PasswordInput.loginAdvice : advice)"
+    )
   }
 }

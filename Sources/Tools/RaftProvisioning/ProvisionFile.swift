@@ -161,6 +161,9 @@ package struct ProvisionFile: Sendable {
         warnings.append(
           "only the first line of \(path) is a password; for another, use --second-password-file")
       }
+      if let warning = PasswordInput.warning(of: password, called: "the password in \(path)") {
+        warnings.append(warning)
+      }
       passwords.append(password)
     }
     var user = try DeclaredUser(line.account.name, passwords: passwords)

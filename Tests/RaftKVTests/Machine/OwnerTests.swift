@@ -53,7 +53,7 @@ struct OwnerTests {
     try log.setUser("shop", "~* &* +@all -replconf +replconf|capa db=shop owner")
     let permissions = try #require(log.machine.users[Bytes("shop".utf8)]?.userPermissions)
     #expect(!permissions.isAdministrator)
-    for line in ["CONFIG SET maxmemory 1", "ACL LOG", "SYNC", "REPLCONF capa eof", "NAMESPACES", "BGSAVE"] {
+    for line in ["CONFIG REWRITE", "ACL LOG", "SYNC", "REPLCONF capa eof", "NAMESPACES", "BGSAVE"] {
       let call = MachineLog.call("@shop " + line)
       #expect(
         permissions.denial(of: call.arguments, try #require(call.info), in: call.namespace) != nil, "\(line)")

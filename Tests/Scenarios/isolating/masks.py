@@ -43,7 +43,8 @@ def content(reply: Reply) -> Any:
     if reply.items:
         return [reply.raw[:1].decode(), *map(content, reply.items)]
     text = reply.raw[:1] + reply.text if reply.text else reply.raw
-    return re.sub(r"127\.0\.0\.1:\d+", "address", text.decode(errors="backslashreplace"))
+    unsalted = re.sub(r"\b[0-9a-f]{96}\b", "password", text.decode(errors="backslashreplace"))
+    return re.sub(r"127\.0\.0\.1:\d+", "address", unsalted)
 
 
 def information(text: str) -> dict[str, str]:

@@ -35,7 +35,7 @@ FREQUENT = (
 # The values of arguments, by their names in COMMAND DOCS and in the patterns of the comparison with Redis.
 WORDS = {
     "database": ["0", "0", "1", "2", "default", "<own namespace>", "<other namespace>", "<other namespace>"],
-    "user": ["<own user>", "<other user>", "default", "nobody"],
+    "user": ["<own user>", "<other user>", "default", "nobody", "<own helper>", "<other helper>"],
     "password": ["<own password>"],
     "rule": ["alldbs", "+@all", "off"],
     "address": ["<own address>", "<other address>", "<node address>"],
@@ -82,6 +82,7 @@ FIELDS = {
     "session": "| close",
     "login": "user password",
     "config": "| namespace name value",
+    "user": "action user | rules",
     "history": "key | namespace",
     "get_at": "key at | namespace",
     "diff": "key from | namespace",
@@ -100,6 +101,7 @@ VALUES: dict[str, list[Any]] = {
     "password": WORDS["password"],
     "action": ["list", "set", "remove", "add", "promote", "now", "off", "digest", "correct"],
     "name": ["maxmemory-policy", "<other namespace>"],
+    "rules": [["on"], ["off"], ["resetpass"], ["noowner", "+@all"]],
     "ops": [[{"type": "incr", "key": "str:1"}, {"type": "delete", "key": "str:2", "namespace": namespace}]
             for namespace in ("<own namespace>", "<other namespace>")],
     "consistency": ["linearizable", "stale"],
@@ -204,6 +206,34 @@ class Steps(ComparedCommands):
         if name == "function|delete":
             names["library"] = "libname"
         return [*name.upper().split("|"), *self.spelled(docs.get("arguments", []), names)]
+
+    def self_service(self) -> Step:
+        """Returns a valid change of users or settings, of the team's own or of the other's, or a look at them."""
+        draw, mark = self.random.choice, SECRET if self.is_neighbor else "own"
+        user = draw(["<own helper>"] * 3 + ["<other helper>", "<other user>", "default"])
+        rules = draw([["on", f"%R~{mark}*"], ["off"], ["+@read"], ["<wrong"], ["resetpass"], ["alldbs"]])
+        # The listeners need the events of the fences, and what LRU and LFU show depends on the time.
+        events = ["KEA", "KEAn"] + ["KEAnm"] * self.is_neighbor
+        policies = ["allkeys-lfu", "allkeys-lru"] if self.is_neighbor else ["noeviction", "volatile-ttl"]
+        name, value = draw(
+            [("notify-keyspace-events", draw(events)), ("maxmemory-policy", draw(policies))] * 2
+            + [("keep-versions", draw("05")), ("maxmemory", "1"), ("slowlog-max-len", "1"), ("hz", "7")]
+        )
+        if self.random.random() < 0.3:
+            request = draw(
+                [
+                    {"type": "user", "action": draw(["set", "set", "remove", "list"]), "user": user, "rules": rules},
+                    {"type": "config", "name": name, "value": value, "namespace": self.word("database")},
+                    {"type": "config", "namespace": self.word("database")},
+                ]
+            )
+            return Step(f"json {request['type']}", "json", requests=[request])
+        words = draw(
+            [["ACL", "SETUSER", user, *rules], ["CONFIG", "SET", name, value]] * 3
+            + [["ACL", "DELUSER", user], ["ACL", "GETUSER", user], ["ACL", "DRYRUN", user, "GET", "a"], ["ACL", "LIST"]]
+            + [["CONFIG", "GET", "*"], ["SET", self.word("key"), mark], ["OBJECT", "FREQ", self.word("key")]]
+        )
+        return Step(name_of(words, self.catalog.commands), "resp2", [words])
 
     def request(self, kind: str) -> JSON:
         needed, _, optional = FIELDS.get(kind, "| action addr namespace name user on").partition("|")

@@ -75,6 +75,8 @@ class Team:
             "<own password>": account.password,
             "<own namespace>": account.namespace,
             "<own session>": self.session,
+            "<own helper>": f"{account.namespace}.helper",
+            "<other helper>": f"{other.namespace}.helper",
             "<other user>": other.user,
             "<other namespace>": other.namespace,
             "<other id>": 999_999_999_999,

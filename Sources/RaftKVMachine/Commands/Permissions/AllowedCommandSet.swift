@@ -24,8 +24,11 @@ package struct AllowedCommandSet: Hashable, Sendable {
   }
 
   /// Removes the commands that could reach beyond an owner's namespace.
-  mutating func confineToOwner() {
-    for info in CommandTable.parts where info.touchedState ?? .cluster == .cluster {
+  ///
+  /// - Parameter keepsManagement: Whether those stay with which it manages that namespace.
+  mutating func confineToOwner(keepsManagement: Bool = false) {
+    for info in CommandTable.parts
+    where info.touchedState ?? .cluster == .cluster || info.touchedState == .management && !keepsManagement {
       words[info.number / 64] &= ~(1 << UInt64(info.number % 64))
       firstArguments[info.name] = nil
     }
@@ -47,6 +50,16 @@ package struct AllowedCommandSet: Hashable, Sendable {
   /// Returns the names of the commands that this set has, and another one lacks.
   package func names(missingFrom other: AllowedCommandSet) -> [String] {
     CommandTable.parts.filter { $0.subcommands.isEmpty && contains($0) && !other.contains($0) }.map(\.name)
+  }
+
+  /// Whether another set allows all that this one does, among the commands of a feature level. With later commands, a later
+  /// version could come to another verdict on the same entry.
+  func isSubset(of other: AllowedCommandSet, at level: UInt8) -> Bool {
+    CommandTable.parts.allSatisfy { info in
+      guard info.subcommands.isEmpty, info.level <= level, !other.contains(info) else { return true }
+      return !contains(info)
+        && firstArguments[info.name, default: []].isSubset(of: other.firstArguments[info.name, default: []])
+    }
   }
 
   /// Whether a rule such as `+select|1` allows a request.

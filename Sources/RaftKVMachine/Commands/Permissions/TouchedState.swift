@@ -9,7 +9,9 @@ package enum TouchedState: Sendable {
   case description
   /// Each namespace has its own state of these kinds, which is all that its owners see.
   case keys, channels, scripts, functions, clients, statistics
-  /// The users, settings or backups of the cluster, or several namespaces. No rule gives an owner these commands.
+  /// The users and settings of the cluster. For an owner, these commands reach only those of its namespace.
+  case management
+  /// Anything else of the cluster, such as its backups, or several namespaces. No rule gives an owner these commands.
   case cluster
 
   /// Returns the state of a command or a subcommand; nil if it isn't declared.
@@ -47,11 +49,9 @@ package enum TouchedState: Sendable {
       (.functions, "fcall fcall_ro function|*"),
       (.clients, "client|kill client|list client|tracking client|trackinginfo client|unblock monitor"),
       (.statistics, "config|resetstat info latency|* slowlog|*"),
-      (
-        .cluster,
-        "acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser acl|users"
-      ),
-      (.cluster, "config|rewrite config|set namespaces save bgsave lastsave replconf replicaof slaveof sync"),
+      (.management, "acl|deluser acl|dryrun acl|getuser acl|list acl|setuser acl|users config|set"),
+      (.cluster, "acl|load acl|log acl|save"),
+      (.cluster, "config|rewrite namespaces save bgsave lastsave replconf replicaof slaveof sync"),
     ]
     let states = lists.flatMap { state, names in names.split(separator: " ").map { (String($0), state) } }
     return Dictionary(uniqueKeysWithValues: states)

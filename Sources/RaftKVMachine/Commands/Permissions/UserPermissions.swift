@@ -49,6 +49,8 @@ package final class UserPermissions: Sendable {
   /// Whether that may be because of keys or databases.
   private let limitsData: Bool
   private let commands: AllowedCommandSet
+  /// The commands that a user with a single namespace has within it, including those with which an owner manages it.
+  private let teamCommands: AllowedCommandSet?
   private let keys: [(access: User.KeyAccess, text: Bytes, pattern: GlobPattern)]
   private let allowsAllKeys: Bool
   private let channels: [(text: Bytes, pattern: GlobPattern)]
@@ -83,6 +85,9 @@ package final class UserPermissions: Sendable {
     (self.needsLogin, self.former, isFormer) = (needsLogin, former, former == nil)
     (closedDatabases, isGuest) = (Set(closed ?? []), closed != nil)
     var allowed = former?.commands ?? AllowedCommandSet(rules: user.commands)
+    var team = user.soleNamespace == nil ? nil : former?.teamCommands ?? allowed
+    if former == nil { team?.confineToOwner(keepsManagement: true) }
+    teamCommands = team
     if former == nil, user.flags.contains(.owner) { allowed.confineToOwner() }
     (commands, soleNamespace, ownedNamespace) = (allowed, user.soleNamespace, user.ownedNamespace)
     keys = former?.keys ?? user.keys.map { ($0.access, $0.pattern, GlobPattern($0.pattern)) }
@@ -117,6 +122,33 @@ package final class UserPermissions: Sendable {
     let info = text.withUTF8 { CommandTable.find(borrowed: BorrowedBytes(UnsafeRawBufferPointer($0))) }
     if let info, info.subcommands.isEmpty { return allows(info) }
     return CommandTable.commands(named: name)?.allSatisfy(commands.contains) ?? false
+  }
+
+  /// Whether the user is an owner whose rules have a command for the users or settings of its namespace. ``allows(_:)`` is false
+  /// for those, so no check for the whole cluster can take an owner for an admin.
+  package func managesNamespace(with part: CommandInfo) -> Bool {
+    ownedNamespace != nil && part.touchedState == .management && teamCommands?.contains(part) == true
+  }
+
+  package func managesNamespace(with name: String) -> Bool {
+    CommandTable.commands(named: name)?.allSatisfy { managesNamespace(with: $0) } ?? false
+  }
+
+  /// Whether another user of the same single namespace may use no command, key or channel in it that this one may not.
+  func covers(_ other: UserPermissions, at level: UInt8) -> Bool {
+    guard let teamCommands, other.soleNamespace == soleNamespace, !other.isAdministrator,
+      other.teamCommands?.isSubset(of: teamCommands, at: level) == true
+    else { return false }
+    func includes(_ own: (text: Bytes, pattern: GlobPattern), _ text: Bytes, _ pattern: GlobPattern) -> Bool {
+      own.text == text
+        || own.text == own.pattern.prefix + [UInt8(ascii: "*")]
+          && pattern.prefix.starts(with: own.pattern.prefix)
+    }
+    return other.keys.allSatisfy { rule in
+      keys.contains {
+        $0.access.isSuperset(of: rule.access) && includes(($0.text, $0.pattern), rule.text, rule.pattern)
+      }
+    } && other.channels.allSatisfy { rule in channels.contains { includes($0, rule.text, rule.pattern) } }
   }
 
   /// Whether the user may use a namespace, or all of them if it's nil.
@@ -205,6 +237,7 @@ package final class UserPermissions: Sendable {
 
   /// Returns the reason why a request isn't allowed, or nil if it is. This is for checks outside the log.
   package func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> PermissionDenial? {
+    if !info.subcommands.isEmpty, managesNamespace(with: info.part(for: request)) { return nil }
     do throws(PermissionDenial) {
       var meter = WorkMeter.forPermissions
       try check(request, info, in: namespace, &meter)

@@ -65,7 +65,8 @@ package struct NamespaceUsage: Hashable, Sendable {
 ///
 /// A key in ``StoredTable/namespaces`` is the unmodified namespace. The value has nine numbers (8 bytes each, little-endian):
 /// the ``NamespaceSettings/inherited`` settings, with -1 for none, four fields of the ``NamespaceUsage``, and the ``lastVictim``. If it has
-/// `keep-versions`, a byte 1 follows, with that setting and the size of the versions. The ``cursor`` comes last, and starts with a byte 0.
+/// `keep-versions`, a byte 1 follows, with that setting and the size of the versions. If it has `notify-keyspace-events`, a byte 2 follows,
+/// with that setting. The ``cursor`` comes last, and starts with a byte 0.
 package struct NamespaceRecord: Hashable, Sendable {
   package let name: Bytes
   package internal(set) var settings = NamespaceSettings()
@@ -82,6 +83,7 @@ package struct NamespaceRecord: Hashable, Sendable {
 
   private static var fixedBytes: Int { 72 }
   private static var versionFieldBytes: Int { 17 }
+  private static var noticeFieldBytes: Int { 9 }
 
   /// Creates a record whose measuring hasn't begun.
   init(_ name: Bytes) { (self.name, cursor) = (name, KeyLayout.range(of: name).lower) }
@@ -110,13 +112,18 @@ package struct NamespaceRecord: Hashable, Sendable {
       }
       (settings[.keepVersions], end) = (kept, end + Self.versionFieldBytes)
     }
+    if value.count >= end + Self.noticeFieldBytes, value[end] == 2 {
+      let classes = Int(truncatingIfNeeded: value.littleEndian(at: end + 1) as UInt64)
+      guard ClusterSetting.notices.range.contains(classes) else { return nil }
+      (settings[.notices], end) = (classes, end + Self.noticeFieldBytes)
+    }
     cursor = value.count > end ? Bytes(value[end...]) : nil
   }
 
   var key: Bytes { StoredTable.namespaces.prefix + name }
 
   var value: Bytes {
-    Bytes(upTo: Self.fixedBytes + Self.versionFieldBytes + (cursor?.count ?? 0)) {
+    Bytes(upTo: Self.fixedBytes + Self.versionFieldBytes + Self.noticeFieldBytes + (cursor?.count ?? 0)) {
       for setting in NamespaceSettings.inherited { $0.append(littleEndian: settings[setting] ?? -1) }
       $0.append(littleEndian: usage.valueBytes)
       $0.append(littleEndian: usage.indexBytes)
@@ -127,6 +134,10 @@ package struct NamespaceRecord: Hashable, Sendable {
         $0.append(1)
         $0.append(littleEndian: kept)
         $0.append(littleEndian: usage.versionBytes)
+      }
+      if let classes = settings[.notices] {
+        $0.append(2)
+        $0.append(littleEndian: classes)
       }
       if let cursor { $0.append(cursor) }
     }

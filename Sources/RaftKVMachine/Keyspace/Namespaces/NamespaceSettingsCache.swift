@@ -25,6 +25,8 @@ package final class NamespaceSettingsCache: Sendable {
     package private(set) var followsFrequency = false
     /// Whether that of a namespace without a limit evicts.
     package private(set) var evictsWithoutLimit = false
+    /// Whether any has its own `notify-keyspace-events`.
+    package private(set) var hasNotices = false
     /// The highest `reply-limit`; 0 if there is none.
     package private(set) var replyBytesMax = 0
 
@@ -32,6 +34,7 @@ package final class NamespaceSettingsCache: Sendable {
       for record in records where !record.settings.isEmpty {
         (byName[record.name], count) = (record.settings, count + 1)
         replyBytesMax = max(replyBytesMax, record.settings[.replyLimit] ?? 0)
+        hasNotices = hasNotices || record.settings[.notices] != nil
         if record.settings.bytesMax != nil { withLimit.append(record.name) }
         guard let policy = record.settings.policy else { continue }
         withOwnPolicy.append(record.name)

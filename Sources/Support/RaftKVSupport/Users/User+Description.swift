@@ -24,7 +24,7 @@ extension User {
   private var databaseWord: Bytes? {
     guard !flags.contains(.allDatabases) else { return nil }
     guard !databases.isEmpty else { return Bytes("resetdbs".utf8) }
-    return Bytes("db=".utf8) + databases.joined(separator: [UInt8(ascii: ",")])
+    return Bytes("db=".utf8) + databases.map(NamespaceName.escaped).joined(separator: [UInt8(ascii: ",")])
   }
 
   private var passwordWords: [Bytes] { passwords.map(\.bytes.hexadecimal) }

@@ -42,6 +42,19 @@ extension User {
     try checkOwnership()
   }
 
+  /// Applies rules as the owner of a namespace means them, if one is given. To an owner, that namespace is the whole server,
+  /// and database 0. So a user that it creates or resets gets that namespace, and sees it as the owner does.
+  package mutating func apply(_ rules: [Bytes], asOwnerOf namespace: Bytes?) throws(CommandError) {
+    guard let namespace else { return try apply(rules) }
+    let isNew = generation == 0 || rules.contains { $0.lowered == "reset" }
+    try apply(partOfRules: rules)
+    // The log refuses whatever still leads out of the namespace.
+    guard isNew || flags.contains(.owner), !rules.contains(where: { $0.lowered == "noowner" }),
+      databases.allSatisfy({ $0 == namespace || $0 == NumberedDatabases.first })
+    else { return }
+    (databases, flags) = ([namespace], flags.subtracting(.allDatabases).union(.owner))
+  }
+
   /// Applies some rules of a longer list, after which the caller must call ``checkOwnership()``.
   mutating func apply(partOfRules rules: some Collection<Bytes>) throws(CommandError) {
     guard rules.count <= Self.rulesMax else {
@@ -84,9 +97,8 @@ extension User {
     case nil: return
     default: break
     }
-    let word = rule.keyword.lowercased()
-    if word.hasPrefix("db=") { return try add(databases: rule.dropFirst(3)) }
-    switch word {
+    if rule.prefix(3).lowered == "db=" { return try add(databases: rule.dropFirst(3)) }
+    switch rule.lowered {
     case "on": flags.insert(.on)
     case "off": flags.remove(.on)
     case "nopass": (passwords, flags) = ([], flags.union(.noPassword))
@@ -233,8 +245,8 @@ extension User {
 
   private mutating func add(databases names: ArraySlice<UInt8>) throws(ACLRuleError) {
     try Self.check(Bytes(names))
-    let words = names.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false).map { Bytes($0) }
-    let named = words.compactMap { NumberedDatabases.namespace(named: $0, among: NumberedDatabases.countMax) }
+    let words = names.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false)
+    let named = words.compactMap { NamespaceName.stored(NamespaceName.unescaped($0)) }
     guard named.count == words.count else { throw .syntax }
     flags.remove(.allDatabases)
     for name in named where !databases.contains(name) { databases.append(name) }

@@ -32,9 +32,10 @@ struct ConfigCommand: ParsableCommand {
     @OptionGroup var scope: NamespaceOption
     @Argument(help: "The name of the setting. (default: all)", completion: .list(names)) var name: String?
 
-    func validate() throws { if let name { _ = try scope.setting(named: name) } }
+    func validate() throws { if let name, !scope.dependsOnLogin { _ = try scope.setting(named: name) } }
 
     func perform() throws {
+      let scope = try scope.resolved(at: node)
       let reply = try scope.read(from: node)
       func value(_ setting: ClusterSetting) -> String {
         words(reply.fields["data"]?[setting.name]?.string ?? setting.text(of: setting.standard), of: setting)
@@ -63,9 +64,10 @@ struct ConfigCommand: ParsableCommand {
     var force = false
     @OptionGroup var confirmation: ConfirmationPrompt
 
-    func validate() throws { _ = try scope.change(of: name, to: value) }
+    func validate() throws { if !scope.dependsOnLogin { _ = try scope.change(of: name, to: value) } }
 
     func perform() throws {
+      let scope = try scope.resolved(at: node)
       let change = try scope.change(of: name, to: value)
       let (setting, text) = (change.setting, change.setting.text(of: change.number))
       let current = scope.namespace == nil ? nil : try scope.read(from: node)
@@ -99,15 +101,17 @@ struct ConfigCommand: ParsableCommand {
     var name: String?
     @OptionGroup var confirmation: ConfirmationPrompt
 
-    func validate() throws { _ = try scope.settingsToReset(name) }
+    func validate() throws { if !scope.dependsOnLogin { _ = try scope.settingsToReset(name) } }
 
     func perform() throws {
+      let scope = try scope.resolved(at: node)
       let settings = try scope.settingsToReset(name)
       let current = try scope.read(from: node)
       let own = current["own"]?.elements ?? []
-      // A cluster below feature level 12 rejects any change of that setting.
-      let hasVersions = own.contains { $0.string == ClusterSetting.keepVersions.name }
-      let changes = settings.filter { $0 != .keepVersions || hasVersions }.map { ($0, String?.none) }
+      // A cluster below feature level 12 rejects any change of the later settings.
+      let changes = settings.filter { setting in
+        !NamespaceSettings.later.contains(setting) || own.contains { $0.string == setting.name }
+      }.map { ($0, String?.none) }
       if settings.contains(.keepVersions) {
         try scope.confirm(keeping: 0, after: current, with: confirmation)
       }

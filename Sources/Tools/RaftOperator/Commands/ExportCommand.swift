@@ -51,6 +51,19 @@ struct ExportCommand: OperatorCommand {
     func omit(_ what: String) { line.warn("not exported: \(what)") }
     var bytes = 0
     let only = namespace.map { NumberedDatabases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
+    func output(_ piece: Bytes) throws {
+      try Self.onDisk { try draft?.append(piece[...]) ?? Self.pipe(piece) }
+      bytes += piece.count
+      line.tell("writing \(file): \(bytes >> 20) MiB")
+    }
+    if let owned = try node.ownedNamespace() {
+      let export = OwnerExport(
+        hasDocuments: !jsonAsStrings, omit: { omit("\($0.title): \($1)") }, output: output)
+      try run(export, asOwnerOf: owned)
+      try Self.onDisk { try draft?.finish(as: file, needsDirectorySync: false) }
+      line.end()
+      return try conclude((export.keys, export.documents, export.libraries, export.omissions), bytes: bytes)
+    }
     try checkOwners(of: only, on: line)
     let export = try RDBExport(
       try download(line), only: only, isForLaterServers: newStreams, hasDocuments: !jsonAsStrings
@@ -58,9 +71,7 @@ struct ExportCommand: OperatorCommand {
       key, reason in
       omit("\(key.title): \(reason)")
     } output: { piece in
-      try Self.onDisk { try draft?.append(piece[...]) ?? Self.pipe(piece) }
-      bytes += piece.count
-      line.tell("writing \(file): \(bytes >> 20) MiB")
+      try output(piece)
     }
     try Self.onDisk { try draft?.finish(as: file, needsDirectorySync: false) }
     for (name, keys) in export.otherNamespaces {
@@ -70,7 +81,16 @@ struct ExportCommand: OperatorCommand {
     }
     tell(export.functions, on: line)
     line.end()
-    try conclude(export, bytes: bytes)
+    tell(disputedStream: export.disputedStream)
+    try conclude((export.keys, export.documents, export.libraries, export.omissions), bytes: bytes)
+  }
+
+  private func run(_ export: OwnerExport, asOwnerOf owned: String) throws {
+    guard [nil, "0", owned].contains(namespace) else {
+      throw NodeError.senseless("an owner can export only its own namespace; remove --namespace")
+    }
+    guard !newStreams else { throw NodeError.senseless("--new-streams needs a snapshot, and so an admin") }
+    try ClientConnectionSettings(node, namespace: "default").wait { try await export.run(on: $0) }
   }
 
   /// Names the namespaces that a split has closed. In the file, they would look like namespaces without keys.
@@ -106,8 +126,8 @@ struct ExportCommand: OperatorCommand {
     line.warn("left out: \(count), because the namespace has an owner, who sees only its own")
   }
 
-  private func conclude(_ export: RDBExport, bytes: Int) throws {
-    if let key = export.disputedStream {
+  private func tell(disputedStream: RDBKey?) {
+    if let key = disputedStream {
       let advice =
         newStreams
         ? "only Redis 8.8, Valkey 9.1 and later can read it. For earlier ones, leave out"
@@ -116,6 +136,11 @@ struct ExportCommand: OperatorCommand {
         "raftnode: the stream \(key.quoted) in database \(key.database) has a length that servers encode "
           + "in two ways: \(advice) --new-streams")
     }
+  }
+
+  private func conclude(_ export: (keys: Int, documents: Int, libraries: Int, omissions: Int), bytes: Int)
+    throws
+  {
     if export.documents > 0 {
       StandardError.write(
         "raftnode: the file has \(TextFormatting.count(export.documents, "JSON document")), so only a server with the JSON "

@@ -20,10 +20,18 @@ package struct NamespaceOption: ParsableArguments {
   package init() {}
 
   package func validate() throws {
-    guard let namespace, !(1...NamespaceSettings.nameBytesMax).contains(namespace.utf8.count) else {
-      return
-    }
-    throw ValidationError("--namespace must have 1 to \(NamespaceSettings.nameBytesMax) bytes")
+    guard let namespace, !NamespaceName.isValid(namespace) else { return }
+    throw ValidationError("--namespace \(NamespaceName.requirement)")
+  }
+
+  /// Whether only a node can say which namespace is meant, because the login may be an owner's.
+  var dependsOnLogin: Bool { namespace == nil && NodeConnectionOptions.mayLogIn }
+
+  /// Returns the option with the namespace of an owner in place of the cluster.
+  func resolved(at node: NodeConnectionOptions) throws(NodeError) -> NamespaceOption {
+    var scope = self
+    if dependsOnLogin { scope.namespace = try node.ownedNamespace() }
+    return scope
   }
 
   /// The name as nodes store it.

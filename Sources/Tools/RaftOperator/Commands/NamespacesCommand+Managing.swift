@@ -2,6 +2,7 @@ import ArgumentParser
 import RaftCore
 import RaftJSON
 import RaftKVMachine
+import RaftKVSupport
 import RaftProcess
 import RaftServer
 import RaftSystem
@@ -14,8 +15,8 @@ extension NamespacesCommand {
     @Argument(help: "The namespace, or the number of a database.") var namespace: String
 
     func validate() throws {
-      guard (1...NamespaceSettings.nameBytesMax).contains(namespace.utf8.count) else {
-        throw ValidationError("a namespace must have 1 to \(NamespaceSettings.nameBytesMax) bytes")
+      guard NamespaceName.isValid(namespace) else {
+        throw ValidationError("a namespace \(NamespaceName.requirement)")
       }
     }
 

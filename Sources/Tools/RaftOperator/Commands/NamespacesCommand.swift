@@ -9,9 +9,11 @@ import RaftText
 
 struct NamespacesCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "namespaces", abstract: "Show, remove and reopen namespaces, and manage their functions.",
+    commandName: "namespaces",
+    abstract: "Create, show, remove and reopen namespaces, and manage their functions.",
     subcommands: [
-      List.self, Show.self, Remove.self, Reopen.self, PrintLibrary.self, LoadLibrary.self, DeleteLibrary.self,
+      List.self, Create.self, Show.self, Remove.self, Reopen.self, PrintLibrary.self, LoadLibrary.self,
+      DeleteLibrary.self,
     ],
     defaultSubcommand: List.self)
 

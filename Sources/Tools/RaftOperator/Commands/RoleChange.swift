@@ -40,6 +40,24 @@ struct RoleChange {
     }
   }
 
+  /// Gives a user a role within the server of an owner's namespace, whose channels and scripts it then shares.
+  init(of current: UserRow?, to account: UserRoleArguments, byOwnerOf namespace: String) throws(NodeError) {
+    guard [.read, .write, .owner].contains(account.role), [nil, "0", namespace].contains(account.namespace)
+    else {
+      throw .senseless(
+        "an owner can give only the roles read, write and owner, and only in its namespace \(Bytes(namespace.utf8).legibleWord)"
+      )
+    }
+    guard current == nil else {
+      throw .senseless(
+        "the user \(account.name) exists. To change only its password: "
+          + TextFormatting.command("raftnode", "user", "password", account.name)
+          + ". To replace its rules, add --replace. Nothing was changed")
+    }
+    namespaces = [namespace]
+    rules = account.role.rules(in: namespaces) + account.role.channelRules + ["owner"]
+  }
+
   private static func user(with rules: [String]) -> User? {
     var user = User(name: [])
     return (try? user.apply(rules.map { Bytes($0.utf8) })).map { user }

@@ -50,13 +50,18 @@ struct UserCommand: ParsableCommand {
     func perform() throws {
       let name = account.name
       let password = try PasswordInput.read(for: name)
+      let owned = try node.ownedNamespace()
       // This comes first, because the change can end the client's right to list users: the first admin does, and
       // so does its own new role or password. Asking afterwards would lose the warning, and log a denial.
       let users = try presentUsers()
       // Removing `default` only switches it off.
       let current = users.first { $0.name.utf8.elementsEqual(name.utf8) && ($0.isOn || name != "default") }
       var change = RoleChange(replacingWith: account)
-      if let current, !replace { change = try RoleChange(of: current, to: account) }
+      if let owned {
+        change = try RoleChange(of: replace ? nil : current, to: account, byOwnerOf: owned)
+      } else if let current, !replace {
+        change = try RoleChange(of: current, to: account)
+      }
       let reply = try node.ask(UserCommand.change(name, ["reset", "on", ">" + password] + change.rules))
       let place =
         change.namespaces.map { " in \($0.isEmpty ? "no namespace" : TextFormatting.list($0))" } ?? ""
@@ -127,7 +132,7 @@ struct UserCommand: ParsableCommand {
   fileprivate static var listRequest: NodeRequest { NodeRequest("user", [("action", "list")]) }
 
   /// Returns nil for a login that may change users, but not list them.
-  fileprivate static func usersIfPermitted(at node: NodeConnectionOptions) throws(NodeError) -> [UserRow]? {
+  static func usersIfPermitted(at node: NodeConnectionOptions) throws(NodeError) -> [UserRow]? {
     do {
       return try UserRow.list(of: node.ask(listRequest), from: node.ip)
     } catch {
@@ -136,7 +141,7 @@ struct UserCommand: ParsableCommand {
     }
   }
 
-  fileprivate static func change(_ name: String, _ rules: [String]) -> NodeRequest {
+  static func change(_ name: String, _ rules: [String]) -> NodeRequest {
     var request = NodeRequest("user", [("action", "set"), ("user", name)])
     request.add("rules", rules)
     return request
@@ -191,19 +196,40 @@ package enum PasswordInput {
       guard !line.isEmpty else {
         throw .senseless("standard input has no password for \(name)")
       }
-      return try whole(line)
+      return try whole(line, of: name)
     }
     let password = ask("Password for \(name): ")
     guard !password.isEmpty, password == ask("Repeat the password: ") else {
       throw .senseless("the password is empty, or the two entries differ")
     }
-    return try whole(password)
+    return try whole(password, of: name)
   }
 
   /// Refuses a password whose bytes weren't all text. The user would get another one than its clients send.
-  private static func whole(_ password: String) throws(NodeError) -> String {
+  static func whole(_ password: String, of name: String) throws(NodeError) -> String {
     guard !password.unicodeScalars.contains("\u{FFFD}") else { throw notText }
+    if let warning = warning(of: password, called: "the password of \(name)") {
+      StandardError.write("raftnode: warning: \(warning)")
+    }
     return password
+  }
+
+  /// Names a blank at either end of a password; nil if there is none. Nobody sees it in a file, and a shell's `read` drops it.
+  package static func warning(of password: String, called subject: String) -> String? {
+    let ends = [("ends", password.unicodeScalars.last), ("begins", password.unicodeScalars.first)]
+    for case (let verb, let scalar?) in ends
+    where scalar.properties.isWhitespace || [.control, .format].contains(scalar.properties.generalCategory) {
+      let digits = String(scalar.value, radix: 16, uppercase: true)
+      let code = String(repeating: "0", count: max(4 - digits.count, 0)) + digits
+      let what = scalar == " " ? "a space" : scalar == "\t" ? "a tab" : "the invisible character U+\(code)"
+      return "\(subject) \(verb) with \(what), which counts as a part of it"
+    }
+    return nil
+  }
+
+  /// The words to add to the error of a wrong password.
+  package static var loginAdvice: String {
+    login.flatMap { warning(of: $0.password, called: "the password in \(variable)") }.map { "; \($0)" } ?? ""
   }
 
   private static var notText: NodeError {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftKVSupport
 import RaftProcess
 
 /// A user with a role, as `user add` and provision files declare it.
@@ -19,9 +20,8 @@ package struct UserRoleArguments: ParsableArguments {
     guard namespace != nil || role != .owner else {
       throw ValidationError("--role owner needs the namespace that the user owns; add --namespace NAME")
     }
-    guard namespace.map({ !$0.isEmpty && !$0.contains { " ,\t\n".contains($0) } }) ?? true else {
-      throw ValidationError(
-        "--namespace is '\(namespace ?? "")'; it must not be empty, or contain spaces or commas")
+    guard namespace.map(NamespaceName.isValid) ?? true else {
+      throw ValidationError("--namespace \(NamespaceName.requirement)")
     }
   }
 
@@ -59,7 +59,7 @@ enum RolePreset: String, ExpressibleByArgument, CaseIterable {
 
   /// Returns all rules of a user with this role in some namespaces, or in all.
   func rules(in namespaces: [String]?) -> [String] {
-    rules + (namespaces.map { ["resetdbs"] + $0.map { "db=" + $0 } } ?? channelRules)
+    rules + (namespaces.map { ["resetdbs"] + $0.map(NamespaceName.rule) } ?? channelRules)
   }
 
   /// The rules for channels. Only owners have their own, so other users of a single namespace get none.

@@ -38,21 +38,27 @@ struct ClientConnectionSettings: Sendable {
 
   /// Runs a Redis command, for keys and values that JSON can't hold.
   func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
+    try wait { try await $0.command(bytes: [Bytes(name.utf8)] + arguments) }
+  }
+
+  /// Blocks until some work with a store has ended.
+  func wait<Outcome: Sendable>(for body: @escaping @Sendable (KeyValueStore) async throws -> Outcome) throws
+    -> Outcome
+  {
     var patient = self
     patient.addresses = try NodeRequestClient.bestFirst(addresses)
     patient.options.learnsMembers = false
     // Each node gets all of `--patience`, as for a JSON request, because a long value takes its time.
     patient.options.failoverTimeout = options.timeout
     patient.options.timeout = options.timeout * addresses.count
-    let outcome = Mutex<Result<Reply, any Error>>(.failure(CancellationError()))
+    let outcome = Mutex<Result<Outcome, any Error>>(.failure(CancellationError()))
     let done = DispatchSemaphore(value: 0)
-    let finish: @Sendable (Result<Reply, any Error>) -> Void = { result in
+    let finish: @Sendable (Result<Outcome, any Error>) -> Void = { result in
       outcome.withLock { $0 = result }
       done.signal()
     }
-    let words = [Bytes(name.utf8)] + arguments
     Task.detached(priority: .medium) { [patient] in
-      finish(await Result(awaiting: { try await patient.use { try await $0.command(bytes: words) } }))
+      finish(await Result(awaiting: { try await patient.use(body) }))
     }
     done.wait()
     return try outcome.withLock { $0 }.get()
@@ -75,6 +81,7 @@ extension KeyValueError {
     if let holder {
       return "\((key ?? "").debugDescription): \(message)\nraftnode: held by \(holder)"
     }
+    guard code != .wrongPassword else { return description + PasswordInput.loginAdvice }
     guard code == .loginRequired || code == .tlsRequired else { return description }
     return NodeError.refused(NodeErrorReply(code: code.rawValue, message: message, outcome: "not_executed"))
       .description

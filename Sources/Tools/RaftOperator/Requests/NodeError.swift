@@ -105,6 +105,8 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
       "the cluster requires a login: add --user NAME, and set the password in \(PasswordInput.variable) (login_required, \(failure.outcome))"
     case .refused(let failure) where failure.code == "tls_required":
       "the cluster accepts only encrypted connections: \(NodeTLSSettings.advice)"
+    case .refused(let failure) where failure.code == "wrong_password":
+      "\(failure.message)\(PasswordInput.loginAdvice) (\(failure.code), \(failure.outcome))"
     case .refused(let failure): "\(failure.message) (\(failure.code), \(failure.outcome))"
     case .unreadable(let address): "\(address) does not answer in raftnode's protocol"
     case .notInTime(let reason), .senseless(let reason), .placeUnreachable(let reason),

@@ -44,7 +44,7 @@ package struct NodeRequest: Sendable {
     case "history", "get_at", "diff": true
     case "config": fields["value"] == nil
     case "backup": action == nil || action == "test"
-    case "user": action == "list"
+    case "user": action == "list" || action == "whoami"
     case "namespace": action == "show"
     default: false
     }

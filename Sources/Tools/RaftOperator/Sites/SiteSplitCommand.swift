@@ -2,6 +2,7 @@ import ArgumentParser
 import RaftCore
 import RaftJSON
 import RaftKVMachine
+import RaftKVSupport
 import RaftProcess
 import RaftServer
 import RaftSystem
@@ -57,8 +58,8 @@ extension SiteCommand {
       guard (1...Split.labelsMax).contains(names.count) else {
         throw ValidationError("name 1 to \(Split.labelsMax) namespaces, each with --namespace")
       }
-      guard names.allSatisfy({ (1...NamespaceSettings.nameBytesMax).contains($0.utf8.count) }) else {
-        throw ValidationError("a namespace must have 1 to \(NamespaceSettings.nameBytesMax) bytes")
+      guard names.allSatisfy(NamespaceName.isValid) else {
+        throw ValidationError("a namespace \(NamespaceName.requirement)")
       }
     }
 

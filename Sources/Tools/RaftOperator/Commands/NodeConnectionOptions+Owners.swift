@@ -1,0 +1,20 @@
+import RaftJSON
+import RaftServer
+
+extension NodeConnectionOptions {
+  /// Whether requests carry a password, or may carry a certificate.
+  static var mayLogIn: Bool { PasswordInput.login != nil || NodeTLSSettings.context != nil }
+
+  /// Returns the namespace that the login owns; nil for any other login.
+  func ownedNamespace() throws(NodeError) -> String? {
+    guard Self.mayLogIn else { return nil }
+    do throws(NodeError) {
+      let reply = try ask(NodeRequest("user", [("action", "whoami")]))
+      return reply.fields["data"]?.objects?.first?["owner_of"]?.string
+    } catch {
+      // A node of version 0.9 lacks the request. Any other refusal comes again with the next one, in words that fit it.
+      guard case .refused(let failure) = error, failure.code != "wrong_password" else { throw error }
+      return nil
+    }
+  }
+}
