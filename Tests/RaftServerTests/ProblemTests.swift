@@ -36,6 +36,20 @@ struct ProblemTests {
     }
   }
 
+  @Test("the metrics have the backlogs and the crashed commands of the status")
+  func waitingWork() {
+    var (status, metrics) = (NodeStatus(), PrometheusText())
+    (status.outboxes, status.timers) = ([OutboxBacklog(name: "mail", count: 7, limit: 10)], 3)
+    status.crashedCommands = Array(repeating: CrashedCommand(), count: 3)
+    status.crashedCommands[0].isSkipped = true
+    metrics.write(status)
+    let lines = [
+      #"outbox_events{name="mail"} 7"#, #"outbox_limit_events{name="mail"} 10"#, "timers 3",
+      #"crashed_commands{state="waiting"} 2"#, #"crashed_commands{state="skipped"} 1"#,
+    ]
+    for line in lines { #expect(metrics.text.contains("\nraftnode_\(line)\n")) }
+  }
+
   @Test(
     "a replica of any machine shows a raised problem in its status, verdict and metrics until it ends",
     .realTime)

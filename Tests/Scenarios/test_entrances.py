@@ -19,7 +19,16 @@ from harness.shell import Shell
 
 SERVER = os.environ.get("REDIS_SERVER", "redis-server")
 MARK = "\ufeff"
-FIRST_LINES = ["# orders", "-- orders", "// orders", "; orders", "1. Orders", "Überblick", "“SET” a 1", "\r\n\r\n# late"]
+FIRST_LINES = [
+    "# orders",
+    "-- orders",
+    "// orders",
+    "; orders",
+    "1. Orders",
+    "Überblick",
+    "“SET” a 1",
+    "\r\n\r\n# late",
+]
 FIRST_LINES += ['"SET" "a" "1"', "'SET' a 1", MARK + "SET a 1", MARK, MARK + "# orders", MARK + "*1\r\n$4\r\nPING"]
 
 
@@ -45,9 +54,7 @@ def shell(raftnode, node, tmp_path):
 def test_piped_input_is_read_as_redis_reads_it(shell, node, control, first):
     (shell.folder / "input").write_bytes(f"{first}\r\nSET b 2\r\n".encode())
     ours, theirs = (
-        shell.run(
-            f"cli='redis-cli -p {port}'; $cli FLUSHALL; $cli --pipe < input 2>errors | tail -n 1; $cli MGET a b"
-        )
+        shell.run(f"cli='redis-cli -p {port}'; $cli FLUSHALL; $cli --pipe < input 2>errors | tail -n 1; $cli MGET a b")
         for port in (node.port, control.port)
     )
     assert ours == theirs and ours.endswith("\n2\n")
@@ -84,7 +91,6 @@ def test_a_message_names_a_blank_in_a_password(shell, node, control, password, w
         assert words in shell.run(f"if {script}; then exit 1; fi")
 
 
-@pytest.mark.heavy
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems have small buffers for Unix sockets")
 def test_subscribers_on_the_unix_socket_that_stop_reading_are_shed(raftnode):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -102,7 +108,7 @@ def test_subscribers_on_the_unix_socket_that_stop_reading_are_shed(raftnode):
                 return int(client.insist("PUBLISH", "news", "x" * 16_000).text) < 1_000
 
         eventually("the node sheds subscribers", has_shed)
-        # The kernel charges the node for these bytes until their clients read them, even after it has closed the sockets.
+        # The kernel charges the node for these bytes until their clients read them, even after a close.
         unread = [int.from_bytes(fcntl.ioctl(each, termios.FIONREAD, bytes(4)), sys.byteorder) for each in subscribers]
         assert sum(unread) < 32 << 20
         node.await_ready()

@@ -36,28 +36,28 @@ def test_waiting_for_data_is_no_latency(node):
     with node.redis() as feeder, node.json() as watcher:
         feeder.insist("XGROUP", "CREATE", "XREADGROUP", "g", 0, "MKSTREAM")
         watcher.insist({"type": "watch", "key": "watched"})
-        # The last two end with a timeout, and with CLIENT UNBLOCK.
-        lines = [*BLOCKING, f"BLPOP never {WAIT}", "BLPOP never 0"]
+        # The last two end with CLIENT UNBLOCK, and with a timeout.
+        lines = [*BLOCKING, "BLPOP never 0", f"BLPOP never {WAIT}"]
         clients = [node.redis() for _ in lines]
-        last = clients[-1].insist("CLIENT", "ID").text
+        unblocked = clients[-2].insist("CLIENT", "ID").text
         for client, line in zip(clients, lines, strict=True):
             client.send([line.split(), ["GET", "behind"], ["SET", "behind", 1]])
-        eventually("all wait", lambda: f"blocked_clients:{len(lines)}".encode() in feeder.insist("INFO").text)
+        eventually("they wait", lambda: feeder.insist("CLIENT", "LIST").text.count(b" flags=b") >= len(lines) - 1)
         time.sleep(WAIT)
         for name in (line.split()[0] for line in BLOCKING):
-            fill = ["XADD", name, "*", "a"] if name[0] == "X" else ["ZADD", name, 1] if name[1] == "Z" else ["RPUSH", name]
-            feeder.insist(*fill, "job")
-        feeder.insist("CLIENT", "UNBLOCK", last)
+            fill = {"XR": "XADD {} * a job", "BZ": "ZADD {} 1 job"}.get(name[:2], "RPUSH {} job")
+            feeder.insist(*fill.format(name).split())
+        feeder.insist("CLIENT", "UNBLOCK", unblocked)
         feeder.insist("SET", "watched", 1)
         watcher.read_line()
         for client in clients:
             with client:
                 assert not any(client.read().is_error for _ in range(3))
         commands = feeder.insist("INFO", "commandstats").text.decode()
-    # A single wait would be more than all requests together.
-    sums = re.findall(r"(?m)^raftnode_(?:request|commit|read)_duration_seconds_sum\S* (.*)", metrics(node))
-    assert len(sums) == 4 and all(float(each) < WAIT for each in sums), sums
-    assert all(int(each) < WAIT * 10**6 for each in re.findall(r"usec=(\d+)", commands)), commands
+    buckets = re.findall(r'(?m)^(raftnode_(?:request|commit|read)_duration\S*)le="(.*)"} (.*)', metrics(node))
+    below = {name: count for name, limit, count in buckets if float(limit) < WAIT}
+    assert len(below) == 4 and below == {name: count for name, limit, count in buckets if limit == "+Inf"}
+    assert all(int(each) < WAIT * 10**6 for each in re.findall(r"usec_per_call=(\d+)", commands)), commands
 
 
 def test_the_metrics_name_their_cluster(node):

@@ -56,7 +56,7 @@ def test_with_the_command(shell, node):
         assert reader.insist("GET", "a").text == b"1"
         assert reader.call("SET", "a", 2).is_error and reader.call("ACL", "SETUSER", "shop.x").is_error
         assert b"used_cpu" not in reader.insist("INFO").text
-    for name, value in ("maxmemory-policy", "allkeys-lru"), ("notify-keyspace-events", "xE"), ("keep-versions", "3"):
+    for name, value in (("maxmemory-policy", "allkeys-lru"), ("notify-keyspace-events", "xE"), ("keep-versions", "3")):
         assert "of namespace shop is now" in shell.run(f"raftnode config set {name} {value}")
         assert shell.run(f"raftnode config get {name}") == value + "\n"
     shell.run("raftnode config reset keep-versions; raftnode user remove shop.reports")
@@ -92,7 +92,7 @@ def test_with_redis(shell, node):
         listener.insist("SUBSCRIBE", "__keyevent@0__:set")
         owner.insist("SET", "heard", 1)
         assert texts(listener.read())[2] == "heard"
-        for pair in ("maxmemory", 0), ("timeout", 1), ("hz", 1, "keep-versions", 9), ("proto-max-bulk-len", "1mb"):
+        for pair in (("maxmemory", 0), ("timeout", 1), ("hz", 1, "keep-versions", 9), ("proto-max-bulk-len", "1mb")):
             assert owner.call("CONFIG", "SET", *pair).text.startswith(b"NOPERM"), pair
             assert owner.pipeline([["MULTI"], ["CONFIG", "SET", *pair], ["EXEC"]])[-1].text.startswith(b"EXECABORT")
         assert b"must be one of" in owner.call("CONFIG", "SET", "maxmemory-policy", "some").text
@@ -122,7 +122,9 @@ def test_an_export_has_what_an_admins_has(shell, node):
     assert shell.run("raftnode get document -n again --user root") == '{"a":1.50}\n'
 
 
-@pytest.mark.parametrize("name", ["münchen", "east wing", "a,b", "2024", "x" * 1024, r"a\x20b"], ids=lambda text: text[:9])
+@pytest.mark.parametrize(
+    "name", ["münchen", "east wing", "a,b", "2024", "x" * 1024, r"a\x20b"], ids=lambda text: text[:9]
+)
 def test_one_rule_for_names(shell, node, name):
     shell.environment.update(NAME=name, OWNER=f"owner{len(name)}{ord(name[0])}")
     shell.run('echo secret | raftnode namespaces create "$NAME" --owner $OWNER --maxmemory 1MiB --password-file -')
@@ -157,11 +159,10 @@ print(cache.get(remember.delay(sys.argv[1]).get(timeout=90)))
 """
 
 
-@pytest.mark.heavy
 def test_django_and_celery_survive_a_failover_with_the_settings_of_the_manual(raftnode, tmp_path):
     ports = free_ports(3)
     with Shell(raftnode, tmp_path, ports) as shell:
-        shell.run("raftnode key new key; raftnode key authority --key key > ca.pem")
+        shell.run("raftnode key new key; raftnode key authority key > ca.pem")
         options = ["--key", str(tmp_path / "key")]
         cluster = Cluster(raftnode, store="memory", arguments=options, ports=ports, starts=False)
         with cluster:
@@ -170,13 +171,15 @@ def test_django_and_celery_survive_a_failover_with_the_settings_of_the_manual(ra
             shell.run("until raftnode status --key key; do sleep 0.2; done")
             shell.run("echo secret | raftnode user add root --role admin --key key")
             (tmp_path / "password").write_text("p@ss/w:rd\n")
-            assert "rediss://shop:PASSWORD@" in shell.run("raftnode namespaces create shop --key key --password-file password")
+            assert "rediss://shop:PASSWORD@" in shell.run(
+                "raftnode namespaces create shop --key key --password-file password"
+            )
             leader = json.loads(shell.run("raftnode status --key key --json"))["leader"]
 
             text = (ROOT / "Docs/operating/failover.md").read_text().split("### Django and Celery as an owner")[1]
             nodes = f"NODES = {[('127.0.0.1', port) for port in ports]}"
             settings = re.sub(r"NODES = .*", nodes, text.split("```python\n")[1].split("```")[0])
-            for name, code in ("settings", settings), ("application", APPLICATION), ("client", CLIENT):
+            for name, code in (("settings", settings), ("application", APPLICATION), ("client", CLIENT)):
                 (tmp_path / f"{name}.py").write_text(code)
             shell.environment["RAFTNODE_PASSWORD"] = "p@ss/w:rd"
             worker = shell.start(f"exec {sys.executable} -m celery -A application worker --pool solo -l info >log 2>&1")
