@@ -39,9 +39,9 @@ package enum SystemAllocator {
 
   private static let releasing = DispatchQueue(label: "raftnode.releasing")
 
-  /// Releases a large value on another thread. That waits a second, so that the caller's copies are gone first.
-  package static func releaseLater(_ value: some Sendable) {
-    releasing.asyncAfter(deadline: .now() + 1) { withExtendedLifetime(value) {} }
+  /// Releases a large value on another thread. That waits, so that the caller's copies are gone first.
+  package static func releaseLater(_ value: some Sendable, afterMilliseconds delay: Int = 1_000) {
+    releasing.asyncAfter(deadline: .now() + .milliseconds(delay)) { withExtendedLifetime(value) {} }
   }
 
   /// The size of the largest heap that a serving thread may measure or trim. glibc walks its heap for that, and a larger one

@@ -20,7 +20,7 @@ struct RowScan: Sendable {
     (rows, self.lower, self.upper, self.isDescending) = (table.rows, lower, upper, isDescending)
     let floor = rows.lowerBound
     let start = floor < lower ? lower : floor
-    isAtFloor = start == floor && table.pending.isEmpty && !isDescending
+    isAtFloor = start == floor && table.isSettled && !isDescending
     guard table.count > 0 else { return }
     func cursor(_ tree: RowTree, from key: RowKey) -> RowTree.Cursor {
       isDescending ? RowTree.Cursor(tree, below: upper) : RowTree.Cursor(tree, from: key)
@@ -30,6 +30,7 @@ struct RowScan: Sendable {
       for change in table.pending { pending.put(change) }
       layers.append(cursor(pending, from: lower))
     }
+    if let spilled = table.spilled { layers.append(cursor(spilled, from: lower)) }
     for tree in [rows.recent] + rows.older { layers.append(cursor(tree, from: start)) }
     stored = rows.stored.map { StoredRows.Cursor($0, from: start, to: upper, isDescending: isDescending) }
   }

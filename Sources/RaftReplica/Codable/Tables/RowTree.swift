@@ -27,6 +27,18 @@ struct RowTree: Sendable {
   private static var entriesMax: Int { 32 }
   private static var entriesMin: Int { 8 }
 
+  /// Fetches the values of entries into the processor's cache, all at once. Retaining or releasing them would wait for one after
+  /// the other.
+  private static func prefetchValues(of entries: ArraySlice<RowEntry>) {
+    guard let offset = MemoryLayout<RowEntry>.offset(of: \.value) else { return }
+    entries.withUnsafeBytes { bytes in
+      for place in stride(from: offset, to: bytes.count, by: MemoryLayout<RowEntry>.stride) {
+        guard let value = bytes.load(fromByteOffset: place, as: UnsafeRawPointer?.self) else { continue }
+        SystemAllocator.prefetch(value, bytes: 64)
+      }
+    }
+  }
+
   private final class Node: TableObject, @unchecked Sendable {
     /// In a branch, the values are nodes, and each key is a lower bound for its node.
     var entries: [RowEntry] = []
@@ -35,8 +47,11 @@ struct RowTree: Sendable {
     init(_ content: ArraySlice<RowEntry>, isLeaf: Bool) {
       self.isLeaf = isLeaf
       if !content.isEmpty { entries.reserveCapacity(RowTree.entriesMax + 1) }
+      RowTree.prefetchValues(of: content)
       entries += content
     }
+
+    deinit { RowTree.prefetchValues(of: entries[...]) }
 
     /// Returns the position of the last entry that isn't above a key, or -1.
     @inline(__always)
@@ -177,6 +192,7 @@ struct RowTree: Sendable {
       position += 1
       guard position == leaf.count, let following else { return }
       if isDescending { seek(below: following) } else { seek(following) }
+      RowTree.prefetchValues(of: leaf[...])
     }
 
     private mutating func seek(below key: RowKey?) {

@@ -1,6 +1,6 @@
-import Dispatch
 import RaftCore
 import RaftStore
+import RaftSystem
 import Synchronization
 
 /// The rows of a table, in layers. In memory, there is only ``recent``. With a database, that holds the changes since the last
@@ -8,8 +8,6 @@ import Synchronization
 ///
 /// It is `@unchecked Sendable` because only its sole owner changes it.
 final class TableRows: @unchecked Sendable {
-  private static let releasing = DispatchQueue(label: "raftnode.rows")
-
   let type: TableType
   private(set) var count = 0
   private(set) var recent = RowTree()
@@ -37,8 +35,8 @@ final class TableRows: @unchecked Sendable {
   /// Freeing many rows would hold up the commands, the log or a stop, whichever has let go of them last.
   deinit {
     guard older.reduce(recent.count, { $0 + $1.count }) > 4_096 else { return }
-    let trees = Mutex(exchange(&older, with: []) + [exchange(&recent, with: RowTree())])
-    Self.releasing.async { _ = trees.withLock { exchange(&$0, with: []) } }
+    // Each command may leave copied nodes here, so they must not wait long.
+    SystemAllocator.releaseLater(older + [recent], afterMilliseconds: 10)
   }
 
   var isLayered: Bool { stored != nil || !older.isEmpty }
@@ -93,14 +91,21 @@ final class TableRows: @unchecked Sendable {
 
 /// The whole content of a ``Table``, whatever its types are.
 ///
-/// While the rows are shared, a few changes wait beside them. So a replica can keep the rows from before each command, to
+/// While the rows are shared, changes wait beside them. So a replica can keep the rows from before each command, to
 /// undo it, and still copies no node: it lets go of them before it calls ``settle()``.
 @usableFromInline
 struct TableStorage: Sendable {
-  private static var pendingMax: Int { 16 }
+  /// The limits of the waiting changes. Few removals may wait, because each scan has to pass them.
+  private static var limits: (pending: Int, spilled: Int, removals: Int) { (16, 4_096, 16) }
 
   private(set) var rows: TableRows
+  /// The latest of the waiting changes.
   private(set) var pending: [RowEntry] = []
+  /// The earlier ones; nil if there are none. Counter-example to settling them: a command adds a thousand scattered rows, and
+  /// copies a thousand leaves, each of which touches all of its rows.
+  private(set) var spilled: RowTree?
+  private var spilledRemovals = 0
+  /// The number of rows that the waiting changes add.
   private var pendingCount = 0
   var spellings = KeySpellings()
 
@@ -108,10 +113,12 @@ struct TableStorage: Sendable {
 
   @usableFromInline var type: TableType { rows.type }
   @usableFromInline var count: Int { rows.count + pendingCount }
+  var isSettled: Bool { pending.isEmpty && spilled == nil }
 
   @usableFromInline
   func find(_ key: RowKey) -> TableObject? {
     for position in pending.indices where pending[position].key == key { return pending[position].value }
+    if let change = spilled?.find(key) { return change }
     return rows.find(key)
   }
 
@@ -125,7 +132,20 @@ struct TableStorage: Sendable {
     } else {
       pending.append(RowEntry(key: key, value: value))
     }
-    if pending.count > Self.pendingMax || isKnownUniquelyReferenced(&rows) { settle() }
+    if isKnownUniquelyReferenced(&rows) { return settle() }
+    if pending.count > Self.limits.pending { spill() }
+  }
+
+  @inline(never)
+  private mutating func spill() {
+    spilledRemovals += pending.count { $0.value == nil }
+    guard spilledRemovals <= Self.limits.removals, spilled?.count ?? 0 < Self.limits.spilled else {
+      return settle()
+    }
+    var tree = spilled.take() ?? RowTree()
+    for change in pending { tree.put(change) }
+    spilled = tree
+    pending.removeAll(keepingCapacity: true)
   }
 
   /// Notes the spelling of a key that has got its first row, or has lost it.
@@ -137,11 +157,21 @@ struct TableStorage: Sendable {
 
   /// Moves the waiting changes into the rows.
   mutating func settle() {
-    guard !pending.isEmpty else { return }
+    guard !isSettled else { return }
     if !isKnownUniquelyReferenced(&rows) { rows = rows.copy() }
+    if spilled != nil { settleSpilled() }
     for change in pending { rows.apply(change) }
     rows.addToCount(pendingCount)
     pending.removeAll(keepingCapacity: true)
-    pendingCount = 0
+    (pendingCount, spilledRemovals) = (0, 0)
+  }
+
+  @inline(never)
+  private mutating func settleSpilled() {
+    var cursor = spilled.take().map { RowTree.Cursor($0, from: .lowest) }
+    while let change = cursor?.current {
+      rows.apply(change)
+      cursor?.advance()
+    }
   }
 }
