@@ -71,10 +71,7 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
 
   public var description: String { stored.description }
 
-  public func encode(to encoder: any Encoder) throws {
-    var fields = encoder.container(keyedBy: IndexCodingKey.self)
-    try fields.encode(stored, forKey: IndexCodingKey(stringValue: stored.name))
-  }
+  public func encode(to encoder: any Encoder) throws { try CodableOutcomeWrapper(self).encode(to: encoder) }
 
   public init(from decoder: any Decoder) throws {
     let fields = try decoder.container(keyedBy: IndexCodingKey.self)
@@ -83,22 +80,16 @@ public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, Custom
 }
 
 extension AnyTypedReply: SelfWritingOutcome {
-  func write(into writer: inout ByteWriter) throws {
-    CodableValueTree.write(.fields, 1, into: &writer)
-    CodableValueTree.write(stored.name, into: &writer)
-    try stored.writeResult(into: &writer)
-  }
+  func write(into writer: inout some OutcomeWriter) throws { try stored.write(into: &writer) }
 }
 
 @usableFromInline
-protocol StoredCommandResult: Encodable, Sendable, CustomStringConvertible {
-  /// The name of the command.
-  var name: String { get }
+protocol StoredCommandResult: Sendable, CustomStringConvertible {
   /// Whether the command has thrown.
   var isRefusal: Bool { get }
 
-  /// Appends the bytes of `encode(to:)`.
-  func writeResult(into writer: inout ByteWriter) throws
+  /// Writes the result under the name of its command.
+  func write(into writer: inout some OutcomeWriter) throws
 }
 
 @usableFromInline
@@ -111,22 +102,15 @@ struct CodableCommandResult<Command: TypedCommand>: StoredCommandResult, Decodab
     result = try CodableOutcomeWrapper(from: decoder).value
   }
 
-  @usableFromInline func encode(to encoder: any Encoder) throws {
-    try CodableOutcomeWrapper(result).encode(to: encoder)
-  }
-
-  @usableFromInline func writeResult(into writer: inout ByteWriter) throws {
+  @usableFromInline func write(into writer: inout some OutcomeWriter) throws {
+    writer.enter(Command.name)
     // A program may have given `Result` its own coding.
-    if let own = result as? any Encodable { return try CodableByteEncoder.write(own, into: &writer) }
-    CodableValueTree.write(.fields, 1, into: &writer)
-    CodableValueTree.write(isRefusal ? "failure" : "success", into: &writer)
-    switch result {
-    case .success(let reply): try CodableOutcomeWrapper.write(reply, into: &writer)
-    case .failure(let refusal): try CodableByteEncoder.write(refusal, into: &writer)
+    if type(of: result) is any Encodable.Type {
+      return try CodableOutcomeWrapper.write(result, into: &writer)
     }
+    try result.write(into: &writer)
   }
 
-  @usableFromInline var name: String { Command.name }
   @inlinable var isRefusal: Bool { if case .failure = result { true } else { false } }
   @usableFromInline var description: String { "\(result)" }
 }

@@ -13,23 +13,17 @@ struct CodableOutcomeWrapper<Value>: Codable {
   init(_ value: Value) { self.value = value }
 
   func encode(to encoder: any Encoder) throws {
-    var container = encoder.singleValueContainer()
-    if let value = value as? any Encodable { return try container.encode(value) }
-    try (value as? any ResultCodable)?.store(to: encoder)
+    var writer = EncodingOutcomeWriter(encoder)
+    try Self.write(value, into: &writer)
   }
 
-  /// Appends the bytes of a wrapped value. Each replica does that for a command with a key or a session, so it spares
-  /// the encoders of the wrappers.
-  static func write(_ value: Value, into writer: inout ByteWriter) throws {
-    if Value.self == Void.self { return CodableValueTree.write(.fields, 0, into: &writer) }
-    if Value.self == Int.self {
-      return try CodableByteEncoder.write(_identityCast(value, to: Int.self), into: &writer)
-    }
+  static func write(_ value: Value, into writer: inout some OutcomeWriter) throws {
+    if Value.self == Void.self { return writer.finishEmpty() }
+    if Value.self == Int.self { return try writer.finish(with: _identityCast(value, to: Int.self)) }
     if let type = Value.self as? any SelfWritingOutcome.Type { return try type.write(value, into: &writer) }
-    guard let encodable = value as? any Encodable else {
-      return try CodableByteEncoder.write(Self(value), into: &writer)
-    }
-    try CodableByteEncoder.write(encodable, into: &writer)
+    if let value = value as? any Encodable { return try writer.finish(with: value) }
+    guard let result = value as? any ResultCodable else { return writer.finishEmpty() }
+    try result.write(into: &writer)
   }
 
   init(from decoder: any Decoder) throws {
@@ -47,13 +41,13 @@ struct CodableOutcomeWrapper<Value>: Codable {
   }
 }
 
-/// An outcome that appends the bytes of its `encode(to:)` without an encoder.
+/// An outcome that wraps another one.
 protocol SelfWritingOutcome {
-  func write(into writer: inout ByteWriter) throws
+  func write(into writer: inout some OutcomeWriter) throws
 }
 
 extension SelfWritingOutcome {
-  fileprivate static func write(_ value: some Any, into writer: inout ByteWriter) throws {
+  fileprivate static func write(_ value: some Any, into writer: inout some OutcomeWriter) throws {
     try _identityCast(value, to: Self.self).write(into: &writer)
   }
 }
@@ -61,7 +55,7 @@ extension SelfWritingOutcome {
 /// The coding of `Result`. A conformance to `Codable` would collide with that of a program.
 private protocol ResultCodable {
   static var isStorable: Bool { get }
-  func store(to encoder: any Encoder) throws
+  func write(into writer: inout some OutcomeWriter) throws
   init(storedIn decoder: any Decoder) throws
 }
 
@@ -72,11 +66,14 @@ extension Result: ResultCodable where Success: Copyable & Escapable {
     CodableOutcomeWrapper<Success>.isPossible && CodableOutcomeWrapper<Failure>.isPossible
   }
 
-  fileprivate func store(to encoder: any Encoder) throws {
-    var fields = encoder.container(keyedBy: ResultCodingKey.self)
+  func write(into writer: inout some OutcomeWriter) throws {
     switch self {
-    case .success(let value): try fields.encode(CodableOutcomeWrapper(value), forKey: .success)
-    case .failure(let error): try fields.encode(CodableOutcomeWrapper(error), forKey: .failure)
+    case .success(let value):
+      writer.enter("success")
+      try CodableOutcomeWrapper.write(value, into: &writer)
+    case .failure(let error):
+      writer.enter("failure")
+      try CodableOutcomeWrapper.write(error, into: &writer)
     }
   }
 
