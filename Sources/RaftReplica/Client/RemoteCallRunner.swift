@@ -33,6 +33,11 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
   /// The commands that wait for a session, or for room in it.
   private var unnumbered: Deque<RemoteCall> = []
   private var isNumbering = false
+  /// The number of commands that have a number, and haven't ended.
+  private var numberedCount = 0
+  private var isGathering = false
+  /// The timer that ends the wait for earlier commands; nil if there is no such wait. See ``isHoldingCommands()``.
+  private var holding: LoopTimer?
   private var isClosed = false
   /// The handlers that wait for the end of closing; nil before and after.
   private var closers: [() -> Void]?
@@ -56,6 +61,16 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
 
   override func withdraw(_ call: WaitingCall) {
     fail(unsafeDowncast(call, to: RemoteCall.self), .notExecuted(.deadline))
+  }
+
+  override func setGathering(_ isGathering: Bool) {
+    self.isGathering = isGathering
+    guard isGathering else { return numberCommands() }
+    guard holding == nil else { return }
+    holding = loop.schedule(after: Self.gatheringMilliseconds) { [self] in
+      holding = nil
+      numberCommands()
+    }
   }
 
   private func start(_ call: RemoteCall) {
@@ -128,7 +143,7 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
     call.timer.take()?.cancel()
     if calls.removeValue(forKey: call.id) != nil { payloadBytes -= call.request.payload.count }
     call.request.payload = []
-    call.session.take()?.finish(call.request.stamp.sequence)
+    takeSession(of: call)?.finish(call.request.stamp.sequence)
     if let handler = call.handler.take() {
       handler(call)
     } else {
@@ -159,13 +174,14 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
 
   /// Starts as many waiting commands as the session has room for.
   private func numberCommands() {
-    guard !isClosed, !exchange(&isNumbering, with: true) else { return }
+    guard !isClosed, !isHoldingCommands(), !exchange(&isNumbering, with: true) else { return }
     defer { isNumbering = false }
     while let call = unnumbered.first {
       if !call.isFinished {
         guard let session else { return openSession() }
         guard let number = session.begin() else { return }
         call.session = session
+        numberedCount += 1
         call.request.stamp = SessionStamp(
           session: session.id, sequence: number, lowestUnacknowledged: 0, owner: owner)
         observer?.didNumber(call: call.id, as: call.request.stamp)
@@ -173,6 +189,21 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
       unnumbered.removeFirst()
       attempt(call)
     }
+  }
+
+  /// Returns whether the commands of resumed tasks still wait for the replies to earlier ones, and for the tasks that those
+  /// resume. The leader would let a short batch wait for them too. Counter-example to leaving it at that: one task is late, and from
+  /// then on two groups take turns, each with its own syncs.
+  private func isHoldingCommands() -> Bool {
+    guard holding != nil else { return false }
+    if isGathering || numberedCount > 0, unnumbered.count < Self.gatheredMax { return true }
+    holding.take()?.cancel()
+    return false
+  }
+
+  private func takeSession(of call: RemoteCall) -> WriteSession? {
+    if call.session != nil { numberedCount -= 1 }
+    return call.session.take()
   }
 
   private func openSession() {
@@ -196,7 +227,7 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
   /// Moves a command to a new session, because the cluster has dropped its own. If an earlier copy may have run, only an
   /// idempotency key could tell, so a command without one fails instead.
   private func renumber(_ call: RemoteCall) {
-    if call.session.take() === session { session = nil }
+    if takeSession(of: call) === session { session = nil }
     guard !call.failover.isInDoubt || call.request.idempotencyKey != nil else {
       return fail(call, .notExecuted(.sessionExpired))
     }

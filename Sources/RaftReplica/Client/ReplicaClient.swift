@@ -9,8 +9,6 @@ import RaftTransport
 /// Any task may use a client. Share one in a process: all of its calls travel together on one connection. If a task is
 /// cancelled, its call ends at once. If the program releases a client that is still open, it closes in the background.
 public final class ReplicaClient<State: TypedStateMachine>: Sendable {
-  private typealias Machine = CodableMachine<State>
-
   private let runner: RemoteCallRunner
   private let timeout: Duration
   private let tracer = CallTracing.installed()
@@ -66,21 +64,29 @@ public final class ReplicaClient<State: TypedStateMachine>: Sendable {
   ///   - timeout: The timeout; defaults to the client's.
   /// - Throws: The errors of a replica's `propose`, or ``ReplicaClientError``.
   @discardableResult
+  @inlinable
   public func propose<Command: TypedCommand<State>>(
     _ command: Command, idempotencyKey: String? = nil, timeout: Duration? = nil
   ) async throws -> Command.Reply {
     try Command.checkListing()
-    let wrapped = Machine.Command(AnyTypedCommand(command))
-    try Machine.validate(wrapped)
-    guard idempotencyKey?.isEmpty != true else { throw IdempotencyKeyError.empty }
+    let wrapped = AnyTypedCommand(command)
+    try State.validate(wrapped)
+    let bytes = try await perform(
+      CodableMachine<State>.Command(wrapped).encoded(), named: Command.name,
+      version: State.version(of: wrapped),
+      key: idempotencyKey, timeout: timeout)
+    return try CodableCommandResult<Command>.reply(in: bytes)
+  }
+
+  @usableFromInline
+  func perform(_ command: Bytes, named name: String, version: Int, key: String?, timeout: Duration?)
+    async throws -> Bytes
+  {
+    guard key?.isEmpty != true else { throw IdempotencyKeyError.empty }
     var request = CallRequest()
-    (request.payload, request.idempotencyKey) = (wrapped.encoded(), idempotencyKey)
-    request.version = UInt32(clamping: Machine.version(of: wrapped))
-    let span = tracer?.begin(.propose, named: Command.name, .client)
-    let bytes = try await perform(.command, request, in: span, timeout: timeout)
-    if let reply = CodableCommandResult<Command>.readDirectly(bytes) { return reply }
-    guard let outcome = try? Machine.Outcome(decoding: bytes) else { throw ReplicaError.unknown(.unreadable) }
-    return try outcome.value.reply(to: Command.self)
+    (request.payload, request.idempotencyKey, request.version) = (command, key, UInt32(clamping: version))
+    return try await perform(
+      .command, request, in: tracer?.begin(.propose, named: name, .client), timeout: timeout)
   }
 
   /// Runs a query on a replica, and returns its reply.

@@ -46,7 +46,7 @@ final class ReplicaLink: StreamHandler, @unchecked Sendable {
 
   /// Sends a copy of a call. The pool's delegate gets its answer.
   func send(_ call: RemoteCall) {
-    guard let output, greeting != nil else {
+    guard let output, case .some = greeting else {
       waiting.append(call)
       return setTimer()
     }

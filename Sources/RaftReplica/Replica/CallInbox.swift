@@ -19,9 +19,9 @@ class CallInbox: @unchecked Sendable {
   }
 
   /// The number of calls for which the loop is woken although more are expected.
-  private static let gatheredMax = 128
+  static let gatheredMax = 128
   /// The longest wait for resumed tasks, whose threads may all be busy.
-  private static let gatheringMilliseconds: UInt64 = 2
+  static let gatheringMilliseconds: UInt64 = 2
 
   let loop: EventLoop
   private let arrivals = ContendedMutex(Arrivals())
