@@ -11,7 +11,7 @@ extension EndToEnd {
       "survive inputs that are almost valid",
       arguments: [
         ("json", 35_000), ("resp", 35_000), ("peer", 35_000), ("tls", 5_000), ("rdb", 10_000),
-        ("path", 10_000),
+        ("path", 10_000), ("call", 10_000),
       ])
     func mutatedInputs(parser: String, count: Int) throws {
       let corpus = BuiltProduct.packageDirectory.appendingPathComponent("Tests/Tools/fuzz/corpus").path
