@@ -42,8 +42,8 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
     case stopping
     /// The client session doesn't exist or has expired. It is unknown whether the command ran earlier.
     case sessionExpired = "session_expired"
-    /// This node isn't in a cluster yet and is still waiting for its peers, or a check has found that its state
-    /// differs from the others'.
+    /// This node can't serve now, but another one may. It isn't in a cluster yet, is still catching up, waits before a command
+    /// that has crashed it, or has a state that differs from the others'.
     case notReady = "not_ready"
     /// The data has reached its limit, and the request may make it grow.
     case dataFull = "data_full"
