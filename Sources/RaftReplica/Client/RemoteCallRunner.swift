@@ -108,7 +108,7 @@ final class RemoteCallRunner: CallInbox, @unchecked Sendable {
     }
     let step = pool.changeNode { call.failover.step(after: failure.attempt, at: link.node, among: &$0) }
     guard case .retry(let round) = step else { return fail(call, failure) }
-    // A query that traps would otherwise crash one replica after another, and again after their restarts.
+    // A replica reports a trap, but not a query that takes all of its memory or its stack. That one must not go on to all others.
     guard call.hangUps < 2 || call.kind != .read && call.kind != .staleRead else {
       return fail(call, failure)
     }

@@ -7,7 +7,8 @@ public struct ReplicaClientError: Error, Hashable, Sendable, CustomStringConvert
     case unreachable
     /// The replicas don't accept the client's address or certificate, or the client doesn't accept theirs.
     case refused
-    /// The `validate()` in the replica's code has thrown, although the client's hasn't.
+    /// The `validate()` in the replica's code has thrown, although the client's hasn't. Or the replica's code has trapped while
+    /// it checked the request or answered the query, which crashes that replica.
     case invalid
   }
 

@@ -6,7 +6,7 @@ enum CallFailure: Error, Equatable, ByteCodable {
   case replica(ReplicaError)
   case idempotencyKey(IdempotencyKeyError)
   case unsupported(UnsupportedCommandError)
-  /// The replica's code rejects the command or query.
+  /// The replica's code rejects the command or query, or has trapped in it.
   case invalid(String)
   /// The replica doesn't accept the client, or the client doesn't accept its certificate.
   case refused(String)

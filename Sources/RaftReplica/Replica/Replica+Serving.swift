@@ -76,14 +76,18 @@ private final class TypedCallTarget<State: TypedStateMachine>: CallTarget, @unch
     outcome.value(as: Machine.Outcome.self).encode(into: &writer)
   }
 
-  func prepareRead(_ payload: Bytes, then handler: @escaping (Result<Bytes, CallFailure>) -> Void)
+  func prepareRead(_ payload: Bytes, for call: ServedCall)
     throws(CallFailure) -> (read: PendingRead, name: String)
   {
     guard let query = try? AnyTypedQuery<State>(decoding: payload) else { throw .notExecuted(.unreadable) }
     do { try query.value.validate() } catch { throw .invalid("\(error)") }
-    let read: Machine.Query = { query.value.encodedResult(in: $0) }
+    let read: Machine.Query = { state in call.reportingTrap { query.value.encodedResult(in: state) } }
     let waiter = ReadWaiter<Machine>(read) { result in
-      handler(result.map { $0 as? Bytes ?? [] }.mapError { .replica($0) })
+      switch result.map({ $0 as? Bytes ?? [] }) {
+      case .success(let bytes) where bytes.count < UInt32.max: call.succeed { $0.writeRaw(bytes) }
+      case .success: call.fail(.notExecuted(.tooLarge))
+      case .failure(let error): call.fail(.replica(error))
+      }
     }
     return (waiter, query.name)
   }

@@ -89,16 +89,16 @@ final class CallServer: @unchecked Sendable {
   private func propose(_ request: CallRequest, _ call: ServedCall) {
     guard request.stamp.session != 0 else { return call.fail(.notExecuted(.unreadable)) }
     guard request.payload.count >= Self.largeBytes, let loop = host?.loop else {
-      return submit(prepare(request), of: request, call)
+      return submit(prepare(request, call), of: request, call)
     }
     loop.offload(to: decoding) { [self] in
-      let command = prepare(request)
+      let command = prepare(request, call)
       loop.async { self.submit(command, of: request, call) }
     }
   }
 
-  private func prepare(_ request: CallRequest) -> Result<PreparedCommand, CallFailure> {
-    do { return .success(try target.prepare(request)) } catch { return .failure(error) }
+  private func prepare(_ request: CallRequest, _ call: ServedCall) -> Result<PreparedCommand, CallFailure> {
+    call.reportingTrap { Result { () throws(CallFailure) in try target.prepare(request) } }
   }
 
   private func submit(
@@ -136,13 +136,9 @@ final class CallServer: @unchecked Sendable {
 
   private func read(_ request: CallRequest, isLinearizable: Bool, _ call: ServedCall, on host: ReplicaHost) {
     do throws(CallFailure) {
-      let (read, name) = try target.prepareRead(request.payload) { result in
-        switch result {
-        case .success(let bytes) where bytes.count < UInt32.max: call.succeed { $0.writeRaw(bytes) }
-        case .success: call.fail(.notExecuted(.tooLarge))
-        case .failure(let failure): call.fail(failure)
-        }
-      }
+      let (read, name) = try call.reportingTrap {
+        Result { () throws(CallFailure) in try target.prepareRead(request.payload, for: call) }
+      }.get()
       call.span = tracer?.begin(.read, named: name, .server(request.trace))
       host.read(read, isLinearizable: isLinearizable, within: UInt64(request.milliseconds))
     } catch {

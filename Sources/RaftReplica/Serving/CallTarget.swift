@@ -9,8 +9,8 @@ protocol CallTarget: Sendable {
 
   func encode(_ outcome: AnyOutcome, into writer: inout ByteWriter)
 
-  /// Checks an encoded query, and returns the read that passes its encoded result to the handler.
-  func prepareRead(_ payload: Bytes, then handler: @escaping (Result<Bytes, CallFailure>) -> Void)
+  /// Checks an encoded query, and returns the read that answers its call.
+  func prepareRead(_ payload: Bytes, for call: ServedCall)
     throws(CallFailure) -> (read: PendingRead, name: String)
 }
 

@@ -10,6 +10,7 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
   /// The time for which the rest of a request may be missing, without any progress.
   private static let stallMilliseconds: UInt64 = 30_000
 
+  let loop: EventLoop
   private let connection: StreamConnection
   private let server: CallServer
   private let output: CallFrameWriter
@@ -28,7 +29,7 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
   private var hasCheckedView = false
 
   init(_ connection: StreamConnection, of server: CallServer) {
-    (self.connection, self.server) = (connection, server)
+    (loop, self.connection, self.server) = (connection.loop, connection, server)
     output = CallFrameWriter(for: connection)
     output.didSend = { [weak self] in
       guard let self else { return }
@@ -43,7 +44,7 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
   // MARK: - Requests
 
   func received(_ bytes: Bytes, on connection: StreamConnection) {
-    lastInput = connection.loop.milliseconds
+    lastInput = loop.milliseconds
     // A member may leave, and its machine is then a stranger's.
     if checkedAt.map({ lastInput >= $0 + 1_000 }) ?? true {
       if let refusal = server.refusal(of: connection) { return turnAway(.refused(refusal)) }
@@ -66,7 +67,7 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
       return turnAway(.refused(error.reason))
     }
     if exchange(&isPaused, with: isFull) != isPaused {
-      lastInput = connection.loop.milliseconds
+      lastInput = loop.milliseconds
       if isPaused { connection.pauseReading() } else { connection.resumeReading() }
     }
     scheduleHeartbeat()
@@ -115,6 +116,16 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
     if server.host?.isStopped != false { output.send() }
   }
 
+  /// Tells the client that its request is ending this process.
+  func answerBeforeCrash(_ call: ServedCall) {
+    guard connection.isOpen else { return }
+    let failure = CallFailure.invalid(
+      "this \(call.isRead ? "query" : "command") has trapped in the code of the replica at \(server.host?.address ?? "?"), "
+        + "which crashes. Do not send it again; reject such values in its validate()")
+    output.add(CallFrame.ReplyKind.failure.rawValue, id: call.id) { failure.encode(into: &$0) }
+    output.send()
+  }
+
   private var standing: (cluster: ClusterID?, leader: NodeID?) {
     (server.host?.cluster.identity.cluster, server.host?.running?.driver.withNode { $0.leader })
   }
@@ -146,10 +157,10 @@ final class ServedCallConnection: TimeoutExemptStreamHandler, @unchecked Sendabl
   private func scheduleHeartbeat() {
     guard heartbeat == nil, connection.isOpen, callCount > 0 || input.isIncomplete else { return }
     let interval = UInt64(server.greeting.failoverMilliseconds / 4)
-    heartbeat = connection.loop.schedule(after: interval) { [weak self] in
+    heartbeat = loop.schedule(after: interval) { [weak self] in
       guard let self else { return }
       heartbeat = nil
-      let silence = connection.loop.milliseconds - lastInput
+      let silence = loop.milliseconds - lastInput
       guard isPaused || !input.isIncomplete || silence < Self.stallMilliseconds else {
         return connection.drop(.slowRequest)
       }
