@@ -87,7 +87,13 @@ struct CrashCommand: ParsableCommand {
     func send(_ decision: CrashedCommand.Decision) throws(NodeError) -> NodeReply {
       var request = NodeRequest("crash", [("action", decision.rawValue)])
       request.add("revision", revision)
-      return try node.ask(request)
+      do { return try node.ask(request) } catch {
+        // Only a skip can come too early. Otherwise, the leader knows no such command, and waiting doesn't help.
+        guard decision != .skip, case .refused(let failure) = error, failure.code == "waiting" else {
+          throw error
+        }
+        throw .senseless(failure.message)
+      }
     }
 
     /// Asks until the command is as expected. Nodes may restart meanwhile, because the next command can crash them too.
