@@ -72,6 +72,25 @@ struct TableTests {
     }
   }
 
+  @Test("keeps many changes beside rows that a copy shares", arguments: [0, 10, 400])
+  func besideCopy(removalsPerThousand: UInt64) {
+    var (table, model, random) = (Table<Int, Int>(), [Int: Int](), RandomSource(seed: removalsPerThousand))
+    for key in 0..<200 { (table[key * 50], model[key * 50]) = (0, 0) }
+    var copies = [(table, model)]
+    for step in 1...6_000 {
+      let isRemoval = random.next() % 1_000 < removalsPerThousand
+      let key = isRemoval ? table[Int(random.next() % 9_000)...].first?.key ?? 0 : Int(random.next() % 10_000)
+      #expect(table[key] == model[key])
+      (table[key], model[key]) = isRemoval ? (nil, nil) : (step, step)
+      if [40, 300, 3_000].contains(step) { copies.append((table, model)) }
+    }
+    for (table, model) in copies + [(table, model)] {
+      let sorted = model.sorted { $0.key < $1.key }
+      #expect(table.count == model.count && table.elementsEqual(sorted) { $0 == $1 })
+      #expect(table[..<5_000].last?.key == sorted.last { $0.key < 5_000 }?.key)
+    }
+  }
+
   @Test("takes ascending and descending keys, and gives them up from either end", arguments: [1, -1])
   func runs(direction: Int) {
     var table = Table<Int, Int>()
