@@ -27,12 +27,12 @@ final class StateHashingThread: Sendable {
       let start = thread.milliseconds
       let budget = thread.world == nil ? MemoryBudget.shared : nil
       let work = FrozenStateWork()
-      // A state in memory keeps every value that is replaced meanwhile, so its scan hurries when memory is short.
-      let hurrying = state.view == nil ? budget : nil
+      let isInMemory = state.view == nil
       func hash() -> Result<Bytes, StoreError> {
         Result { () throws(StoreError) in
           try state.digest { [self] bytes throws(StoreError) in
-            try wait(until: start + bytes * 1_000 / options.bytesPerSecond, number, work, within: hurrying)
+            try wait(
+              until: start + bytes * 1_000 / options.bytesPerSecond, number, work, isInMemory: isInMemory)
           }
         }
       }
@@ -46,16 +46,12 @@ final class StateHashingThread: Sendable {
     }
   }
 
-  private func wait(
-    until instant: UInt64, _ number: UInt64, _ work: FrozenStateWork, within budget: MemoryBudget?
-  )
+  private func wait(until instant: UInt64, _ number: UInt64, _ work: FrozenStateWork, isInMemory: Bool)
     throws(StoreError)
   {
     while wanted.load(ordering: .relaxed) == number, !work.isCancelled {
-      let now = thread.milliseconds
-      // A simulated clock stands still during this call.
-      guard now < instant, thread.world == nil, budget?.hasPlenty ?? true else { return }
-      usleep(UInt32(min(instant - now, 50)) * 1_000)
+      let rest = (instant - min(thread.milliseconds, instant)) * 1_000_000
+      guard FrozenStatePause.sleep(nanoseconds: rest, isInMemory: isInMemory, beside: thread) else { return }
     }
     throw .failed("the verification was cancelled")
   }

@@ -197,9 +197,9 @@ final class DiskQueue: @unchecked Sendable {
     draft.didAdd = { [self] bytes in
       let pause = throttle.pause(
         afterWriting: Int(bytes), loggedBytes: loggedBytes.load(ordering: .relaxed), at: loop.nanoseconds)
-      // It hurries if a backup waits behind it. And the frozen state keeps every value that is replaced meanwhile.
-      if pause > 0, bulkCount.load(ordering: .relaxed) == 1, MemoryBudget.shared.hasPlenty {
-        usleep(UInt32(pause / 1_000))
+      // It hurries if a backup waits behind it.
+      if bulkCount.load(ordering: .relaxed) == 1 {
+        FrozenStatePause.sleep(nanoseconds: pause, isInMemory: true, beside: loop)
       }
     }
   }

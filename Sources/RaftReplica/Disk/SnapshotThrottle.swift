@@ -4,8 +4,6 @@
 struct SnapshotThrottle {
   /// The length of a pause, as a multiple of the time that the chunk before it took.
   private static var pauseFactor: UInt64 { 3 }
-  /// The longest pause, in nanoseconds. A node that stops waits for its end.
-  private static var pauseMax: UInt64 { 50_000_000 }
   /// How many times faster than the log a snapshot must grow to pause. The log is dropped only once the snapshot is complete.
   private static var lead: Int { 4 }
 
@@ -22,7 +20,9 @@ struct SnapshotThrottle {
   mutating func pause(afterWriting bytes: Int, loggedBytes: Int, at nanoseconds: UInt64) -> UInt64 {
     let isAhead = bytes >= Self.lead * (loggedBytes - firstLoggedBytes)
     let worked = nanoseconds - min(resumedAt, nanoseconds)
-    let pause = isAhead && loggedBytes > lastLoggedBytes ? min(Self.pauseFactor * worked, Self.pauseMax) : 0
+    let pause =
+      isAhead && loggedBytes > lastLoggedBytes
+      ? min(Self.pauseFactor * worked, FrozenStatePause.nanosecondsMax) : 0
     (lastLoggedBytes, resumedAt) = (loggedBytes, nanoseconds + pause)
     return pause
   }
