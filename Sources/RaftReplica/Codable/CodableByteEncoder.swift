@@ -126,12 +126,17 @@ final class CodableByteEncoder: Encoder {
 
   private func take<Value: Encodable>(_ value: Value) throws {
     try value.encode(to: self)
-    guard let elementCount, elementCount > 1 else { return }
-    // The order of these collections differs between processes. With keys other than `String` and `Int`, a dictionary is a list
-    // of keys and values in turns.
-    let descriptor = UInt(bitPattern: ReflectedType.descriptor(of: Value.self))
-    if descriptor == Self.unordered.set { try sortElements(inGroupsOf: 1) }
-    if descriptor == Self.unordered.dictionary { try sortElements(inGroupsOf: 2) }
+    guard let elementCount, elementCount > 1, let width = Self.memberWidth(ofUnordered: Value.self) else {
+      return
+    }
+    try sortElements(inGroupsOf: width)
+  }
+
+  /// Returns the number of list elements that one member of a collection takes; nil unless their order differs between processes.
+  /// With keys other than `String` and `Int`, a dictionary is a list of keys and values in turns.
+  static func memberWidth(ofUnordered type: Any.Type) -> Int? {
+    let descriptor = UInt(bitPattern: ReflectedType.descriptor(of: type))
+    return descriptor == unordered.set ? 1 : descriptor == unordered.dictionary ? 2 : nil
   }
 
   private static let unordered = (

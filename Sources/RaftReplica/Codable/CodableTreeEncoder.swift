@@ -35,22 +35,9 @@ struct IndexCodingKey: CodingKey {
   init(intValue: Int) { (name, self.intValue) = (nil, intValue) }
 }
 
-/// A collection whose order differs between processes, and which therefore is sorted after encoding.
-private protocol UnorderedCollection {
-  /// The number of list elements that one member takes.
-  static var memberWidth: Int { get }
-}
-
-extension Set: UnorderedCollection {
-  fileprivate static var memberWidth: Int { 1 }
-}
-
-// With keys other than `String` and `Int`, the standard library writes a list of keys and values in turns.
-extension Dictionary: UnorderedCollection {
-  fileprivate static var memberWidth: Int { 2 }
-}
-
 /// A value that is being encoded. Containers write into it, also after nested ones were handed out.
+///
+/// Unlike ``CodableByteEncoder``, it can leave collections for later, substitute types, and stop at a budget.
 final class CodableTreeEncoder: Encoder {
   enum ChildValue {
     case done(CodableValueTree)
@@ -155,13 +142,13 @@ final class CodableTreeEncoder: Encoder {
     let draft = CodableTreeEncoder(at: place(), within: budget)
     try value.encode(to: draft)
     if let other = CodingTypeSubstitution.current.get()?.encode?(Value.self, { draft.value }) { return other }
-    guard draft.elements != nil, let hashed = Value.self as? any UnorderedCollection.Type,
+    guard draft.elements != nil, let width = CodableByteEncoder.memberWidth(ofUnordered: Value.self),
       let elements = draft.value.elements
     else { return draft.value }
-    let members = stride(from: 0, to: elements.count, by: hashed.memberWidth).map { start in
+    let members = stride(from: 0, to: elements.count, by: width).map { start in
       var key = ByteWriter()
       elements[start].write(into: &key)
-      return (key: key.bytes, parts: elements[start...].prefix(hashed.memberWidth))
+      return (key: key.bytes, parts: elements[start...].prefix(width))
     }
     return .list(members.sorted { $0.key.lexicographicallyPrecedes($1.key) }.flatMap(\.parts))
   }
