@@ -92,7 +92,7 @@ final class NamespaceLoadMonitor: @unchecked Sendable {
 
   /// Returns the loads of the whole cluster, per second.
   func loads(of replica: KeyValueReplica) -> [NamespaceLoad] {
-    NamespaceLoad.sums(of: own + replica.tenants.figuresOfMembers.flatMap { (try? Self.loads(in: $0)) ?? [] })
+    NamespaceLoad.sums(of: own + (replica.loadExchange?.loadsOfMembers ?? []))
   }
 
   // MARK: - Other members
@@ -101,24 +101,7 @@ final class NamespaceLoadMonitor: @unchecked Sendable {
     let local = own.filter { $0.wait > 0 || $0.readWork > 0 }.sorted {
       $0.wait &+ $0.readWork > $1.wait &+ $1.readWork
     }
-    guard !local.isEmpty else { return }
-    var writer = ByteWriter()
-    for load in local.prefix(Self.sharedCountMax) {
-      writer.write(load.name)
-      for number in [load.readWork, load.wait, load.longestWait] { writer.write(number) }
-    }
-    replica.tenants.share(figures: writer.bytes)
-  }
-
-  private static func loads(in figures: Bytes) throws(MalformedBytes) -> [NamespaceLoad] {
-    var (reader, loads) = (ByteReader(figures), [NamespaceLoad]())
-    func number() throws(MalformedBytes) -> UInt64 { min(try reader.readUInt64(), 1 << 48) }
-    while reader.remaining > 0 {
-      let name = try reader.readBytes()
-      loads.append(
-        NamespaceLoad(name: name, readWork: try number(), wait: try number(), longestWait: try number()))
-    }
-    return loads
+    if !local.isEmpty { replica.loadExchange?.share(local.prefix(Self.sharedCountMax)) }
   }
 
   // MARK: - The problem

@@ -30,7 +30,7 @@ package protocol PeerFrameHook: AnyObject {
 }
 
 extension FrameKind {
-  var isForHook: Bool { (52...55).contains(rawValue) }
+  var isForHook: Bool { (52...55).contains(rawValue) || rawValue == 58 }
 }
 
 /// The way from a ``PeerFrameHook`` to the other nodes. It doesn't retain the replica.
@@ -55,6 +55,12 @@ package struct PeerFrameLinks {
   /// Sends a frame at the end of the turn.
   package func send(_ kind: FrameKind, _ body: some ByteCodable, to peer: NodeID) {
     context.send(kind, to: peer) { body.encode(into: &$0) }
+    context.scheduleFlush()
+  }
+
+  /// Sends a frame to all connected nodes of the cluster at the end of the turn.
+  package func broadcast(_ kind: FrameKind, _ body: (inout ByteWriter) -> Void) {
+    context.broadcast(kind, body)
     context.scheduleFlush()
   }
 

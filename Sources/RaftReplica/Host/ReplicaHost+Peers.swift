@@ -71,7 +71,7 @@ extension ReplicaHost: TransportDelegate {
     case .problems: health.receiveProblems(frame, from: peer)
     case .processLoad, .author: recorder.receive(frame, from: peer)
     case .placement: timeouts.receive(frame, from: peer)
-    case .workStep, .tenantFigures: tenants.receive(frame, from: peer)
+    case .workStep: tenants.receive(frame, from: peer)
     case .beat: heartbeats.receive(frame, from: peer)
     case .failover: forks.receive(frame, from: peer)
     case .stopPhase: safeStop.receive(frame, from: peer)

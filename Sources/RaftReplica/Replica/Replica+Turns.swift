@@ -5,9 +5,6 @@ extension Replica {
   /// The place where a server's requests wait for their turn.
   package var admission: AdmissionGate { host.admission }
 
-  /// The place where a server shares its figures about tenants with the other members.
-  package var tenants: TenantWorkExchange { host.tenants }
-
   /// Adds an action that runs at the end of each turn in which requests have arrived.
   package func whenTurnEnds(_ submit: @escaping () -> Void) { host.gatherers.append(submit) }
 

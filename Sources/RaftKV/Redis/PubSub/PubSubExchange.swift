@@ -6,7 +6,7 @@ import RaftTransport
 /// ``PeerPubSubDeliveryWaiters``. An idle node sends no frames.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
-final class PubSubExchange: PeerFrameHook, @unchecked Sendable {
+final class PubSubExchange: @unchecked Sendable {
   let ownCounts = SubscriberCountBroadcaster()
   let peerCounts = PeerSubscriberCounts()
   let ownDeliveries = PubSubDeliveryHistory()
@@ -93,18 +93,5 @@ extension PeerFrameFuzzParser {
   /// Reads the body of a frame like a key-value node.
   package static func readWithPubSub(_ frame: Frame) throws(MalformedBytes) {
     if try PubSubFrame(frame) == nil { try read(frame) }
-  }
-}
-
-extension KeyValueMachine: PeerFrameHookProvider {
-  package static func makeFrameHook(_ links: PeerFrameLinks) -> any PeerFrameHook { PubSubExchange(links) }
-}
-
-extension Replica<KeyValueMachine> {
-  var pubSub: PubSubExchange {
-    guard let exchange = frameHook as? PubSubExchange else {
-      preconditionFailure("a replica of KeyValueMachine has started without its PeerFrameHook")
-    }
-    return exchange
   }
 }
