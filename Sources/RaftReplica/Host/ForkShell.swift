@@ -9,7 +9,7 @@ final class ForkShell: @unchecked Sendable {
   private let log: (String) -> Void
   private let splits: SplitSupervisor
   private var participant = ForkParticipant()
-  private var handlers: [ReplicaHost.ChangeHandler] = []
+  private var handlers: [SiteAdministration.Handler] = []
 
   init(_ context: HostComponentContext, log: @escaping (String) -> Void) {
     (self.context, self.log, splits) = (context, log, SplitSupervisor(context))
@@ -54,7 +54,7 @@ final class ForkShell: @unchecked Sendable {
   }
 
   /// Makes this node's site take over, and calls the handler once that is committed.
-  func failOver(to site: String, then handler: @escaping ReplicaHost.ChangeHandler) {
+  func failOver(to site: String, then handler: @escaping SiteAdministration.Handler) {
     context.loop.preconditionOnLoop()
     let view = advancedView()
     do { try participant.failOver(to: site, view) } catch { return handler(.failure(error)) }

@@ -13,6 +13,7 @@ protocol HostComponentDelegate: AnyObject {
   func fail(_ error: StoreError)
   func stop(isFailing: Bool)
   var isJoining: Bool { get }
+  var status: NodeStatus { get }
   func take(_ standing: ForkStanding)
 }
 

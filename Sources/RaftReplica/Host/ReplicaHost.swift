@@ -102,6 +102,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let reporter: StatusReporter
   let safeStop: SafeStopCoordinator
   let schemas: PeerCommandSchemas?
+  let sites: SiteAdministration
   let snapshots: SnapshotExporter
   let tenants: TenantWorkExchange
   let timeouts: TimeoutTuner
@@ -115,6 +116,9 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   var isJoining: Bool { cluster.isJoining }
   var isStopped: Bool { shutdown.isStopped }
   var dataSize: ReplicaDataUsage { space.dataSize }
+  var fenced: FencedNodeRecovery {
+    FencedNodeRecovery(context, forks: forks, disk: disk, directory: driverFactory.directory)
+  }
 
   init<Machine>(
     opened: OpenedStore<Machine>, machine: TypedMachineAdapter<Machine>, address: String, peers: [String],
@@ -164,6 +168,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     safeStop = SafeStopCoordinator(context, notable: observers.notable)
     schemas = PeerCommandSchemas(
       for: Machine.self, options, directory: opened.folder, disk: disk, notices: observers.checks)
+    sites = SiteAdministration(context, members: members, forks: forks, disk: disk)
     let held = ExportedSnapshotRegistry(disk, loop: loop, notices: observers.checks)
     snapshots = SnapshotExporter(context, shutdown: shutdown, held: held)
     tenants = TenantWorkExchange(context, measurements: measurements, machine: machine)

@@ -59,7 +59,7 @@ extension Replica {
   /// - Throws: ``MembershipError/waiting(reason:)`` if it is neither, or has no directory.
   public func rejoinSite() async throws(MembershipError) {
     try await call { [host] done in
-      host.prepareRejoin(of: host.options.site, then: done)
+      host.fenced.prepareRejoin(of: host.options.site, then: done)
       return nil
     }
     await stop()
@@ -67,7 +67,7 @@ extension Replica {
 
   private func change(_ change: SiteChange) async throws(MembershipError) {
     try await call { [host] done in
-      host.change(change, then: done)
+      host.sites.change(change, then: done)
       return nil
     }
   }
@@ -75,15 +75,15 @@ extension Replica {
   // MARK: - For code on the replica's loop
 
   package func change(_ change: SiteChange, then handler: @escaping (Result<Void, MembershipError>) -> Void) {
-    host.change(change, then: handler)
+    host.sites.change(change, then: handler)
   }
 
   package func failOver(to site: String, then handler: @escaping (Result<Void, MembershipError>) -> Void) {
-    host.failOver(to: site, then: handler)
+    host.sites.failOver(to: site, then: handler)
   }
 
   package func rejoin(site: String, then handler: @escaping (Result<Void, MembershipError>) -> Void) {
-    host.prepareRejoin(of: site) { [host] result in
+    host.fenced.prepareRejoin(of: site) { [host] result in
       handler(result)
       // The answer is written in this turn, and sent before the sockets close.
       if case .success = result { host.loop.async { host.stopGracefully {} } }
@@ -94,7 +94,7 @@ extension Replica {
     after index: LogIndex, includesShared: Bool,
     then handler: @escaping (Result<LostEntries, MembershipError>) -> Void
   ) {
-    host.readLostEntries(after: index, includesShared: includesShared, then: handler)
+    host.fenced.readLostEntries(after: index, includesShared: includesShared, then: handler)
   }
 
   package var committedSplit: Split? { host.cluster.standing?.committed?.configuration.sites.split }

@@ -12,8 +12,21 @@ package struct LostEntries: Sendable {
   package var entries: [Entry<Bytes>] = []
 }
 
-extension ReplicaHost {
+/// What an operator does with a node that a fork has left behind: reading its lost entries, and letting it join anew.
+struct FencedNodeRecovery {
   private static var lostBytesMax: Int { 4 << 20 }
+
+  private let context: HostComponentContext
+  private let forks: ForkShell
+  private let disk: DiskQueue
+  private let directory: String?
+
+  init(_ context: HostComponentContext, forks: ForkShell, disk: DiskQueue, directory: String?) {
+    (self.context, self.forks, self.disk, self.directory) = (context, forks, disk, directory)
+  }
+
+  private var identity: LocalIdentity { context.identity }
+  private var address: String { context.address }
 
   /// Reads the lost entries after an index, or from their beginning.
   ///
@@ -23,8 +36,8 @@ extension ReplicaHost {
     after index: LogIndex, includesShared: Bool,
     then handler: @escaping (Result<LostEntries, MembershipError>) -> Void
   ) {
-    loop.preconditionOnLoop()
-    guard let standing = identity.fork, let node = running?.driver.node,
+    context.loop.preconditionOnLoop()
+    guard let standing = identity.fork, let node = context.running?.driver.node,
       standing.phase == .fenced || includesShared && standing.phase == .committed && !standing.latest.isSplit
     else {
       return handler(.failure(.waiting(reason: "\(address) is not fenced")))
@@ -64,11 +77,15 @@ extension ReplicaHost {
   }
 
   /// Makes the next start move this node's data aside, and join anew. The caller stops the replica.
-  func prepareRejoin(of site: String, then handler: @escaping ChangeHandler) {
-    loop.preconditionOnLoop()
+  func prepareRejoin(of site: String, then handler: @escaping SiteAdministration.Handler) {
+    context.loop.preconditionOnLoop()
     func refuse(_ reason: String) { handler(.failure(.waiting(reason: reason))) }
-    guard site == options.site else { return refuse("\(address) belongs to the site '\(options.site)'") }
-    guard identity.fork.map({ $0.phase == .fenced || $0.phase == .sealed }) == true, let running else {
+    guard site == context.options.site else {
+      return refuse("\(address) belongs to the site '\(context.options.site)'")
+    }
+    guard identity.fork.map({ $0.phase == .fenced || $0.phase == .sealed }) == true,
+      let running = context.running
+    else {
       return refuse("\(address) is not fenced, and not stuck in a failover")
     }
     if let absent = forks.absentWitness {
@@ -76,7 +93,7 @@ extension ReplicaHost {
         "the failover may have committed at \(absent), which does not answer. Start that node. If it is lost for good, remove it "
           + "at the active site, and start \(address) with an empty directory")
     }
-    guard let directory = driverFactory.directory else {
+    guard let directory else {
       return refuse("\(address) has no data directory: start it with an empty store, and replace its member")
     }
     let hasSplitOff = identity.fork.map { $0.phase == .fenced && $0.latest.isSplit } == true
