@@ -9,8 +9,7 @@ extension ReplicaHost {
     #if DEBUG
     assert(loop.isCurrent, "a replica is used on its event loop only")
     assert(context.running === running && context.identity == identity, "the parts see the current node")
-    assert(tasksUnderWay == 0 || tasksUnderWay == 1, "the store has one task at a time")
-    assert(tasksUnderWay == 0 || disk.isDetached, "a store on the loop ends its tasks at once")
+    assert(!diskTasks.isBusy || disk.isDetached, "a store on the loop ends its tasks at once")
     assert(measurements.metrics.pendingWrites >= 0, "each write ends once")
     assert(measurements.metrics.pendingWrites == 0 || !writers.isEmpty, "a pending write has a caller")
     guard let running else {
@@ -22,10 +21,10 @@ extension ReplicaHost {
       isMachineBusy || !running.driver.isMachineBusy, "the applier is lent only while the state machine works"
     )
     assert(
-      !running.driver.isWriting || tasksUnderWay > 0, "the store has the driver's write")
+      !running.driver.isWriting || diskTasks.isBusy, "the store has the driver's write")
     assert(running.driver.viewCount <= longReads.count, "each frozen view has a running query")
     assert(
-      !isApplyingPutOff || tasksUnderWay > 0 || isMachineBusy || isFlushScheduled,
+      !isApplyingPutOff || diskTasks.isBusy || isMachineBusy || isFlushScheduled,
       "a flush will follow that applies the postponed entries")
     #endif
   }

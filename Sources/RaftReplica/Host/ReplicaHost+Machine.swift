@@ -17,7 +17,7 @@ extension ReplicaHost {
     // The leader waits for a brief write, and nobody here for the entries before it. The write ends with a flush.
     // They are postponed only once. Otherwise, each of these flushes could begin another write, and nothing be applied.
     isApplyingPutOff =
-      tasksUnderWay > 0 && !isApplyingPutOff && loop.hasBriefJob && !running.driver.hasRequests
+      diskTasks.isBusy && !isApplyingPutOff && loop.hasBriefJob && !running.driver.hasRequests
     guard !isApplyingPutOff, running.driver.hasJob() else { return false }
     let (begin, isObserved) = (readClock(), machine.isObserved)
     let start = latestTime

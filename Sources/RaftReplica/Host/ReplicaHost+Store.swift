@@ -82,60 +82,14 @@ extension ReplicaHost {
     disk.release(NoncopyableBox(exchange(&running.retainedState, with: state)))
   }
 
-  // MARK: - Tasks
-
-  /// Performs the next task on the loop. Returns whether there was one.
-  func performDiskTask(_ running: DriverBox) throws(StoreError) -> Bool {
-    guard let task = running.driver.takePlannedTask(isDetached: false) else { return false }
-    guard !task.isBulk else {
-      beginBulk(task)
-      return true
-    }
-    let result = try disk.perform(task)
-    running.driver.didComplete(result)
-    return true
-  }
-
-  /// Gives the store its next task if it is idle. Writes that arrive during a sync share the next one.
-  func beginDiskTask() {
-    while tasksUnderWay == 0, beginNextTask() {}
-  }
-
-  private func beginNextTask() -> Bool {
-    guard let task = running?.driver.takeDiskTask(isDetached: true) else { return false }
-    guard !task.isBulk else {
-      beginBulk(task)
-      return true
-    }
-    tasksUnderWay += 1
-    disk.begin(task) { [weak self] result in
-      guard let self else { return Self.abandon(result) }
-      tasksUnderWay -= 1
-      didPerform(result)
-      checkInvariants()
-    }
-    return true
-  }
-
-  /// Starts a long-running task in the background.
-  private func beginBulk(_ task: consuming DiskTask) {
-    disk.beginBulk(task, isAwaited: running?.driver.core.node.wantsSnapshot ?? false) { [weak self] result in
-      guard let self else { return Self.abandon(result) }
-      didPerform(result)
-    }
-  }
-
-  private func didPerform(_ result: consuming Result<DiskResult, StoreError>) {
-    guard running != nil else { return Self.abandon(result) }
+  /// Takes the result of a task of the ``DiskTaskRunner``.
+  func didPerform(_ result: consuming Result<DiskResult, StoreError>) {
+    guard running != nil else { return DiskTaskRunner.abandon(result) }
     running?.driver.advance(to: moment)
     switch consume result {
     case .success(let result): running?.driver.didComplete(result)
     case .failure(let error): return fail(error)
     }
     flushAtKnownTime(mayUseMachine: true)
-  }
-
-  private static func abandon(_ result: consuming Result<DiskResult, StoreError>) {
-    if case .success(let result) = consume result { result.abandon() }
   }
 }

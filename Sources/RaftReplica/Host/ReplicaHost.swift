@@ -26,8 +26,6 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   var appliedNote: AppliedIndexRecorder?
   let measurements = ReplicaMetricsStorage()
   let activity = StatusPageHistory()
-  /// The number of tasks that the store is performing or has queued.
-  var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
   let memberFile: DisklessNodeMembershipFile?
   let clusterAlarm = ReusableTimer()
@@ -89,6 +87,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
   let archivableLog: ReplicaLogArchiveSource
   let certificates: CertificateMonitor
   let clock: ClusterClockCorrector
+  let diskTasks: DiskTaskRunner
   let driverFactory: DriverFactory
   let duplicates: DuplicateNodeDetector
   let forks: ForkShell
@@ -153,6 +152,7 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     archivableLog = ReplicaLogArchiveSource(context, disk: disk, machine: machine, shutdown: shutdown)
     certificates = CertificateMonitor(context)
     clock = ClusterClockCorrector(context, machine: machine)
+    diskTasks = DiskTaskRunner(disk)
     driverFactory = DriverFactory(context, blank: machine.blank, opened: opened, random: random)
     duplicates = DuplicateNodeDetector(context)
     forks = ForkShell(context) { [notable = observers.notable] in notable.send($0) }
@@ -424,11 +424,11 @@ final class ReplicaHost: HostComponentDelegate, @unchecked Sendable {
     sendAll(running)
     guard running.driver.hasDiskTask() else { return false }
     guard !disk.isDetached else {
-      beginDiskTask()
+      diskTasks.beginNext(for: self)
       return false
     }
     do {
-      return try performDiskTask(running) && self.running === running
+      return try diskTasks.performNext(of: running, for: self) && self.running === running
     } catch {
       fail(error)
       return false
