@@ -208,7 +208,7 @@ fuzz-coverage: ## Check that generated input reaches 95 % of the commands, the t
 	Tests/Tools/fuzz/instrument.sh
 	@Tests/Tools/fuzz/coverage.py $(if $(COUNT),--count $(COUNT)) $(if $(SEED),--seed $(SEED))
 
-mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored, nodes, overload, sites, machine or sanitized; BUGS selects some
+mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored, nodes, overload, sites, machine, service or sanitized; BUGS selects some
 	@Scripts/python.sh -m mutants $(or $(WHAT),core) $(BUGS)
 
 classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them

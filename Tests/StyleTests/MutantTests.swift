@@ -8,7 +8,7 @@ struct MutantTests {
     arguments: [
       ("mutants.txt", "Sources/RaftCore"), ("replica.txt", "Sources"),
       ("machine.txt", "Sources/RaftKVMachine"), ("nodes.txt", "Sources"), ("overload.txt", "Sources"),
-      ("sites.txt", "Sources"),
+      ("sites.txt", "Sources"), ("service.txt", "Sources"),
     ])
   func texts(_ list: String, _ folder: String) throws {
     let bugs = try SourceTree.text("Tests/Tools/mutants/\(list)").components(separatedBy: "\n== ").dropFirst()

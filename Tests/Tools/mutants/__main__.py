@@ -16,6 +16,7 @@ KINDS: dict[str, tuple[str | None, type[checks.Check]]] = {
     "overload": ("overload.txt", checks.Overload),
     "sites": ("sites.txt", checks.Sites),
     "machine": ("machine.txt", checks.NamedSuites),
+    "service": ("service.txt", checks.NamedSuites),
     "sanitized": ("sanitized.txt", checks.Sanitizers),
 }
 
