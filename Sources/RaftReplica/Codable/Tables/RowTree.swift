@@ -1,6 +1,4 @@
-import RaftSystem
-
-/// A row, or a node of a ``RowTree``. It is `@unchecked Sendable` because only its sole owner changes it.
+/// A row of any type, or an object that only has an identity. It is `@unchecked Sendable` because it never changes.
 @usableFromInline
 class TableObject: @unchecked Sendable {
   @inlinable init() {}
@@ -23,152 +21,47 @@ struct RowEntry: Sendable {
 /// A B+tree of rows with value semantics. Copies share their nodes, and a change copies only its path.
 ///
 /// Counter-example to RaftStore's tree, which holds bytes: each change would decode and encode its row.
-struct RowTree: Sendable {
-  private static var entriesMax: Int { 32 }
-  private static var entriesMin: Int { 8 }
-
-  /// Fetches the values of entries into the processor's cache, all at once. Retaining or releasing them would wait for one after
-  /// the other.
-  private static func prefetchValues(of entries: ArraySlice<RowEntry>) {
-    guard let offset = MemoryLayout<RowEntry>.offset(of: \.value) else { return }
-    entries.withUnsafeBytes { bytes in
-      for place in stride(from: offset, to: bytes.count, by: MemoryLayout<RowEntry>.stride) {
-        guard let value = bytes.load(fromByteOffset: place, as: UnsafeRawPointer?.self) else { continue }
-        SystemAllocator.prefetch(value, bytes: 64)
-      }
-    }
-  }
-
-  private final class Node: TableObject, @unchecked Sendable {
-    /// In a branch, the values are nodes, and each key is a lower bound for its node.
-    var entries: [RowEntry] = []
-    let isLeaf: Bool
-
-    init(_ content: ArraySlice<RowEntry>, isLeaf: Bool) {
-      self.isLeaf = isLeaf
-      if !content.isEmpty { entries.reserveCapacity(RowTree.entriesMax + 1) }
-      RowTree.prefetchValues(of: content)
-      entries += content
-    }
-
-    deinit { RowTree.prefetchValues(of: entries[...]) }
-
-    /// Returns the position of the last entry that isn't above a key, or -1.
-    @inline(__always)
-    func position(of key: RowKey) -> Int {
-      entries.withUnsafeBufferPointer { entries in
-        // A search would wait for one cache line after the other.
-        if isLeaf, let start = entries.baseAddress {
-          SystemAllocator.prefetch(start, bytes: entries.count * MemoryLayout<RowEntry>.stride)
-        }
-        var (lower, upper) = (0, entries.count)
-        while lower < upper {
-          let middle = (lower &+ upper) &>> 1
-          let high = entries[middle].key.high
-          let isBelow = key.high == high ? key < entries[middle].key : key.high < high
-          if isBelow { upper = middle } else { lower = middle &+ 1 }
-        }
-        return lower &- 1
-      }
-    }
-
-    @inline(__always)
-    func child(_ position: Int) -> Node { Self.node(entries[position].value) }
-
-    @inline(__always)
-    static func node(_ object: TableObject?) -> Node {
-      unsafeDowncast(object.unsafelyUnwrapped, to: Node.self)
-    }
-
-    /// Returns the node of a reference, after copying it if others share it.
-    @inline(__always)
-    static func owned(_ object: inout TableObject?) -> Node {
-      if !isKnownUniquelyReferenced(&object) {
-        object = Node(node(object).entries[...], isLeaf: node(object).isLeaf)
-      }
-      return node(object)
-    }
-
-    /// Returns whether the key is new. `isLast` says whether this is the last node of its level.
-    func put(_ entry: RowEntry, isLast: Bool) -> Bool {
-      let last = entries.count - 1
-      let position = isLast && last >= 0 && entries[last].key < entry.key ? last : position(of: entry.key)
-      guard isLeaf else {
-        let (child, isLast) = (Self.owned(&entries[position].value), isLast && position == last)
-        guard child.put(entry, isLast: isLast) else { return false }
-        split(position, isAppending: isLast && child.isLeaf && child.entries.last?.key == entry.key)
-        return true
-      }
-      if position >= 0, entries[position].key == entry.key {
-        entries[position].value = entry.value
-        return false
-      }
-      entries.insert(entry, at: position + 1)
-      return true
-    }
-
-    /// Splits a child if it is too full. Ascending keys leave full leaves behind.
-    func split(_ position: Int, isAppending: Bool) {
-      let full = child(position)
-      guard full.entries.count > RowTree.entriesMax else { return }
-      let middle = isAppending ? RowTree.entriesMax : full.entries.count / 2
-      let (left, right) = (full.entries[..<middle], full.entries[middle...])
-      entries[position].value = Node(left, isLeaf: full.isLeaf)
-      entries.insert(
-        RowEntry(key: right[middle].key, value: Node(right, isLeaf: full.isLeaf)), at: position + 1)
-    }
-
-    /// Returns whether the key was there.
-    func remove(_ key: RowKey) -> Bool {
-      let position = position(of: key)
-      guard !isLeaf else {
-        guard position >= 0, entries[position].key == key else { return false }
-        entries.remove(at: position)
-        return true
-      }
-      guard Self.owned(&entries[position].value).remove(key) else { return false }
-      guard child(position).entries.count < RowTree.entriesMin else { return true }
-      let left = min(position, entries.count - 2)
-      let right = Self.node(entries.remove(at: left + 1).value)
-      Self.owned(&entries[left].value).entries += right.entries
-      split(left, isAppending: false)
-      return true
-    }
-  }
-
-  private var root: TableObject? = Node([], isLeaf: true)
+///
+/// It is `@unchecked Sendable` because no node changes while it is shared.
+struct RowTree: @unchecked Sendable {
+  /// It is nil until there is an entry.
+  private var root: RowNode?
   /// The number of entries, including those of removed rows.
   private(set) var count = 0
 
   /// Returns the value of a key's entry; nil if there is no entry.
   func find(_ key: RowKey) -> TableObject?? {
-    var node = Node.node(root)
+    guard var node = root else { return .none }
     while !node.isLeaf { node = node.child(node.position(of: key)) }
     let position = node.position(of: key)
-    return position >= 0 && node.entries[position].key == key ? .some(node.entries[position].value) : .none
+    return position >= 0 && node.entries[position].key == key ? .some(node.entries[position].row) : .none
   }
 
   mutating func put(_ entry: RowEntry) {
-    let node = Node.owned(&root)
-    guard node.put(entry, isLast: true) else { return }
+    // Many tables stay small.
+    if !isKnownUniquelyReferenced(&root) || root?.hasRoom != true {
+      root = root?.copy() ?? .make(isLeaf: true, capacity: 4)
+    }
+    guard let node = root, node.put(entry, isLast: true) else { return }
     count += 1
-    guard node.entries.count > Self.entriesMax else { return }
-    let above = Node([RowEntry(key: .lowest, value: node)], isLeaf: false)
-    above.split(0, isAppending: false)
+    guard node.count > RowNode.entriesMax else { return }
+    let above = RowNode.make(isLeaf: false)
+    above.insert(.init(key: .lowest, object: node), at: 0)
+    above.split(node, at: 0, isAppending: false)
     root = above
   }
 
   mutating func remove(_ key: RowKey) {
-    let node = Node.owned(&root)
-    guard node.remove(key) else { return }
+    if !isKnownUniquelyReferenced(&root) { root = root?.copy() }
+    guard let node = root, node.remove(key) else { return }
     count -= 1
-    if !node.isLeaf, node.entries.count == 1 { root = node.child(0) }
+    if !node.isLeaf, node.count == 1 { root = node.child(0) }
   }
 
   /// A position among the entries of a tree, which later changes don't affect.
-  struct Cursor: Sendable {
+  struct Cursor: @unchecked Sendable {
     private let tree: RowTree
-    private var leaf: [RowEntry] = []
+    private var leaf: RowNode?
     private var position = 0
     /// The bound between this leaf and the next one; nil if this is the last.
     private var following: RowKey?
@@ -186,42 +79,107 @@ struct RowTree: Sendable {
     }
 
     /// The entry; nil at the end.
-    var current: RowEntry? { position < leaf.count ? leaf[position] : nil }
+    var current: RowEntry? {
+      guard let leaf, position >= 0, position < leaf.count else { return nil }
+      return RowEntry(key: leaf.entries[position].key, value: leaf.entries[position].row)
+    }
 
     mutating func advance() {
-      position += 1
-      guard position == leaf.count, let following else { return }
+      position += isDescending ? -1 : 1
+      guard position == (isDescending ? -1 : leaf?.count), let following else { return }
       if isDescending { seek(below: following) } else { seek(following) }
-      RowTree.prefetchValues(of: leaf[...])
+      leaf?.prefetchObjects()
     }
 
     private mutating func seek(below key: RowKey?) {
-      func count(in node: Node) -> Int {
-        guard let key else { return node.entries.count }
+      func count(in node: RowNode) -> Int {
+        guard let key else { return node.count }
         let place = node.position(of: key)
         return place >= 0 && node.entries[place].key == key ? place : place + 1
       }
-      var node = Node.node(tree.root)
+      guard var node = tree.root else { return }
       following = nil
       while !node.isLeaf {
         let place = max(count(in: node) - 1, 0)
         if place > 0 { following = node.entries[place].key }
         node = node.child(place)
       }
-      (leaf, position) = (node.entries[..<count(in: node)].reversed(), -1)
+      (leaf, position) = (node, count(in: node))
       advance()
     }
 
     private mutating func seek(_ key: RowKey) {
-      var node = Node.node(tree.root)
+      guard var node = tree.root else { return }
       following = nil
       while !node.isLeaf {
         let place = node.position(of: key)
-        if place + 1 < node.entries.count { following = node.entries[place + 1].key }
+        if place + 1 < node.count { following = node.entries[place + 1].key }
         node = node.child(place)
       }
-      (leaf, position) = (node.entries, node.position(of: key))
-      if position < 0 || leaf[position].key != key { advance() }
+      (leaf, position) = (node, node.position(of: key))
+      if position < 0 || node.entries[position].key != key { advance() }
     }
+  }
+}
+
+// The steps of a change in one node, which nobody else shares.
+extension RowNode {
+  private static var entriesMin: Int { 8 }
+
+  /// Returns whether the key is new. `isLast` says whether this is the last node of its level.
+  fileprivate func put(_ entry: RowEntry, isLast: Bool) -> Bool {
+    let last = count - 1
+    let position = isLast && last >= 0 && entries[last].key < entry.key ? last : position(of: entry.key)
+    guard isLeaf else {
+      let (child, isLast) = (ownedChild(position), isLast && position == last)
+      guard child.put(entry, isLast: isLast) else { return false }
+      if child.count > Self.entriesMax {
+        split(
+          child, at: position, isAppending: isLast && child.isLeaf && child.entries.last?.key == entry.key)
+      }
+      return true
+    }
+    if position >= 0, entries[position].key == entry.key {
+      entries[position].object = entry.value
+      return false
+    }
+    insert(Entry(key: entry.key, object: entry.value), at: position + 1)
+    return true
+  }
+
+  /// Splits a child that is too full. Ascending keys leave full leaves behind.
+  fileprivate func split(_ full: RowNode, at position: Int, isAppending: Bool) {
+    let right = Self.make(isLeaf: full.isLeaf)
+    full.move((isAppending ? Self.entriesMax : full.count / 2)..<full.count, to: right, at: 0)
+    insert(Entry(key: right.entries[0].key, object: right), at: position + 1)
+  }
+
+  /// Returns whether the key was there.
+  fileprivate func remove(_ key: RowKey) -> Bool {
+    let position = position(of: key)
+    guard !isLeaf else {
+      guard position >= 0, entries[position].key == key else { return false }
+      remove(at: position)
+      return true
+    }
+    guard ownedChild(position).remove(key) else { return false }
+    if ownedChild(position).count < Self.entriesMin { balance(min(position, count - 2)) }
+    return true
+  }
+
+  /// Merges a child with the next one, or divides their entries evenly if they are too many.
+  private func balance(_ position: Int) {
+    let (left, right) = (ownedChild(position), ownedChild(position + 1))
+    let total = left.count + right.count
+    guard total > Self.entriesMax else {
+      right.move(0..<right.count, to: left, at: left.count)
+      return remove(at: position + 1)
+    }
+    if left.count < total / 2 {
+      right.move(0..<total / 2 - left.count, to: left, at: left.count)
+    } else {
+      left.move(total / 2..<left.count, to: right, at: 0)
+    }
+    entries[position + 1].key = right.entries[0].key
   }
 }
