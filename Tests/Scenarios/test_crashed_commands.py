@@ -3,10 +3,11 @@
 import json
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.cluster import eventually
-from test_changed_apply import NEW, OLD, shop  # noqa: F401
+from test_changed_apply import NEW, OLD, Replica, shop  # noqa: F401
 
 HUGE = f"eve {2**63} e"
 
@@ -21,6 +22,10 @@ def crash(replicas):
     assert replicas[0].ask("ada 1 a") == "1"
     assert [replica.ask("orders") for replica in replicas] == ["ada"] * len(replicas)
     print(HUGE, file=replicas[0].process.stdin, flush=True)
+    supervise(replicas)
+
+
+def supervise(replicas):
     running = list(replicas)
 
     def restart():
@@ -47,6 +52,55 @@ def expect_skipped(replicas):
     assert [replica.ask("orders") for replica in replicas] == ["ada bob"] * 3
 
 
+@pytest.fixture
+def served(shop):  # noqa: F811
+    """Three replicas with one order, and a client that has the fixed build."""
+    replicas = shop("timed", 3)
+    assert replicas[0].ask("ada 1 a") == "1"
+    assert [replica.ask("orders") for replica in replicas] == ["ada"] * 3
+    client = Replica("client", "memory", "-", [replica.address for replica in replicas])
+    client.start(NEW)
+    yield replicas, client
+    client.kill()
+
+
+@pytest.mark.parametrize("bad", ["customer 7", "remind -1"])
+def test_a_request_that_traps_before_the_log_crashes_only_one_replica(served, bad):
+    replicas, client = served
+    assert client.ask("customer 0") == "ada"
+    error = client.ask(bad)
+    [crashed] = eventually("a replica ends", lambda: [each for each in replicas if each.process.poll() is not None])
+    assert f"has trapped in the code of the replica at {crashed.address}" in error
+    assert [client.ask(request) for request in ("bob 1", "customer 1")] == ["2", "bob"]
+    assert [each for each in replicas if each.process.poll() is not None] == [crashed]
+
+
+@pytest.mark.parametrize("order", [HUGE, HUGE.removesuffix(" e")])
+def test_a_client_learns_that_its_command_was_skipped(served, order):
+    replicas, client = served
+    with ThreadPoolExecutor() as pool:
+        error = pool.submit(client.ask, order)
+        supervise(replicas)
+        assert error.result().startswith("not executed: the command crashed the nodes")
+    assert client.ask("bob 1") == "2"
+    assert [replica.ask("orders") for replica in replicas] == ["ada bob"] * 3
+
+
+def test_a_timer_whose_command_traps_is_dropped_and_the_next_one_runs(served):
+    replicas, client = served
+    assert client.ask(f"later eve {2**63}") == "2"
+    supervise(replicas)
+    eventually("both timers are gone", lambda: client.ask("timers") == "0")
+    assert [replica.ask("orders") for replica in replicas] == ["ada zoe"] * 3
+
+    for replica in replicas:
+        replica.kill()
+    for replica in replicas:
+        replica.start(NEW)
+    assert [replica.ask("orders") for replica in replicas] == ["ada zoe"] * 3
+    assert client.ask("timers") == "0"
+
+
 @pytest.mark.parametrize("kind", ["typed", "plain"])
 def test_the_cluster_skips_an_overflow_by_itself(raftnode, shop, kind):  # noqa: F811
     replicas = shop(kind, 3)
@@ -60,7 +114,15 @@ def test_the_cluster_skips_an_overflow_by_itself(raftnode, shop, kind):  # noqa:
     assert "skipped" in replicas[1].ask(HUGE)
     assert [replica.ask("orders") for replica in replicas] == ["ada bob"] * 3
 
-    dismissed = run(raftnode, replicas, *advice(raftnode, replicas, "dismiss"))
+    dismiss = advice(raftnode, replicas, "dismiss")
+    for action, revision, reason in [
+        ("retry", "7", "no member waits"),
+        ("dismiss", "7", "has skipped no command"),
+        ("retry", dismiss[2], "which is final"),
+    ]:
+        refused = run(raftnode, replicas, "crash", action, revision)
+        assert refused.returncode == 64 and reason in refused.stderr, refused
+    dismissed = run(raftnode, replicas, *dismiss)
     assert dismissed.returncode == 0, dismissed.stderr
     eventually("the status is clear", lambda: "skipped" not in run(raftnode, replicas, "status").stdout)
 

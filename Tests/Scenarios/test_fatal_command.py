@@ -11,6 +11,7 @@ import pytest
 from harness.cluster import Cluster, eventually
 from harness.load import Load
 from harness.place import Place
+from test_sites import add_node
 
 # Plants a trap in an unchanged executable: scripts compute digests with OpenSSL.
 TRAP = """
@@ -100,6 +101,45 @@ def test_the_cluster_skips_a_trap_and_keeps_every_acknowledged_write(raftnode, t
                     assert client.insist("EXISTS", "app:half").text == b"0"
                 assert await_crashed(node, is_skipped=True)["name"].startswith("EVAL")
         assert run(raftnode, "verify", "--ip", cluster.nodes[0].address).returncode == 0
+
+
+@pytest.mark.parametrize("is_standby_down", [False, True])
+def test_a_skip_needs_the_proof_of_a_standby_and_outlasts_a_failover(raftnode, trapping, is_standby_down):
+    with Cluster(raftnode, 1, environment=trapping) as cluster:
+        main = cluster.nodes[0]
+        west = add_node(cluster, "-d", "--site", "west", "--join", main.address)
+        west.environment = dict(trapping)
+        west.start()
+        west.await_ready()
+        with west.redis() as client:
+            client.insist("SET", "before", 1)
+        if is_standby_down:
+            west.kill()
+            with main.redis(seconds=1) as client, suppress(OSError):
+                client.call("EVAL", SCRIPT, 0)
+            assert main.await_end() < 0
+            main.start()
+            waiting = await_crashed(main, is_skipped=False)
+            assert f"never finished by {west.address}" in waiting["risk"]
+            done = run(raftnode, "crash", "skip", str(waiting["revision"]), "--yes", "--ip", main.address)
+            assert done.returncode == 0, done.stderr
+            west.start()
+        else:
+            supervise(cluster, crashes=2)
+        for node in (main, west):
+            await_crashed(node, is_skipped=True)
+        with west.redis() as client:
+            client.insist("SET", "after", 1)
+
+        main.kill()
+        west.kill()
+        west.environment = {}
+        west.start()
+        failover = ("site", "failover", "west", "--yes", "--ip", west.address)
+        eventually("the standby takes over", lambda: run(raftnode, *failover).returncode == 0)
+        with west.redis() as client:
+            assert [client.insist("EXISTS", key).text for key in ("before", "app:half", "after")] == [b"1", b"0", b"1"]
+        assert await_crashed(west, is_skipped=True)["name"].startswith("EVAL")
 
 
 def test_kills_need_the_operator_and_restores_honor_the_skip(raftnode, trapping):

@@ -7,7 +7,7 @@ import Synchronization
 ///
 /// Its arguments are the kind of state machine, the directory or `memory`, the code of an accepted replay or `-`, its address,
 /// and those of all replicas. It answers each line of its input: `orders`, `replace ADDRESS`, or `CUSTOMER COUNT [KEY]`.
-/// At their end, it stops cleanly.
+/// At their end, it stops cleanly. The kind `client` is no replica; see ``ShopClient``.
 @main
 enum Shop {
   static func main() async throws {
@@ -19,6 +19,14 @@ enum Shop {
     options.servesOperators = true
     if arguments[2] != "-" { options.acceptedReplay = arguments[2] }
     switch arguments[0] {
+    case "client": try await ShopClient.serve(peers)
+    case "timed":
+      options.servesClients = true
+      let replica = try await Replica.start(
+        TimedStock(), at: address, peers: peers, store: store, options: options)
+      await serve(replica, orders: { try await replica.read { $0.stock.customers } }) {
+        try await replica.propose(TimedOrder(order: $0), idempotencyKey: $1)
+      }
     case "typed":
       let replica = try await Replica.start(
         Stock(), at: address, peers: peers, store: store, options: options)
@@ -73,7 +81,7 @@ enum Shop {
     _ = await (events.value, notices.value)
   }
 
-  private static func lines() -> AsyncStream<[String]> {
+  static func lines() -> AsyncStream<[String]> {
     AsyncStream { lines in
       Thread.detachNewThread {
         while let line = readLine() { lines.yield(line.split(separator: " ").map(String.init)) }
@@ -82,7 +90,7 @@ enum Shop {
     }
   }
 
-  private static func say(_ line: String) { FileHandle.standardOutput.write(Data((line + "\n").utf8)) }
+  static func say(_ line: String) { FileHandle.standardOutput.write(Data((line + "\n").utf8)) }
 }
 
 private func list(_ text: String) -> [String] { text.split(separator: ",").map(String.init) }

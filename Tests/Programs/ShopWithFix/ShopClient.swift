@@ -1,0 +1,1 @@
+../ShopWithBug/ShopClient.swift
