@@ -24,7 +24,8 @@ enum Shop {
       options.servesClients = true
       let replica = try await Replica.start(
         TimedStock(), at: address, peers: peers, store: store, options: options)
-      await serve(replica, orders: { try await replica.read { $0.stock.customers } }) {
+      let orders: @Sendable () async throws -> [String] = { try await replica.read { $0.stock.customers } }
+      await serve(replica, orders: orders) {
         try await replica.propose(TimedOrder(order: $0), idempotencyKey: $1)
       }
     case "typed":
