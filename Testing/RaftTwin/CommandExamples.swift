@@ -28,6 +28,8 @@ enum CommandExamples {
       set text v EX 100 GET; setex|psetex a 100 v; getex text PX 100000; getrange|substr text 1 -2; setrange text 2 x
       set counter 2 IFEQ 1; set text w IFDNE 0123456789abcdef GET; delex text IFNE x; delifeq counter 1; digest long
       incrby|decrby|incrbyfloat counter 2; lcs text counter IDX MINMATCHLEN 1 WITHMATCHLEN; getbit text 3; setbit text 9 1
+      msetex 2 a 1 text 2 XX PX 1500; increx counter BYINT 5 UBOUND 3 SATURATE EX 9 ENX; increx counter BYFLOAT 0.5 LBOUND 1 PERSIST
+      bitop DIFF a text counter; bitop ONE a text counter long; geosearch places BYPOLYGON 3 13 37 16 37 14 40 ASC
       bitcount text 0 -1 BIT; bitpos text 1 0 -1 BYTE; bitop XOR a text counter; bitfield_ro text GET i8 #1
       bitfield text OVERFLOW SAT INCRBY i64 3 5 SET u63 #1 7; expire|pexpire|expireat|pexpireat a 100 NX
       rename|renamenx hash b; copy stream c DB 0 REPLACE; copy zset d; move list 1; scan 0 MATCH * COUNT 5 TYPE zset
@@ -64,6 +66,9 @@ enum CommandExamples {
       hgetex hash PERSIST FIELDS 1 f; hgetdel hash FIELDS 1 g; hscan hash 0 NOVALUES; zrank zset a WITHSCORE
       xadd stream MAXLEN ~ 2 LIMIT 5 * f v; xtrim stream MINID = 2; xdel stream 1-1; xlen stream
       xdelex stream DELREF IDS 1 1-1; xackdel stream group ACKED IDS 2 1-1 2-1
+      xnack stream group SILENT IDS 2 1-1 2-1 RETRYCOUNT 2 FORCE; xreadgroup GROUP group other CLAIM 0 COUNT 2 STREAMS stream >
+      xadd stream ACKED IDMP a b MAXLEN 1 * f v; xadd stream IDMPAUTO a * f v; xtrim stream MINID ~ 2 DELREF
+      xcfgset stream IDMP-DURATION 1 IDMP-MAXSIZE 2; xidmprecord stream a b 1-1
       xrange stream (1 + COUNT 2; xrevrange stream + - COUNT 2; xsetid stream 9999999999999 ENTRIESADDED 900 MAXDELETEDID 1
       xread COUNT 1 BLOCK 1 STREAMS stream 0; xreadgroup GROUP group other COUNT 1 NOACK STREAMS stream >
       xreadgroup GROUP group reader STREAMS stream 0; xack stream group 1-1; xgroup setid stream group 1 ENTRIESREAD 1
@@ -72,6 +77,7 @@ enum CommandExamples {
       xclaim stream group other 0 1-1 IDLE 5 TIME 5 RETRYCOUNT 2 FORCE LASTID 2; xinfo stream stream FULL COUNT 1
       xinfo groups stream; xinfo consumers stream group; fcall|fcall_ro echo 1 a b; function list WITHCODE
       evalsha|evalsha_ro 930269f31393d0be681588b6ab08dccee7d6bb67 0; eval|eval_ro return(1) 0; script flush
+      script show 930269f31393d0be681588b6ab08dccee7d6bb67
       append|getset|set long x; strlen|ttl|type|del|persist long; pexpire long 1500; del|unlink hash set list
       """)
     + CommandGenerator.signals.map { text in

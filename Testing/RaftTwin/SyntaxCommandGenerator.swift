@@ -11,6 +11,9 @@ struct SyntaxCommandGenerator {
     xgroup (CREATECONSUMER|DELCONSUMER) key group consumer
     xinfo STREAM key [FULL [COUNT count]]|GROUPS key|CONSUMERS key group
     xreadgroup GROUP group consumer [COUNT count] STREAMS key >
+    xreadgroup GROUP group consumer CLAIM min-idle [COUNT count] [NOACK] STREAMS key >
+    xadd key (IDMP producer message|IDMPAUTO producer) [REPLAYED] [ACKED|DELREF] [MAXLEN count] (*|*|id) field value
+    geosearch key BYPOLYGON 3 longitude latitude longitude latitude longitude latitude [ASC] [WITHDIST]
     xclaim key group consumer 0 id+ [TIME milliseconds] [LASTID id] [FORCE]
     xautoclaim key group consumer min-idle id [COUNT count]
     xrange,xrevrange key id id [COUNT count]
@@ -21,7 +24,7 @@ struct SyntaxCommandGenerator {
     json.set,json.merge,json.arrappend,json.arrindex,json.strappend key path json
     bf.info key (CAPACITY|SIZE|FILTERS|ITEMS|EXPANSION)
     restore destination (0|0|milliseconds) dump REPLACE
-    script LOAD script|EXISTS sha1+|FLUSH [SYNC]|KILL
+    script LOAD script|EXISTS sha1+|SHOW sha1|FLUSH [SYNC]|KILL
     function LOAD [REPLACE] library
     function DELETE (all|other)|FLUSH [ASYNC]|KILL|STATS|LIST [LIBRARYNAME pattern] [WITHCODE]
     """
@@ -39,6 +42,8 @@ struct SyntaxCommandGenerator {
     xgroup CREATE key G 0 MKSTREAM; xadd key 1 F V; xreadgroup GROUP G C STREAMS key >; xinfo CONSUMERS key G
     xadd key 1 F V; xgroup CREATE key G 0; xclaim key G C 0 1 FORCE; xdel key id; xautoclaim key G D count 0
     xadd key 1 F V; xgroup CREATE key G 0; xreadgroup GROUP G C STREAMS key >; xackdel key G [DELREF|ACKED] IDS 2 1 id
+    xadd key 1 F V; xgroup CREATE key G 0; xnack key G (FAIL|FATAL) IDS 2 1 id FORCE; dump key; xreadgroup GROUP G C CLAIM 0 STREAMS key >
+    xadd key IDMP P message * F V; xcfgset key IDMP-MAXSIZE 1; xadd key IDMP P message * F V; xadd key IDMP P message * F V; dump key
     rpush key 1 2; set W1 value; hset W2 F value; sort key BY (W*|W*->F) [GET W*] [ALPHA]
     function LOAD REPLACE library; fcall function 0; fcall_ro function 0
     """.split(separator: "\n").map { line in line.split(separator: ";").map { tokens($0) } }
@@ -65,6 +70,7 @@ struct SyntaxCommandGenerator {
     name - + - + [a (a [b (c [c300
     id,threshold 0 1 1-1 1-1 2-1 2-1 3-0 500 1700000000002-5 1700000000004-300 1800000000000-* $ - + (1-1
     group group group group group second
+    producer,message a a b
     consumer reader reader other
     cursor 0 0 0 1 65537 140737488355328 9007199254740991
     pattern * a* counter* *1 # nosort counter*1 h*->f hash->* text* [a-h]?*
@@ -146,7 +152,7 @@ struct SyntaxCommandGenerator {
     switch token {
     case "key", "source": return (random.isOne(in: 7) ? nil : key) ?? CommandGenerator.key(&random)
     case "destination", "newkey": return CommandGenerator.key(&random)
-    case "numkeys", "numfields", "numids": return Bytes("\(repetitions)".utf8)
+    case "numkeys", "numfields", "numids", "numvertices": return Bytes("\(repetitions)".utf8)
     case "script", "library": return ScriptGenerator.text(of: token, &random)
     case "dump": return DumpPayloadGenerator.dump(&random)
     case "sketch": return CommandGenerator.sketch(&random)

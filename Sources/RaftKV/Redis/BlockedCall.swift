@@ -7,10 +7,15 @@ struct BlockedCall: Sendable {
   let awaited: AwaitedKeys
   /// The end of the wait in milliseconds; nil for no limit.
   let deadline: UInt64?
+  /// The time at which the command runs again by itself, in milliseconds; nil if only changes wake it.
+  var retryTime: UInt64?
   /// Whether the command must run again.
   var isWoken = false
   /// Whether the wait timed out while the command was running.
   var isOver = false
+
+  /// The earlier of ``deadline`` and ``retryTime``.
+  var nextTime: UInt64? { retryTime.map { min($0, deadline ?? .max) } ?? deadline }
 
   /// Starts the wait of a command at a time in milliseconds, or returns nil if the command isn't valid.
   init?(_ call: KeyValueCall, _ reply: Reply, at now: UInt64) {

@@ -87,16 +87,21 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
       let mayRemain = !isServed || waiter.awaited.keys.count > 1 && waiter.cause == key
       // Reading for a group doesn't change the key, so no event tells the next consumer about further entries.
       guard waiter.isWoken, mayRemain || waiter.awaited.isForGroup else { continue }
-      wakeFirst(at: place, waiter.awaited.kind, of: waiter.awaited.group)
+      let next = wakeFirst(at: place, waiter.awaited.kind, of: waiter.awaited.group)
+      // Further entries may have been released, which that consumer doesn't take.
+      if waiter.awaited.claims, next?.awaited.claims == false {
+        wakeFirst(at: place, .stream, of: waiter.awaited.group, onlyClaiming: true)
+      }
     }
   }
 
   /// Wakes one consumer of each group, and all other readers of a stream.
   ///
   /// Counter-example to waking all consumers: 500 workers wait, and each job causes 500 writes to the log.
-  private func wakeReaders(at place: WaitQueueKey) {
+  private func wakeReaders(at place: WaitQueueKey, onlyClaiming: Bool = false) {
     var groups: Set<Bytes> = []
     for waiter in lines[place] ?? [] where waiter.awaited.kind == .stream && !waiter.isWoken {
+      guard waiter.awaited.claims || !onlyClaiming else { continue }
       if waiter.awaited.group.map({ groups.insert($0).inserted }) ?? true { waiter.wake() }
     }
   }
@@ -110,6 +115,7 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
     case .cleared: places = lines.keys.filter { event.namespace == nil || $0.namespace == event.namespace }
     // A waiter that tried again would create the consumer that was just removed.
     case .groupChanged:
+      if event.command == "xnack" { return wakeReaders(at: places[0], onlyClaiming: true) }
       if event.command == "xgroup-createconsumer" || event.command == "xgroup-delconsumer" { return }
     case .deleted, .expired: break
     }
@@ -118,14 +124,19 @@ final class BlockedClients: ChangeFeedSubscriber, @unchecked Sendable {
     }
   }
 
-  private func wakeFirst(at place: WaitQueueKey, _ kind: StoredValue.Kind, of group: Bytes? = nil) {
+  @discardableResult
+  private func wakeFirst(
+    at place: WaitQueueKey, _ kind: StoredValue.Kind, of group: Bytes? = nil, onlyClaiming: Bool = false
+  ) -> Waiter? {
     guard
       let waiter = lines[place]?.first(where: {
         !$0.isWoken && $0.awaited.kind == kind && $0.awaited.group == group
+          && ($0.awaited.claims || !onlyClaiming)
       })
-    else { return }
+    else { return nil }
     waiter.cause = place.key
     waiter.wake()
+    return waiter
   }
 
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {

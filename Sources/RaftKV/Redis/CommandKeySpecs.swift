@@ -24,7 +24,9 @@ struct CommandKeySpecs {
   func find(in request: Words) -> [(position: Int, effect: CommandKeySpecFlags)] {
     if keys.count > 0 {
       let count = NumberText.integer(request[keys.count]) ?? 0
-      guard count > 0, count < request.count - keys.count else { return [] }
+      guard count > 0, count <= (request.count - keys.count + keys.countedStep - 2) / keys.countedStep else {
+        return []
+      }
     }
     let (first, others) = (info.effect(of: request), info.effects.others)
     let positions =
@@ -50,7 +52,8 @@ struct CommandKeySpecs {
     var all = fixedSpecifications
     if keys.count > 0 {
       let counted = Self.rule(
-        "keynum", ["keynumidx": .integer(0), "firstkey": .integer(1), "keystep": .integer(1)])
+        "keynum",
+        ["keynumidx": .integer(0), "firstkey": .integer(1), "keystep": .integer(Int64(keys.countedStep))])
       all.append(Self.specification(others, Self.index(keys.count), counted))
     } else if keys == .behindStreams {
       // The shortest request ends with that word, a key and an ID.

@@ -7,12 +7,15 @@ package enum CommandSynopses {
   private static let fields = "FIELDS numfields field+"
   private static let scan = "cursor [MATCH pattern] [COUNT count]"
   private static let limit = "[LIMIT offset count]"
-  private static let weighted = "numkeys key+ [WEIGHTS weight+] [AGGREGATE (SUM|MIN|MAX)]"
+  private static let weighted = "numkeys key+ [WEIGHTS weight+] [AGGREGATE (SUM|MIN|MAX|COUNT)]"
   private static let sort = "key [BY pattern] \(limit) [GET pattern]+ [ASC|DESC] [ALPHA]"
   private static let trim = "(MAXLEN|MINID) [=|~] threshold [LIMIT count]"
-  private static let nearest = "(M|KM|FT|MI) [ASC|DESC] [COUNT count [ANY]]"
+  private static let references = "[KEEPREF|DELREF|ACKED]"
+  private static let order = "[ASC|DESC] [COUNT count [ANY]]"
+  private static let nearest = "(M|KM|FT|MI) \(order)"
   private static let area =
-    "(FROMMEMBER member|FROMLONLAT longitude latitude) (BYRADIUS radius|BYBOX width height) \(nearest)"
+    "((FROMMEMBER member|FROMLONLAT longitude latitude) (BYRADIUS radius|BYBOX width height) (M|KM|FT|MI)"
+    + "|BYPOLYGON numvertices (longitude latitude)+) \(order)"
   private static let details = "[WITHCOORD] [WITHDIST] [WITHHASH]"
   private static let inputs = "numkeys [key+] [argument+]"
 
@@ -32,9 +35,11 @@ package enum CommandSynopses {
     incr key: Adds 1
     incrby key amount: Adds an integer
     incrbyfloat key amount: Adds any number
+    increx key [BYINT amount|BYFLOAT amount] [SATURATE] [LBOUND min] [UBOUND max] [\(expiry)|PERSIST] [ENX]: Adds a number within bounds, and changes the expiry
     lcs key key [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]: Finds the longest subsequence of both strings
     mget key+: Reads several strings
     mset (key value)+: Stores several strings at once
+    msetex numkeys (key value)+ [NX|XX] [\(expiry)|KEEPTTL]: Stores several strings with one expiry
     msetnx (key value)+: Stores several strings if all keys are absent
     psetex key milliseconds value: Stores a string that expires
     set key value [NX|XX|IFEQ value|IFNE value|IFDEQ digest|IFDNE digest] [GET] [\(expiry)|KEEPTTL]: Stores a string in place of any value
@@ -46,7 +51,7 @@ package enum CommandSynopses {
     bitcount key [start end [BYTE|BIT]]: Counts the bits that are 1
     bitfield key [GET type offset|SET type offset value|INCRBY type offset amount|OVERFLOW (WRAP|SAT|FAIL)]+: Reads and changes integers inside a string
     bitfield_ro key [GET type offset]+: Reads integers inside a string
-    bitop (AND|OR|XOR|NOT) destination key+: Combines strings bit by bit
+    bitop (AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destination key+: Combines strings bit by bit
     bitpos key bit [start [end [BYTE|BIT]]]: Finds the first 0 or 1
     getbit key offset: Reads one bit
     setbit key offset bit: Changes one bit
@@ -100,7 +105,7 @@ package enum CommandSynopses {
     hrandfield key [count [WITHVALUES]]: Picks any fields
     hscan key \(scan) [NOVALUES]: Reads a hash page by page
     hset,hmset key (field value)+: Stores fields
-    hsetex key [FNX|FXX] [\(expiry)|KEEPTTL] FIELDS numfields (field value)+: Stores fields with an expiry
+    hsetex key [NX|XX] [FNX|FXX] [\(expiry)|KEEPTTL] FIELDS numfields (field value)+: Stores fields with an expiry
     hsetnx key field value: Stores a field if it is absent
     hstrlen key field: Counts the bytes of a field's value
     httl key \(fields): Reads the seconds until fields expire
@@ -178,28 +183,31 @@ package enum CommandSynopses {
     zrevrangebylex key max min \(limit): Reads downwards between two names
     zrevrangebyscore key max min [WITHSCORES] \(limit): Reads downwards between two scores
     zrevrank key member [WITHSCORE]: Counts the higher members
-    zscan key \(scan): Reads a sorted set page by page
+    zscan key \(scan) [NOSCORES]: Reads a sorted set page by page
     zscore key member: Reads a score
     zunion \(weighted) [WITHSCORES]: Lists the members that any set has
     zunionstore destination \(weighted): Stores the result of ZUNION
     stream
     xack key group id+: Marks pending entries as done
-    xackdel key group [KEEPREF|DELREF|ACKED] IDS numids id+: Marks pending entries as done, and removes them
-    xadd key [NOMKSTREAM] [\(trim)] (*|id) (field value)+: Adds an entry
+    xackdel key group \(references) IDS numids id+: Marks pending entries as done, and removes them
+    xadd key [NOMKSTREAM] \(references) [IDMPAUTO producer|IDMP producer message] [\(trim)] (*|id) (field value)+: Adds an entry
     xautoclaim key group consumer min-idle start [COUNT count] [JUSTID]: Finds idle entries and claims them
-    xclaim key group consumer min-idle id+ [IDLE milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID]: Gives pending entries to a consumer
+    xcfgset key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]: Limits the messages that a stream remembers of each producer
+    xclaim key group consumer min-idle id+ [IDLE milliseconds] [TIME unix-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]: Gives pending entries to a consumer
     xdel key id+: Removes entries
-    xdelex key [KEEPREF|DELREF|ACKED] IDS numids id+: Removes entries with regard to their groups
+    xdelex key \(references) IDS numids id+: Removes entries with regard to their groups
     xgroup: Changes groups and their consumers
+    xidmprecord key producer message id: Remembers an entry as the message of a producer
     xinfo: Describes a stream, its groups or their consumers
     xlen key: Counts the entries
+    xnack key group (SILENT|FAIL|FATAL) IDS numids id+ [RETRYCOUNT count] [FORCE]: Gives pending entries back to their group
     xpending key group [[IDLE min-idle] start end count [consumer]]: Describes the entries that await XACK
     xrange key start end [COUNT count]: Reads between two IDs
     xread [COUNT count] [BLOCK milliseconds] STREAMS key+ id+: Reads the entries after some IDs
-    xreadgroup GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key+ id+: Reads as a consumer
+    xreadgroup GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle] [NOACK] STREAMS key+ id+: Reads as a consumer
     xrevrange key end start [COUNT count]: Reads backwards between two IDs
     xsetid key id [ENTRIESADDED count] [MAXDELETEDID id]: Changes the last ID
-    xtrim key \(trim): Removes the oldest entries
+    xtrim key \(trim) \(references): Removes the oldest entries
     geo
     geoadd key [NX|XX] [CH] (longitude latitude member)+: Stores places
     geodist key member member [M|KM|FT|MI]: Measures from one place to another
@@ -209,7 +217,7 @@ package enum CommandSynopses {
     georadius_ro key longitude latitude radius \(nearest) \(details): Searches around a point
     georadiusbymember key member radius \(nearest) \(details) [STORE key|STOREDIST key]: Searches around a place
     georadiusbymember_ro key member radius \(nearest) \(details): Searches around a place
-    geosearch key \(area) \(details): Searches a circle or a box
+    geosearch key \(area) \(details): Searches a circle, a box or a polygon
     geosearchstore destination key \(area) [STOREDIST]: Stores the result of GEOSEARCH
     hyperloglog
     pfadd key [element+]: Adds elements to a count

@@ -44,6 +44,8 @@ package struct NodeInfoFields: Sendable {
   var isOnUnixSocket = false
   /// The node's id.
   package var id = ""
+  /// The cluster's feature level.
+  var level = FeatureLevel.highest
   /// The node's term.
   package var term: UInt64 = 0
   /// The index of the last applied log entry.
@@ -178,7 +180,8 @@ extension NodeInfoFields {
   func server(_ usage: NodeUsage, _ mode: AdvertisedRedisMode) -> Lines {
     let port = address.split(separator: ":").last.map(String.init) ?? "0"
     return [
-      ("redis_version", CommandTable.redisVersion), ("redis_mode", mode.serverMode), ("os", "Linux"),
+      ("redis_version", CommandTable.redisVersion(atLevel: level)), ("redis_mode", mode.serverMode),
+      ("os", "Linux"),
       ("arch_bits", "64"),
     ] + (usage.process.map { [("process_id", "\($0.id)")] } ?? []) + [
       ("run_id", id), ("tcp_port", port), ("server_time_usec", "\(wallMicroseconds)"),

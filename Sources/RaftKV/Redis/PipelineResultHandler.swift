@@ -303,6 +303,7 @@ final class PipelineResultHandler {
     guard !isInputOver, current?.isOver != true else { return .nullArray }
     waiting = current ?? BlockedCall(call, reply, at: waitStart)
     waiting?.isWoken = false
+    waiting?.retryTime = reply.retryDelay.map { waitStart &+ $0 }
     return isWaiting ? nil : .nullArray
   }
 

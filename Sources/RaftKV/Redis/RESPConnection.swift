@@ -65,7 +65,7 @@ package final class RESPConnection {
   /// The time for the next call to ``advance(to:isReading:mayPause:)`` in milliseconds; nil if nothing is due.
   package var nextDeadline: UInt64? {
     // A deadline that has already passed would fire again and again until the command is answered.
-    guard isWaiting, let waiting, !waiting.isOver, let deadline = waiting.deadline else {
+    guard isWaiting, let waiting, !waiting.isOver, let deadline = waiting.nextTime else {
       return reader.deadline
     }
     return min(deadline, reader.deadline ?? .max)
@@ -441,8 +441,12 @@ extension RESPConnection {
     state.close()
   }
 
-  /// Ends the wait if it has timed out.
+  /// Ends the wait if it has timed out, or lets its command run again if that's due.
   private func advanceWaiting(to now: UInt64) {
+    if let time = waiting?.retryTime, now >= time {
+      replies.waiting?.retryTime = nil
+      if time < waiting?.deadline ?? .max { wake() }
+    }
     guard let waiting, let deadline = waiting.deadline, now >= deadline else { return }
     // If this client was woken, it must still look for the element, because no other client was woken for it.
     if isUnderway || waiting.isWoken { replies.waiting?.isOver = true } else { replies.endWaiting() }

@@ -32,6 +32,7 @@ extension RESPHandler {
     facts.isDurable = status.store == .durable
     (facts.isSynced, facts.isEncrypted) = (replica.isLogSynced, connection.isEncrypted)
     facts.id = status.id.description
+    facts.level = replica.committedLevel
     facts.term = status.term.rawValue
     facts.applied = status.appliedIndex.rawValue
     facts.usage = { [self] in usage() }

@@ -410,7 +410,9 @@ final class RESPRequestDispatcher {
     case "sync": return .error("ERR Command not allowed inside a transaction")
     case "hello":
       if !gate.isLoggedIn, let text = accessRefusalText() { return .error(text) }
-      return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn, topology: facts().topology())
+      let node = facts()
+      return session.hello(
+        request, id: id, isLoggedIn: gate.isLoggedIn, topology: node.topology(), level: node.level)
     // If a password is needed, AUTH is an operation of its own.
     case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")
     case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)

@@ -72,8 +72,10 @@ extension RESPSession {
     database = NumberedDatabases.number(of: namespace, among: NumberedDatabases.countMax) ?? 0
   }
 
-  mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool, topology: RedisClusterTopology) -> Reply
-  {
+  mutating func hello(
+    _ request: Words, id: UInt64, isLoggedIn: Bool, topology: RedisClusterTopology,
+    level: UInt8 = FeatureLevel.highest
+  ) -> Reply {
     var version = self.version
     if request.count > 1 {
       guard let asked = NumberText.integer(request[1]) else {
@@ -97,7 +99,8 @@ extension RESPSession {
     guard isLoggedIn else { return .error(Self.helloNeedsLogin) }
     self.version = version
     return .map([
-      .init(.bulk("server"), .bulk("redis")), .init(.bulk("version"), .bulk(CommandTable.redisVersion)),
+      .init(.bulk("server"), .bulk("redis")),
+      .init(.bulk("version"), .bulk(CommandTable.redisVersion(atLevel: level))),
       .init(.bulk("proto"), .integer(Int64(version))), .init(.bulk("id"), .integer(Int64(id))),
       .init(.bulk("mode"), .bulk(topology.mode.serverMode)),
       .init(.bulk("role"), .bulk(ReplicationRole(topology: topology).isMaster ? "master" : "replica")),

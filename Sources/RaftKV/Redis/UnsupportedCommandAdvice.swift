@@ -1,6 +1,6 @@
 import RaftCore
 
-/// What to use instead of the commands with which operators' scripts manage a Redis.
+/// What to use instead of the commands with which operators' scripts manage a Redis, and which types are missing.
 ///
 /// The errors begin like those of Redis for unknown commands, because libraries test for that.
 enum UnsupportedCommandAdvice {
@@ -19,7 +19,7 @@ enum UnsupportedCommandAdvice {
       "cluster|addslotsrange":
       membership
     case "sentinel|ckquorum": "run raftnode status, or check /readyz over HTTP"
-    default: nil
+    default: UnsupportedCommands.family(of: name).map { "raftnode has no \($0)" }
     }
   }
 

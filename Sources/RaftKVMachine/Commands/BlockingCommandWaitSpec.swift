@@ -9,13 +9,15 @@ package struct AwaitedKeys: Hashable, Sendable {
   /// A digest of the name of the consumer group that the client reads for. The name may be too long to compare often.
   package let group: Bytes?
   package var isForGroup: Bool { group != nil }
+  /// Whether the client also takes the entries that other consumers release.
+  package let claims: Bool
 
-  init(namespace: Bytes, keys: [Bytes], kind: StoredValue.Kind, group: Bytes? = nil) {
+  init(namespace: Bytes, keys: [Bytes], kind: StoredValue.Kind, group: Bytes? = nil, claims: Bool = false) {
     // With duplicates, leaving the queues would take quadratic time.
     var seen: Set<Bytes> = []
     self.keys = keys.count > 1 ? keys.filter { seen.insert($0).inserted } : keys
     self.namespace = namespace
-    self.kind = kind
+    (self.kind, self.claims) = (kind, claims)
     self.group = group.map(CompiledScriptCache.digest)
   }
 }
@@ -37,7 +39,9 @@ package struct BlockingCommandWaitSpec: Sendable {
         return nil
       }
       arguments = Words(Array(request.prefix(request.count - ids.count)) + ids)
-      awaited = AwaitedKeys(namespace: namespace, keys: read.keys, kind: .stream, group: read.group?.name)
+      awaited = AwaitedKeys(
+        namespace: namespace, keys: read.keys, kind: .stream, group: read.group?.name,
+        claims: read.claim != nil)
       self.timeout = timeout
       return
     }

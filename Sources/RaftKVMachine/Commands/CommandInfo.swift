@@ -170,8 +170,9 @@ import Synchronization
       return KeyIndices(lone: 0, position: first, last: first + (request.count - first) / 2 - 1, step: 1)
     }
     let count = request.count > keys.count ? request.integer(keys.count) ?? 0 : 0
-    let last = keys.count + Int(min(max(count, 0), Int64(max(request.count - keys.count - 1, 0))))
-    return KeyIndices(lone: lone, position: keys.count + 1, last: last, step: 1)
+    let words = Int(min(max(count, 0), Int64(request.count))) * keys.countedStep
+    let last = keys.count + min(words, max(request.count - keys.count - 1, 0))
+    return KeyIndices(lone: lone, position: keys.count + 1, last: last, step: keys.countedStep)
   }
 
   /// Returns the positions of the keys for a number of arguments, unless the request itself contains the
@@ -214,6 +215,8 @@ package struct KeyPositions: Hashable, Sendable {
   /// The position of the argument with the number of keys, which follow it. The value is 0 if there is none,
   /// and -1 if the keys follow the word `STREAMS`.
   package var count = 0
+  /// The distance between two of those keys.
+  package var countedStep = 1
   /// The position of the first option, if the option `STORE` or `STOREDIST` names another key; otherwise 0.
   package var optionsStart = 0
 
@@ -221,6 +224,8 @@ package struct KeyPositions: Hashable, Sendable {
   static let counted = Self(count: 2)
   package static let behindStreams = Self(count: -1)
   static let countedFirst = Self(count: 1)
+  /// A number of keys, each followed by its value.
+  static let countedPairs = Self(count: 1, countedStep: 2)
   /// A single key, followed by a number of keys.
   static let targetAndCounted = Self(first: 1, last: 1, step: 1, count: 2)
   static let one = Self(first: 1, last: 1, step: 1)

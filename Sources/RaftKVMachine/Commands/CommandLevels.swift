@@ -15,6 +15,8 @@ extension FeatureLevel {
   static var ofOutageReplies: UInt8 { 11 }
   /// The level from which documents can be edited, and have the dumps of Redis.
   static var ofDocuments: UInt8 { 12 }
+  /// The level from which the commands and options of Redis 8.8 work, and rules may name the ``UnsupportedCommands``.
+  package static var ofRedis88: UInt8 { 12 }
   /// The level from which namespaces can keep versions.
   static var ofVersions: UInt8 { 12 }
 
@@ -72,6 +74,7 @@ extension FeatureLevel {
   /// others store its result, and the data of the nodes differs from then on.
   static func ofCommand(_ name: String) -> UInt8 {
     if name.hasPrefix("json.") || name.hasPrefix("module") { return ofDocuments }
+    if name == "script|show" { return ofRedis88 }
     if name.hasSuffix("|help") && name != "object|help" || name == "command|getkeysandflags" { return 8 }
     if name.hasPrefix("cluster|") || name.hasPrefix("pubsub|shard") { return 6 }
     if name.hasPrefix("client|tracking") || name == "client|caching" { return 7 }

@@ -1,9 +1,12 @@
 import RaftCore
+import RaftStateMachine
 
 /// All supported commands.
 package enum CommandTable {
-  /// The Redis version that clients see. That of scripts depends on the feature level.
-  package static let redisVersion = "7.4.0"
+  /// Returns the newest version of Redis whose commands for our types all work at a feature level.
+  package static func redisVersion(atLevel level: UInt8) -> String {
+    level >= FeatureLevel.ofRedis88 ? "8.8.0" : "7.4.0"
+  }
 
   /// The module of Redis whose commands are built in, and its version.
   package static let documentModule = (name: "ReJSON", version: 80_800)
@@ -18,7 +21,7 @@ package enum CommandTable {
     StreamCommands.all, StreamGroupCommands.all, StreamReadCommands.all, StreamPendingCommands.all,
     StreamInfoCommands.all, MemoryCommands.all, FunctionCommands.all, ConnectionCommands.all,
     GeoCommands.all, FieldExpiryCommands.all, HashFieldGetSetExCommands.all, StreamDeletionCommands.all,
-    DocumentCommands.all,
+    DocumentCommands.all, ExpiringStringCommands.all, StreamProducerCommands.all, StreamReleaseCommand.all,
   ]
 
   /// All commands in alphabetical order.

@@ -10,7 +10,7 @@ package enum SubcommandHelp {
 
   private static func reply(for info: CommandInfo, by rules: Rules) -> Reply {
     var lines = ["\(info.name.uppercased()) has these subcommands. Brackets are optional, and + repeats."]
-    for part in info.subcommands {
+    for part in info.subcommands where rules.knows(commandOf: part.level) {
       guard let (syntax, summary) = synopsis(of: part) else { continue }
       let purpose = (rules.isolatesNamespaces ? nil : LegacyHelp.summary(of: part.name)) ?? summary
       lines += ["\(part.name.dropFirst(info.name.count + 1).uppercased())\(syntax)", "    \(purpose)."]
@@ -85,6 +85,7 @@ package enum SubcommandHelp {
     flush [ASYNC|SYNC]: Removes all stored scripts
     kill: Fails, because work-limit ends long scripts
     load script: Stores a script on all nodes, and replies with its digest
+    show sha1: Reads a stored script
     xgroup
     create key group (id|$) [MKSTREAM] [ENTRIESREAD count]: Adds a group that reads after an ID
     createconsumer key group consumer: Adds a consumer

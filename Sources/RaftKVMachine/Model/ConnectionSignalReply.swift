@@ -83,8 +83,18 @@ extension CommandError {
 
 extension Reply {
   /// Returns the reply for ``ConnectionSignalReply/waiting(after:)``.
-  static func waiting(from ids: [String]) -> Reply {
-    .error(ConnectionSignalReply.waitingCode + ids.joined(separator: " "))
+  ///
+  /// - Parameter delay: The ``retryDelay``.
+  static func waiting(from ids: [String], retryingAfter delay: Int64? = nil) -> Reply {
+    .error(ConnectionSignalReply.waitingCode + ids.joined(separator: " ") + (delay.map { " @\($0)" } ?? ""))
+  }
+
+  /// The milliseconds after which a waiting command must run again, even if its keys haven't changed.
+  package var retryDelay: UInt64? {
+    guard isWaiting, case .error(let text) = self, let at = text.utf8.lastIndex(of: UInt8(ascii: "@")) else {
+      return nil
+    }
+    return UInt64(text[at...].dropFirst())
   }
 
   /// The signal in the reply; nil for all other replies.
@@ -93,7 +103,8 @@ extension Reply {
     // Scripts choose their errors, and comparing strings of combining characters takes quadratic time.
     let text = error.utf8
     if text.starts(with: ConnectionSignalReply.waitingCode.utf8) {
-      return .waiting(after: text.split(separator: 0x20).dropFirst().map { Bytes($0) })
+      return .waiting(
+        after: text.prefix { $0 != UInt8(ascii: "@") }.split(separator: 0x20).dropFirst().map { Bytes($0) })
     }
     if text.starts(with: ConnectionSignalReply.wrongTypeCode.utf8) { return .wrongType }
     return text.starts(with: ConnectionSignalReply.noGroupCode.utf8) ? .noGroup : nil

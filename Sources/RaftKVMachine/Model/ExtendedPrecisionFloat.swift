@@ -41,6 +41,19 @@ struct ExtendedPrecisionFloat: Hashable, Sendable {
   }
 
   static let zero = ExtendedPrecisionFloat()
+  static var largest: Self { ExtendedPrecisionFloat(significand: .max, exponent: largestExponent) }
+
+  var negated: Self {
+    var number = self
+    number.isNegative.toggle()
+    return number
+  }
+
+  func isBelow(_ other: Self) -> Bool {
+    if isInfinite, other.isInfinite { return isNegative && !other.isNegative }
+    let difference = self + other.negated
+    return difference.isNegative && (difference.isInfinite || difference.significand != 0)
+  }
 
   private static let largestExponent = 16383 - 63
   /// The number of digits before the point in the largest number.

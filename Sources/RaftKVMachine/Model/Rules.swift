@@ -214,6 +214,9 @@ struct Rules: Hashable, Sendable {
   /// Whether DUMP writes an array or an object as a document of Redis, and RESTORE reads those. Reads follow the log in
   /// this, as in ``exchangesDumps``.
   var exchangesDocuments: Bool { logLevel >= 12 }
+  /// Whether commands have the options and replies of Redis 8.8 and Valkey 9.1, and scripts see that version. Reads follow the log
+  /// in this, as in ``exchangesDumps``.
+  var followsRedis88: Bool { logLevel >= FeatureLevel.ofRedis88 }
   /// Whether the scripts of a namespace's owners count toward its size, and have to fit into its room.
   var countsScripts: Bool { level >= 12 }
   /// Whether a namespace can keep versions, and a call can be a ``VersionOperation``. Before, both were unknown commands.

@@ -1,6 +1,7 @@
 import RaftCore
 
-/// The hash XXH3 with 64 bits, no seed and the default secret, by which clients of Redis compare strings.
+/// The hash XXH3 with no seed and the default secret. Redis compares strings by its form with 64 bits, and the entries of
+/// streams by that with 128.
 package enum XXH3 {
   /// The constants of the algorithm.
   private static let secret =
@@ -74,6 +75,10 @@ package enum XXH3 {
   }
 
   private static func long(_ input: BorrowedBytes, _ secret: BorrowedBytes) -> UInt64 {
+    merged(lanes(input, secret), into: UInt64(input.count) &* primes[0], secret, at: 11)
+  }
+
+  private static func lanes(_ input: BorrowedBytes, _ secret: BorrowedBytes) -> [UInt64] {
     var lanes = [
       smallPrimes[2], primes[0], primes[1], primes[2], primes[3], smallPrimes[1], primes[4], smallPrimes[0],
     ]
@@ -94,8 +99,14 @@ package enum XXH3 {
       }
     }
     add(input.count - 64, key: 121)
-    var state = UInt64(input.count) &* primes[0]
-    for lane in [0, 2, 4, 6] { state &+= fold(lanes[lane], lanes[lane + 1], secret, at: 11 + 8 * lane) }
+    return lanes
+  }
+
+  private static func merged(_ lanes: [UInt64], into start: UInt64, _ secret: BorrowedBytes, at key: Int)
+    -> UInt64
+  {
+    var state = start
+    for lane in [0, 2, 4, 6] { state &+= fold(lanes[lane], lanes[lane + 1], secret, at: key + 8 * lane) }
     return spread(state)
   }
 
@@ -113,7 +124,72 @@ package enum XXH3 {
   }
 
   private static func shifted(_ state: UInt64, by bits: UInt64) -> UInt64 { state ^ state >> bits }
-  private static func rotated(_ state: UInt64, by bits: UInt64) -> UInt64 {
+  static func rotated(_ state: UInt64, by bits: UInt64) -> UInt64 {
     state << bits | state >> (64 - bits)
+  }
+}
+
+// MARK: - 128 bits
+
+extension XXH3 {
+  typealias Wide = (high: UInt64, low: UInt64)
+
+  /// Returns the hash of at least eight bytes.
+  static func wideHash(_ bytes: Bytes) -> Wide {
+    precondition(bytes.count >= 8, "the cases for shorter inputs are missing")
+    return secret.lend { secret in
+      bytes.lend { input -> Wide in
+        if input.count <= 16 { return shortWide(input, secret) }
+        if input.count <= 240 { return mediumWide(input, secret) }
+        let (lanes, length) = (lanes(input, secret), UInt64(input.count))
+        return (
+          merged(lanes, into: ~(length &* primes[1]), secret, at: 117),
+          merged(lanes, into: length &* primes[0], secret, at: 11)
+        )
+      }
+    }
+  }
+
+  private static func shortWide(_ input: BorrowedBytes, _ secret: BorrowedBytes) -> Wide {
+    func mask(_ offset: Int) -> UInt64 {
+      secret.littleEndian(at: offset) ^ secret.littleEndian(at: offset + 8)
+    }
+    let (first, last) = (input.littleEndian(at: 0), input.littleEndian(at: input.count - 8))
+    guard input.count > 8 else {
+      var state = (first ^ mask(16)).multipliedFullWidth(by: primes[0] &+ 32)
+      state.high &+= state.low << 1
+      state.low = shifted(state.low ^ state.high >> 3, by: 35) &* 0x9FB2_1C65_1E98_DF25
+      return (spread(state.high), shifted(state.low, by: 28))
+    }
+    var state = (first ^ last ^ mask(32)).multipliedFullWidth(by: primes[0])
+    let keyed = last ^ mask(48)
+    state.low &+= UInt64(input.count - 1) << 54
+    state.high &+= keyed &+ (keyed & 0xFFFF_FFFF) &* (smallPrimes[1] - 1)
+    let product = (state.low ^ state.high.byteSwapped).multipliedFullWidth(by: primes[1])
+    return (spread(product.high &+ state.high &* primes[1]), spread(product.low))
+  }
+
+  private static func mediumWide(_ input: BorrowedBytes, _ secret: BorrowedBytes) -> Wide {
+    let (count, length) = (input.count, UInt64(input.count))
+    var (low, high) = (length &* primes[0], UInt64(0))
+    func mixed(_ state: UInt64, _ own: Int, _ other: Int, key: Int) -> UInt64 {
+      let folded = fold(input.littleEndian(at: own), input.littleEndian(at: own + 8), secret, at: key)
+      return (state &+ folded) ^ (input.littleEndian(at: other) &+ input.littleEndian(at: other + 8))
+    }
+    func add(_ one: Int, _ two: Int, key: Int) {
+      (low, high) = (mixed(low, one, two, key: key), mixed(high, two, one, key: key + 16))
+    }
+    if count <= 128 {
+      for round in (0...(count - 1) / 32).reversed() {
+        add(16 * round, count - 16 * (round + 1), key: 32 * round)
+      }
+    } else {
+      for round in 0..<4 { add(32 * round, 32 * round + 16, key: 32 * round) }
+      (low, high) = (spread(low), spread(high))
+      for round in 4..<count / 32 { add(32 * round, 32 * round + 16, key: 32 * round - 125) }
+      add(count - 16, count - 32, key: 103)
+    }
+    let upper: UInt64 = low &* primes[0] &+ high &* primes[3]
+    return (0 &- spread(upper &+ length &* primes[1]), spread(low &+ high))
   }
 }

@@ -102,10 +102,14 @@ struct GeoArea {
   enum Shape {
     case circle(radius: Double)
     case box(width: Double, height: Double)
+    case polygon(GeoPolygon)
   }
 
   let center: GeoPoint
   let shape: Shape
+
+  /// The number of edges that each place is compared with.
+  var edgeCount: Int { if case .polygon(let polygon) = shape { polygon.vertices.count } else { 0 } }
 
   /// Returns the distance from the center in meters, or nil if the place is outside.
   func distance(to point: GeoPoint) -> Double? {
@@ -117,6 +121,7 @@ struct GeoArea {
       let foot = GeoPoint(longitude: center.longitude, latitude: point.latitude)
       guard center.distance(to: foot) <= height / 2, point.distance(to: foot) <= width / 2 else { return nil }
       return center.distance(to: point)
+    case .polygon(let polygon): return polygon.contains(point) ? center.distance(to: point) : nil
     }
   }
 
@@ -148,8 +153,17 @@ struct GeoArea {
   /// Half of the width and of the height, in meters.
   private var reach: (across: Double, along: Double) {
     switch shape {
-    case .circle(let radius): (radius, radius)
-    case .box(let width, let height): (width / 2, height / 2)
+    case .circle(let radius): return (radius, radius)
+    case .box(let width, let height): return (width / 2, height / 2)
+    case .polygon(let polygon):
+      let (low, high) = polygon.bounds
+      var radius = 0.0
+      for longitude in [low.longitude, high.longitude] {
+        for latitude in [low.latitude, high.latitude] {
+          radius = max(radius, center.distance(to: GeoPoint(longitude: longitude, latitude: latitude)))
+        }
+      }
+      return (radius, radius)
     }
   }
 
@@ -166,6 +180,7 @@ struct GeoArea {
   /// The south-west and north-east corners of a rectangle on the map that contains the area. They may lie
   /// beyond the edges of the map.
   private var bounds: (low: GeoPoint, high: GeoPoint) {
+    if case .polygon(let polygon) = shape { return polygon.bounds }
     let along = reach.along / GeoPoint.earthRadius / GeoPoint.radiansPerDegree
     // The area spans the most degrees where it's nearest to a pole.
     let farthest = min(abs(center.latitude) + along, GeoPoint.latitudeMax) * GeoPoint.radiansPerDegree

@@ -46,6 +46,29 @@ package enum RDBValueEncoder {
     StoredCollection(value, namespace: [], key: Bytes())?.fieldExpiry != nil
   }
 
+  /// Whether a value is a stream with released entries or producers, for which only Redis 8.8 has a place.
+  package static func needsWholeStream(_ value: StoredValue, in namespace: Bytes, scan: Scan)
+    throws(CommandError) -> Bool
+  {
+    guard value.kind == .stream, let record = StoredCollection(value, namespace: namespace, key: Bytes())
+    else {
+      return false
+    }
+    var (isNeeded, groups) = (false, [StreamConsumerGroup]())
+    try scan(record.stored(.pending, StreamProducerHistory.Kind.summary.prefix).array) { _, _ in
+      isNeeded = true
+    }
+    try scan(record.stored(.groups).array) { name, value in
+      groups.append(StreamConsumerGroup(Bytes(name), value))
+    }
+    for group in groups where !isNeeded {
+      try scan(record.stored(.pending, StreamConsumerIndexKeys(of: group).progress).array) { _, value in
+        isNeeded = StreamIndexProgress(value).releasedCount > 0
+      }
+    }
+    return isNeeded
+  }
+
   /// The records of a snapshot, as the source of a tree.
   private struct SnapshotPageSource: PageSource {
     let scan: Scan
@@ -156,11 +179,36 @@ package enum RDBValueEncoder {
         }
         consumers.append((name.array, seen.count == 8 ? offset.date(of: seen.littleEndian(at: 0)) : 0, own))
       }
-      groups.append(.init(group.name, last: group.last.inRedis, read: group.read, consumers: consumers))
+      let released = pending.filter(\.isReleased).sorted { $0.order < $1.order }.map {
+        (id: $0.id.inRedis, time: UInt64(0), count: $0.count)
+      }
+      groups.append(
+        .init(
+          group.name, last: group.last.inRedis, read: group.read, consumers: consumers, released: released))
     }
     let state = StreamState(record.details)
     stream.finish(
-      last: state.last.inRedis, deleted: state.deleted.inRedis, added: state.added, groups: groups)
+      last: state.last.inRedis, deleted: state.deleted.inRedis, added: state.added, groups: groups,
+      history: writer.isInWholeStream ? try history(of: record, scan: scan) : RDBProducerHistory())
+  }
+
+  private static func history(of record: StoredCollection, scan: Items) throws(CommandError)
+    -> RDBProducerHistory
+  {
+    var history = RDBProducerHistory()
+    try scan(record.stored(.pending, StreamProducerHistory.Kind.summary.prefix).array) { _, value in
+      let summary = StreamProducerSummary(value.array)
+      (history.limits, history.counts) = (
+        (summary.seconds, summary.countMax), (summary.added, summary.repeated)
+      )
+    }
+    try scan(record.stored(.pending, StreamProducerHistory.Kind.byProducer.prefix).array) { key, value in
+      let producer = StreamProducerHistory.split(key.array).producer
+      if history.producers.last?.name != producer { history.producers.append((producer, [])) }
+      let id = StreamID(value.part(upTo: 17).array)
+      history.producers[history.producers.count - 1].messages.append((value.part(from: 17).array, id.inRedis))
+    }
+    return history
   }
 }
 

@@ -35,6 +35,12 @@ extension StoredStream {
     return end == 0 && excess >= Self.nodeCountMax ? allowed : end
   }
 
+  /// Does the same for a trim with regard to the groups, in which Redis removes single entries too.
+  func limitedTrimCount(of excess: Int, limit: Int?) -> Int {
+    guard let limit, limit > 0 else { return min(excess, limit == nil ? Self.defaultLimit : .max) }
+    return limit < min(count, Self.nodeCountMax) && excess < Self.nodeCountMax ? 0 : min(excess, limit)
+  }
+
   /// Divides some ranks into nodes by their bytes, and returns the rank after the last full one. An entry must follow them.
   private func endOfFullNodes(within ranks: Range<Int>, _ store: inout Keyspace) throws(CommandError) -> Int {
     var (end, rank, bytes) = (ranks.lowerBound, ranks.lowerBound, 0)

@@ -9,8 +9,8 @@ struct StreamConsumerGroup {
   var last: StreamID
   /// The number of entries that the group has received; nil if unknown.
   var read: UInt64?
-  /// The ID up to which the ``StreamConsumerIndexKeys`` has the pending entries; nil if it has none. It has a record of its own.
-  var indexed: StreamID?
+  /// The state of the indexes of its pending entries. It has a record of its own.
+  var progress = StreamIndexProgress()
 
   init(_ name: Bytes, last: StreamID, read: UInt64?) {
     (self.name, self.last, self.read) = (name, last, read)
@@ -39,40 +39,6 @@ struct StreamConsumerGroup {
   }
 }
 
-/// An entry that a consumer has received but not acknowledged.
-struct StreamPendingEntry {
-  let id: StreamID
-  var consumer: Bytes
-  /// The time of the last delivery, in milliseconds since 1970.
-  var time: UInt64
-  /// The number of deliveries.
-  var count: UInt64
-
-  init(_ id: StreamID, consumer: Bytes, time: UInt64, count: UInt64) {
-    (self.id, self.consumer, self.time, self.count) = (id, consumer, time, count)
-  }
-
-  init(_ place: Bytes, _ value: Bytes) {
-    id = StreamID(place)
-    time = value.count >= 16 ? value.littleEndian(at: 0) : 0
-    count = value.count >= 16 ? value.littleEndian(at: 8) : 0
-    consumer = Bytes(value.dropFirst(16))
-  }
-
-  var value: InlineBytes {
-    InlineBytes(upTo: 16 + consumer.count) {
-      $0.append(littleEndian: time)
-      $0.append(littleEndian: count)
-      $0.append(consumer)
-    }
-  }
-
-  /// Groups entries for lookups by consumer. Searching all of them for each consumer takes quadratic time.
-  static func byConsumer(_ entries: [StreamPendingEntry]) -> [Bytes: [StreamPendingEntry]] {
-    Dictionary(grouping: entries, by: { $0.consumer })
-  }
-}
-
 // Groups are part of the stream, and are removed with it. For clients that watch the key, changes to groups
 // don't count as changes.
 extension StoredStream {
@@ -86,7 +52,7 @@ extension StoredStream {
   private func readProgress(of group: inout StreamConsumerGroup, _ store: inout Keyspace) throws(CommandError)
   {
     guard store.rules.indexesConsumers else { return }
-    group.indexed = try store.member(progressKey(of: group)).map { StreamID($0) }
+    if let value = try store.member(progressKey(of: group)) { group.progress = StreamIndexProgress(value) }
   }
 
   private func progressKey(of group: StreamConsumerGroup) -> InlineBytes {

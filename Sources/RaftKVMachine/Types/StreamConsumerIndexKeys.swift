@@ -22,7 +22,7 @@ struct StreamConsumerIndexKeys {
   /// The start of all its keys.
   var prefix: Bytes { progress.array.dropLast() }
 
-  /// The key of ``StreamConsumerGroup/indexed``.
+  /// The key of the ``StreamIndexProgress``.
   var progress: InlineBytes { key(0, upTo: 0) { _ in } }
 
   /// Returns the key of a consumer's number of indexed entries (8 bytes, little-endian). There is no record for 0.
@@ -34,6 +34,17 @@ struct StreamConsumerIndexKeys {
       $0.append(bigEndian: UInt64(consumer.count))
       $0.append(consumer)
       id?.appendPlace(to: &$0)
+    }
+  }
+
+  /// Returns the key of an entry in the index of times, whose value is empty, or the prefix of all of them for nil. Released
+  /// entries come first.
+  func time(of entry: StreamPendingEntry?) -> InlineBytes {
+    key(4, upTo: 33) {
+      guard let entry else { return }
+      $0.append(bigEndian: entry.isReleased ? 0 : entry.time &+ 1)
+      $0.append(bigEndian: entry.order)
+      entry.id.appendPlace(to: &$0)
     }
   }
 

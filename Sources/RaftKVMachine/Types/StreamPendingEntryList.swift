@@ -14,18 +14,20 @@ struct StreamPendingEntryList {
   private let record: StoredCollection
   private let prefix: Bytes
   private let index: StreamConsumerIndexKeys
-  private var indexed: StreamID?
+  private var progress: StreamIndexProgress
+  private var savedProgress: StreamIndexProgress
   /// The unsaved changes in the counts of consumers, and the positions of all but the first, which is usually alone.
   private var changes: [(consumer: Bytes, change: Int)] = []
   private var positions: [Bytes: Int] = [:]
 
   init(of group: StreamConsumerGroup, in stream: StoredStream) {
-    (record, prefix, index, indexed) = (
-      stream.record, group.prefix, StreamConsumerIndexKeys(of: group), group.indexed
-    )
+    (record, prefix, index) = (stream.record, group.prefix, StreamConsumerIndexKeys(of: group))
+    (progress, savedProgress) = (group.progress, group.progress)
   }
 
-  private var isIndexed: Bool { indexed == .last }
+  private var isIndexed: Bool { progress.indexed == .last }
+  /// Whether the index of times is complete.
+  var isTimed: Bool { progress.timed == .last }
 
   private func key(of id: StreamID) -> InlineBytes {
     record.stored(.pending, upTo: prefix.count + 17) {
@@ -37,7 +39,7 @@ struct StreamPendingEntryList {
   // MARK: - Reading
 
   func entry(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> StreamPendingEntry? {
-    try store.member(key(of: id)).map { StreamPendingEntry(id.place, $0) }
+    try store.member(key(of: id)).map { StreamPendingEntry(id, $0) }
   }
 
   /// Returns up to `limit` entries of a consumer, or of all, in the order of their IDs.
@@ -51,7 +53,7 @@ struct StreamPendingEntryList {
     guard let consumer, isIndexed else {
       try visit(prefix, at: places, &store) { place, value in
         let entry = StreamPendingEntry(place, value)
-        if consumer ?? entry.consumer == entry.consumer, isWanted(entry) { found.append(entry) }
+        if consumer == nil || consumer == entry.owner, isWanted(entry) { found.append(entry) }
         return found.count < limit
       }
       return found
@@ -109,6 +111,7 @@ struct StreamPendingEntryList {
       summary.count &+= Self.count(in: value)
       return true
     }
+    summary.count &+= progress.releasedCount
     for owner in owners { summary.firstOwned[owner] = try entries(of: owner, limit: limit, &store) }
     if withEnds, let first = try entries(limit: 1, &store).first?.id {
       summary.ends = (first, try lastID(from: first, &store))
@@ -139,12 +142,25 @@ struct StreamPendingEntryList {
 
   // MARK: - Changing
 
-  /// Stores an entry. `former` is the consumer that it was pending for; nil if it wasn't pending.
-  mutating func set(_ entry: StreamPendingEntry, takingFrom former: Bytes?, _ store: inout Keyspace)
-    throws(CommandError)
-  {
-    try store.setMember(key(of: entry.id), to: entry.value)
-    try move(entry.id, from: former, to: entry.consumer, &store)
+  /// Stores an entry. `former` is nil if it wasn't pending.
+  ///
+  /// - Parameter isAbsent: Whether a lookup has just shown that it isn't pending.
+  mutating func set(
+    _ entry: StreamPendingEntry, replacing former: StreamPendingEntry?, isAbsent: Bool = false,
+    _ store: inout Keyspace
+  ) throws(CommandError) {
+    var entry = entry
+    if store.rules.followsRedis88 {
+      (entry.time, entry.count) = (min(entry.time, UInt64(Int64.max)), min(entry.count, UInt64(Int64.max)))
+    }
+    if entry.isReleased { try beginTiming(&store) }
+    if progress.timed != nil {
+      progress.order += 1
+      entry.order = progress.order
+    }
+    try store.setMember(key(of: entry.id), to: entry.value, isAbsent: isAbsent)
+    try move(entry.id, from: former?.owner, to: entry.owner, &store)
+    try retime(entry.id, from: former, to: entry, &store)
   }
 
   /// Stores entries in the order of their IDs. After XGROUP SETID, some may already be pending.
@@ -153,17 +169,16 @@ struct StreamPendingEntryList {
       // In a database, a few lookups cost less than a scan.
       for new in delivered {
         let former = try entry(new.id, &store)
-        try store.setMember(key(of: new.id), to: new.value, isAbsent: former == nil)
-        try move(new.id, from: former?.consumer, to: new.consumer, &store)
+        try set(new, replacing: former, isAbsent: former == nil, &store)
       }
       return
     }
     guard let first = delivered.first, let last = delivered.last else { return }
     let range = SortedIndexKeyRange(lower: first.id.place, upper: last.id.place + [0])
-    var formers = try entries(at: range, limit: indexed == nil ? 0 : .max, &store)[...]
+    var formers = try entries(at: range, limit: progress.indexed == nil ? 0 : .max, &store)[...]
     for entry in delivered {
       formers = formers.drop { $0.id < entry.id }
-      try set(entry, takingFrom: formers.first?.id == entry.id ? formers.first?.consumer : nil, &store)
+      try set(entry, replacing: formers.first?.id == entry.id ? formers.first : nil, &store)
     }
   }
 
@@ -171,14 +186,16 @@ struct StreamPendingEntryList {
   @discardableResult
   mutating func remove(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> Bool {
     guard let value = try store.removeMember(key(of: id)) else { return false }
-    try move(id, from: value.dropFirst(16).array, to: nil, &store)
+    let former = StreamPendingEntry(id, value)
+    try move(id, from: former.owner, to: nil, &store)
+    try retime(id, from: former, to: nil, &store)
     return true
   }
 
   private mutating func move(_ id: StreamID, from former: Bytes?, to owner: Bytes?, _ store: inout Keyspace)
     throws(CommandError)
   {
-    guard let indexed, id <= indexed, former != owner else { return }
+    guard let indexed = progress.indexed, id <= indexed, former != owner else { return }
     if let former {
       try store.removeMember(record.stored(.pending, index.entry(id, of: former)))
       add(-1, to: former)
@@ -201,6 +218,10 @@ struct StreamPendingEntryList {
   /// Stores the counts, and extends an index that isn't complete.
   mutating func save(_ store: inout Keyspace) throws(CommandError) {
     if store.rules.indexesConsumers, !isIndexed { try catchUp(&store) }
+    if progress != savedProgress {
+      try store.setMember(record.stored(.pending, index.progress), to: progress.value)
+      savedProgress = progress
+    }
     positions = [:]
     for (consumer, change) in exchange(&changes, with: []) {
       let key = record.stored(.pending, index.count(of: consumer))
@@ -214,18 +235,74 @@ struct StreamPendingEntryList {
   }
 
   private mutating func catchUp(_ store: inout Keyspace) throws(CommandError) {
+    let (found, end) = try batch(after: progress.indexed, &store)
+    progress.indexed = end
+    for entry in found { try move(entry.id, from: nil, to: entry.owner, &store) }
+  }
+
+  /// Returns the next entries to add to an index, and the ID up to which it's then complete.
+  private func batch(after id: StreamID?, _ store: inout Keyspace) throws(CommandError) -> (
+    entries: [StreamPendingEntry], end: StreamID
+  ) {
     var (found, left) = ([StreamPendingEntry](), Self.catchUpMax)
-    try visit(prefix, at: SortedIndexKeyRange(lower: indexed.map { $0.place + [0] } ?? []), &store) {
+    try visit(prefix, at: SortedIndexKeyRange(lower: id.map { $0.place + [0] } ?? []), &store) {
       place, value in
       found.append(StreamPendingEntry(place, value))
       // Long names count as many entries.
       left -= 1 + (prefix.count + value.count) / 256
       return left > 0
     }
-    let end = left > 0 ? .last : found.last?.id ?? .last
-    indexed = end
-    for entry in found { try move(entry.id, from: nil, to: entry.consumer, &store) }
-    try store.setMember(record.stored(.pending, index.progress), to: end.place)
+    return (found, left > 0 ? .last : found.last?.id ?? .last)
+  }
+
+  // MARK: - The index of times
+
+  /// Gives the group that index, unless it has one.
+  mutating func beginTiming(_ store: inout Keyspace) throws(CommandError) {
+    if progress.timed == nil { try extendTiming(&store) }
+  }
+
+  /// Adds some further entries to that index, unless it's complete.
+  mutating func extendTiming(_ store: inout Keyspace) throws(CommandError) {
+    guard !isTimed else { return }
+    let (found, end) = try batch(after: progress.timed, &store)
+    progress.timed = end
+    for entry in found { try store.addMember(timeKey(of: entry), BorrowedBytes.empty) }
+  }
+
+  private func timeKey(of entry: StreamPendingEntry) -> InlineBytes {
+    record.stored(.pending, index.time(of: entry))
+  }
+
+  private mutating func retime(
+    _ id: StreamID, from former: StreamPendingEntry?, to entry: StreamPendingEntry?, _ store: inout Keyspace
+  ) throws(CommandError) {
+    guard let timed = progress.timed else { return }
+    progress.releasedCount &+= (entry?.isReleased == true ? 1 : 0) - (former?.isReleased == true ? 1 : 0)
+    guard id <= timed else { return }
+    if let former { try store.removeMember(timeKey(of: former)) }
+    if let entry { try store.addMember(timeKey(of: entry), BorrowedBytes.empty) }
+  }
+
+  /// Returns up to `limit` entries from the index of times, those that have waited longest first.
+  func oldest(after previous: StreamPendingEntry?, limit: Int, _ store: inout Keyspace) throws(CommandError)
+    -> [StreamPendingEntry]
+  {
+    let start = index.time(of: nil).array
+    let lower = previous.map { Bytes(index.time(of: $0).array.dropFirst(start.count)) + [0] } ?? []
+    var (ids, found) = ([StreamID](), [StreamPendingEntry]())
+    try visit(start, at: SortedIndexKeyRange(lower: lower), &store) { rest, _ in
+      ids.append(StreamID(Bytes(rest.suffix(17))))
+      return ids.count < limit
+    }
+    for id in ids { if let entry = try entry(id, &store) { found.append(entry) } }
+    return found
+  }
+
+  /// Removes an entry only from the index of times. Counter-example to keeping one that the stream has lost: nobody can claim
+  /// it, so it stays first, and each search has to pass all such entries.
+  func stopTiming(_ entry: StreamPendingEntry, _ store: inout Keyspace) throws(CommandError) {
+    try store.removeMember(timeKey(of: entry))
   }
 }
 

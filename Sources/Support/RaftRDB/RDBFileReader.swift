@@ -34,11 +34,13 @@ package enum RDBFileReader {
     _ input: RDBInput, mayContinue: Bool = false, _ take: @escaping (RDBEvent) throws -> Void
   ) throws -> Metadata {
     let (version, isValkey) = try header(input)
-    let values = RDBValueReader(input: input, isLenient: true) { try take(.item($0)) }
+    var values = RDBValueReader(input: input, isLenient: true) { try take(.item($0)) }
     var (database, expiry, notes) = (UInt64(0), UInt64?.none, Metadata())
     while true {
       let code = try input.byte()
-      switch RDBOpcode(rawValue: code) {
+      switch isValkey && code < RDBOpcode.slotSizes.rawValue ? nil : RDBOpcode(rawValue: code) {
+      case .hashTemplate: try values.readTemplate()
+      case .keyMetadata: try input.skipKeyMetadata()
       case .end:
         try end(input, hasChecksum: version >= 5, mayContinue: mayContinue)
         return notes
@@ -81,12 +83,14 @@ package enum RDBFileReader {
 
   private static func unknown(_ code: UInt8, _ input: RDBInput, _ database: UInt64) -> RDBError {
     guard code < 64, let name = try? input.string() else {
-      return .damaged("it has the unknown part \(code)")
+      return .unsupported("it has the part \(code), \(newer)")
     }
     return .unsupported(
-      "the key \(RDBKey(name, in: database).quoted) in database \(database) has the unknown type \(code); "
-        + "unless the file is damaged, remove such keys and save it again")
+      "the key \(RDBKey(name, in: database).quoted) in database \(database) has the unknown type \(code), "
+        + "\(newer); remove such keys and save the file again")
   }
+
+  private static let newer = "which comes from a newer server than this version of raftnode knows"
 
   private static func end(_ input: RDBInput, hasChecksum: Bool, mayContinue: Bool) throws {
     let expected = input.checksum
@@ -111,6 +115,8 @@ package struct RDBDump {
 
   /// The kind of the value; nil if its type is unknown.
   package var kind: RDBKind? { type?.kind }
+  /// Whether the type came after Redis 8.6, so that version 0.9 took it for an unknown one.
+  package var hasLaterType: Bool { type?.rawValue ?? 0 >= RDBType.array.rawValue }
   /// The work of ``read(_:)`` so far, where one unit is about the time to copy a byte.
   package var work: Int { input.work }
   package var isOverBudget: Bool { input.isOverBudget }

@@ -169,6 +169,14 @@ package final class RDBInput {
     "it has a string of \(count) bytes; the limit is \(stringBytesMax)"
   }
 
+  /// Skips what modules have attached to the next key. Each part starts with 4 bytes that name its module.
+  func skipKeyMetadata() throws {
+    for _ in 0..<(try length()) {
+      try pass(4)
+      try skipModuleData()
+    }
+  }
+
   /// Skips the data of a module, in which a number announces the type of each part.
   func skipModuleData() throws {
     while true {

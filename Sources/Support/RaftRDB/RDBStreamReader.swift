@@ -59,7 +59,7 @@ struct RDBStreamReader {
         return position > entries.first ? nil : position == entries.first ? 1 : 0
       }
     }
-    if has(.streamWithProducers) { try skipProducers() }
+    if has(.streamWithProducers) { try readProducers() }
   }
 
   private func readNode(_ key: RDBInput, _ bytes: Bytes, _ entries: inout Entries) throws {
@@ -112,9 +112,8 @@ struct RDBStreamReader {
       if has(.streamWithActivity) { _ = try input.time() }
       for _ in 0..<(try input.length()) { try claim(try rawID(), among: &deliveries) }
     }
-    // Entries that XNACK has released have no consumer. Redis shows them with an empty name.
     for index in 0..<(has(.streamWithReleases) ? try input.length() : 0) {
-      if index == 0 { try emit(.consumer([], seen: 0)) }
+      if index == 0 { try emit(.releases) }
       try claim(try rawID(), among: &deliveries)
     }
     if input.omission == nil, deliveries.contains(where: { $0.count >= 0 }) { try input.reject(Self.damaged) }
@@ -130,13 +129,19 @@ struct RDBStreamReader {
     deliveries[low].count = -1
   }
 
-  /// Skips what Redis remembers to recognize a repeated XADD.
-  private func skipProducers() throws {
-    try input.skipLengths(2)
-    for _ in 0..<(try input.length()) {
-      _ = try input.string()
-      for _ in 0..<(try input.length()) { _ = (try input.string(), try id()) }
+  /// Reads what Redis remembers to recognize a repeated XADD.
+  private func readProducers() throws {
+    let (seconds, count) = (try input.length(), try input.length())
+    if [seconds, count].contains(where: { $0 != RDBProducerHistory.defaultLimit }) {
+      try emit(.producerLimits(seconds: seconds, count: count))
     }
-    try input.skipLengths(2)
+    for _ in 0..<(try input.length()) {
+      let producer = try input.string()
+      for _ in 0..<(try input.length()) {
+        try emit(.message(try input.string(), producer: producer, try id()))
+      }
+    }
+    let (added, repeated) = (try input.length(), try input.length())
+    if added > 0 || repeated > 0 { try emit(.messageCounts(added: added, repeated: repeated)) }
   }
 }

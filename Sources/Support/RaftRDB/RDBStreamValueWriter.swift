@@ -1,7 +1,21 @@
 import RaftCore
 
+/// What a stream remembers to recognize a repeated XADD.
+package struct RDBProducerHistory {
+  package typealias Producer = (name: Bytes, messages: [(name: Bytes, id: RDBStreamID)])
+
+  /// The default of both ``limits``.
+  package static let defaultLimit: UInt64 = 100
+
+  package var limits = (seconds: defaultLimit, count: defaultLimit)
+  package var counts: (added: UInt64, repeated: UInt64) = (0, 0)
+  package var producers: [Producer] = []
+
+  package init() {}
+}
+
 /// Writes a stream. The number of its nodes comes first, so the caller goes through the entries twice: it calls
-/// ``plan(bytes:)`` for each, then ``add(_:_:bytes:)`` for each, and then ``finish(last:deleted:added:groups:)``.
+/// ``plan(bytes:)`` for each, then ``add(_:_:bytes:)`` for each, and then ``finish(last:deleted:added:groups:history:)``.
 package struct RDBStreamValueWriter {
   /// A group with its consumers.
   package struct Group {
@@ -11,10 +25,25 @@ package struct RDBStreamValueWriter {
     let name: Bytes
     let last: RDBStreamID
     let read: UInt64?
-    let consumers: [Consumer]
+    var consumers: [Consumer]
+    /// The entries without a consumer, in the order of their release.
+    var released: [Pending]
 
-    package init(_ name: Bytes, last: RDBStreamID, read: UInt64?, consumers: [Consumer]) {
-      (self.name, self.last, self.read, self.consumers) = (name, last, read, consumers)
+    package init(
+      _ name: Bytes, last: RDBStreamID, read: UInt64?, consumers: [Consumer], released: [Pending] = []
+    ) {
+      (self.name, self.last, self.read, self.consumers, self.released) = (
+        name, last, read, consumers, released
+      )
+    }
+
+    /// The group for a server before Redis 8.8, in which the consumer with an empty name has the released entries.
+    fileprivate var withoutReleases: Group {
+      guard !released.isEmpty else { return self }
+      var group = self
+      if consumers.first?.name != [] { group.consumers.insert(([], 0, []), at: 0) }
+      group.consumers[0].pending += exchange(&group.released, with: [])
+      return group
     }
   }
 
@@ -54,14 +83,34 @@ package struct RDBStreamValueWriter {
     count += 1
   }
 
-  package mutating func finish(last: RDBStreamID, deleted: RDBStreamID, added: UInt64, groups: [Group]) {
+  package mutating func finish(
+    last: RDBStreamID, deleted: RDBStreamID, added: UInt64, groups: [Group],
+    history: RDBProducerHistory = RDBProducerHistory()
+  ) {
     if count == 0 { writer.write(length: 0) }
     writeNode()
     writer.write(length: count)
     for id in [last, first ?? .zero, deleted] { writer.write(id) }
     writer.write(length: added)
     writer.write(length: UInt64(groups.count))
-    for group in groups { write(group) }
+    for group in groups { write(writer.isInWholeStream ? group : group.withoutReleases) }
+    if writer.isInWholeStream { write(history) }
+  }
+
+  private func write(_ history: RDBProducerHistory) {
+    for number in [history.limits.seconds, history.limits.count, UInt64(history.producers.count)] {
+      writer.write(length: number)
+    }
+    for producer in history.producers {
+      writer.write(producer.name)
+      writer.write(length: UInt64(producer.messages.count))
+      for message in producer.messages {
+        writer.write(message.name)
+        writer.write(message.id)
+      }
+    }
+    writer.write(length: history.counts.added)
+    writer.write(length: history.counts.repeated)
   }
 
   private mutating func writeNode() {
@@ -70,7 +119,7 @@ package struct RDBStreamValueWriter {
       (0..<words.count / 2).map { words[2 * $0 + offset] }
     }
     let shared = column(0, of: firstWords)
-    var list = ListpackBuilder(isForLaterServers: writer.isForLaterServers)
+    var list = ListpackBuilder(isForLaterServers: writer.isForLaterServers || writer.isInWholeStream)
     for number in [node.count, 0, shared.count] { list.add(Int64(number)) }
     for field in shared { list.add(field) }
     list.add(0)
@@ -86,7 +135,7 @@ package struct RDBStreamValueWriter {
     }
     writer.write(start.raw)
     writer.write(list.encoded)
-    if list.hasDisputedLength { writer.hasDisputedLength = true }
+    if list.hasDisputedLength, !writer.isInWholeStream { writer.hasDisputedLength = true }
     node = []
   }
 
@@ -94,7 +143,7 @@ package struct RDBStreamValueWriter {
     writer.write(group.name)
     writer.write(group.last)
     writer.write(length: group.read ?? .max)
-    let pending = group.consumers.flatMap(\.pending).sorted { $0.id < $1.id }
+    let pending = (group.consumers.flatMap(\.pending) + group.released).sorted { $0.id < $1.id }
     writer.write(length: UInt64(pending.count))
     for entry in pending {
       writer.write(raw: entry.id)
@@ -105,9 +154,14 @@ package struct RDBStreamValueWriter {
     for consumer in group.consumers {
       writer.write(consumer.name)
       writer.write(time: consumer.seen)
+      // The time when it last got entries.
+      if writer.isInWholeStream { writer.write(time: consumer.seen) }
       writer.write(length: UInt64(consumer.pending.count))
       for entry in consumer.pending { writer.write(raw: entry.id) }
     }
+    guard writer.isInWholeStream else { return }
+    writer.write(length: UInt64(group.released.count))
+    for entry in group.released { writer.write(raw: entry.id) }
   }
 }
 

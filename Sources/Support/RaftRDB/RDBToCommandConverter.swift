@@ -22,11 +22,13 @@ package struct RDBToCommandConverter {
   /// The entries that exist only until they are claimed.
   private var placeholders: [RDBStreamID] = []
   private var hasEntries = false
-  private var (group, consumer) = (Bytes(), Bytes())
+  private var group = Bytes()
+  /// The consumer of the next pending entries; nil if they are released.
+  private var consumer: Bytes?
   private var streamState: [Bytes] = []
 
   /// - Parameters:
-  ///   - pendingIDs: The IDs of a stream's pending entries, in ascending order. XCLAIM ignores an entry that was
+  ///   - pendingIDs: Each ``RDBValueItem/neededEntry`` of a stream, in ascending order. XCLAIM ignores an entry that was
   ///     deleted, so such entries are added, claimed, and deleted again.
   ///   - now: The time up to which fields of a hash have expired.
   package init(
@@ -109,7 +111,16 @@ package struct RDBToCommandConverter {
     case .consumer(let name, _):
       consumer = name
       try send(words("XGROUP CREATECONSUMER") + [key, group, name])
+    case .releases: consumer = nil
+    case .producerLimits(let seconds, let count):
+      try send(words("XCFGSET") + [key] + words("IDMP-DURATION \(seconds) IDMP-MAXSIZE \(count)"))
+    case .message(let name, let producer, let id):
+      try send(words("XIDMPRECORD") + [key, producer, name, id.text])
     case .pending(let id, let time, let count):
+      guard let consumer else {
+        return try send(
+          words("XNACK") + [key, group] + words("FAIL FORCE RETRYCOUNT \(count) IDS 1") + [id.text])
+      }
       let options = words("TIME \(time) RETRYCOUNT \(count) FORCE JUSTID")
       try send(words("XCLAIM") + [key, group, consumer, [0x30], id.text] + options)
     default: break

@@ -25,7 +25,7 @@ package enum RDBError: Error, Hashable, CustomStringConvertible {
 /// The kind of a value, whatever its encoding.
 package enum RDBKind: Hashable, Sendable {
   case string, list, set, sortedSet, hash, stream
-  /// A value of a module of Redis. Only JSON documents can be read.
+  /// An array, or a value of a module of Redis. Only JSON documents can be read.
   case module
 }
 
@@ -62,10 +62,26 @@ package enum RDBValueItem: Hashable, Sendable {
   case group(Bytes, last: RDBStreamID, read: UInt64?)
   /// A consumer of the latest group.
   case consumer(Bytes, seen: UInt64)
+  /// The start of the entries that XNACK has released, in place of a consumer.
+  case releases
   /// An entry that the latest consumer hasn't acknowledged. The stream may no longer have it.
   case pending(RDBStreamID, time: UInt64, count: UInt64)
+  /// How long, and how many, messages of each producer a stream remembers. It's left out if they are the defaults.
+  case producerLimits(seconds: UInt64, count: UInt64)
+  /// A message that a producer has added to a stream, which may no longer have it.
+  case message(Bytes, producer: Bytes, RDBStreamID)
+  /// The numbers of such messages that were ever added and repeated. It's left out if both are 0.
+  case messageCounts(added: UInt64, repeated: UInt64)
   /// The reason why the rest of the value was skipped.
   case skipped(String)
+
+  /// The stream entry that commands need to create this item.
+  package var neededEntry: RDBStreamID? {
+    switch self {
+    case .pending(let id, _, _), .message(_, _, let id): id
+    default: nil
+    }
+  }
 }
 
 /// A key in one of the numbered databases.
@@ -119,6 +135,13 @@ enum RDBType: UInt8 {
   case expiringHashListpack = 25
   case streamWithProducers = 26
   case streamWithReleases = 27
+  case array = 28
+  /// The hashes of Redis 8.10 that share their fields with others. In a dump, the fields precede the values. In a file, the
+  /// number of a template does.
+  case compactHashListpack = 29
+  case templateHashListpack = 30
+  case compactHash = 31
+  case templateHash = 32
 
   /// Returns nil if the number is unknown in the program that wrote it.
   init?(_ number: UInt8, isValkey: Bool) {
@@ -134,15 +157,19 @@ enum RDBType: UInt8 {
     case .sortedSetOfTexts, .sortedSet, .sortedSetZiplist, .sortedSetListpack: .sortedSet
     case .hash, .hashZipmap, .hashZiplist, .hashListpack, .valkeyHash, .expiringHash, .expiringHashListpack:
       .hash
+    case .compactHashListpack, .templateHashListpack, .compactHash, .templateHash: .hash
     case .stream, .streamWithCounts, .streamWithActivity, .streamWithProducers, .streamWithReleases: .stream
-    case .module: .module
+    case .module, .array: .module
     }
   }
 }
 
 /// The bytes that start the parts of a file other than keys.
 enum RDBOpcode: UInt8 {
-  case slotSizes = 244
+  /// Valkey gives these two numbers other meanings.
+  case hashTemplate = 242
+  case keyMetadata
+  case slotSizes
   case library, earlyLibrary, moduleData, idleTime, frequency, note, databaseSize, expiry, expiryInSeconds
   case database, end
 }

@@ -6,6 +6,8 @@ struct RDBValueReader {
   let input: RDBInput
   let isLenient: Bool
   let take: (RDBValueItem) throws -> Void
+  /// The fields that the hashes of a file share, by their numbers, or the reason why one of them was skipped.
+  var templates: [UInt64: (fields: [Bytes], omission: String?)] = [:]
 
   func read(_ type: RDBType) throws {
     (input.omission, input.isLenient) = (nil, isLenient)
@@ -16,7 +18,7 @@ struct RDBValueReader {
     case .sortedSet: try readScores(type)
     case .hash: try readFields(type)
     case .stream: try RDBStreamReader(input: input, type: type, emit: emit).read()
-    case .module: try readModuleValue()
+    case .module: try type == .array ? skipArray() : readModuleValue()
     }
     if let reason = input.omission { try take(.skipped(reason)) }
   }
@@ -86,6 +88,7 @@ struct RDBValueReader {
   private func readFields(_ type: RDBType) throws {
     switch type {
     case .hash: try repeating { try emit(.field(try input.string(), try input.string(), expiry: nil)) }
+    case .compactHash, .templateHash, .compactHashListpack, .templateHashListpack: try readCompactHash(type)
     case .valkeyHash:
       try repeating {
         let (field, value, time) = (try input.string(), try input.string(), try input.littleEndian(8))
@@ -110,6 +113,76 @@ struct RDBValueReader {
         .field(try $0.text(), try $0.text(), expiry: nil)
       }
     }
+  }
+
+  // MARK: - Hashes that share their fields
+
+  mutating func readTemplate() throws {
+    input.omission = nil
+    let number = try input.length()
+    templates[number] = (try strings(), input.omission)
+  }
+
+  private func strings() throws -> [Bytes] {
+    var strings: [Bytes] = []
+    try repeating { strings.append(try input.string()) }
+    return strings
+  }
+
+  private func fields(ofTemplate number: UInt64) throws -> [Bytes] {
+    guard let (fields, omission) = templates[number] else {
+      throw RDBError.damaged("a hash uses the template \(number), which doesn't precede it")
+    }
+    input.omission = input.omission ?? omission
+    return fields
+  }
+
+  /// Reads the fields of a dump. They are in a listpack, or follow their number.
+  private func ownFields() throws -> [Bytes] {
+    let format = try input.length()
+    guard format <= 1 else {
+      throw RDBError.unsupported("the fields of a hash have the newer format \(format)")
+    }
+    guard format == 0 else { return try strings() }
+    var (list, fields) = (try ListpackReader(.listpack, try input.string(), from: input), [Bytes]())
+    while !list.isEmpty { fields.append(try list.text()) }
+    return fields
+  }
+
+  private func readCompactHash(_ type: RDBType) throws {
+    if type == .compactHash || type == .templateHash {
+      for field in type == .compactHash ? try ownFields() : try fields(ofTemplate: try input.length()) {
+        try emit(.field(field, try input.string(), expiry: nil))
+      }
+      return
+    }
+    let own = type == .compactHashListpack ? try ownFields() : nil
+    try input.unpack { bytes in
+      var list = try ListpackReader(.listpack, bytes, from: input)
+      // The number of the template comes first, also in a dump.
+      let number = UInt64(truncatingIfNeeded: try list.integer())
+      for field in try own ?? fields(ofTemplate: number) {
+        try emit(.field(field, try list.text(), expiry: nil))
+      }
+      guard list.isEmpty else { throw RDBError.damaged("a hash has more values than fields") }
+    }
+  }
+
+  // MARK: - Other types
+
+  /// An array has its length, perhaps the next index to insert at, and the index, type and value of each element.
+  private func skipArray() throws {
+    let count = try input.length()
+    if try input.length() == 1 { try input.skipLengths(1) }
+    for _ in 0..<count {
+      try input.skipLengths(1)
+      switch try input.length() {
+      case 0, 3: _ = try input.string()
+      case 1, 2: try input.pass(8)
+      case let other: throw RDBError.unsupported("an element of an array has the newer type \(other)")
+      }
+    }
+    input.omission = "it is an array, and raftnode has no arrays"
   }
 
   private func readModuleValue() throws {

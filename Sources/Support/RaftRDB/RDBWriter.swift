@@ -15,6 +15,9 @@ package final class RDBWriter {
   /// Whether a stream has had such an element.
   package internal(set) var hasDisputedLength = false
 
+  /// Whether the current value is a stream with the type of Redis 8.8.
+  package private(set) var isInWholeStream = false
+
   private var bytes = Bytes()
   /// The checksum of the bytes that ``output`` has received.
   private var checksum: UInt64 = 0
@@ -73,7 +76,9 @@ package final class RDBWriter {
   /// Starts a value. A string follows, or the length of a collection and then its members, or a stream.
   ///
   /// - Parameter key: The key in a file; nil in a dump.
-  package func begin(_ kind: RDBKind, key: Bytes?, expiry: UInt64? = nil) {
+  /// - Parameter isWholeStream: Whether a stream gets the type of Redis 8.8, which has released entries and producers.
+  package func begin(_ kind: RDBKind, key: Bytes?, expiry: UInt64? = nil, isWholeStream: Bool = false) {
+    isInWholeStream = isWholeStream
     write(expiry: expiry)
     let type: RDBType =
       switch kind {
@@ -82,7 +87,7 @@ package final class RDBWriter {
       case .set: .set
       case .sortedSet: .sortedSet
       case .hash: .hash
-      case .stream: .streamWithCounts
+      case .stream: isWholeStream ? .streamWithReleases : .streamWithCounts
       case .module: .module
       }
     bytes.append(type.rawValue)

@@ -87,7 +87,7 @@ final class ImportKeyWriter {
     guard let value = DumpedValue(dump) else { return report(key, "its dump has an unknown type or format") }
     var pendingIDs: [RDBStreamID] = []
     if value.kind == .stream {
-      try DumpedValue(dump)?.read { if case .pending(let id, _, _) = $0 { pendingIDs.append(id) } }
+      try DumpedValue(dump)?.read { if let id = $0.neededEntry { pendingIDs.append(id) } }
     }
     try begin(key, value.kind, expiry: expiry, pendingIDs.sorted(), mayExist: false, isOfFile: false)
     try value.read(take)

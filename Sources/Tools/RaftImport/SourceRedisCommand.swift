@@ -14,14 +14,31 @@ struct SourceRedisCommand {
   init(_ words: [Bytes], in database: UInt64, omission: String? = nil) {
     self.omission = omission
     (self.database, self.words, name) = (database, words, Self.lowered(words.first))
-    guard name == "xadd" || name == "xtrim" else { return }
-    // Redis makes a loose trim exact for its replicas, but leaves its LIMIT, which an exact one must not have.
-    let options = words.prefix(10).map(Self.lowered)
-    if let place = options.indices.dropFirst(3).first(where: { options[$0] == "=" }),
-      ["maxlen", "minid"].contains(options[place - 1]), place + 3 < options.count,
-      options[place + 2] == "limit"
-    {
-      self.words.removeSubrange(place + 2...place + 3)
+    if name == "xadd" || name == "xtrim" { adaptStreamOptions() }
+    // Redis 8.10 passes on HIMPORT as a RESTORE whose checksum is 0.
+    if name == "restore", words.count > 3, words[3].count > 10, words[3].suffix(8).allSatisfy({ $0 == 0 }) {
+      self.words[3] = RDBDump.sealed(Bytes(words[3].dropLast(8)))
+    }
+  }
+
+  /// Redis sends its replicas options that it wouldn't accept from a client.
+  private mutating func adaptStreamOptions() {
+    var (index, isLoose) = (2, false)
+    while index < words.count {
+      switch option(index) {
+      case "nomkstream", "keepref", "delref", "acked": index += 1
+      case "maxlen", "minid":
+        isLoose = option(index + 1) == "~"
+        index += isLoose || option(index + 1) == "=" ? 3 : 2
+      case "limit" where isLoose: index += 2
+      // It makes a loose trim exact, but leaves its LIMIT, which an exact one must not have.
+      case "limit": words.removeSubrange(index..<min(index + 2, words.count))
+      case "idmp", "idmpauto":
+        index = min(index + (option(index) == "idmp" ? 3 : 2), words.count)
+        words.insert(Bytes("REPLAYED".utf8), at: index)
+        index += 1
+      default: return
+      }
     }
   }
 

@@ -7,6 +7,7 @@ enum GrowthRequests {
   static let constant = """
     get|strlen|getdel|getex|incr|decr|digest|delex|bitcount|dump|persist|ttl|pttl|expiretime|pexpiretime key:7
     set|setnx|getset|append|incrby|decrby|incrbyfloat|mset|msetnx|mget|delifeq|getbit|bitpos key:7 1
+    increx key:7 UBOUND 9 EX 100; msetex 2 key:7 1 new 2 EX 100
     setex|psetex|getrange|substr|setrange|setbit key:7 1 1; lcs key:7 key:8; copy key:7 new; move key:7 1
     bitfield|bitfield_ro key:7 GET u8 0; bitop AND new key:7; restore new 0 $dump; set hash 1
     del|unlink|exists|touch|type hash; rename|renamenx zset new; expire|pexpire|expireat|pexpireat list 5000
@@ -57,6 +58,7 @@ enum GrowthRequests {
     sort|sort_ro zset BY nosort LIMIT 0 2; sort|sort_ro list BY nosort DESC LIMIT $mid 2
     xdel stream $mid; xsetid stream $end-1; xrevrange stream $mid - COUNT 2; xread STREAMS stream +
     xdelex stream DELREF IDS 1 $mid; xackdel stream g ACKED IDS 1 $mid
+    xcfgset stream IDMP-MAXSIZE 5; xidmprecord stream p m $mid; xadd stream IDMP p m * f v
     xpending stream g; xinfo stream stream; xinfo stream stream FULL
     """
 

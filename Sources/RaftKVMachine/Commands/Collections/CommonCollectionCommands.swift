@@ -10,15 +10,18 @@ private struct MemberScanOptions {
   init(_ call: CommandCall) throws(CommandError) {
     var index = 3
     while index < call.count {
-      if call.rules.hasMemberOptions, call.option(index) == "NOVALUES" {
-        guard call.info.name == "hscan" else {
-          throw CommandError("ERR NOVALUES option can only be used in HSCAN")
+      let word = call.option(index)
+      if call.rules.hasMemberOptions && word == "NOVALUES" || call.rules.followsRedis88 && word == "NOSCORES"
+      {
+        let command = word == "NOVALUES" ? "hscan" : "zscan"
+        guard call.info.name == command else {
+          throw CommandError("ERR \(word) option can only be used in \(command.uppercased())")
         }
         (hasValues, index) = (false, index + 1)
         continue
       }
       guard index + 1 < call.count else { throw .syntax }
-      switch call.option(index) {
+      switch word {
       case "MATCH": pattern = GlobPattern(call[index + 1])
       case "COUNT":
         let number = try call.integer(index + 1)

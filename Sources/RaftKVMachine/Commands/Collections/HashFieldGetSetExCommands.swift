@@ -18,11 +18,14 @@ enum HashFieldGetSetExCommands {
     var hasWordForTime = false
     /// Whether all fields must exist, or none; nil if there is no condition.
     var mustExist: Bool?
+    /// The same for the key.
+    var keyMustExist: Bool?
 
     init(_ call: CommandCall, hasValues: Bool, now: UInt64, _ offset: LogToWallClockOffset)
       throws(CommandError)
     {
       let (wordForTime, width) = hasValues ? ("KEEPTTL", 2) : ("PERSIST", 1)
+      let hasKeyConditions = hasValues && call.rules.followsRedis88
       var index = 2
       while index < call.count {
         let word = call.option(index)
@@ -44,6 +47,9 @@ enum HashFieldGetSetExCommands {
             throw CommandError("ERR Only one of FXX or FNX arguments can be specified")
           }
           mustExist = word == "FXX"
+        case "NX" where hasKeyConditions, "XX" where hasKeyConditions:
+          guard keyMustExist != (word == "NX") else { throw .syntax }
+          keyMustExist = word == "XX"
         case "EX", "PX", "EXAT", "PXAT", wordForTime:
           guard expiry == nil, !hasWordForTime else {
             throw CommandError(
@@ -69,6 +75,7 @@ enum HashFieldGetSetExCommands {
     let request = try Request(call, hasValues: true, now: store.time, store.timeOffset)
     store.expect(additions: request.fields.count)
     var hash = try StoredHash.findOrCreate(call.key, in: call.namespace, &store)
+    if request.keyMustExist == hash.record.isNew { return .integer(0) }
     if let mustExist = request.mustExist {
       for index in request.fields where try hash.contains(call.arguments.slice(index), &store) != mustExist {
         return .integer(0)

@@ -30,11 +30,13 @@ enum SortedUnionCommands {
 
   private enum ScoreAggregate {
     case sum, least, greatest
+    /// The sum of the weights.
+    case count
 
     func joined(_ one: Double, _ other: Double, by rules: Rules) -> Double {
       switch self {
       // The sum of opposite infinities counts as 0.
-      case .sum: (one + other).isNaN ? 0 : one + other
+      case .sum, .count: (one + other).isNaN ? 0 : one + other
       case .least: other < one ? other : one
       case .greatest: other > one || other == one && !rules.joinsSmallestFirst ? other : one
       }
@@ -72,6 +74,7 @@ enum SortedUnionCommands {
           case "SUM": rule = .sum
           case "MIN": rule = .least
           case "MAX": rule = .greatest
+          case "COUNT" where call.rules.followsRedis88: rule = .count
           default: throw .syntax
           }
           index += 1
@@ -157,7 +160,7 @@ enum SortedUnionCommands {
         ? candidates : scoredMembers(of: set, among: prefersLookups ? candidates : nil, &store)
       for member in members {
         try store.meter.charge(WorkMeter.visitUnits + LexicographicMemberOrder.units(toSort: member.member))
-        let weighted = member.score * weight
+        let weighted = request.rule == .count ? weight : member.score * weight
         // A member that is subtracted counts twice, so that only those of the first set alone count once.
         let times = joining == .difference && number > 0 ? 2 : 1
         result.add(member.member, score: weighted.isNaN && !keepsNaN ? 0 : weighted, times: times)

@@ -34,7 +34,7 @@ enum GeoCommands {
   }
 
   /// The work to find the distance of a place and sort it, or to write its numbers as text.
-  private static let placeUnits = 3 << 10
+  static let placeUnits = 3 << 10
 
   private static func add(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let options = (2..<call.count).lazy.map(call.option).prefix { ["NX", "XX", "CH"].contains($0) }
@@ -120,7 +120,7 @@ enum GeoCommands {
       while hasMore {
         let page = try set.members(cell.scores, isReversed: false, offset: offset, limit: pageSize, &store)
         for place in page {
-          try store.meter.charge(placeUnits)
+          try store.meter.charge(placeUnits + 8 * area.edgeCount)
           if let meters = area.distance(to: GeoPoint(score: place.score)) { found.append((place, meters)) }
           if found.count == limit { return found }
         }

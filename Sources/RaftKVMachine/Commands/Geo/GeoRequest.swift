@@ -67,25 +67,48 @@ struct GeoRequest {
   private mutating func readArea(at index: Int, _ store: inout Keyspace) throws(CommandError) -> Int? {
     let (option, left) = (call.option(index), call.count - index - 1)
     switch option {
-    case "FROMMEMBER" where left >= 1 && centerOption != "FROMLONLAT":
+    case "FROMMEMBER" where left >= 1 && allows(option, after: centerOption):
       try readMember(at: index + 1, &store)
       centerOption = option
       return 2
-    case "FROMLONLAT" where left >= 2 && centerOption != "FROMMEMBER":
+    case "FROMLONLAT" where left >= 2 && allows(option, after: centerOption):
       (center, centerOption) = (try call.point(index + 1), option)
       return 3
-    case "BYRADIUS" where left >= 2 && shapeOption != "BYBOX":
+    case "BYRADIUS" where left >= 2 && allows(option, after: shapeOption):
       try readCircle(at: index + 1)
       shapeOption = option
       return 3
-    case "BYBOX" where left >= 3 && shapeOption != "BYRADIUS":
+    case "BYBOX" where left >= 3 && allows(option, after: shapeOption):
       let (width, height) = (try length(index + 1, "width"), try length(index + 2, "height"))
       guard width >= 0, height >= 0 else { throw CommandError("ERR height or width cannot be negative") }
       unit = try call.meters(inUnit: index + 3)
       (shape, shapeOption) = (.box(width: width * unit, height: height * unit), option)
       return 4
+    case "BYPOLYGON" where left >= 2 && call.rules.followsRedis88:
+      guard allows(option, after: centerOption), allows(option, after: shapeOption) else { throw .syntax }
+      let polygon = try readPolygon(at: index + 1, &store)
+      (center, shape, centerOption, shapeOption) = (polygon.center, .polygon(polygon), option, option)
+      return 2 + 2 * polygon.vertices.count
     default: return nil
     }
+  }
+
+  /// An option may repeat, but not replace another one.
+  private func allows(_ option: String, after earlier: String) -> Bool {
+    earlier.isEmpty || earlier == option
+  }
+
+  private func readPolygon(at index: Int, _ store: inout Keyspace) throws(CommandError) -> GeoPolygon {
+    guard let count = call.arguments.integer(index) else {
+      throw CommandError("ERR invalid number of vertices")
+    }
+    guard count >= 3, count <= (call.count - index - 1) / 2 else {
+      throw CommandError("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+    }
+    try store.meter.charge(Int(count) * GeoCommands.placeUnits)
+    var vertices: [GeoPoint] = []
+    for vertex in 0..<Int(count) { vertices.append(try call.point(index + 1 + 2 * vertex)) }
+    return GeoPolygon(vertices: vertices)
   }
 
   /// Reads an option about the result, and returns its number of words.

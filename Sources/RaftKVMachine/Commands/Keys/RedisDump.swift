@@ -18,8 +18,8 @@ enum RedisDump {
       writer.write(document: value.payload)
       return writer.finishDump()
     }
-    writer.begin(kind, key: nil)
     let record = StoredCollection(value, namespace: call.namespace, key: call.key)
+    writer.begin(kind, key: nil, isWholeStream: try needsWholeStream(value, record, &store))
     if let record, record.isPacked { try store.meter.charge(record.packed.units(copying: record.count)) }
     try RDBValueEncoder.write(value, in: call.namespace, at: store.time, store.timeOffset, to: writer) {
       prefix, visit throws(CommandError) in
@@ -44,10 +44,28 @@ enum RedisDump {
     return writer.finishDump(mark: value.kind == .json ? RDBValueEncoder.jsonMark : nil)
   }
 
+  private static func needsWholeStream(
+    _ value: StoredValue, _ record: StoredCollection?, _ store: inout Keyspace
+  )
+    throws(CommandError) -> Bool
+  {
+    guard store.rules.followsRedis88, let record else { return false }
+    return try RDBValueEncoder.needsWholeStream(value, in: record.namespace) {
+      prefix, visit throws(CommandError) in
+      guard let section = StoredCollection.RecordKind(rawValue: prefix[record.restOffset - 1]) else { return }
+      let lower = Bytes(prefix.dropFirst(record.restOffset))
+      try store.visit(section, of: record, from: lower, to: lower.afterAllWithPrefix) { rest, value in
+        visit(rest.dropFirst(lower.count), value)
+        return true
+      }
+    }
+  }
+
   /// Stores the value of a dump under the key of the call.
   static func restore(_ dump: RDBDump, expiry: UInt64?, _ call: CommandCall, _ store: inout Keyspace)
     throws(CommandError)
   {
+    guard call.rules.followsRedis88 || !dump.hasLaterType else { throw badFormat }
     var value = RestoreValueBuilder(try emptyCollection(dump.kind, call, &store), by: store.rules)
     var (mark, failure) = (UInt8?.none, CommandError?.none)
     do {

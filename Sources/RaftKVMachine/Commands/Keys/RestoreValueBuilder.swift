@@ -15,7 +15,8 @@ struct RestoreValueBuilder {
   private var appender = TreeAppender()
   private var group = StreamConsumerGroup([], [])
   private var pending: StreamPendingEntryList?
-  private var consumer = Bytes()
+  /// The consumer of the next pending entries; nil if they are released.
+  private var consumer: Bytes?
   /// The members so far, unless some were stored as a batch. No others need a look-up in the store. A dump may repeat one.
   private var members: Set<Bytes>? = []
 
@@ -28,6 +29,11 @@ struct RestoreValueBuilder {
   }
 
   mutating func take(_ item: RDBValueItem, _ store: inout Keyspace) throws(CommandError) {
+    switch item {
+    case .releases where !store.rules.followsRedis88: return try take(.consumer([], seen: 0), &store)
+    case .producerLimits, .message, .messageCounts: guard store.rules.followsRedis88 else { return }
+    default: break
+    }
     guard try !postpone(item, &store) else { return }
     try finish(&store)
     try add(item, &store)
@@ -157,9 +163,26 @@ struct RestoreValueBuilder {
       try store.setMember(stream.record.stored(.consumers, group.prefix + name), to: time)
     case .pending(let id, let date, let count):
       let time = store.timeOffset.logTime(of: date)
-      try pending?.deliver(
-        [StreamPendingEntry(StreamID(id), consumer: consumer, time: time, count: count)], &store)
+      let owned = consumer.map { StreamPendingEntry(StreamID(id), consumer: $0, time: time, count: count) }
+      try pending?.deliver([owned ?? StreamPendingEntry(released: StreamID(id), count: count)], &store)
       try pending?.save(&store)
+    case .releases: consumer = nil
+    default: try Self.add(item, toProducersOf: stream, &store)
+    }
+  }
+
+  private static func add(_ item: RDBValueItem, toProducersOf stream: StoredStream, _ store: inout Keyspace)
+    throws(CommandError)
+  {
+    var history = try StreamProducerHistory(of: stream, &store)
+    switch item {
+    case .producerLimits(let seconds, let count)
+    where (1...StreamProducerSummary.highestSeconds).contains(seconds)
+      && (1...StreamProducerSummary.highestCount).contains(count):
+      _ = try history.configure(seconds: seconds, countMax: count, &store)
+    case .message(let name, let producer, let id): try history.add((producer, name), as: StreamID(id), &store)
+    case .messageCounts(let added, let repeated):
+      try history.restoreCounts(added: added, repeated: repeated, &store)
     default: throw RedisDump.badFormat
     }
   }

@@ -6,7 +6,7 @@ package enum ACLRuleCommands {
   case commands([CommandInfo])
   /// A command with a certain first argument, as in `+select|1`.
   case firstArgument(String, of: String)
-  /// A command that only Redis has. The rule is kept, so that it holds if a later version adds the command.
+  /// A command or a category that only Redis has. The rule is kept, so that it holds if a later version adds the command.
   case absent
 
   /// Reads a rule in lowercase. Returns nil if it names nothing.
@@ -14,7 +14,7 @@ package enum ACLRuleCommands {
     let name = String(rule.dropFirst())
     if let commands = CommandTable.commands(named: name) {
       self = .commands(commands)
-    } else if Self.absentNames.contains(name) {
+    } else if Self.absentNames.contains(name) || UnsupportedCommands.contains(name) {
       self = .absent
     } else {
       let halves = name.split(separator: "|", omittingEmptySubsequences: false).map(String.init)
@@ -30,6 +30,7 @@ package enum ACLRuleCommands {
   static func level(of rule: String) -> UInt8 {
     let name = String(rule.dropFirst())
     if name == "@json" { return FeatureLevel.ofDocuments }
+    if name == "@bloom" || UnsupportedCommands.contains(name) { return FeatureLevel.ofRedis88 }
     if name.hasPrefix("@") { return FeatureLevel.lowest }
     // Version 0.6 knows these names, although no list of commands has them.
     if absentNames.contains(String(name.prefix { $0 != "|" })) { return FeatureLevel.ofKeyEffects }

@@ -9,6 +9,7 @@ package struct AllowedCommandSet: Hashable, Sendable {
   private static let impliedRules: [String: [String]] = [
     "-publish": ["-spublish"], "-xdel": ["-xdelex", "-xackdel"], "-xack": ["-xackdel"],
     "-bf.add": ["-bf.insert"], "-bf.reserve": ["-bf.insert"], "-@string": ["-@json"],
+    "-mset": ["-msetex"], "-incrby": ["-increx"],
   ]
 
   private var words = [UInt64](repeating: 0, count: wordCount)

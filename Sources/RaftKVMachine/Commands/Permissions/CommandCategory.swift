@@ -33,6 +33,7 @@ extension CommandTable {
   /// `client|kill`. Returns nil if the word is unknown.
   package static func commands(named word: String) -> [CommandInfo]? {
     if word == "@all" { return parts }
+    if word == "@bloom" { return parts.filter { $0.name.hasPrefix("bf.") } }
     if word.hasPrefix("@") { return partsByCategory[String(word.dropFirst())] }
     guard let parent = find(Array(word.prefix { $0 != "|" }.utf8)) else { return nil }
     if parent.name == word { return [parent] + parent.subcommands }

@@ -63,14 +63,14 @@ package enum CommandKeySpecFlags: String, Sendable {
   private static func of(write command: String) -> Self {
     switch command {
     case "setnx", "msetnx", "bf.reserve": .creates
-    case "set", "setex", "psetex", "mset", "restore": .replaces
+    case "set", "setex", "psetex", "mset", "msetex", "restore": .replaces
     case "del", "unlink": .removes
     case "append", "pfadd", "hsetnx", "sadd", "lpush", "rpush", "lpushx", "rpushx", "linsert",
       "xgroup|create",
       "xgroup|createconsumer":
       .adds
     case "setrange", "hset", "hmset", "hsetex", "lset", "zadd", "geoadd", "xadd", "xack", "xsetid",
-      "xgroup|setid",
+      "xgroup|setid", "xnack", "xcfgset", "xidmprecord",
       "expire", "pexpire", "expireat", "pexpireat", "persist", "hexpire", "hpexpire", "hexpireat",
       "hpexpireat",
       "hpersist":

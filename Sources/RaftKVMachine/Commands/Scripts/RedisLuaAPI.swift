@@ -7,6 +7,7 @@ import struct RaftSystem.ByteArrayBuilder
 enum RedisLuaAPI {
   /// The version of Redis that scripts see in the third edition. They may store it, so another one needs a new level.
   private static let version = "7.4.0"
+  private static let newestVersion = "8.8.0"
 
   private static let first = LuaLibrary(.first, adding: [("redis", table(version: "7.0.15", 0x070000))])
   private static let second = LuaLibrary(.second, adding: [("redis", table(version: "7.0.15", 0x070000))])
@@ -14,19 +15,23 @@ enum RedisLuaAPI {
     let shared = table(version: version, 0x070400)
     return LuaLibrary(.third, adding: [("redis", shared), ("server", shared)])
   }()
-  private static let withClock = {
-    let shared = table(version: version, 0x070400)
+  private static let withClock = libraryWithClock(version: version, 0x070400)
+  private static let newest = libraryWithClock(version: newestVersion, 0x080800)
+
+  private static func libraryWithClock(version: String, _ number: Int) -> LuaLibrary {
+    let shared = table(version: version, number)
     return LuaLibrary(
       .third, adding: [("redis", shared), ("server", shared), ("os", LuaLibrary.table([("clock", clock)]))])
-  }()
+  }
 
   static func shared(by rules: Rules) -> LuaLibrary {
-    if rules.followsRedis74 { return withClock }
+    if rules.followsRedis74 { return rules.followsRedis88 ? newest : withClock }
     return rules.runsThirdEdition ? third : rules.runsSecondEdition ? second : first
   }
 
   /// Answers INFO in a script, with the facts that are the same on all replicas.
-  static func info(_ words: Words) -> Reply {
+  static func info(_ words: Words, by rules: Rules) -> Reply {
+    let version = rules.followsRedis88 ? newestVersion : version
     let sections = ["SERVER", "DEFAULT", "ALL", "EVERYTHING"]
     guard words.count == 1 || words.count == 2 && sections.contains(words.slice(1).keyword.uppercased())
     else {

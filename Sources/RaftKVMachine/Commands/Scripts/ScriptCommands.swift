@@ -21,6 +21,7 @@ enum ScriptCommands {
         CommandInfo("script|flush", -2, "noscript @scripting"),
         CommandInfo("script|kill", 2, "noscript allow_busy @scripting"),
         CommandInfo("script|load", 3, "noscript stale @scripting"),
+        CommandInfo("script|show", 3, "noscript stale @scripting"),
       ], run: script),
   ]
 
@@ -126,7 +127,9 @@ enum ScriptCommands {
 
   private static func script(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let word = call.option(1)
-    guard let info = call.info.subcommands.first(where: { $0.name == "script|" + word.lowercased() }) else {
+    guard let info = call.info.subcommands.first(where: { $0.name == "script|" + word.lowercased() }),
+      word != "SHOW" || call.rules.followsRedis88
+    else {
       throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
     }
     guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
@@ -146,6 +149,13 @@ enum ScriptCommands {
         found.append(.integer(text == nil ? 0 : 1))
       }
       return .array(found)
+    case "SHOW":
+      try store.meter.charge(WorkMeter.lookupUnits)
+      guard let text = call.context.storedScripts.find(call.arguments.slice(2), store)?.text else {
+        throw CommandError("NOSCRIPT No matching script.")
+      }
+      try store.meter.charge(text.count)
+      return .bulk(text)
     case "FLUSH":
       guard call.count == 2 || call.count == 3 && ["SYNC", "ASYNC"].contains(call.option(2)) else {
         throw CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")

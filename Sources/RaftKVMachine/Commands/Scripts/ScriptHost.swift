@@ -332,7 +332,7 @@ final class ScriptHost: LuaMemoryHost {
       if words.count > 2, rules.followsRedis74 { return .error(CommandError.arity(name).text) }
       return words.count > 1 ? .bulk(words[1]) : .status("PONG")
     case "echo": return .bulk(words[1])
-    case "info" where keyspace.rules.runsThirdEdition: return RedisLuaAPI.info(words)
+    case "info" where keyspace.rules.runsThirdEdition: return RedisLuaAPI.info(words, by: keyspace.rules)
     case "time":
       return .array([.bulk("\(keyspace.date / 1_000)"), .bulk("\(keyspace.date % 1_000 * 1_000)")])
     case "select":

@@ -35,10 +35,15 @@ enum StreamCommands {
     /// Whether a few more entries may remain.
     var isLoose = false
     var limit: Int?
+    var policy: StreamReferencePolicy?
 
     /// Parses the options at `index`, and advances it. Returns false if there are none.
     mutating func take(_ call: CommandCall, _ index: inout Int) throws(CommandError) -> Bool {
       let word = call.option(index)
+      if policy == nil, call.rules.followsRedis88, let named = StreamReferencePolicy(rawValue: word) {
+        (policy, index) = (named, index + 1)
+        return true
+      }
       if word == "LIMIT", index + 1 < call.count {
         let number = try call.integer(index + 1)
         guard number >= 0 else { throw CommandError("ERR The LIMIT argument must be >= 0.") }
@@ -81,6 +86,10 @@ enum StreamCommands {
   ) throws(CommandError) -> Int {
     var excess = trimming.countMax.map { max(0, stream.count - $0) } ?? 0
     if let lowest = trimming.lowest { excess = try stream.entries.rank(of: lowest.place, &store) }
+    if let policy = trimming.policy, policy != .leavePending {
+      if trimming.isLoose { excess = stream.limitedTrimCount(of: excess, limit: trimming.limit) }
+      return try stream.removeOldest(excess, before: trimming.lowest, by: policy, &store)
+    }
     if trimming.isLoose {
       excess = try stream.approximateTrimCount(
         of: excess, limit: trimming.limit, addedBytes: addedBytes, &store)
@@ -104,12 +113,13 @@ enum StreamCommands {
 
   private static func addEntry(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     var (trimming, index, makesStream) = (Trimming(), 2, true)
+    var message = IdempotentMessage()
     // Options begin with a letter.
     while index < call.count, call.arguments.slice(index).first ?? 0 >= UInt8(ascii: "A") {
       if call.option(index) == "NOMKSTREAM" {
         makesStream = false
         index += 1
-      } else if try !trimming.take(call, &index) {
+      } else if try !trimming.take(call, &index), try !message.take(call, &index) {
         break
       }
     }
@@ -117,10 +127,20 @@ enum StreamCommands {
     let fields = call.count - index - 1
     guard fields >= 2, fields % 2 == 0 else { throw call.wrongArity }
     let request = try RequestedID(call.arguments.slice(index))
+    try message.check(hasID: !request.isAny)
     let found = try stream(call.key, call, &store)
-    guard found != nil || makesStream else { return .null }
+    guard found != nil || makesStream && !(message.isReplayed && request.isAny) else { return .null }
     var stream = try found.orNew(call.key, in: call.namespace, &store)
+    var producers = message.isGiven ? try StreamProducerHistory(of: stream, &store) : nil
+    let name = try message.name(call, fieldsFrom: index + 1, &store.meter)
+    if message.isReplayed {
+      // The source has decided by its own clock whether it's a repetition, and then passes on no new ID.
+      guard case .whole(let id) = request, id > stream.state.last else { return .null }
+    } else if let name, let first = try producers?.repetition(of: name, &store) {
+      return first.reply
+    }
     let id = try request.id(after: stream.state.last, at: store.date)
+    if let name { try producers?.add(name, as: id, &store) }
     let entry = StreamEntryCodec.encoded(call.arguments, from: index + 1)
     try stream.append(entry, as: id, &store)
     if try trim(&stream, trimming, addedBytes: entry.count, &store) > 0 { store.command = "xadd|xtrim" }
@@ -133,6 +153,8 @@ enum StreamCommands {
     case whole(StreamID)
     case time(UInt64)
     case any
+
+    var isAny: Bool { if case .any = self { true } else { false } }
 
     init(_ text: ArraySlice<UInt8>) throws(CommandError) {
       if text.elementsEqual("*".utf8) {

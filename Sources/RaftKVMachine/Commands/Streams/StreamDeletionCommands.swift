@@ -11,12 +11,7 @@ enum StreamDeletionCommands {
       run: { call, store throws(CommandError) in try delete(call, acknowledgingFor: call[2], &store) }),
   ]
 
-  /// The treatment of an entry that some group isn't done with.
-  private enum Policy: String {
-    case leavePending = "KEEPREF"
-    case removePending = "DELREF"
-    case keepEntry = "ACKED"
-  }
+  private typealias Policy = StreamReferencePolicy
 
   private enum Outcome: Int64 {
     case absent = -1

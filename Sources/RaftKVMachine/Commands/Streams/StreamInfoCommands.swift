@@ -90,10 +90,13 @@ enum StreamInfoCommands {
       let known = try facts(of: group, stream, &store).filter {
         ![.bulk("consumers"), .bulk("pending")].contains($0.key)
       }
+      var counts = [Reply.Pair(.bulk("pel-count"), .integer(Int64(pending.count)))]
+      if store.rules.followsRedis88 {
+        counts.append(.init(.bulk("nacked-count"), .integer(Int64(group.progress.releasedCount))))
+      }
       groups.append(
         .map(
-          known + [
-            .init(.bulk("pel-count"), .integer(Int64(pending.count))),
+          known + counts + [
             .init(.bulk("pending"), .array(pending.first.map { $0.reply(hasConsumer: true, offset) })),
             .init(.bulk("consumers"), .array(consumers)),
           ]))
@@ -113,7 +116,7 @@ enum StreamInfoCommands {
     let first = try stream.entries.records(at: SortedIndexKeyRange(), limit: 1, &store).first
     let last = try stream.entries.lastRecords(at: SortedIndexKeyRange(), limit: 1, &store).first
     let ends = try StreamEntryCodec.replies(for: [first, last].compactMap { $0 }, &store.meter)
-    return [
+    let own: [Reply.Pair] = [
       .init(.bulk("length"), .integer(Int64(stream.count))),
       // Redis describes its tree here. This implementation has none, and reports a node for every 512
       // entries.
@@ -123,10 +126,25 @@ enum StreamInfoCommands {
       .init(.bulk("max-deleted-entry-id"), .bulk(state.deleted.text)),
       .init(.bulk("entries-added"), .integer(Int64(clamping: state.added))),
       .init(.bulk("recorded-first-entry-id"), .bulk(first.map { StreamID($0.place).text } ?? "0-0")),
+    ]
+    return try own + producerFacts(of: stream, &store) + [
       .init(.bulk("groups"), .integer(Int64(try stream.groups(&store).count))),
       .init(.bulk("first-entry"), ends.first ?? .null),
       .init(.bulk("last-entry"), ends.last ?? .null),
     ]
+  }
+
+  private static func producerFacts(of stream: StoredStream, _ store: inout Keyspace) throws(CommandError)
+    -> [Reply.Pair]
+  {
+    guard store.rules.followsRedis88 else { return [] }
+    let summary = try StreamProducerHistory(of: stream, &store).currentSummary(&store)
+    let numbers: KeyValuePairs = [
+      "idmp-duration": summary.seconds, "idmp-maxsize": summary.countMax,
+      "pids-tracked": summary.producerCount,
+      "iids-tracked": summary.messageCount, "iids-added": summary.added, "iids-duplicates": summary.repeated,
+    ]
+    return numbers.map { .init(.bulk($0.key), .integer(Int64(clamping: $0.value))) }
   }
 
   private static func facts(
@@ -148,6 +166,8 @@ extension StreamPendingEntry {
   fileprivate func reply(hasConsumer: Bool, _ offset: LogToWallClockOffset) -> Reply {
     .array(
       [.bulk(id.text)] + (hasConsumer ? [.bulk(consumer)] : [])
-        + [.integer(Int64(clamping: offset.date(of: time))), .integer(Int64(clamping: count))])
+        + [
+          .integer(isReleased ? 0 : Int64(clamping: offset.date(of: time))), .integer(Int64(clamping: count)),
+        ])
   }
 }

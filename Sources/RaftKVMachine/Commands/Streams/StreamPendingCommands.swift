@@ -26,12 +26,13 @@ enum StreamPendingCommands {
     let (now, consumer) = (store.currentTime, call.count - index == 4 ? call[index + 3] : nil)
     let pending = StreamPendingEntryList(of: group, in: stream)
     let entries = try pending.entries(of: consumer, at: places, limit: Int(max(limit, 0)), &store) { entry in
-      Int64(clamping: now - min(entry.time, now)) >= idle
+      entry.isIdle(for: idle, at: now)
     }
     return .array(
       entries.map { entry in
         .array([
-          .bulk(entry.id.text), .bulk(entry.consumer), .integer(Int64(clamping: now - min(entry.time, now))),
+          .bulk(entry.id.text), .bulk(entry.consumer),
+          .integer(entry.isReleased ? -1 : entry.idleTime(at: now)),
           .integer(Int64(clamping: entry.count)),
         ])
       })
@@ -125,14 +126,13 @@ enum StreamPendingCommands {
       // An entry that FORCE creates has been delivered once, and is claimed whatever the least idle time is.
       let isCreated = found == nil && store.rules.followsRedis74
       let forced = StreamPendingEntry(id, consumer: [], time: 0, count: isCreated ? 1 : 0)
-      guard var claimed = found ?? (request.isForced ? forced : nil),
-        isCreated || Int64(clamping: now - min(claimed.time, now)) >= idle
+      guard let former = found ?? (request.isForced ? forced : nil),
+        isCreated || former.isIdle(for: idle, at: now)
       else { continue }
       if replies.isEmpty { try stream.see(call[3], of: group, isServed: true, &store) }
-      claimed.consumer = call[3]
-      claimed.time = request.time ?? now
-      claimed.count = request.count ?? (request.showsNumbers ? claimed.count : claimed.count &+ 1)
-      try pending.set(claimed, takingFrom: found?.consumer, &store)
+      var claimed = former.delivered(to: call[3], at: request.time ?? now, isCounted: !request.showsNumbers)
+      claimed.count = request.count ?? claimed.count
+      try pending.set(claimed, replacing: found, &store)
       replies.append(request.showsNumbers ? .bulk(id.text) : entry)
     }
     try pending.save(&store)
@@ -170,10 +170,9 @@ enum StreamPendingCommands {
     let reserve = store.rules.unitsOnlyReject ? 0 : store.meter.unitsLeft / 8
     var bytesLeft = store.rules.unitsOnlyReject ? 16 << 20 : Int.max
     while rest.startIndex < examinedMax, replies.count + deleted.count < limit,
-      store.meter.unitsLeft >= reserve, bytesLeft > 0, var entry = rest.popFirst()
+      store.meter.unitsLeft >= reserve, bytesLeft > 0, let entry = rest.popFirst()
     {
-      let isIdle = Int64(clamping: now - min(entry.time, now)) >= idle
-      if !isIdle, let found = try stream.entry(entry.id, &store) {
+      if !entry.isIdle(for: idle, at: now), let found = try stream.entry(entry.id, &store) {
         bytesLeft -= found.count
         continue
       }
@@ -184,10 +183,8 @@ enum StreamPendingCommands {
       }
       bytesLeft -= reply.bytes
       if replies.isEmpty { try stream.see(call[3], of: group, isServed: true, &store) }
-      let former = entry.consumer
-      (entry.consumer, entry.time) = (call[3], now)
-      if !showsNumbers { entry.count &+= 1 }
-      try pending.set(entry, takingFrom: former, &store)
+      try pending.set(
+        entry.delivered(to: call[3], at: now, isCounted: !showsNumbers), replacing: entry, &store)
       replies.append(showsNumbers ? .bulk(entry.id.text) : reply)
     }
     try pending.save(&store)

@@ -16,6 +16,7 @@ enum StreamReadCommands {
     var timeout: UInt64?
     var group: (name: Bytes, consumer: Bytes)?
     var isAcknowledged = false
+    var claim: IdleEntryClaim?
     var keys: [Bytes] = []
     /// The position of the first ID. There is one for each key.
     var first = 0
@@ -39,6 +40,9 @@ enum StreamReadCommands {
         case "GROUP" where left >= 2 && call.info.isWrite:
           group = (call[index + 1], call[index + 2])
           index += 3
+        case "CLAIM" where left >= 1 && call.rules.followsRedis88:
+          claim = try IdleEntryClaim(call, wordAt: index + 1)
+          index += 2
         case "NOACK" where call.info.isWrite:
           isAcknowledged = true
           index += 1
@@ -68,7 +72,7 @@ enum StreamReadCommands {
     _ found: [Reply.Pair], _ request: XReadArguments, waitingFrom ids: [String]
   ) -> Reply {
     guard found.isEmpty else { return .streams(found) }
-    return request.timeout == nil ? .nullArray : .waiting(from: ids)
+    return request.timeout == nil ? .nullArray : .waiting(from: ids, retryingAfter: request.claim?.delay)
   }
 
   private static func readStreams(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
@@ -108,7 +112,7 @@ enum StreamReadCommands {
 
   private static func readForGroup(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
-    let request = try XReadArguments(call)
+    var request = try XReadArguments(call)
     guard let (name, consumer) = request.group else { throw .syntax }
     var bytesLeft = deliveryBytesMax
     var (found, ids) = ([Reply.Pair](), [String]())
@@ -131,14 +135,8 @@ enum StreamReadCommands {
           .init(.bulk(key), try history(of: consumer, after: start, group, stream, request, &store)))
         continue
       }
-      let (records, hasEarlier) = try nextEntries(of: group, stream, request, &bytesLeft, &store)
-      guard !records.isEmpty else {
-        try stream.seeInVain(consumer, of: group, &store)
-        continue
-      }
-      try give(records, hasEarlier: hasEarlier, to: consumer, of: group, stream, request, &store)
-      try stream.see(consumer, of: group, isServed: !request.isAcknowledged, &store)
-      found.append(.init(.bulk(key), .array(try StreamEntryCodec.replies(for: records, &store.meter))))
+      let entries = try deliver(to: consumer, of: group, stream, &request, &bytesLeft, &store)
+      if !entries.isEmpty { found.append(.init(.bulk(key), .array(entries))) }
     }
     return answer(found, request, waitingFrom: ids)
   }
@@ -149,43 +147,65 @@ enum StreamReadCommands {
   /// The bytes counted per entry in addition to its contents. This limits a delivery to about 14,000 entries.
   private static let deliveryOverheadBytes = 400
 
-  /// Returns the entries that a group gets next. The first one of a delivery is included whatever its size.
+  /// Counts an entry toward the size of a delivery, and returns whether it's included. The first one is, whatever its size.
+  private static func fits(bytes: Int, words: Int, _ bytesLeft: inout Int) -> Bool {
+    let isFirst = bytesLeft == deliveryBytesMax
+    bytesLeft -= deliveryOverheadBytes + bytes + words * Reply.overheadBytes
+    return bytesLeft >= 0 || isFirst
+  }
+
+  /// Gives a consumer the idle entries that it claims, and then the next ones of its group.
+  private static func deliver(
+    to consumer: Bytes, of group: StreamConsumerGroup, _ stream: StoredStream,
+    _ request: inout XReadArguments,
+    _ bytesLeft: inout Int, _ store: inout Keyspace
+  ) throws(CommandError) -> [Reply] {
+    var (group, pending) = (group, StreamPendingEntryList(of: group, in: stream))
+    let (nameBytes, limit, claims) = (group.name.count + consumer.count, request.limit, request.claim != nil)
+    let claimed =
+      try request.claim?.take(upTo: limit, from: &pending, in: stream, for: consumer, &store) {
+        fits(bytes: nameBytes + $0.count, words: StreamEntryCodec.wordCount($0), &bytesLeft)
+      } ?? []
+    let (records, hasEarlier) = try nextEntries(
+      of: group, stream, upTo: limit - claimed.count, nameBytes: nameBytes, &bytesLeft, &store)
+    let (ids, now) = (records.map { StreamID($0.place) }, store.time)
+    let becomePending = !ids.isEmpty && !request.isAcknowledged
+    if !ids.isEmpty {
+      try stream.advance(&group, past: ids, hasEarlier: hasEarlier, &store)
+      try stream.save(group, &store)
+    }
+    if becomePending {
+      try pending.deliver(ids.map { StreamPendingEntry($0, consumer: consumer, time: now, count: 1) }, &store)
+    }
+    if becomePending || claims { try pending.save(&store) }
+    guard !ids.isEmpty || !claimed.isEmpty else {
+      try stream.seeInVain(consumer, of: group, &store)
+      return []
+    }
+    try stream.see(consumer, of: group, isServed: becomePending || !claimed.isEmpty, &store)
+    let replies = try StreamEntryCodec.replies(for: records, &store.meter)
+    return claims ? claimed + replies.map { IdleEntryClaim.reply($0) } : replies
+  }
+
+  /// Returns the entries that a group gets next.
   private static func nextEntries(
-    of group: StreamConsumerGroup, _ stream: StoredStream, _ request: XReadArguments, _ bytesLeft: inout Int,
+    of group: StreamConsumerGroup, _ stream: StoredStream, upTo limit: Int, nameBytes: Int,
+    _ bytesLeft: inout Int,
     _ store: inout Keyspace
   ) throws(CommandError) -> (records: [SortedIndexRecord], hasEarlier: Bool?) {
-    guard bytesLeft >= 0, let next = group.last.next else { return ([], nil) }
-    let overhead = deliveryOverheadBytes + group.name.count + (request.group?.consumer.count ?? 0)
+    guard bytesLeft >= 0, limit > 0, let next = group.last.next else { return ([], nil) }
     var records: [SortedIndexRecord] = []
     var words = 0
     let hasEarlier = try stream.visitEntries(from: next, &store) { place, value in
       let count = StreamEntryCodec.wordCount(value)
       words += count
-      let isFirst = bytesLeft == deliveryBytesMax
-      bytesLeft -= overhead + value.count + count * Reply.overheadBytes
-      if bytesLeft >= 0 || isFirst {
+      if fits(bytes: nameBytes + value.count, words: count, &bytesLeft) {
         records.append(SortedIndexRecord(place: place.array, value: value.array))
       }
-      return bytesLeft >= 0 && records.count < request.limit
+      return bytesLeft >= 0 && records.count < limit
     }
     try store.meter.charge(8 * words)
     return (records, hasEarlier)
-  }
-
-  /// Delivers the next entries of a group to a consumer.
-  private static func give(
-    _ records: [SortedIndexRecord], hasEarlier: Bool?, to consumer: Bytes, of group: StreamConsumerGroup,
-    _ stream: StoredStream,
-    _ request: XReadArguments, _ store: inout Keyspace
-  ) throws(CommandError) {
-    var (group, pending) = (group, StreamPendingEntryList(of: group, in: stream))
-    let ids = records.map { StreamID($0.place) }
-    try stream.advance(&group, past: ids, hasEarlier: hasEarlier, &store)
-    try stream.save(group, &store)
-    guard !request.isAcknowledged else { return }
-    let now = store.time
-    try pending.deliver(ids.map { StreamPendingEntry($0, consumer: consumer, time: now, count: 1) }, &store)
-    try pending.save(&store)
   }
 
   /// Returns the entries that a consumer has received but not acknowledged, which counts as another delivery.
@@ -202,13 +222,13 @@ enum StreamReadCommands {
     let entries = try pending.entries(
       of: consumer, at: SortedIndexKeyRange(lower: next.place), limit: request.limit, &store)
     var replies: [Reply] = []
-    for var entry in entries {
+    for entry in entries {
       let reply = try stream.reply(for: entry.id, &store)
       replies.append(reply ?? .array([.bulk(entry.id.text), .nullArray]))
       guard reply != nil, store.rules.followsRedis74 else { continue }
-      (entry.time, entry.count) = (store.time, entry.count &+ 1)
-      try pending.set(entry, takingFrom: consumer, &store)
+      try pending.set(entry.delivered(to: consumer, at: store.time), replacing: entry, &store)
     }
+    if group.progress.timed != nil { try pending.save(&store) }
     return .array(replies)
   }
 

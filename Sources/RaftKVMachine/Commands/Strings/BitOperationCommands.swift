@@ -14,6 +14,9 @@ enum BitOperationCommands {
 
   private static func joinBits(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let word = call.option(1)
+    if call.rules.followsRedis88, ["DIFF", "DIFF1", "ANDOR", "ONE"].contains(word) {
+      return try save(try selectBits(word, call, &store), call, &store)
+    }
     guard ["AND", "OR", "XOR", "NOT"].contains(word) else { throw .syntax }
     guard word != "NOT" || call.count == 4 else {
       throw CommandError("ERR BITOP NOT must be called with a single source key.")
@@ -37,6 +40,45 @@ enum BitOperationCommands {
       default: join(&result, with: other, by: ^)
       }
     }
+    return try save(result, call, &store)
+  }
+
+  /// Returns the result of an operation that doesn't follow from joining two strings at a time.
+  private static func selectBits(_ word: String, _ call: CommandCall, _ store: inout Keyspace)
+    throws(CommandError) -> Bytes
+  {
+    let isOne = word == "ONE"
+    guard isOne || call.count > 4 else {
+      throw CommandError("ERR BITOP \(word) must be called with at least two source keys.")
+    }
+    // ONE compares the bits that any source has with those that several have. The others compare the first source with the rest.
+    var single = isOne ? [] : try StoredString.find(call[3], in: call.namespace, &store)?.payload ?? []
+    var union = Bytes(repeating: 0, count: single.count)
+    for index in (isOne ? 3 : 4)..<call.count {
+      var other = try StoredString.find(call[index], in: call.namespace, &store)?.payload ?? []
+      let length = max(union.count, other.count)
+      try store.meter.charge(8 * length)
+      single.extend(to: length)
+      union.extend(to: length)
+      if isOne {
+        other.extend(to: length)
+        var repeated = other
+        join(&repeated, with: union, by: &)
+        join(&single, with: repeated, by: |)
+      }
+      join(&union, with: other, by: |)
+    }
+    switch word {
+    case "DIFF": join(&union, with: single) { ~$0 & $1 }
+    case "ANDOR": join(&union, with: single, by: &)
+    default: join(&union, with: single) { $0 & ~$1 }
+    }
+    return union
+  }
+
+  private static func save(_ result: Bytes, _ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> Reply
+  {
     if result.isEmpty {
       try store.remove(namespace: call.namespace, key: call[2])
     } else {

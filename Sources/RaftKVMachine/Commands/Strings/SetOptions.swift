@@ -10,10 +10,12 @@ enum TimeUnit {
 struct SetOptions {
   enum Command {
     case set, get
+    /// MSETEX, whose options follow its last value.
+    case setMany
   }
 
   /// One of the options EX, PX, EXAT and PXAT.
-  private struct Deadline: Equatable {
+  struct Deadline: Equatable {
     let unit: TimeUnit
     let isRelative: Bool
 
@@ -21,6 +23,14 @@ struct SetOptions {
       isRelative = word.spells("EX") || word.spells("PX")
       guard isRelative || word.spells("EXAT") || word.spells("PXAT") else { return nil }
       unit = word.part(upTo: 2).spells("EX") ? .seconds : .milliseconds
+    }
+
+    /// Returns the expiry for the amount in an argument.
+    func expiry(wordAt index: Int, of call: CommandCall, at time: UInt64, _ offset: LogToWallClockOffset)
+      throws(CommandError) -> UInt64
+    {
+      let expiry = try SetOptions.expiry(wordAt: index, unit, isRelative: isRelative, for: call, at: time)
+      return isRelative ? expiry : offset.logTime(of: expiry)
     }
   }
 
@@ -73,10 +83,10 @@ struct SetOptions {
   /// Takes an option without an argument. Returns false if the word isn't one that is allowed here.
   private mutating func take(_ word: String, _ command: Command) -> Bool {
     switch (word, command) {
-    case ("NX", .set) where !onlyIfPresent: onlyIfAbsent = true
-    case ("XX", .set) where !onlyIfAbsent: onlyIfPresent = true
+    case ("NX", _) where command != .get && !onlyIfPresent: onlyIfAbsent = true
+    case ("XX", _) where command != .get && !onlyIfAbsent: onlyIfPresent = true
     case ("GET", .set): returnsOld = true
-    case ("KEEPTTL", .set) where deadline == nil: keepsExpiry = true
+    case ("KEEPTTL", _) where command != .get && deadline == nil: keepsExpiry = true
     case ("PERSIST", .get) where deadline == nil: persists = true
     default: return false
     }
@@ -89,8 +99,7 @@ struct SetOptions {
     -> UInt64?
   {
     guard let (form, index) = deadline else { return nil }
-    let expiry = try Self.expiry(wordAt: index, form.unit, isRelative: form.isRelative, for: call, at: time)
-    return form.isRelative ? expiry : offset.logTime(of: expiry)
+    return try form.expiry(wordAt: index, of: call, at: time, offset)
   }
 
   /// Returns the expiry for a relative duration or an absolute time.

@@ -279,7 +279,7 @@ enum StringCommands {
   }
 
   /// The length from which a text can't be a valid number.
-  private static let longestFloat = 5_120
+  static let longestFloat = 5_120
 
   /// Parses a floating-point number, or throws `fault`.
   static func float(

@@ -22,21 +22,26 @@ package struct RDBExport {
   private var expiringHashes = 0
 
   package var libraries: Int { functions.texts.count }
+  /// The number of streams that lack their released entries or producers.
+  private var reducedStreams = 0
   /// The number of keys and libraries that the file lacks, whole or in part.
   package var omissions: Int { omittedKeys + functions.omissions }
-  private var omittedKeys: Int { otherNamespaces.reduce(filters + expiringHashes) { $0 + $1.keys } }
+  private var omittedKeys: Int {
+    otherNamespaces.reduce(filters + expiringHashes + reducedStreams) { $0 + $1.keys }
+  }
 
   /// Writes the file.
   ///
   /// - Parameters:
   ///   - only: A namespace that becomes database 0, and the only one. If it's nil, the file has all numbered ones.
   ///   - isForLaterServers: Whether streams get the form of Redis 8.8 instead of that of Redis 7.0.
+  ///   - hasWholeStreams: Whether streams keep their released entries and producers, which only Redis 8.8 reads.
   ///   - hasDocuments: Whether JSON arrays and objects become documents. Otherwise, they are strings with their text.
-  ///   - omit: Receives each such filter or hash, with the reason.
+  ///   - omit: Receives each such filter, hash or stream, with the reason.
   ///   - output: Receives the file in chunks.
   package init(
     _ records: IndexedSnapshotFile, only: Bytes? = nil, isForLaterServers: Bool = false,
-    hasDocuments: Bool = true,
+    hasWholeStreams: Bool = false, hasDocuments: Bool = true,
     omit: (RDBKey, String) -> Void = { _, _ in },
     output: @escaping (Bytes) throws -> Void
   ) throws {
@@ -69,12 +74,23 @@ package struct RDBExport {
         expiringHashes += 1
         omit(RDBKey(key, in: UInt64(database)), "only the expiry times of its fields are missing")
       }
+      let needsWholeStream = try RDBValueEncoder.needsWholeStream(
+        value, in: namespace, scan: Self.scan(of: records))
+      if needsWholeStream, !hasWholeStreams {
+        reducedStreams += 1
+        omit(
+          RDBKey(key, in: UInt64(database)),
+          "only the effects of IDMP, XCFGSET and XNACK are missing; for Redis 8.8, export with --whole-streams"
+        )
+      }
       if database != selected { writer.select(database: database) }
       selected = database
       keys += 1
       var work = JSONWork()
       let isDocument = try hasDocuments && RDBValueEncoder.isDocument(value, &work)
-      writer.begin(isDocument ? .module : kind, key: key, expiry: value.expiry.map(offset.date))
+      writer.begin(
+        isDocument ? .module : kind, key: key, expiry: value.expiry.map(offset.date),
+        isWholeStream: needsWholeStream && hasWholeStreams)
       documents += isDocument ? 1 : 0
       guard !isDocument else { return writer.write(document: value.payload) }
       try Self.write(value, in: namespace, at: time, offset, from: records, to: writer)
@@ -136,16 +152,19 @@ package struct RDBExport {
     otherNamespaces[otherNamespaces.count - 1].keys += 1
   }
 
+  private static func scan(of records: IndexedSnapshotFile) -> RDBValueEncoder.Scan {
+    { prefix, visit throws(CommandError) in
+      do { try records.scan(prefix, visit) } catch { throw CommandError("\(error)") }
+    }
+  }
+
   private static func write(
     _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: LogToWallClockOffset,
     from records: IndexedSnapshotFile,
     to writer: RDBWriter
   ) throws(StoppedNodeDirectoryError) {
     do throws(CommandError) {
-      try RDBValueEncoder.export(value, in: namespace, at: time, offset, to: writer) {
-        prefix, visit throws(CommandError) in
-        do { try records.scan(prefix, visit) } catch { throw CommandError("\(error)") }
-      }
+      try RDBValueEncoder.export(value, in: namespace, at: time, offset, to: writer, scan: scan(of: records))
     } catch {
       throw .failed(error.message)
     }

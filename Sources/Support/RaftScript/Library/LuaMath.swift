@@ -92,7 +92,7 @@ package enum LuaMath {
     return (turn & 1 == 1 ? sum : rest * sum) * (turn < 2 ? 1 : -1)
   }
 
-  static func arctangent(_ x: Double) -> Double {
+  package static func arctangent(_ x: Double) -> Double {
     guard abs(x) <= 1 else { return x.isNaN ? x : (x > 0 ? .pi / 2 : -.pi / 2) - arctangent(1 / x) }
     // The angle is halved twice, so that the series needs few terms.
     var small = x

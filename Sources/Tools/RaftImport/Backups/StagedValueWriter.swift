@@ -41,7 +41,7 @@ final class StagedValueWriter {
     let kind = fields == nil ? RDBDump(key.dump)?.kind ?? .module : .hash
     var pendingIDs: [RDBStreamID] = []
     if kind == .stream {
-      try RDBDump(key.dump)?.read { if case .pending(let id, _, _) = $0 { pendingIDs.append(id) } }
+      try RDBDump(key.dump)?.read { if let id = $0.neededEntry { pendingIDs.append(id) } }
     }
     var commands = RDBToCommandConverter(
       key: draft, kind, expiry: key.expiry, pendingIDs: pendingIDs.sorted(), now: Timestamp.now.sinceEpoch

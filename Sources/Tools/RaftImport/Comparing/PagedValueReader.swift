@@ -114,7 +114,11 @@ final class PagedValueReader {
     for group in try ask("XINFO GROUPS").items {
       let name = group["name"].content ?? []
       take(.group(name, last: Self.id(group["last-delivered-id"]), read: group["entries-read"].unsigned))
-      for consumer in try ask("XINFO CONSUMERS", [name]).items {
+      let consumers = try ask("XINFO CONSUMERS", [name]).items
+      if group["pending"].number ?? 0 > consumers.reduce(0, { $0 + ($1["pending"].number ?? 0) }) {
+        try readReleasedEntries(of: name)
+      }
+      for consumer in consumers {
         let owner = consumer["name"].content ?? []
         take(.consumer(owner, seen: 0))
         guard consumer["pending"].number != 0 else { continue }
@@ -123,6 +127,17 @@ final class PagedValueReader {
         } visit: { id, entry in
           take(.pending(id, time: 0, count: entry.last?.unsigned ?? 0))
         }
+      }
+    }
+  }
+
+  private func readReleasedEntries(of group: Bytes) throws {
+    take(.releases)
+    try walk {
+      try ask("XPENDING", [group, $0] + [Bytes](command: "+ 2000"))
+    } visit: { id, entry in
+      if entry.dropLast().last == .integer(-1) {
+        take(.pending(id, time: 0, count: entry.last?.unsigned ?? 0))
       }
     }
   }

@@ -80,9 +80,12 @@ struct ValueDigest {
       positions.insert([name, last.text] + [Bytes](command: counter))
     case .consumer(let name, _):
       consumer = name
-      // Entries that XNACK has released belong to an empty name, which is a consumer only in the cluster.
+      // In an export for earlier servers, and after an import by version 0.9, released entries belong to an empty name.
       if !name.isEmpty { groups &+= Self.hash([group, name]) }
     case .pending(let id, _, let count): groups &+= Self.hash([group, consumer, id.text], count)
+    case .releases: consumer = []
+    // Servers forget messages at different moments, and only a dump shows them.
+    case .producerLimits, .message, .messageCounts: break
     case .skipped(let reason): failure = reason
     }
   }

@@ -129,7 +129,7 @@ final class RedisDataFiles {
       try read(database, progress) { [self] event in
         if case .key(let next, _, _) = event { (key, keys) = (next, keys + 1) }
         if case .end = event { key = nil }
-        guard case .item(.pending(let id, _, _)) = event, let key else { return }
+        guard case .item(let item) = event, let id = item.neededEntry, let key else { return }
         pendingIDs[key, default: []].append(id)
         pending += 1
         guard pending > Self.pendingMax else { return }

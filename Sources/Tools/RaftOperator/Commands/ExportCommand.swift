@@ -31,6 +31,9 @@ struct ExportCommand: OperatorCommand {
     help: "Write streams for Redis 8.8, Valkey 9.1 and later. The command says when this matters.")
   var newStreams = false
 
+  @Flag(help: "Keep what IDMP, XCFGSET and XNACK have stored in streams. Only Redis 8.8 and later read that.")
+  var wholeStreams = false
+
   @Flag(help: "Write JSON arrays and objects as strings, for a Redis or Valkey without the JSON module.")
   var jsonAsStrings = false
 
@@ -66,7 +69,8 @@ struct ExportCommand: OperatorCommand {
     }
     try checkOwners(of: only, on: line)
     let export = try RDBExport(
-      try download(line), only: only, isForLaterServers: newStreams, hasDocuments: !jsonAsStrings
+      try download(line), only: only, isForLaterServers: newStreams || wholeStreams,
+      hasWholeStreams: wholeStreams, hasDocuments: !jsonAsStrings
     ) {
       key, reason in
       omit("\(key.title): \(reason)")
@@ -129,7 +133,7 @@ struct ExportCommand: OperatorCommand {
   private func tell(disputedStream: RDBKey?) {
     if let key = disputedStream {
       let advice =
-        newStreams
+        newStreams || wholeStreams
         ? "only Redis 8.8, Valkey 9.1 and later can read it. For earlier ones, leave out"
         : "Redis 8.8, Valkey 9.1 and later cannot read it. For them, add"
       StandardError.write(

@@ -78,8 +78,8 @@ struct CommandKeyDependencies {
     switch name {
     case "del", "unlink", "mset", "setex", "psetex": return true
     case "restore": return call.options(from: 4).contains("REPLACE")
-    case "set":
-      let options = call.options(from: 3)
+    case "set", "msetex":
+      let options = call.options(from: name == "set" ? 3 : 2 + 2 * (Int(call.arguments.option(1)) ?? 0))
       return options.isEmpty || options.count == 2 && ["EX", "PX", "EXAT", "PXAT"].contains(options[0])
     default: return false
     }
