@@ -152,7 +152,7 @@ redis-compare: release ## Compare with Redis 7.4, also through a Cluster client,
 	@Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1)
 	@Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1) --cluster
 	@for name in redis-server valkey-server; do \
-	  [ -x .build/$$name/bin/$$name ] || micromamba create --quiet --yes --prefix "$$PWD/.build/$$name" --channel conda-forge $$name || exit 1; \
+	  Scripts/install-redis.sh $$name || exit 1; \
 	  Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1) --newer .build/$$name/bin/$$name || exit 1; \
 	done
 

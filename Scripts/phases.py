@@ -226,6 +226,7 @@ def processes_more(tests: list[Test]) -> list[Check]:
         scenario("imports with few rights", f"test-importing.py {RELEASE} few_rights"),
         pytest("test_moving", "heavy"),
         pytest("test_moving", executable=".build/debug/raftnode"),
+        pytest("test_newer_redis"),
         *suites((test for test in own if test.phase == "processes-more"), "database"),
         *suites((test for test in own if test.own_traits & slow or test.suite in BOTH_STORES), "memory"),
         *suites(test for test in own if not test.traits & slow),

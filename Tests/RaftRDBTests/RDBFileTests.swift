@@ -90,6 +90,7 @@ struct RDBFileTests {
       items.compactMap {
         switch $0 {
         case .group(let name, _, _), .consumer(let name, _): "\(String(decoding: name, as: UTF8.self)):"
+        case .releases: "released:"
         case .pending(let id, _, let count): "\(id.time)-\(id.number)x\(count)"
         default: nil
         }
@@ -98,7 +99,43 @@ struct RDBFileTests {
     #expect(
       outline(stream)
         == "one: ada: 0-201x1 1-200x1 2-200x1 2-201x1 bob: 1-201x7 idle: two: ada: 0-201x1 1-200x1")
-    #expect(outline(found["released", 9]).hasSuffix(name == "redis-8.8" ? " : 1-1x1" : "ada: 1-1x1"))
+    #expect(outline(found["released", 9]).hasSuffix(name == "redis-8.8" ? " released: 1-1x1" : "ada: 1-1x1"))
+  }
+
+  @Test("have the hashes of Redis 8.10 that share their fields, also in dumps")
+  func compactHashes() throws {
+    func string(_ content: Bytes) -> Bytes { [UInt8(content.count)] + content }
+    func listpack(_ elements: Bytes...) -> Bytes {
+      let body = elements.flatMap { $0 + [UInt8($0.count)] }
+      return string([UInt8(body.count + 7), 0, 0, 0, UInt8(elements.count), 0] + body + [0xFF])
+    }
+    let (a, b, x) = (string(bytes("a")), string(bytes("b")), string(bytes("x")))
+    let (packedValues, values) = (listpack([7], [0x81, 0x78], [5]), x + [0xC0, 5])
+    let expected: [RDBValueItem] = [
+      .field(bytes("a"), bytes("x"), expiry: nil), .field(bytes("b"), bytes("5"), expiry: nil),
+    ]
+    let template: Bytes = [242, 7, 2] + a + b
+    let packed: Bytes = [30] + a + packedValues
+    let plain: Bytes = [32] + b + [7] + values
+    let metadata: Bytes = [243, 1, 1, 2, 3, 4, 2, 9, 0]
+    let found = try Contents(file(of: template + packed + metadata + plain))
+    #expect(found["a"] == expected && found["b"] == expected)
+    #expect(throws: RDBError.self) { try Contents(file(of: plain)) }
+    let forms: [Bytes] = [[0] + listpack([0x81, 0x61], [0x81, 0x62]), [1, 2] + a + b]
+    for fields in forms {
+      for (type, rest) in [(UInt8(29), packedValues), (31, values)] {
+        var items: [RDBValueItem] = []
+        let body: Bytes = [type] + fields + rest
+        try RDBDump(RDBDump.sealed(body + [15, 0]))?.read { items.append($0) }
+        #expect(items == expected)
+      }
+    }
+  }
+
+  @Test("with an unknown part or type are called newer, not damaged", arguments: [UInt8(241), 40])
+  func newer(_ code: UInt8) {
+    let error = #expect(throws: RDBError.self) { try Contents(file(of: [code, 1, 0x61])) }
+    #expect(error?.description.contains("newer") == true && error?.description.contains("damaged") == false)
   }
 
   @Test("have the expiry times of fields", arguments: ["redis-8.8", "valkey-9.1"])

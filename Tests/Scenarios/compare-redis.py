@@ -4,7 +4,7 @@ on the seeds and the servers' versions. The last line has a digest of it: the co
 differences, and when the data was cleared.
 
 With --newer, it compares with a later Redis or Valkey. Where that server differs from Redis 7.4, the node may answer
-like either."""
+like either. What only that server has must be the same as there, or be listed as absent."""
 
 import argparse
 import os
@@ -13,8 +13,8 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 
-from comparison import catalog, information, known, quiet, rights, scripting, trees
-from comparison.commands import ComparedCommands
+from comparison import catalog, coverage, information, known, quiet, rights, scripting, trees
+from comparison.commands import ComparedCommands, Redis8Commands, ValkeyCommands
 from comparison.findings import Findings
 from comparison.judge import Judge
 from comparison.servers import Server
@@ -88,10 +88,16 @@ def compare(options: argparse.Namespace, references: list[Server], node: Server)
         if options.newer:
             only, count = options.only or ComparedCommands.AROUND_NEWER, options.commands // 4
             Judge(references[:1], node, findings).commands(seed, count, options.context, only, has_newer=True)
+            kind = ValkeyCommands if findings.version.startswith("valkey") else Redis8Commands
+            if not options.only:
+                Judge(references[:1], node, findings).commands(seed, 2 * count, options.context, "", True, kind)
         # The keys of the forms lie in different slots.
         if not options.cluster:
             Judge(references, node, findings).forms(seed)
         Judge(references, node, findings).scripts(seed, options.scripts)
+    if options.newer:
+        for text in coverage.gaps(references[0].observer, node.observer):
+            findings.report("coverage", f"coverage: {text}")
     if not (options.newer or options.cluster or options.only):
         for name, differences in SUBJECTS.items():
             for server in (references[0], node):

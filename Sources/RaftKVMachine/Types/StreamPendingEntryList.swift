@@ -289,7 +289,8 @@ struct StreamPendingEntryList {
     -> [StreamPendingEntry]
   {
     let start = index.time(of: nil).array
-    let lower = previous.map { Bytes(index.time(of: $0).array.dropFirst(start.count)) + [0] } ?? []
+    var lower = Bytes()
+    if let previous { lower = Bytes((index.time(of: previous).array + [0])[start.count...]) }
     var (ids, found) = ([StreamID](), [StreamPendingEntry]())
     try visit(start, at: SortedIndexKeyRange(lower: lower), &store) { rest, _ in
       ids.append(StreamID(Bytes(rest.suffix(17))))

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftStateMachine
 
 import struct RaftSystem.ByteArrayBuilder
 

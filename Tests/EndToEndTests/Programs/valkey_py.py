@@ -47,7 +47,7 @@ for protocol in (2, 3):
                 pipe.set(f"p{index}", index)
             expect(pipe.execute(), [True] * 500, "pipeline")
         expect(len(list(following.scan_iter(match="p*", count=50))), 500, "scan")
-        expect(node.info()["redis_version"], "7.4.0", "info")
+        expect(node.info()["redis_version"], "8.8.0", "info")
         expect(node.info()["cluster_enabled"], 0, "info")
         expect(node.info()["arch_bits"], 64, "info")
         expect(node.config_get("databases"), {"databases": "16"}, "config get")

@@ -59,6 +59,8 @@ enum GrowthRequests {
     xdel stream $mid; xsetid stream $end-1; xrevrange stream $mid - COUNT 2; xread STREAMS stream +
     xdelex stream DELREF IDS 1 $mid; xackdel stream g ACKED IDS 1 $mid
     xcfgset stream IDMP-MAXSIZE 5; xidmprecord stream p m $mid; xadd stream IDMP p m * f v
+    xnack stream other FAIL IDS 1 $mid FORCE; xreadgroup GROUP other c CLAIM 0 COUNT 1 STREAMS stream >
+    xtrim stream MINID 3 DELREF; xtrim stream MINID 3 ACKED
     xpending stream g; xinfo stream stream; xinfo stream stream FULL
     """
 

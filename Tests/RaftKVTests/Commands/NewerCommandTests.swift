@@ -34,6 +34,52 @@ struct NewerCommandTests {
     }
   }
 
+  @Test(
+    "the options of Redis 8.8 and Valkey 9.1 are errors below level 12",
+    arguments: [
+      "XADD s KEEPREF MAXLEN 9 * a 1", "XADD s IDMP p m * a 1", "XTRIM s MAXLEN 0 ACKED", "BITOP ONE a b",
+      "XREADGROUP GROUP g c CLAIM 0 STREAMS s >", "ZUNION 1 z AGGREGATE COUNT", "ZSCAN z 0 NOSCORES",
+      "INCREX n",
+      "HSETEX h NX FIELDS 1 a 1", "GEOSEARCH z BYPOLYGON 3 0 0 1 0 0 1", "MSETEX 1 a 1",
+      "XNACK s g FAIL IDS 1 1",
+    ])
+  func level12(_ request: String) {
+    check("XGROUP CREATE s g 0 MKSTREAM; ZADD z 1 a; \(request) => ERR", level: 11)
+    check("XGROUP CREATE s g 0 MKSTREAM; ZADD z 1 a; \(request)", level: 12)
+  }
+
+  @Test("CLAIM reaches all entries of a group that was large before its first use, and passes lost ones once")
+  func largeClaims() {
+    let bench = CommandBench()
+    let entries = (1...2_500).map { "XADD s \($0) f v" }.joined(separator: ";")
+    check("\(entries); XGROUP CREATE s g 0; XREADGROUP GROUP g a STREAMS s >", on: bench, level: 11)
+    let claim = "XREADGROUP GROUP g b CLAIM 60000 STREAMS s >"
+    check("XTRIM s MINID 1201; XNACK s g FAIL IDS 1 2500 => 1", on: bench, level: 12)
+    bench.wait(60_000)
+    check("\(claim) => 1201-0; \(claim) => s 2500-0; \(claim) => nil", on: bench, level: 12)
+    check(
+      "XPENDING s g => 2500 1-0 2500-0 a 1200 b 1300; XINFO STREAM s FULL => nacked-count 0", on: bench,
+      level: 12)
+  }
+
+  @Test("a stream forgets a message after its duration, and later messages remove its records")
+  func expiringMessages() {
+    let bench = CommandBench()
+    check(
+      "XADD s 1 f v; XCFGSET s IDMP-DURATION 5; XADD s IDMP p m * f v; XADD s IDMP q m * f v", on: bench,
+      level: 12)
+    bench.wait(4_000)
+    check(
+      "XADD s IDMP p m * f v; XLEN s => 3; XINFO STREAM s => pids-tracked 2 iids-tracked 2", on: bench,
+      level: 12)
+    bench.wait(1_000)
+    check(
+      """
+      XINFO STREAM s => pids-tracked 0 iids-tracked 0; XADD s IDMP p m * f v; XLEN s => 4
+      XINFO STREAM s => pids-tracked 1 iids-tracked 1 iids-added 3 iids-duplicates 1
+      """, on: bench, level: 12)
+  }
+
   @Test("from level 9 on, FUNCTION LIST has the descriptions of libraries that were loaded earlier")
   func descriptions() {
     let bench = CommandBench()

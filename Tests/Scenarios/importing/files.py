@@ -14,7 +14,7 @@ from .stage import Stage, await_info, expires_fields, same
 
 RECORDED = Path(__file__).resolve().parents[3] / "Tests/RaftRDBTests/Files"
 # The refusals for limits that the manual states.
-LIMITS = r"belongs to a Redis module|has the unknown type|release candidate|key is (too long|longer)"
+LIMITS = r"belongs to a Redis module|has the unknown type|has no arrays|release candidate|key is (too long|longer)"
 
 
 class LoggedCommands(Commands):

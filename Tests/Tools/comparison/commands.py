@@ -47,6 +47,9 @@ SLOTS = {
     # None is subnormal, because Redis can't SORT a sorted set with such a score.
     "fraction": ["1.1", "-2.675", "1e-7", "0.00001", "1e15", "1e17", "123456789.123", ".5", "+3", "1e-300", "0x10"],
     "huge": ["9223372036854775807", "-9223372036854775808"],
+    "late": ["late:1"],
+    "lateid": [f"9000000000000-{number}" for number in range(9)],
+    "auto": ["*"],
     "lookup": ["str:*", "hash:*->a", "#"],
 }
 # Generated dates lie after this second, and all lifetimes that are counted from now end before it.
@@ -111,6 +114,7 @@ class Commands:
             "oddms": lambda: [re.sub("000$", self.random.choice(["001", "499", "500"]), self.time(FIRST_DATE, 1000))],
             "longitude": lambda: [f"{self.random.uniform(5, 15):.5f}"],
             "latitude": lambda: [f"{self.random.uniform(45, 55):.5f}"],
+            "corner": lambda: [*self.computed["longitude"](), *self.computed["latitude"]()],
             "newid": lambda: [self.new_id()],
             "id": lambda: [self.old_id()],
             "place": lambda: [self.random.choice(["-", "+", "-", "+", self.old_id(), "(" + self.old_id()])],
@@ -153,7 +157,8 @@ class Commands:
     def next(self) -> list[str]:
         """Returns a command. One in twenty has a word too few, too many, or a wrong one."""
         words = self.valid()
-        if self.random.random() < 0.95 or re.fullmatch(self.FRAGILE, words[0]) or {"lex:1", "BLOCK"} & set(words):
+        is_fragile = re.fullmatch(self.FRAGILE, words[0]) or {"lex:1", "late:1", "BLOCK"} & set(words)
+        if self.random.random() < 0.95 or is_fragile:
             return words
         place = self.random.randrange(1, len(words) + 1)
         junk = [self.random.choice(JUNK)]
@@ -173,3 +178,32 @@ class ComparedCommands(Commands):
         words = super().valid()
         # The descriptions of all commands have a comparison of their own.
         return self.valid() if words[:2] == ["COMMAND", "INFO"] else words
+
+
+class ValkeyCommands(ComparedCommands):
+    """The commands and options that only Valkey has."""
+
+    FILES = ["valkey.txt"]
+    FRAGILE = r"[HZ]SCAN|GEO.*|MSETEX"
+
+
+class Redis8Commands(ComparedCommands):
+    """The commands and options of the newest Redis."""
+
+    FILES = ["redis8.txt"]
+
+    def __init__(self, seed: int, only: str, has_newer: bool = True) -> None:
+        super().__init__(seed, only, has_newer)
+        self.queue: list[list[str]] = []
+
+    def next(self) -> list[str]:
+        if self.queue:
+            return self.queue.pop()
+        words = super().next()
+        if words[:2] == ["XADD", "late:1"]:
+            self.queue.append(words)
+            return ["XADD", "late:1", SLOTS["lateid"][0], "first", "entry"]
+        if words[:2] == ["XGROUP", "CREATE"] and len(words) > 3:
+            # Only after its first XNACK or CLAIM does a group of a node order the deliveries within a millisecond.
+            self.queue.append(["XNACK", *words[2:4], "FAIL", "IDS", "1", "0-1"])
+        return words

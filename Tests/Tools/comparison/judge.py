@@ -44,7 +44,7 @@ class Judge:
             for place, queued in enumerate(queue):
                 yield from self.differences(queued, [reply.items[place] for reply in whole], node.items[place])
             return
-        self.references_agree &= replies.agree(words, expected[0], expected[-1], slack)
+        self.references_agree &= replies.agree(words, expected[-1], expected[0], slack)
         if not any(replies.agree(words, reply, node, slack) for reply in expected):
             yield words[0], replies.contrast(words, expected[-1], node, slack)
 
@@ -119,8 +119,16 @@ class Judge:
         has_dumps = command[0] == "DUMP" and all(reply.raw[:1] == b"$" and reply.text != b"-1" for reply in answers)
         return found or (self.exchange(client, command[1], answers) if has_dumps else [])
 
-    def commands(self, seed: int, count: int, context: int, only: str, has_newer: bool = False) -> None:
-        source = ComparedCommands(seed, only, has_newer)
+    def commands(
+        self,
+        seed: int,
+        count: int,
+        context: int,
+        only: str,
+        has_newer: bool = False,
+        kind: type[ComparedCommands] = ComparedCommands,
+    ) -> None:
+        source = kind(seed, only, has_newer)
         history: deque[str] = deque(maxlen=context)
         for number in range(count):
             words = next(filter(self.node.takes, (source.next() for _ in range(1_000))), None)

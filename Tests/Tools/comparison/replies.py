@@ -30,6 +30,8 @@ ONLY_TYPE_OF_FIELD = {
     b"radix-tree-keys": "a node has no such tree",
     b"radix-tree-nodes": "a node has no such tree",
 }
+# The fields of XINFO that came with Redis 8.6 and 8.8.
+LATER_FIELDS = re.compile(rb"idmp-(duration|maxsize)|[pi]ids-(tracked|added|duplicates)|nacked-count")
 TIME_FIELDS = {b"idle", b"inactive", b"seen-time", b"active-time"}
 
 
@@ -87,6 +89,34 @@ def described(reply: Reply, slack: float, name: bytes = b"") -> object:
     return reply.raw[:1], [described(item, slack, name) for name, item in zip(names, reply.items, strict=False)]
 
 
+def without_later_fields(reply: Reply) -> Reply:
+    """Returns a reply to XINFO as a server before Redis 8.6 gives it."""
+    if not reply.items or not LATER_FIELDS.search(reply.raw):
+        return reply
+    names = [b"", *(item.text for item in reply.items)]
+    items = [
+        without_later_fields(item)
+        for name, item in zip(names, reply.items, strict=False)
+        if not LATER_FIELDS.fullmatch(name) and not LATER_FIELDS.fullmatch(item.text)
+    ]
+    head = b"%s%d\r\n" % (reply.raw[:1], len(items) // (2 if reply.raw.startswith(b"%") else 1))
+    return Reply(head + b"".join(item.raw for item in items), items=tuple(items))
+
+
+def aligned(words: Sequence[str], one: Reply, other: Reply) -> tuple[Reply, Reply]:
+    """Leaves out the fields that the first server is too old for."""
+    is_older = words[0] == "XINFO" and not LATER_FIELDS.search(one.raw)
+    return one, without_later_fields(other) if is_older else other
+
+
+def claimed(reply: Reply, slack: float) -> object:
+    """With CLAIM, each entry of XREADGROUP has its idle time in the third place."""
+    if len(reply.items) == 4 and reply.items[2].raw.startswith(b":"):
+        entry, fields, idle, count = reply.items
+        return entry.raw, fields.raw, time(idle, slack), count.raw
+    return (reply.raw[:1], [claimed(item, slack) for item in reply.items]) if reply.items else reply.raw
+
+
 def essence(words: Sequence[str], reply: Reply, slack: float = 0) -> object:
     """Returns what must be equal. Times may differ by `slack` milliseconds."""
     names = {words[0], " ".join(words[:2])}
@@ -94,7 +124,7 @@ def essence(words: Sequence[str], reply: Reply, slack: float = 0) -> object:
         return reply.raw[:1]
     if re.fullmatch("H?P?(TTL|EXPIRETIME)", words[0]):
         return lifetime(words[0], reply, slack)
-    if words[0] == "XADD" and "*" in words and (match := re.fullmatch(rb"(\d+)-0", reply.text)):
+    if words[0] == "XADD" and "*" in words and (match := re.fullmatch(rb"([0-8]\d+)-0", reply.text)):
         return Time(int(match[1]), slack)
     if not reply.items:
         return reply.raw
@@ -104,14 +134,17 @@ def essence(words: Sequence[str], reply: Reply, slack: float = 0) -> object:
     if names & UNORDERED or words[0] == "HGETALL":
         return reply.raw[:1], groups(reply.items, 2 if words[0] == "HGETALL" else 1)
     if words[0].endswith("SCAN"):
-        has_pairs = words[0] in ("HSCAN", "ZSCAN") and "NOVALUES" not in words
+        has_pairs = words[0] in ("HSCAN", "ZSCAN") and not {"NOVALUES", "NOSCORES"} & set(words)
         return reply.items[0].raw, groups(reply.items[1].items, 2 if has_pairs else 1)
+    if words[0] == "XREADGROUP" and "CLAIM" in words:
+        return claimed(reply, slack)
     if words[0] in ("XINFO", "HELLO"):
         return described(reply, slack)
     return pending(reply, slack) if words[0] == "XPENDING" and len(words) > 3 else reply.raw
 
 
 def agree(words: Sequence[str], redis: Reply, node: Reply, slack: float) -> bool:
+    redis, node = aligned(words, redis, node)
     return redis.raw == node.raw or essence(words, redis, slack) == essence(words, node, slack)
 
 
@@ -128,6 +161,7 @@ def unequal_fields(redis: object, node: object, name: str = "") -> list[str]:
 def contrast(words: Sequence[str], redis: Reply, node: Reply, slack: float) -> str:
     """Describes a difference. For XINFO, it names all fields that differ, so that a listed one can't hide another."""
     fields = ""
+    redis, node = aligned(words, redis, node)
     if words[0] == "XINFO" and redis.items and node.items:
         fields = f" in {' and '.join(unequal_fields(described(redis, slack), described(node, slack)))}"
     return f"{' '.join(words)!r}{fields}: Redis {redis.raw!r}, node {node.raw!r}"

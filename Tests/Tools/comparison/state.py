@@ -6,7 +6,7 @@ from .chance import SPARE
 from .commands import JUNK, SLOTS
 
 RESTORED = "restored"
-KEYS = {SPARE, RESTORED, *(key for slot in ("key", "hll", "lex", "geo") for key in SLOTS[slot])}
+KEYS = {SPARE, RESTORED, *(key for slot in ("key", "hll", "lex", "geo", "late") for key in SLOTS[slot])}
 FIELDS = sorted({*SLOTS["member"], *JUNK})
 
 

@@ -65,7 +65,9 @@ enum StreamReleaseCommand {
     try pending.beginTiming(&store)
     for id in request.ids {
       let former = try pending.entry(id, &store)
-      if former == nil, try !request.isForced || stream.entry(id, &store) == nil { continue }
+      if former == nil {
+        guard request.isForced, try stream.entry(id, &store) != nil else { continue }
+      }
       let count = request.count ?? request.mode.count(after: former?.count ?? 0)
       try pending.set(StreamPendingEntry(released: id, count: count), replacing: former, &store)
       released += 1
