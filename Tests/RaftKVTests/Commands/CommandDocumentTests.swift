@@ -38,11 +38,14 @@ struct CommandDocumentTests {
   @Test("lists only options that are compared with Redis or documented as different")
   func options() throws {
     let cases = Self.folder.appendingPathComponent("Tests/EndToEndTests/Redis/cases")
-    let files = try FileManager.default.contentsOfDirectory(atPath: cases.path)
+    // The comparison with the newest servers generates what Redis 7.4 lacks.
+    let files =
+      try FileManager.default.contentsOfDirectory(atPath: cases.path).map { cases.appendingPathComponent($0) }
+      + ["redis8", "valkey"].map { Self.folder.appendingPathComponent("Tests/Tools/comparison/\($0).txt") }
     let lines = try files.flatMap { file in
-      try String(contentsOf: cases.appendingPathComponent(file), encoding: .utf8).uppercased().split(
-        separator: "\n"
-      ).map { $0.split(separator: " ").map(String.init) }
+      try String(contentsOf: file, encoding: .utf8).uppercased().split(separator: "\n").map { line in
+        line.split { " []()|".contains($0) }.map(String.init)
+      }
     }
     // In Redis, filters and documents are modules that Debian doesn't package. Their own tests cover the options.
     for row in try Self.rows() where !row.commands.contains("BF.ADD") && !row.commands.contains("JSON.SET") {
