@@ -132,6 +132,22 @@ struct RDBFileTests {
     }
   }
 
+  @Test("for earlier servers have the released entries of a dump under an empty name")
+  func earlierStreams() throws {
+    let (whole, earlier, id) = (RDBWriter(), RDBWriter(), RDBStreamID(1, 1))
+    whole.begin(.stream, key: nil, isWholeStream: true)
+    var stream = RDBStreamValueWriter(whole)
+    let group = RDBStreamValueWriter.Group(
+      [7], last: id, read: 1, consumers: [([8], 5, [])], released: [(id, 0, 3)])
+    stream.finish(last: id, deleted: id, added: 1, groups: [group])
+    earlier.begin(.stream, key: nil)
+    try RDBStreamValueWriter.copy(try #require(RDBDump(whole.finishDump())), to: earlier)
+    var items: [RDBValueItem] = []
+    try RDBDump(earlier.finishDump())?.read { items.append($0) }
+    #expect(
+      items.suffix(3) == [.consumer([], seen: 0), .pending(id, time: 0, count: 3), .consumer([8], seen: 5)])
+  }
+
   @Test("with an unknown part or type are called newer, not damaged", arguments: [UInt8(241), 40])
   func newer(_ code: UInt8) {
     let error = #expect(throws: RDBError.self) { try Contents(file(of: [code, 1, 0x61])) }

@@ -115,6 +115,8 @@ package struct RDBDump {
 
   /// The kind of the value; nil if its type is unknown.
   package var kind: RDBKind? { type?.kind }
+  /// Whether it's a stream that only Redis 8.8 reads.
+  package var isWholeStream: Bool { type == .streamWithReleases }
   /// Whether the type came after Redis 8.6, so that version 0.9 took it for an unknown one.
   package var hasLaterType: Bool { type?.rawValue ?? 0 >= RDBType.array.rawValue }
   /// The work of ``read(_:)`` so far, where one unit is about the time to copy a byte.

@@ -165,6 +165,42 @@ package struct RDBStreamValueWriter {
   }
 }
 
+extension RDBStreamValueWriter {
+  /// What an export says about a stream that it has written for earlier servers than Redis 8.8.
+  package static let omission =
+    "only the effects of IDMP, XCFGSET and XNACK are missing; for Redis 8.8, export with --whole-streams"
+
+  /// Writes the stream in a dump, without its producers.
+  package static func copy(_ dump: RDBDump, to writer: RDBWriter) throws {
+    var (entries, groups, isReleased) = ([(id: RDBStreamID, words: [Bytes])](), [Group](), false)
+    var state = (last: RDBStreamID.zero, deleted: RDBStreamID.zero, added: UInt64(0))
+    try dump.read { item in
+      let group = groups.count - 1
+      switch item {
+      case .entry(let id, let words): entries.append((id, words))
+      case .streamState(let last, let deleted, let added): state = (last, deleted, added)
+      case .group(let name, let last, let read):
+        groups.append(Group(name, last: last, read: read, consumers: []))
+        isReleased = false
+      case .consumer(let name, let seen): groups[group].consumers.append((name, seen, []))
+      case .releases: isReleased = true
+      case .pending(let id, let time, let count) where isReleased:
+        groups[group].released.append((id, time, count))
+      case .pending(let id, let time, let count):
+        let consumer = groups[group].consumers.count - 1
+        groups[group].consumers[consumer].pending.append((id, time, count))
+      case .skipped(let reason): throw RDBError.unsupported(reason)
+      default: break
+      }
+    }
+    var stream = RDBStreamValueWriter(writer)
+    let sizes = entries.map { $0.words.reduce(0) { $0 + $1.count } }
+    for size in sizes { stream.plan(bytes: size) }
+    for (entry, size) in zip(entries, sizes) { stream.add(entry.id, entry.words, bytes: size) }
+    stream.finish(last: state.last, deleted: state.deleted, added: state.added, groups: groups)
+  }
+}
+
 /// Builds what ``ListpackReader`` reads as a listpack.
 private struct ListpackBuilder {
   private let isForLaterServers: Bool

@@ -80,7 +80,7 @@ package struct RDBExport {
         reducedStreams += 1
         omit(
           RDBKey(key, in: UInt64(database)),
-          "only the effects of IDMP, XCFGSET and XNACK are missing; for Redis 8.8, export with --whole-streams"
+          RDBStreamValueWriter.omission
         )
       }
       if database != selected { writer.select(database: database) }

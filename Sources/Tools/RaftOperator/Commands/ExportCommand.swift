@@ -61,7 +61,8 @@ struct ExportCommand: OperatorCommand {
     }
     if let owned = try node.ownedNamespace() {
       let export = OwnerExport(
-        hasDocuments: !jsonAsStrings, omit: { omit("\($0.title): \($1)") }, output: output)
+        hasDocuments: !jsonAsStrings, hasWholeStreams: wholeStreams, omit: { omit("\($0.title): \($1)") },
+        output: output)
       try run(export, asOwnerOf: owned)
       try Self.onDisk { try draft?.finish(as: file, needsDirectorySync: false) }
       line.end()

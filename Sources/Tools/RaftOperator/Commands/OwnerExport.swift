@@ -19,12 +19,17 @@ final class OwnerExport: @unchecked Sendable {
   private static let batchCount = 32
 
   private let hasDocuments: Bool
+  private let hasWholeStreams: Bool
   private let omit: (RDBKey, String) -> Void
   private let output: (Bytes) throws -> Void
 
-  init(hasDocuments: Bool, omit: @escaping (RDBKey, String) -> Void, output: @escaping (Bytes) throws -> Void)
-  {
-    (self.hasDocuments, self.omit, self.output) = (hasDocuments, omit, output)
+  init(
+    hasDocuments: Bool, hasWholeStreams: Bool, omit: @escaping (RDBKey, String) -> Void,
+    output: @escaping (Bytes) throws -> Void
+  ) {
+    (self.hasDocuments, self.hasWholeStreams, self.omit, self.output) = (
+      hasDocuments, hasWholeStreams, omit, output
+    )
   }
 
   func run(on store: KeyValueStore) async throws {
@@ -116,6 +121,10 @@ final class OwnerExport: @unchecked Sendable {
           if case .string(let text) = item { writer.write(text) }
           if case .document(let text) = item { writer.write(text) }
         }
+      } else if dump.isWholeStream, !hasWholeStreams {
+        leaveOut(RDBStreamValueWriter.omission)
+        writer.begin(.stream, key: entry.name, expiry: entry.expiry)
+        try RDBStreamValueWriter.copy(dump, to: writer)
       } else {
         writer.write(dump: bytes, key: entry.name, expiry: entry.expiry)
         if kind == .module { documents += 1 }
