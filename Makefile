@@ -188,7 +188,7 @@ torture: ## Cut the power of disk-backed nodes while clients write, ROUNDS times
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
 	@Scripts/python.sh Tests/Tools/faults/faults.py --document .build/faults.md $(ARGUMENTS)
 
-fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address sanitizer; PARSERS="json resp peer call tls rdb path", SEED
+fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address sanitizer; PARSERS="json resp http peer call tls rdb path", SEED
 	@Scripts/prerequisites.sh
 	@Tests/Tools/fuzz/fuzz.sh $(or $(COUNT),10000000) $(or $(SEED),1) $(PARSERS)
 

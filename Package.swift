@@ -187,8 +187,8 @@ let package = Package(
       "RaftCore RaftTransport RaftReplica RaftKVMachine RaftSystem RaftDigest RaftJSON RaftText DequeModule"),
     library(
       "Sources/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftKVClient RaftKVSupport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule"
-    ),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftKVClient RaftKVSupport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule",
+      embedding: ["HTTP/openapi.yaml"]),
     program(
       "Sources/raftnode",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftKVSupport RaftDigest RaftJSON RaftSystem RaftProcess RaftOperator RaftImport RaftProvisioning ArgumentParser Logging"

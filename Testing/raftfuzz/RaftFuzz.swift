@@ -24,7 +24,7 @@ struct ParserFuzz: ParsableCommand {
 
   @Argument(
     help:
-      "json, resp, peer, call, tls, rdb or path: requests of clients, frames of other nodes or of a ReplicaClient, handshakes, files of Redis, or paths in documents."
+      "json, resp, http, peer, call, tls, rdb or path: requests of clients, frames of other nodes or of a ReplicaClient, handshakes, files of Redis, or paths in documents."
   )
   var parser: String
 
@@ -40,9 +40,9 @@ struct ParserFuzz: ParsableCommand {
   var last: String?
 
   func validate() throws {
-    guard ["json", "resp", "peer", "call", "tls", "rdb", "path"].contains(parser) else {
+    guard ["json", "resp", "http", "peer", "call", "tls", "rdb", "path"].contains(parser) else {
       throw ValidationError(
-        "there is no parser '\(parser)'; there are json, resp, peer, call, tls, rdb and path")
+        "there is no parser '\(parser)'; there are json, resp, http, peer, call, tls, rdb and path")
     }
     guard count > 0, from >= 0 else { throw ValidationError("--count is at least 1, and --from at least 0") }
   }
@@ -52,6 +52,7 @@ struct ParserFuzz: ParsableCommand {
     case "json": try run(JSONFuzzTarget.self)
     case "resp": try run(RESPFuzzTarget.self)
     case "call": try run(CallFuzzTarget.self)
+    case "http": try run(HTTPFuzzTarget.self)
     case "tls": try run(TLSFuzzTarget.self)
     case "path": try run(PathFuzzTarget.self)
     case "rdb": try run(RDBFuzzTarget.self)

@@ -73,7 +73,7 @@ extension EndToEnd {
     /// Checks what the metrics, the status page and `raftnode status` report.
     private func expectFigures(of node: NodeProcess) throws {
       let client = try node.connect()
-      try client.send("GET /metrics HTTP/1.1\r\n\r\nGET /health HTTP/1.1\r\nConnection: close\r\n\r\n")
+      try client.send("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\nGET /health HTTP/1.0\r\n\r\n")
       let text = String(decoding: try client.receiveToEnd(), as: UTF8.self)
       #expect(text.contains("\nraftnode_backup_failures_total 0\n"))
       #expect(text.contains("\nraftnode_backup_interval_seconds 3600\n"))

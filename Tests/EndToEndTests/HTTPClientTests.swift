@@ -109,7 +109,8 @@ extension EndToEnd {
       try await withNode { node in
         let client = try node.connect()
         for byte in "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n".utf8 { try client.send([byte]) }
-        try client.send("HEAD /metrics HTTP/1.1\r\n\r\nGET /nothing HTTP/1.1\r\n\r\nGET / HTTP/1.1\r\n\r\n")
+        try client.send(
+          ["HEAD /metrics", "GET /nothing", "GET /"].map { "\($0) HTTP/1.1\r\nHost: x\r\n\r\n" }.joined())
         client.endOutput()
         let text = String(decoding: try client.receiveToEnd(), as: UTF8.self)
         let answers = text.split(separator: "HTTP/1.1 ").map { $0.prefix(3) }

@@ -36,7 +36,9 @@ struct ClientPortTests {
         switch client {
         case .json: RequestRefusal(closing: refusal).line
         case .resp: RESPWriter.encoded(closing: refusal)
-        case .http: HTTPResponse(closing: refusal).encoded(isLast: true)
+        case .http:
+          HTTPResponse(closing: refusal).encoded(
+            withoutBody: false, isLast: true, date: HTTPDate(milliseconds: 0))
         }
       return String(decoding: text, as: UTF8.self)
     }

@@ -12,64 +12,6 @@ private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 
 @Suite("HTTP on a node's port")
 struct HTTPTests {
-  /// The parser's results for `text`, which arrives in pieces of `size` bytes.
-  private func parse(_ text: String, inChunksOf size: Int) -> (
-    requests: [HTTPRequest], refusal: HTTPRequestError?
-  ) {
-    var parser = HTTPParser()
-    var requests: [HTTPRequest] = []
-    let text = bytes(text)
-    for start in stride(from: 0, to: text.count, by: size) {
-      parser.append(Bytes(text[start..<min(start + size, text.count)]))
-      do throws(HTTPRequestError) {
-        while let request = try parser.next() { requests.append(request) }
-      } catch {
-        return (requests, error)
-      }
-    }
-    #expect(!parser.isUnfinished)
-    return (requests, nil)
-  }
-
-  @Test("requests are parsed alike, whatever pieces they arrive in", arguments: [1, 2, 3, 7, 64, 10_000])
-  func pieces(_ size: Int) {
-    let text =
-      "\r\nGET /metrics?a=b HTTP/1.1\r\nHost: x:1\r\nAUTHORIZATION:  Basic YTpi \r\nContent-Length: 0\r\n\r\n"
-      + "HEAD / HTTP/1.1\nConnection: Upgrade, Close\n\nGET /livez HTTP/1.0\r\n\r\n"
-      + "GET /livez HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"
-    let parsed = parse(text, inChunksOf: size)
-    #expect(parsed.refusal == nil)
-    #expect(
-      parsed.requests == [
-        HTTPRequest(
-          isHead: false, path: "/metrics", authorization: bytes("Basic YTpi"), isLast: false,
-          query: bytes("a=b"), host: "x:1"),
-        HTTPRequest(isHead: true, path: "/", isLast: true),
-        HTTPRequest(isHead: false, path: "/livez", isLast: true),
-        HTTPRequest(isHead: false, path: "/livez", isLast: false),
-      ])
-  }
-
-  @Test(
-    "an invalid request, or one with a body, closes the connection",
-    arguments: [
-      ("POST / HTTP/1.1\r\n", HTTPStatus.badMethod), ("get / HTTP/1.1\r\n", .badMethod),
-      ("GET /\r\n", .badRequest), ("GET  / HTTP/1.1\r\n", .badRequest), ("GET / HTTP/2.0\r\n", .badRequest),
-      ("GET ftp://x/ HTTP/1.1\r\n", .badRequest), ("GET / HTTP/1.1\r\n folded: 1\r\n", .badRequest),
-      ("GET / HTTP/1.1\r\nno field\r\n", .badRequest), ("GET / HTTP/1.1\r\nHost : x\r\n", .badRequest),
-      ("GET / HTTP/1.1\r\nContent-Length: 3\r\n", .badRequest),
-      ("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n", .badRequest),
-      ("GET / HTTP/1.1\r\nAuthorization: a\r\nAuthorization: b\r\n", .badRequest),
-      ("GET / HTTP/1.1\r\nA: " + String(repeating: "a", count: HTTPParser.headBytesMax), .headTooLarge),
-      (String(repeating: "\r\n", count: HTTPParser.headBytesMax), .headTooLarge),
-    ])
-  func refusals(_ text: String, _ status: HTTPStatus) {
-    for size in [1, 100_000] {
-      let parsed = parse(text, inChunksOf: size)
-      #expect(parsed.requests.isEmpty && parsed.refusal?.status == status, "\(parsed)")
-    }
-  }
-
   @Test("the complete first line distinguishes HTTP from the Redis protocol")
   func firstLine() {
     let line = "GET /x HTTP/1.1\r\n"

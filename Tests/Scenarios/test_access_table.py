@@ -51,8 +51,8 @@ class Route:
     def serves_http(self, path: str, login: tuple[str, str] | None = None, name: str = "localhost") -> bool:
         with self.machine.connect(HTTPClient, self.host, self.port, self.tls) as client:
             status, _ = client.get(path, name, login)
-        assert status in (200, 401, 403), self
-        return status == 200
+        assert status in (404 if path == "/v1/keys/a" else 200, 401, 403), self
+        return status in (200, 404)
 
     def serves_sentinel(self) -> bool:
         with self.machine.connect(RedisClient, self.host, SENTINEL_PORT, self.tls) as client:
@@ -121,6 +121,9 @@ def test_who_is_served(raftnode: Path, has_key: bool, has_trust: bool) -> None:
                 assert route.serves_redis() == route.serves_json() == (route.source in served), case
                 sees_pages = not has_key and route.source in (served if served != EVERYBODY else {"local", "trusted"})
                 assert route.serves_http("/metrics") == route.serves_http("/health") == sees_pages, case
+                for path in ("/v1/keys/a", "/v1/openapi.yaml"):
+                    assert route.serves_http(path) == (route.source in served), case
+                    assert not route.serves_http(path, name="rebound.example.com"), case
                 assert not route.serves_http("/health", name="rebound.example.com"), case
                 assert route.serves_http("/livez", name="rebound.example.com"), case
                 assert isinstance(route.host, Path) or route.serves_sentinel(), case
@@ -129,3 +132,4 @@ def test_who_is_served(raftnode: Path, has_key: bool, has_trust: bool) -> None:
                 if rules:
                     assert route.serves_redis(LOGIN) and route.serves_json(LOGIN), case
                     assert route.serves_http("/metrics", LOGIN), case
+                    assert route.serves_http("/v1/keys/a", LOGIN, "db.example.com"), case

@@ -8,6 +8,7 @@ import os
 import pytest
 from isolating.steps import Step, Steps, conversation
 from isolating.team import LISTENERS
+from isolating.web import http_conversation
 from isolating.worlds import Round, started
 
 SEED = int(os.environ.get("ISOLATION_SEED", "1"))
@@ -72,6 +73,14 @@ def test_an_owner_does_not_notice_the_self_service_of_another(worlds):
     steps = [(team.is_neighbor, team.self_service()) for _ in range(100) for team in teams]
     differences = worlds.differences(Round(("self", "self.help"), (1, 2)), steps)
     assert not differences, report(differences)
+
+
+@pytest.mark.parametrize("role", ["owner", "write"])
+def test_a_team_does_not_notice_another_over_http(worlds, role):
+    plan = Round((f"web-{role}", f"web-{role}2"), (1, 1), role, ["+@read"], versions=20)
+    differences = worlds.differences(plan, http_conversation(SEED))
+    # Users who aren't owners share the channel of the fences.
+    assert {each.subject for each in differences} <= ({"subscriber"} if role == "write" else set()), report(differences)
 
 
 def confined_differences(worlds, number, only):

@@ -11,7 +11,7 @@ struct DirectoryOrderTests {
     ),
     ("RaftServer", "Backups|Page HTTP Requests Replica"),
     ("RaftKVMachine", "Model Keyspace Types Commands Machine"),
-    ("RaftKV", "Users Clients Redis|JSON|HTTP Node"),
+    ("RaftKV", "Users Clients Redis|JSON HTTP Node"),
   ]
 
   /// The names that a file declares.

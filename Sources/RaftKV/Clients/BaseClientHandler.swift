@@ -22,7 +22,7 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
   let admissionNumber: UInt64
   /// The maximum time for a request to arrive, in milliseconds.
   let timeout: UInt64
-  private let language: ClientProtocol
+  let language: ClientProtocol
   let turn: RequestCoalescer
   private let readAhead: PrefetchState
   /// The reads that wait for the disk; nil if there are none.
@@ -104,6 +104,8 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
   var mayPause: Bool { false }
   /// Whether an incomplete request has been arriving for longer than ``timeout``.
   var isRequestOverdue: Bool { false }
+  /// Whether much of a request may still be on its way.
+  var isSendingLargeRequest: Bool { account.bytes >= ClientBackpressure.largeBytes }
   /// The number of bytes that its incomplete request is known to lack; nil if there is no such request.
   var announcedBytes: Int? { nil }
   /// The namespace that it uses, or that its latest request has named; empty if there is none.
@@ -242,7 +244,7 @@ class BaseClientHandler: TimeoutExemptStreamHandler, TenantStreamHandler, Client
     stop()
     connection.write(last)
     // Most clients read the reason only after they have sent the rest of a large request.
-    let isSending = account.bytes >= ClientBackpressure.largeBytes && replyBytes == 0
+    let isSending = isSendingLargeRequest && replyBytes == 0
     isSending ? connection.closeAfterFlush(within: max(timeout, 2_000)) : connection.closeAfterFlush()
   }
 

@@ -41,8 +41,7 @@ extension PrometheusText {
   private mutating func write(_ requests: RequestCounts) {
     var counts: [(client: String, kind: String, outcome: String, count: UInt64)] = []
     for client in ClientProtocol.allCases {
-      // HTTP serves people and probes, so it has no reads or writes.
-      for kind in RequestKind.allCases where client != .http || kind == .other {
+      for kind in RequestKind.allCases {
         for outcome in RequestOutcomeMetricLabel.allCases {
           counts.append(
             (client.rawValue, kind.rawValue, outcome.rawValue, requests.count(client, kind, outcome)))

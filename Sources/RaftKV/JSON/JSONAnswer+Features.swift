@@ -140,7 +140,7 @@ extension JSONWriter {
         if hasVersion { $0.field("version", finding?.value?.version ?? 0) }
         if hasTTL {
           $0.name("ttl")
-          $0.write(seconds: finding.flatMap { found in found.value?.expiry.map { $0 - min($0, found.time) } })
+          $0.write(seconds: finding?.lifetime)
         }
         if let age { $0.field("age", age?.json ?? .null) }
       }
@@ -167,10 +167,15 @@ extension JSONWriter {
           if template.wantsVersion { $0.field("version", item.value.version) }
         }
       }
-      $0.field("cursor", plain: page.next?.hexadecimal)
-      $0.field("index", page.index)
-      if let age { $0.field("age", age?.json ?? .null) }
+      $0.write(endOf: page, age)
     }
+  }
+
+  /// Writes the fields that follow the keys of a page.
+  mutating func write(endOf page: KeyPage, _ age: UInt64??) {
+    field("cursor", plain: page.next?.hexadecimal)
+    field("index", page.index)
+    if let age { field("age", age?.json ?? .null) }
   }
 
   private mutating func write(_ page: NamespacePage, _ age: UInt64??) {

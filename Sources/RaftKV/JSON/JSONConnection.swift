@@ -113,6 +113,12 @@ package struct JSONConnection: Sendable {
     parse(at: now)
   }
 
+  /// Adds a request that has arrived in another protocol, which then also decides when the connection closes.
+  mutating func submit(_ request: JSONRequest) {
+    isPersistent = true
+    pipeline.add(.success(request), arrivedAt: arrivedAt)
+  }
+
   /// Handles the end of the client's input. The client may still read answers.
   package mutating func inputEnded() {
     guard input == .open, !isFinished else { return }

@@ -25,7 +25,7 @@ extension JSONHandler: ListeningClient {
     return true
   }
 
-  private func error(for refusal: AnonymousAccess.Refusal) -> RequestRefusal {
+  func error(for refusal: AnonymousAccess.Refusal) -> RequestRefusal {
     let (advice, isTransient) = report(refusal)
     return RequestRefusal(isTransient ? .notReady : .loginRequired, advice)
   }

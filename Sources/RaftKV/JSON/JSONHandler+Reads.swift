@@ -120,7 +120,7 @@ extension JSONHandler {
         advice:
           "Restart it with a larger --max-watches, or let clients watch prefixes instead of single keys.")
       guard clients.makeRoom(forWatchFrom: connection.origin) else {
-        statistics.requests.note(.json, .other, .notExecuted)
+        statistics.requests.note(language, .other, .notExecuted)
         client.refuse(number, RequestRefusal(.busy, clients.watchLimitText))
         return pumpSoon()
       }

@@ -152,11 +152,12 @@ extension JSONHandler {
   }
 
   /// Records a rejected request for `ACL LOG`.
-  private func note(_ reason: String, _ object: String, _ user: Bytes) {
+  func note(_ reason: String, _ object: String, _ user: Bytes) {
     statistics.denials.note(
       .init(
         reason: reason, context: "toplevel", object: object, user: user,
-        client: "addr=\(connection.remoteAddress) cmd=json", time: replica.loop.wallMilliseconds &* 1_000))
+        client: "addr=\(connection.remoteAddress) cmd=\(language.rawValue)",
+        time: replica.loop.wallMilliseconds &* 1_000))
   }
 
   /// Lists or changes users.
@@ -205,7 +206,7 @@ extension RequestRefusal {
   static let needsAdministrator =
     "this needs a user with the role admin, who has logged in; if there is none: raftnode user add NAME --role admin"
 
-  fileprivate init(_ refusal: LoginRefusal) {
+  init(_ refusal: LoginRefusal) {
     switch refusal {
     case .wrong, .notNeeded:
       self.init(.wrongPassword, "there is no such user, it is off, or has another password")
@@ -223,7 +224,7 @@ extension ClientOperation {
     switch self {
     case .backup(.show), .users(.own): false
     // The other calls that a JSON client writes are changes of settings and namespaces.
-    case .write(.run(let calls, _)), .writeOnce(.run(let calls, _), _): VersionOperation(calls) == nil
+    case .write(.run(let calls, _)), .writeOnce(.run(let calls, _), _): !calls.isAboutKeys
     case .administer, .snapshot, .users, .backup, .verify: true
     default: false
     }
@@ -313,7 +314,13 @@ extension UserPermissions {
     var meter = WorkMeter.forPermissions
     do throws(PermissionDenial) {
       switch operation {
-      case .write(let command), .writeOnce(let command, _): try check(command, &meter)
+      case .write(let command), .writeOnce(let command, _):
+        try check(command, &meter)
+        // The state machine compares watched keys before it denies a call, which would tell anybody whether a key exists.
+        guard case .run(let calls, _) = command else { break }
+        for call in calls {
+          if let info = call.info { try check(call.arguments, info, in: call.namespace, &meter) }
+        }
       case .read(let query), .readStale(let query): try check(query, &meter)
       case .watch(let request):
         let position = HistoryPosition(index: 0)

@@ -4,10 +4,10 @@ import RaftServer
 import RaftTransport
 
 /// Serves a JSON client. This is a thin shell around a ``JSONConnection``, and makes no decisions of its
-/// own.
+/// own. A subclass may bring the requests in another protocol, and translate their answers.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-final class JSONHandler: BaseClientHandler, @unchecked Sendable {
+class JSONHandler: BaseClientHandler, @unchecked Sendable {
   let clients: SharedJSONClientState
   /// The client's number on this node.
   let number: UInt64
@@ -28,7 +28,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   /// Whether a watch was woken and its changes have not been sent yet.
   private var isWoken = false
   private var isAwaitingMachine = false
-  private var isPumping = false
+  private(set) var isPumping = false
   private var isPumpScheduled = false
   private var backlog = InputBacklog()
   private var isBacklogScheduled = false
@@ -40,7 +40,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
 
   init(
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: SharedClientState,
-    among clients: SharedJSONClientState
+    among clients: SharedJSONClientState, language: ClientProtocol = .json
   ) {
     self.clients = clients
     number = clients.nextNumber()
@@ -49,7 +49,8 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
     client.unreadBytesMin = 2 << 20
     // A command can be larger than its request.
     client.pipeline.wholeBytesMax = min(client.pipeline.wholeBytesMax, replica.commandBytesMax / 4)
-    super.init(.json, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
+    super.init(
+      language, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     login = access.login(of: connection)
   }
 
@@ -77,9 +78,17 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   override func inputEnded(on connection: StreamConnection) {
     guard !isOver else { return }
     super.inputEnded(on: connection)
-    if backlog.isEmpty { client.inputEnded() } else { backlog.isLast = true }
+    noteInputEnd()
     pump()
   }
+
+  func noteInputEnd() { if backlog.isEmpty { client.inputEnded() } else { backlog.isLast = true } }
+
+  /// Sends answers or events, one on each line.
+  func transmit(_ lines: Bytes) { connection.write(lines) }
+
+  /// Keeps an answer until it can be sent, and returns the arrival time of its request.
+  func record(_ answer: ClientAnswer, for number: UInt64) -> UInt64 { client.answer(number, with: answer) }
 
   /// Passes on the next chunk of the backlog, after other clients have had their turn.
   @inline(never)
@@ -153,7 +162,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
       if let (number, operation) = client.pipeline.resume() { resume(operation, number) }
       let output = client.takeOutput(unsentBytes: connection.pendingBytes, at: connection.loop.milliseconds)
       guard !output.isEmpty else { break }
-      connection.write(output)
+      transmit(output)
       guard connection.isOpen else { break }
     }
     if !client.watches.isEmpty { tellChanges() }
@@ -205,7 +214,7 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
       if isForbidden { return end(RequestRefusal(.forbidden, RequestRefusal.forbidden), .permissions) }
       // A node that is restarting has no changes to send yet.
       guard let lines else { break }
-      connection.write(lines)
+      transmit(lines)
       countMemory()
     }
   }
@@ -225,10 +234,10 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   }
 
   /// Tells a client how far its watches have come. With an old position, it couldn't resume at a node that has restarted since.
-  private func tellProgress() {
+  func tellProgress() {
     guard !client.watches.isEmpty, takesEvents, let index = context.feed.lastPassed else { return }
     let lines = client.takeProgress(through: index)
-    if !lines.isEmpty { connection.write(lines) }
+    if !lines.isEmpty { transmit(lines) }
   }
 
   /// Sends the changes once the state machine is free, because reading them now would hold up the loop.
@@ -345,9 +354,9 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
   func answer(_ number: UInt64, _ answer: ClientAnswer) {
     guard !isOver else { return }
     let (kind, outcome) = answer.counted
-    let arrivedAt = client.answer(number, with: ownerViews.isEmpty ? answer : limited(answer, to: number))
+    let arrivedAt = record(ownerViews.isEmpty ? answer : limited(answer, to: number), for: number)
     let now = connection.loop.nanoseconds
-    statistics.requests.note(.json, kind, outcome, nanoseconds: now &- arrivedAt)
+    statistics.requests.note(language, kind, outcome, nanoseconds: now &- arrivedAt)
     if kind != .other { endWait(in: traffic) }
     // The later requests of a pipeline wait from here on, or each would count the waits of all before it.
     waitStart.time = 0
@@ -366,7 +375,6 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
     }
   }
 
-  /// Closes, pauses, or resumes the connection and sets the timer, depending on the client's state.
   private func settle() {
     countMemory()
     guard !isOver else { return }
@@ -374,6 +382,11 @@ final class JSONHandler: BaseClientHandler, @unchecked Sendable {
     if isIdle { waitStart.time = 0 }
     noteWatches()
     if isDismissed, isIdle { return finish() }
+    settleConnection()
+  }
+
+  /// Closes, pauses, or resumes the connection and sets the timer, depending on the client's state.
+  func settleConnection() {
     if client.isFinished {
       if let reason = client.dropReason { connection.noteDrop(reason) }
       return awaitDrain() ? finish() : ()

@@ -31,7 +31,9 @@ struct JSONOwnerView {
       for index in changes.indices { changes[index].namespace = place(changes[index].namespace) }
       return .change(changes)
     case .run where command.changesSettings: return command.placingSettings(in: namespace, place)
-    case .run(let calls, let watched): return .run(placing(calls), watched: watched)
+    case .run(let calls, var watched):
+      for index in watched.indices { watched[index].namespace = place(watched[index].namespace) }
+      return .run(placing(calls), watched: watched)
     default: return command
     }
   }

@@ -232,7 +232,9 @@ struct JSONPipeline: Sendable {
   }
 
   /// Takes the answer to a running operation, and returns the arrival time of its request.
-  mutating func answer(_ number: UInt64, with answer: ClientAnswer) -> UInt64 {
+  ///
+  /// - Parameter line: What to send instead of the answer's JSON.
+  mutating func answer(_ number: UInt64, with answer: ClientAnswer, line: Bytes? = nil) -> UInt64 {
     let position = position(ofRunning: number)
     guard let template = slots[position].template else { preconditionFailure("only valid requests run") }
     let lane = slots[position].lane
@@ -250,7 +252,7 @@ struct JSONPipeline: Sendable {
     answeredBytes += bytes
     slots[position].state =
       template.kind == .watch || template.kind == .unwatch
-      ? .changesWatch(answer) : .answered(line: Self.line(answer, for: template, bytes: bytes))
+      ? .changesWatch(answer) : .answered(line: line ?? Self.line(answer, for: template, bytes: bytes))
     return slots[position].arrivedAt
   }
 

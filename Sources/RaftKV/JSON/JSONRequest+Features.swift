@@ -22,7 +22,7 @@ extension JSONRequestFieldReader {
     }
   }
 
-  private func change(_ kind: JSONRequest.Kind) throws(RequestRefusal) -> KeyChange {
+  func change(_ kind: JSONRequest.Kind) throws(RequestRefusal) -> KeyChange {
     let (namespace, key) = (try namespace(), try key())
     let action: KeyChange.Action =
       switch kind {
@@ -37,7 +37,7 @@ extension JSONRequestFieldReader {
   }
 
   /// Reads the time to live in milliseconds.
-  private func ttl() throws(RequestRefusal) -> UInt64? {
+  func ttl() throws(RequestRefusal) -> UInt64? {
     guard let field = document["ttl"]?.unlessNull else { return nil }
     let seconds = field.digits.flatMap { Double($0) } ?? .nan
     let milliseconds = (seconds * 1_000).rounded()
@@ -171,7 +171,7 @@ extension JSONRequestFieldReader {
     return text
   }
 
-  private func hasValues() throws(RequestRefusal) -> Bool {
+  func hasValues() throws(RequestRefusal) -> Bool {
     guard let field = document["values"] else { return true }
     guard let isOn = field.bool else {
       throw refusal(.badScan, "'values' is true or false")
@@ -180,7 +180,7 @@ extension JSONRequestFieldReader {
   }
 
   /// Reads the limit. Larger values are reduced to the maximum.
-  private func limit() throws(RequestRefusal) -> Int {
+  func limit() throws(RequestRefusal) -> Int {
     guard let field = document["limit"] else { return min(100, options.scanKeysMax) }
     guard let limit = field.integer(UInt64.self), limit > 0 else {
       throw refusal(.badScan, "a 'limit' is a whole number of at least 1")

@@ -137,6 +137,11 @@ struct JSONRequest: Hashable, Sendable {
     self.template = template
   }
 
+  /// Creates a request that another protocol has read.
+  init(_ operation: ClientOperation, answeredBy template: JSONReplyContext) {
+    (self.operation, self.template) = (operation, template)
+  }
+
   /// Returns the request, or the reason why the document isn't one.
   static func read(_ document: JSONDocument, options: JSONProtocolOptions) -> Result<Self, RequestRefusal> {
     do throws(RequestRefusal) { return .success(try Self(document, options: options)) } catch {

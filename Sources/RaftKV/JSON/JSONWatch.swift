@@ -11,6 +11,8 @@ package struct WatchRequest: Hashable, Sendable {
   package var from: UInt64?
   /// Whether the client wants progress reports, even if there are no matching changes.
   package var hasProgress = false
+  /// Whether events have values. Otherwise, they have their kinds.
+  package var hasValues = true
   /// The cluster that has given the client its position, if it names one. In the answer, this node's cluster, if that may fail over.
   package var cluster: String?
   /// If the position may be from the other side of a failover, the first one that surely isn't.
@@ -84,6 +86,7 @@ struct JSONConnectionWatches: Sendable {
     /// The position for the next query. While the watch isn't due, no matching change has occurred since.
     var position: HistoryPosition
     let hasProgress: Bool
+    let hasValues: Bool
     /// The last index that was reported to the client; at first, the one before the start of the watch.
     var toldIndex: UInt64
     let replacement: UInt64?
@@ -165,7 +168,8 @@ struct JSONConnectionWatches: Sendable {
       lastNumber += 1
       let watch = Watch(
         number: lastNumber, id: request.id, filter: request.filter, position: HistoryPosition(index: index),
-        hasProgress: request.hasProgress, toldIndex: index - min(index, 1), replacement: request.replacement)
+        hasProgress: request.hasProgress, hasValues: request.hasValues, toldIndex: index - min(index, 1),
+        replacement: request.replacement)
       list.append(watch)
       due.append(lastNumber)
       bytes += watch.bytes
@@ -236,7 +240,7 @@ struct JSONConnectionWatches: Sendable {
     let isClosed = if case .replies = answer { true } else { false }
     switch isClosed ? answer : list[position].replacement.map({ .forgotten(before: $0) }) ?? answer {
     case .changes(let page):
-      for item in page.items { writer.write(item, id: list[position].id) }
+      for item in page.items { writer.write(item, id: list[position].id, hasValue: list[position].hasValues) }
       list[position].position = page.next
       list[position].isDue = !page.isAll
       if !page.isAll { due.append(number) }
@@ -275,14 +279,18 @@ extension JSONWriter {
   }
 
   /// Writes a line for a change.
-  fileprivate mutating func write(_ item: ChangePage.Item, id: Bytes?) {
+  fileprivate mutating func write(_ item: ChangePage.Item, id: Bytes?, hasValue: Bool) {
     object(type: "event") {
       $0.write(id: id)
       $0.field("index", item.event.index)
       switch item.event.content {
       case .put(let record):
         $0.write(key: item.event.key)
-        if let value = StoredValue(encoded: record) { $0.write(member: value) }
+        if hasValue, let value = StoredValue(encoded: record) {
+          $0.write(member: value)
+        } else if !hasValue, let header = StoredValue.Header(record) {
+          $0.field("kind", header.kind.jsonName)
+        }
       case .deleted:
         $0.write(key: item.event.key)
         $0.field("deleted", true)

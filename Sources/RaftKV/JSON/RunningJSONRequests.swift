@@ -56,12 +56,17 @@ struct RunningJSONRequests: Sendable {
   }
 }
 
+extension [KeyValueCall] {
+  /// Whether the calls of a JSON or HTTP client are commands on keys, or a ``VersionOperation``.
+  var isAboutKeys: Bool { last?.info != nil || VersionOperation(self) != nil }
+}
+
 extension ClientOperation {
   /// The lane in which the operation runs by itself.
   var lane: RunningJSONRequests.ExecutionPath {
     switch self {
-    case .write(.run(let calls, _)) where VersionOperation(calls) != nil,
-      .writeOnce(.run(let calls, _), _) where VersionOperation(calls) != nil:
+    case .write(.run(let calls, _)) where calls.isAboutKeys,
+      .writeOnce(.run(let calls, _), _) where calls.isAboutKeys:
       .write
     // The other calls that a JSON client writes are changes of settings and namespaces, and it reads figures only for the settings in them.
     case .write(.run), .writeOnce(.run, _), .administer, .users, .backup, .verify: .administration

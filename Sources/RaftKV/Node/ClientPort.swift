@@ -17,8 +17,8 @@ package final class ClientPort: @unchecked Sendable {
   /// Creates the port of a node. Pass ``accept(_:_:_:)`` to `Replica.start` as `clients`.
   ///
   /// - Parameters:
-  ///   - json: The limits of the JSON protocol.
-  ///   - resp: The limits of the Redis protocol and of HTTP. By default, keys, values and the time for a
+  ///   - json: The limits of the JSON protocol and of HTTP.
+  ///   - resp: The limits of the Redis protocol. By default, keys, values and the time for a
   ///     request have the same limits as in `json`.
   ///   - process: Describes the process for `INFO`.
   /// - Throws: ``JSONProtocolOptionsError`` if the options are invalid.
@@ -101,22 +101,22 @@ package final class ClientPort: @unchecked Sendable {
       return SentinelPortHandler(connection, of: replica, in: context, among: redisClients)
     }
     return switch DetectedProtocol(of: firstBytes) {
-    case .known(let client): handler(for: client, connection, of: replica)
+    case .known(let client): handler(for: client, connection, of: replica, firstBytes: firstBytes)
     case .undecided: ProtocolDetectingHandler(connection, of: replica, at: self)
     case .unknown: nil
     }
   }
 
   func handler(
-    for client: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica
+    for client: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica,
+    firstBytes: Bytes = []
   ) -> any StreamHandler {
     switch client {
     case .json: JSONHandler(connection, of: replica, in: context, among: jsonClients)
     case .resp: RESPHandler(connection, of: replica, in: context, among: redisClients)
     case .http:
-      MonitoringHTTPHandler(
-        connection, of: replica, in: context, page: page, outputBytesMax: redisClients.options.outputBytesMax,
-        timeout: redisClients.options.receiveMillisecondsMax)
+      HTTPHandler(
+        connection, firstBytes: firstBytes, of: replica, in: context, among: jsonClients, page: page)
     }
   }
 }

@@ -34,6 +34,7 @@ package struct LoggedReadQuery: Hashable, Sendable {
   package init?(_ query: KeyValueQuery) {
     switch query {
     case .get, .lookup, .position: break
+    case .page(let page) where !page.delimiters.isEmpty: return nil
     case .page(let page) where Self.pageKeys ~= page.limit && Self.pageBytes ~= page.bytesMax: break
     case .namespacePage(_, Self.pageKeys): break
     default: return nil

@@ -1,42 +1,106 @@
 import RaftCore
 import RaftJSON
+import RaftText
 
 /// The status codes that a node returns.
 package enum HTTPStatus: Int, Sendable {
   case ok = 200
+  case created = 201
+  case noContent = 204
+  case notModified = 304
   case badRequest = 400
   case unauthorized = 401
   case forbidden = 403
   case notFound = 404
   case badMethod = 405
   case timeout = 408
+  case conflict = 409
+  case gone = 410
+  case conditionFailed = 412
+  case tooLarge = 413
+  case targetTooLong = 414
+  case badMediaType = 415
+  case badExpectation = 417
   case headTooLarge = 431
+  case notImplemented = 501
   case unavailable = 503
+  case outcomeUnknown = 504
+  case badVersion = 505
+  case dataFull = 507
 
   var phrase: String {
     switch self {
     case .ok: "OK"
+    case .created: "Created"
+    case .noContent: "No Content"
+    case .notModified: "Not Modified"
     case .badRequest: "Bad Request"
     case .unauthorized: "Unauthorized"
     case .forbidden: "Forbidden"
     case .notFound: "Not Found"
     case .badMethod: "Method Not Allowed"
     case .timeout: "Request Timeout"
+    case .conflict: "Conflict"
+    case .gone: "Gone"
+    case .conditionFailed: "Precondition Failed"
+    case .tooLarge: "Content Too Large"
+    case .targetTooLong: "URI Too Long"
+    case .badMediaType: "Unsupported Media Type"
+    case .badExpectation: "Expectation Failed"
     case .headTooLarge: "Request Header Fields Too Large"
+    case .notImplemented: "Not Implemented"
     case .unavailable: "Service Unavailable"
+    case .outcomeUnknown: "Gateway Timeout"
+    case .badVersion: "HTTP Version Not Supported"
+    case .dataFull: "Insufficient Storage"
     }
+  }
+}
+
+/// The text of the `Date` field, which is formatted once a second.
+package struct HTTPDate {
+  private static let days = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"]
+  private static let months = [
+    "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
+  ]
+
+  private var seconds = UInt64.max
+  private(set) var text = ""
+
+  package init(milliseconds: UInt64) { advance(to: milliseconds) }
+
+  /// Sets the time, in milliseconds since 1970.
+  package mutating func advance(to milliseconds: UInt64) {
+    guard milliseconds / 1_000 != seconds else { return }
+    seconds = milliseconds / 1_000
+    let time = CalendarTime(seconds: seconds)
+    let parts = time.text().split { "-TZ".contains($0) }
+    let (day, month) = (Self.days[Int(time.seconds / 86_400 % 7)], Self.months[(Int(parts[1]) ?? 1) - 1])
+    text = "\(day), \(parts[2]) \(month) \(parts[0]) \(parts[3]) GMT"
   }
 }
 
 /// A response to an HTTP client.
 package struct HTTPResponse {
-  var status: HTTPStatus
+  /// How the client finds the end of the body.
+  package enum Framing: Sendable {
+    case length
+    /// The body follows later, in chunks or up to the end of the connection.
+    case chunks
+    case untilClosed
+  }
+
+  package var status: HTTPStatus
   var type: String
-  var body: Bytes
+  package var body: Bytes
   /// The content that the browser may load and run.
   var policy = "default-src 'none'; frame-ancestors 'none'"
+  /// The number in the `ETag`; nil for none.
+  package var version: UInt64?
+  package var framing = Framing.length
+  private var furtherFields = ""
 
-  init(_ status: HTTPStatus, type: String, body: Bytes) {
+  package init(_ status: HTTPStatus, type: String, body: Bytes) {
     (self.status, self.type, self.body) = (status, type, body)
   }
 
@@ -47,17 +111,50 @@ package struct HTTPResponse {
 
   package init(_ json: JSONValue) { self.init(.ok, type: "application/json", body: json.text + [0x0A]) }
 
+  /// Creates a response without content.
+  package init(_ status: HTTPStatus, version: UInt64? = nil) {
+    self.init(status, type: "", body: [])
+    self.version = version
+  }
+
+  /// Returns the response with another header field. Its value must not come from a client.
+  package func adding(_ name: String, _ value: String) -> Self {
+    var response = self
+    response.furtherFields += "\(name): \(value)\r\n"
+    return response
+  }
+
   /// Returns the bytes to send.
-  package func encoded(withoutBody isHead: Bool = false, isLast: Bool) -> Bytes {
-    var fields = [
-      "HTTP/1.1 \(status.rawValue) \(status.phrase)", "Content-Type: \(type)",
-      "Content-Length: \(body.count)",
-      "Cache-Control: no-store", "X-Content-Type-Options: nosniff", "Content-Security-Policy: \(policy)",
-      "Connection: \(isLast ? "close" : "keep-alive")",
-    ]
-    if status == .unauthorized { fields.append("WWW-Authenticate: Basic realm=\"raftnode\"") }
-    if status == .badMethod { fields.append("Allow: GET, HEAD") }
-    return Bytes("\(fields.joined(separator: "\r\n"))\r\n\r\n".utf8) + (isHead ? [] : body)
+  package func encoded(withoutBody isHead: Bool, isLast: Bool, date: HTTPDate) -> Bytes {
+    var bytes = Bytes()
+    bytes.reserveCapacity(400 + (isHead ? 0 : body.count))
+    func add(_ text: String) { bytes.append(contentsOf: text.utf8) }
+    func add(_ start: String, _ value: String) {
+      add(start)
+      add(value)
+    }
+    add("HTTP/1.1 ", String(status.rawValue))
+    add(" ", status.phrase)
+    if !type.isEmpty { add("\r\nContent-Type: ", type) }
+    switch framing {
+    case .length where status == .noContent || status == .notModified, .untilClosed: break
+    case .length: add("\r\nContent-Length: ", String(body.count))
+    case .chunks: add("\r\nTransfer-Encoding: chunked")
+    }
+    if let version {
+      add("\r\nETag: \"", String(version))
+      add("\"")
+    }
+    add("\r\nDate: ", date.text)
+    add(
+      "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nCross-Origin-Resource-Policy: same-origin\r\n"
+    )
+    add("Content-Security-Policy: ", policy)
+    if status == .unauthorized { add("\r\nWWW-Authenticate: Basic realm=\"raftnode\", charset=\"UTF-8\"") }
+    add(isLast ? "\r\nConnection: close\r\n" : "\r\nConnection: keep-alive\r\n", furtherFields)
+    add("\r\n")
+    if !isHead { bytes += body }
+    return bytes
   }
 }
 

@@ -2,23 +2,32 @@ import RaftCore
 import RaftJSON
 
 extension OperatorReplicaAccess {
-  /// Answers a health probe, which needs no permissions. Returns false if the path isn't that of a probe.
-  package func answerProbe(at path: String, then send: @escaping (HTTPResponse) -> Void) -> Bool {
-    switch path {
+  /// Answers a request for a page if no permissions matter: a health probe, a wrong method, or a request of another site.
+  /// Returns false for any other.
+  package func answerWithoutLogin(_ request: HTTPRequest, then send: @escaping (HTTPResponse) -> Void) -> Bool
+  {
+    switch request.path {
+    case _ where request.method == nil: send(HTTPResponse(.notImplemented, "there is no such method"))
+    // OPTIONS counts as GET, because HAProxy checks servers with it.
+    case _ where request.method?.isSafe != true:
+      send(HTTPResponse(.badMethod, "this path can only be read").adding("Allow", "GET, HEAD, OPTIONS"))
     // The node is alive if it can answer at all. Counter-example to requiring a leader: in a cluster without
     // one, all nodes are restarted again and again, and never elect one.
     case "/livez": send(HTTPResponse(.ok, "ok"))
     case "/readyz": answerReadiness(then: send)
-    default: return false
+    default:
+      guard let reason = request.crossSiteRefusal(allowsLinks: true) else { return false }
+      send(HTTPResponse(.forbidden, reason))
     }
     return true
   }
 
-  /// Returns whether a request names the node as no web site can. Only such a request gets a page without a password or a certificate.
-  package func isAddressed(by request: HTTPRequest) -> Bool {
+  /// Returns whether a request names the node as no web site can. Only such a request is served without a password or a certificate.
+  package func isAddressed(by request: HTTPRequest) -> Bool { request.isAddressed(toOneOf: knownAddresses) }
+
+  private var knownAddresses: [String] {
     let status = currentStatus
-    let members = status.members.flatMap { [$0.address, $0.clientAddress ?? $0.address] }
-    return request.isAddressed(toOneOf: members + [status.address])
+    return status.members.flatMap { [$0.address, $0.clientAddress ?? $0.address] } + [status.address]
   }
 
   private func answerReadiness(then send: @escaping (HTTPResponse) -> Void) {

@@ -13,6 +13,7 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
   private let replica: any OperatorReplicaAccess
   private let connection: StreamConnection
   private let isJSON: Bool
+  private let isHead: Bool
   private var json = JSONParser(limits: JSONLimits(bytesMax: HTTPParser.headBytesMax))
   private var http = HTTPParser()
   /// The deadline for the request; nil once it has arrived or was rejected.
@@ -23,6 +24,7 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
     let isJSON = firstBytes.first { $0 > 0x20 } == UInt8(ascii: "{")
     guard isJSON || HTTPParser.speaksHTTP(firstBytes) != false else { return nil }
     (self.connection, self.replica, self.isJSON) = (connection, replica, isJSON)
+    isHead = HTTPParser.beginsHeadRequest(firstBytes[...])
     timer = connection.loop.schedule(after: Self.millisecondsMax) { [weak self] in
       let reason = "the request did not arrive whole within \(Self.millisecondsMax) milliseconds"
       self?.connection.noteDrop(.slowRequest)
@@ -70,9 +72,9 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
       guard let request = try http.next() else { return }
       endReceiving()
       func send(_ response: HTTPResponse) {
-        finish(response.encoded(withoutBody: request.isHead, isLast: true))
+        finish(response, isHead: request.isHead)
       }
-      guard !replica.answerProbe(at: request.path, then: send) else { return }
+      guard !replica.answerWithoutLogin(request, then: send) else { return }
       guard userPermissions >= .watching else {
         return send(
           HTTPResponse(.forbidden, "this needs a client certificate of the cluster; see raftnode key client"))
@@ -84,7 +86,7 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
       send(replica.page(at: request.path, withNames: userPermissions == .managing))
     } catch {
       connection.noteDrop(.protocolError)
-      finish(HTTPResponse(error.status, error.reason).encoded(isLast: true))
+      finish(HTTPResponse(error.status, error.reason), isHead: http.isInHeadRequest)
     }
   }
 
@@ -105,7 +107,12 @@ final class SingleRequestConnection: StreamHandler, @unchecked Sendable {
   }
 
   private func refuse(_ refusal: RequestRefusal, or response: HTTPResponse) {
-    finish(isJSON ? refusal.line : response.encoded(isLast: true))
+    isJSON ? finish(refusal.line) : finish(response, isHead: isHead || http.isInHeadRequest)
+  }
+
+  private func finish(_ response: HTTPResponse, isHead: Bool) {
+    let date = HTTPDate(milliseconds: connection.loop.wallMilliseconds)
+    finish(response.encoded(withoutBody: isHead, isLast: true, date: date))
   }
 
   private func finish(_ reply: Bytes) {

@@ -18,6 +18,8 @@ import RaftCore
     package let name: Range<Int>
     /// The range of the value.
     package let value: Range<Int>
+
+    package init(name: Range<Int>, value: Range<Int>) { (self.name, self.value) = (name, value) }
   }
 
   /// The type of a value.

@@ -26,6 +26,17 @@ import RaftCore
     bytes.append(UInt8(ascii: "\""))
   }
 
+  /// Appends a part of a string's content. Bytes that aren't UTF-8 stay as they are, and ``JSONSlice/bytes`` returns them.
+  package mutating func write(escaping content: Bytes) {
+    var start = 0
+    while start < content.count {
+      let end = content.endOfPlainRun(in: start..<content.count, isASCII: false)
+      bytes.append(start..<end, of: content)
+      if end < content.count { Self.append(asciiOrUTF8: content[end], to: &bytes) }
+      start = end + 1
+    }
+  }
+
   @usableFromInline package mutating func write(_ number: UInt64) {
     bytes.append(contentsOf: "\(number)".utf8)
   }

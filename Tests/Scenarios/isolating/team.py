@@ -14,9 +14,11 @@ from typing import Any
 
 from harness.clients import JSON, JSONClient, RedisClient, Reply
 from harness.cluster import NeverHappened, Node, eventually
+from harness.web import KeyClient
 
 from . import masks
 from .steps import AWAITED_KEY, GREETINGS, LOGIN, SECRET, Step
+from .web import send_http
 
 ADMIN = ["root", "root's password"]
 CLOSED = "closed"
@@ -66,6 +68,7 @@ class Team:
         self.heard: Counter[str] = Counter()
         self.admin = self.log_in(["AUTH", *ADMIN])
         self.json, self.watcher = self.log_in_json(), self.log_in_json()
+        self.http = KeyClient(node.port, (account.user, account.password))
         self.watcher.insist({"type": "watch", "prefix": "", "namespace": account.namespace})
         self.session = self.json.insist({"type": "session"})["session"]
         # Without a neighbor, its ID, address and session are those of nobody.
@@ -89,7 +92,7 @@ class Team:
         self.connect()
 
     def close(self) -> None:
-        for client in (self.admin, self.json, self.watcher, *self.clients.values()):
+        for client in (self.admin, self.json, self.http, self.watcher, *self.clients.values()):
             client.close()
 
     def log_in(self, words: list[str]) -> RedisClient:
@@ -166,6 +169,8 @@ class Team:
 
     def send(self, step: Step) -> tuple[object, list[Reply]]:
         """Returns the masked replies, and the pushes that came between them."""
+        if step.sender == "http":
+            return [self.note_json("http", send_http(self.http, self.filled(each))) for each in step.requests], []
         if step.requests:
             return [self.note_json("json", self.json.ask(self.filled(each))) for each in step.requests], []
         if step.sender not in self.clients:

@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 count=$1 seed=$2
 shift 2
-[ $# -gt 0 ] || set -- json resp peer call tls rdb path
+[ $# -gt 0 ] || set -- json resp http peer call tls rdb path
 
 folder=.build-fuzz
 swift build --configuration release --sanitize=address --scratch-path "$folder" --product raftfuzz

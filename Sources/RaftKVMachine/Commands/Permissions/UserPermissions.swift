@@ -183,6 +183,12 @@ package final class UserPermissions: Sendable {
     return .key(key.array)
   }
 
+  /// Whether a pattern for reading may match a key with a prefix, judging by the pattern's start.
+  func mayReadKeys(withPrefix prefix: Bytes) -> Bool {
+    allowsAllKeys
+      || keys.contains { $0.access.contains(.read) && zip($0.pattern.prefix, prefix).allSatisfy { $0 == $1 } }
+  }
+
   /// Checks that a single pattern covers all keys from `lower` up to `upper`. Only a prefix followed by a
   /// star can do that.
   func checkRange(from lower: Bytes, to upper: Bytes?) throws(PermissionDenial) {
