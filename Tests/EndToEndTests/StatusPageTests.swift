@@ -7,7 +7,7 @@ import Testing
 
 extension EndToEnd {
   @Suite(
-    "The status page in a browser", .tags(.heavy),
+    "The console in a browser", .tags(.heavy),
     .enabled(if: Interpreter.isInstalled("chromium"), "there is no chromium"))
   struct StatusPageTests {
     /// The HTML document at an address, after it has refreshed a few times.
@@ -25,7 +25,7 @@ extension EndToEnd {
       return browser.output
     }
 
-    /// The text of the status page.
+    /// The text of the console.
     private func text(of document: String) throws -> String {
       let body = try #require(document.firstRange(of: "<main>"), "\(document)")
       let text = document[body.upperBound...].prefix { $0 != "\u{0}" }
@@ -63,7 +63,7 @@ extension EndToEnd {
           """)
         let trust = ["--ignore-certificate-errors-spki-list=\(fingerprint)"]
         let text = try text(of: browse("https://viewer:secret@\(node.address)/", trust))
-        #expect(text.contains("|\(node.address) is ready to serve requests.|"), "\(text)")
+        #expect(text.contains("|The cluster is healthy.|"), "\(text)")
         #expect(text.contains("|\(node.address)|leader|0|"), "\(text)")
         #expect(try !browse("https://viewer:wrong@\(node.address)/", trust).contains("<main>"))
         #expect(try !browse("https://viewer:secret@\(node.address)/").contains("<main>"))
@@ -97,7 +97,7 @@ extension EndToEnd {
           let text = try page(of: follower)
           return text.firstMatch(of: /Writes\/s\|[1-9]/) == nil ? nil : text
         }
-        #expect(text.contains("|\(follower.address) is ready to serve requests.|"), "\(text)")
+        #expect(text.contains("As seen by \(follower.address)"), "\(text)")
         #expect(text.contains("|Leader|\(leader.address)|"), "\(text)")
         #expect(text.contains("|\(leader.address)|leader|0|"), "\(text)")
         for other in cluster.others(than: leader) {
@@ -117,7 +117,7 @@ extension EndToEnd {
         #expect(document.contains(#"<p id="state" role="status" class="bad">"#), "\(document.suffix(300))")
         #expect(try text(of: document).contains("The last backup failed at \(node.address)"))
         #expect(
-          try text(of: document).contains("|The cluster cannot lose a node now: there is only one voter.|"))
+          try text(of: document).contains("|The cluster cannot lose a node now: there is only one voter."))
       }
     }
 

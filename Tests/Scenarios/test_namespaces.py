@@ -232,8 +232,8 @@ def test_operators_see_who_uses_what(raftnode, tmp_path):
         assert rb'raftnode_namespace_limit_bytes{name="a\"b\\\\c\\x0a<i>"} 1048576' in metrics
         subprocess.run(["promtool", "check", "metrics"], input=metrics, check=True)
         with Browser() as browser:
-            browser.call("Page.navigate", url=f"http://{cluster.nodes[0].address}/")
-            browser.await_text("#namespaces tr", "1 MiBnoeviction20 %00")
+            browser.open(cluster.nodes[0].address, "namespaces")
+            browser.await_text("#namespaces tr", "1\xa0MiB0\xa0%noeviction20\xa0%00")
             assert not browser.faults and not browser.texts("#namespaces i")
         # Clients choose the names without settings, which may tell about their data.
         shell.run("echo sesame | raftnode user add prometheus --role monitor")

@@ -1,28 +1,15 @@
-"""Tests the status page in Chromium, the rights to its data, and the log lines that name who changed what."""
+"""Tests the rights to the console's data, and the log lines that name who changed what."""
 
 import base64
 import http.client
 import json
-import shutil
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
-import pytest
-from harness.browser import Browser
 from harness.clients import RedisClient
 from harness.cluster import Cluster, Node, eventually
 
-MARKUP = "<img/src=x/onerror=window.hacked=1>"
-PLAIN = (MARKUP, "</script><script>hacked=1</script>", "\"'`${hacked=1}", "a&key=b#c?d=%41+ e", "__proto__", "W" * 900)
-# Each key, and the text that must stand for it.
-HOSTILE = {name.encode(): name for name in PLAIN} | {
-    b"": "(empty)",
-    b"\xff\x00\r\n": r"\xff\x00\x0d\x0a",
-    rb"\xff": r"\\xff",
-    "größe🔑\u202etxt".encode(): r"größe🔑\xe2\x80\xaetxt",
-}
 USERS = {
     "root": "~* &* +@all",
     "watcher": "+info +dbsize",
@@ -90,21 +77,18 @@ def check_rights(node: Node, client: RedisClient) -> None:
     client.pipeline([["SELECT", "secrets"], ["SET", "app:1", 1], ["SELECT", 0]])
     client.insist("ACL", "SETUSER", "default", "on")
     for user, path, status in (
-        ("", "/keys", 403),
         ("", "/login", 401),
-        ("default", "/keys", 403),
-        ("watcher", "/keys", 403),
-        ("app", "/keys?key=secret:key", 403),
-        ("app", "/keys?key=secret:write", 403),
-        ("app", "/keys?namespace=secrets", 403),
-        ("app", "/keys?key=app:1", 200),
-        ("app", "/keys?key=app:%", 404),
-        ("app", "/keys?cursor=x", 400),
-        ("app", "/keys?key=app:1&cursor=9223372036854775807", 400),
+        ("", "/users", 403),
+        ("watcher", "/users", 403),
+        ("watcher", "/charts", 200),
+        ("app", "/users", 403),
+        ("app", "/charts", 403),
+        ("app", "/health", 200),
+        ("root", "/users", 200),
     ):
         assert fetch(node, path, user)[0] == status, (user, path, fetch(node, path, user))
-    assert [key["name"] for key in data(node, "/keys", "app")["keys"]] == ["app:1", "secret:write"]
     assert "secret:key" not in fetch(node, "/activity")[1]
+    assert "sesame" not in fetch(node, "/users", "root")[1]
     for path in ("/activity", "/namespaces"):
         assert "secret" in str(data(node, path))
         for user in ("watcher", "app"):
@@ -112,58 +96,11 @@ def check_rights(node: Node, client: RedisClient) -> None:
     assert f":{client.socket.getsockname()[1]}" not in str(data(node, "/activity", "watcher"))
 
 
-def check_values(node: Node, client: RedisClient) -> None:
-    """Each type shows all of its members once, part by part."""
-    members = [f"member-{number}" for number in range(600)]
-    for command in ("RPUSH k {}", "SADD k {}", "HSET k {} 1", "ZADD k 1 {}", "XADD k * f {}"):
-        client.pipeline([["DEL", "k"], *(command.format(member).split() for member in members)])
-        parts = [data(node, "/keys?key=k")]
-        while parts[-1]["cursor"] != "0":
-            parts.append(data(node, f"/keys?key=k&cursor={quote(parts[-1]['cursor'])}"))
-        words = [word for part in parts for row in part["rows"] for word in " ".join(row).split()]
-        assert sorted(word for word in words if "member" in word) == sorted(members), command
-
-
-def check_browser(node: Node, client: RedisClient, browser: Browser) -> None:
-    client.insist("ACL", "SETUSER", "root", "on", ">sesame", *USERS["root"].split())
-    client.insist("AUTH", "root", "sesame")
-    client.insist("CONFIG", "SET", "slowlog-log-slower-than", 0)
-    client.pipeline([["SELECT", MARKUP], ["CLIENT", "SETNAME", MARKUP], ["MSET", *range(20)], ["FLUSHDB"]])
-    for place, key in enumerate(sorted(HOSTILE)):
-        client.insist("SET", key, f"{MARKUP} {place}.")
-    browser.resize(360, 800)
-    browser.call("Page.navigate", url=f"http://root:sesame@{node.address}/login")
-    browser.await_text("body", "ok")
-    browser.call("Page.navigate", url=f"http://{node.address}/")
-    eventually("the client shows", lambda: client.call("PING") and MARKUP in "".join(browser.texts("#clients")))
-    for part in ("#events", "#slow", "#namespaces a"):
-        browser.await_text(part, MARKUP)
-    browser.await_text("#user", "root")
-    browser.await_text("#charts li", "MiB")
-    fits = "document.documentElement.scrollWidth <= innerWidth"
-    assert browser.run(fits)
-    browser.click("#namespaces a[href*=onerror]")
-    names = eventually("the keys are listed", lambda: browser.texts("#found a"))
-    assert names == [HOSTILE[key] for key in sorted(HOSTILE)], names
-    for place, name in enumerate(names):
-        browser.click("#found a", place)
-        browser.await_text("#value", f"{MARKUP} {place}.")
-        assert browser.texts("#key") == [name] and browser.run(fits), name
-    browser.run(r"document.getElementById('match').value = '\\xff*'")
-    browser.click("#search button")
-    eventually("the pattern finds one key", lambda: browser.texts("#found a") == [r"\xff\x00\x0d\x0a"])
-    assert browser.run("!window.hacked && !document.querySelector('main img, main script')")
-    node.kill()
-    browser.await_text("#state", "does not answer")
-    assert not browser.faults, browser.faults
-
-
 def check_without_users(node: Node, client: RedisClient) -> None:
     for command in ("SET a 1", "SET b 1 PX 1", "MGET a a c"):
         client.insist(*command.split())
-    assert data(node, "/keys?key=a", "")["rows"] == [["1"]]
     for host, status in (("site.example:80", 403), ("127.0.0.1.example", 403), ("[::1]:1", 200), (node.address, 200)):
-        assert fetch(node, "/keys", host=host)[0] == status, host
+        assert fetch(node, "/activity", host=host)[0] == status, host
     lines = ("keyspace_hits_total 2\n", "keyspace_misses_total 1\n", "expired_keys_total 1\n")
     eventually("the metrics count", lambda: all(line in fetch(node, "/metrics")[1] for line in lines))
     client.insist("SELECT", 1)
@@ -172,20 +109,65 @@ def check_without_users(node: Node, client: RedisClient) -> None:
     eventually("a flood doesn't hide a real flush", lambda: "flushed all namespaces (1 key)" in node.log)
 
 
-@pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
-def test_keys_in_a_browser(raftnode: Path) -> None:
-    with Cluster(raftnode, 1, store="memory", arguments=["--browse-keys"]) as cluster:
+def test_without_users(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, store="memory") as cluster, cluster.nodes[0].redis() as client:
+        check_without_users(cluster.nodes[0], client)
+
+
+def add_user(client: RedisClient, name: str, rules: str) -> None:
+    client.insist("ACL", "SETUSER", name, "on", ">sesame", *rules.split())
+
+
+def test_a_team_sees_nothing_of_others(raftnode: Path) -> None:
+    paths = ("/activity", "/namespaces", "/users", "/settings")
+    with Cluster(raftnode, 1, store="memory") as cluster, ExitStack() as stack:
         node = cluster.nodes[0]
-        with node.redis() as client, Browser() as browser:
-            check_without_users(node, client)
-            check_browser(node, client, browser)
+
+        def connect(user: str) -> RedisClient:
+            client = stack.enter_context(node.redis())
+            client.insist("AUTH", user, "sesame")
+            client.insist("CLIENT", "SETNAME", f"{user}-client")
+            return client
+
+        def seen(user: str) -> str:
+            return json.dumps([data(node, path, user) for path in paths])
+
+        add_user(stack.enter_context(node.redis()), "root", USERS["root"])
+        root, operator = connect("root"), stack.enter_context(node.json())
+        root.insist("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        operator.insist({"type": "login", "user": "root", "password": "sesame"})
+        for team in ("shop", "blog"):
+            operator.insist({"type": "config", "namespace": team, "value": {"maxmemory": "7mb"}})
+            add_user(root, team, f"~* &* +@all owner resetdbs db={team}")
+            add_user(root, f"{team}-app", f"~* +@read +@write +@connection +info resetdbs db={team}")
+            connect(team).insist("SET", f"{team}-key", "private")
+            connect(f"{team}-app").pipeline([["SELECT", team], ["SET", f"{team}-app-key", "private"]])
+        add_user(root, "narrow", "~public:* +@read +info resetdbs db=shop")
+        add_user(root, "both", "~* +@read +@connection resetdbs db=shop db=blog")
+        for user in ("root", "both"):
+            connect(user).pipeline([["SELECT", "shop"], ["GET", f"{user}-key"]])
+
+        for user in ("shop", "shop-app"):
+            text = seen(user)
+            for own in ("SET shop-key", "SET shop-app-key", "shop-client", "shop-app-client", "narrow", "7340032"):
+                assert own in text, (user, own)
+            assert not any(word in text for word in ("blog", "root", "both", "private", '"events"', '"counts"')), text
+        assert "~public" in seen("shop") and "~public" not in seen("shop-app")
+        assert "shop-" not in fetch(node, "/activity", "narrow")[1]
+        assert all(word in seen("root") for word in ("blog-key", "shop-key", "blog-client"))
+        for path in ("/health", "/charts", "/metrics"):
+            assert fetch(node, path, "shop")[0] == 403, path
+
+        # A new team with the same names doesn't see its predecessor's commands.
+        operator.insist({"type": "namespace", "action": "remove", "namespace": "shop"})
+        add_user(root, "shop", "~* &* +@all owner resetdbs db=shop")
+        add_user(root, "shop-app", "~* +@read +info resetdbs db=shop")
+        assert data(node, "/activity", "shop")["slow"] == data(node, "/activity", "shop-app")["slow"] == []
 
 
 def test_logs_and_permissions(raftnode: Path) -> None:
     with Cluster(raftnode, store="memory") as cluster:
         node = cluster.nodes[0]
-        assert fetch(node, "/keys")[0] == fetch(node, "/keys", "default")[0] == 403
         with node.redis() as client:
             check_log(cluster, client)
             check_rights(node, client)
-            check_values(node, client)

@@ -52,7 +52,8 @@ def test_the_page_while_the_majority_dies(raftnode: Path) -> None:
         assert [member.get("lag") for member in leader.status()["members"] if member["addr"] == first.address] == [None]
         others[0].kill()
         browser.call("Page.navigate", url=f"http://{others[1].address}/")
-        browser.await_text("#state", f"There is no majority: {others[1].address} reaches 1 of 3 voters")
+        browser.await_text("#state", "The cluster has no majority.")
+        browser.await_text("#problems b", f"There is no majority: {others[1].address} reaches 1 of 3 voters")
         (advice,) = browser.texts("#problems p")
         assert "Start at least 1 of" in advice
         assert first.address in advice

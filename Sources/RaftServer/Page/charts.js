@@ -38,7 +38,7 @@ function chart(title, format, lines, { now, ago, interval, width }) {
     }
     const trace = run => run.map(index => `${x(ago[index])} ${(100 - 100 * values[index] / top).toFixed(1)}`).join("L");
     return [
-      lines.length < 3 && make(`path.area.c${number}`, { d: runs.map(run => `M${x(ago[run[0]])} 100L${trace(run)}V100Z`).join("") }),
+      lines.length === 1 && make(`path.area.c${number}`, { d: runs.map(run => `M${x(ago[run[0]])} 100L${trace(run)}V100Z`).join("") }),
       make(`path.line.c${number % 6}`, { d: runs.map(run => `M${trace(run)}h0`).join("") }),
     ];
   });
@@ -51,7 +51,7 @@ function chart(title, format, lines, { now, ago, interval, width }) {
       make("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, make("path.rules", { d: "M0 0H100M0 50H100M0 100H100" }),
         verticals("rules", ticks), verticals("marks", marks), paths, verticals("pointer", pointed == null ? [] : [pointed * width])),
       make("span.top", format(top))),
-    make("div.axis", ticks.map(ms => make("span", { style: `left: ${x(ms)}%` }, dated(now - ms).slice(11, 16)))),
+    make("div.axis", ticks.filter(ms => Math.abs(ms / width - .5) < .47).map(ms => make("span", { style: `left: ${x(ms)}%` }, dated(now - ms).slice(11, 16)))),
     make("ul", lines.map(([name, values], number) => make(`li.dot.c${number % 6}`, name, make("b", format(values[chosen]))))));
 }
 const fittingMinutes = ago => [5, 15].find(each => (ago[0] ?? 0) <= each * 6e4) ?? 60;

@@ -60,15 +60,16 @@ function drawHealth() {
   draw("state", text);
   draw("spare", `${summary} As seen by ${status.addr}${status.version ? `, version ${status.version}` : ""}, in term ${status.term}.`.trim());
   draw("problems", problems.map(problem => make("div", make("b", problem.what),
-    make("p", problem.do || "raftnode status says what to do."), problem.commands.map(command))));
+    problem.do && make("p", problem.do), problem.commands.map(command))),
+  problems.some(problem => !problem.do) && make("div", "For the causes, and what to do, run:", command(`raftnode status --ip ${status.addr}`)));
   const all = name => members.map(member => member.traffic?.[name] ?? 0);
   const rate = name => [count(all(`${name}s`).reduce((sum, each) => sum + each, 0)),
-    make("small", `p99 ${time(Math.max(0, ...all(`${name}_us`)) || null)}`)];
+    all(`${name}_us`).some(Boolean) && make("small", `p99 ${time(Math.max(...all(`${name}_us`)))}`)];
   const { checks } = status;
   draw("facts", tiles({
-    Leader: [status.leader ?? "unknown", make("small", status.sites ? `at ${status.sites[0].name}` : plural(members.length, "node"))],
+    Leader: [status.leader ?? "unknown", make("small", status.sites && status.leader ? `at ${status.sites[0].name}` : plural(members.length, "node"))],
     "Writes/s": rate("write"), "Reads/s": rate("read"),
-    Data: [size(status.data_bytes), status.data_bytes_max && make("small", `of ${size(status.data_bytes_max)}`) || null,
+    Data: [size(status.data_bytes), status.data_bytes_max > 0 && make("small", `of ${size(status.data_bytes_max)}`),
       meter(status.data_bytes, status.data_bytes_max, status.evicts)],
     "Last backup": backup && make("a", { href: "#backups" }, lastBackup(backup),
       backup.failing ? make("small.bad", "failing") : make("small", backup.to ? `every ${span(backup.every * 1e3)}` : "no schedule")),
@@ -131,7 +132,7 @@ function drawBackups() {
     "Log archive": backup.to && (log?.lag ? `within ${span(log.lag * 1e3)}${log.waiting ? `; changes wait since ${clock(log.waiting)} UTC` : ""}` : "off"),
     Restorable: log && (log.from ? `any moment from ${dated(log.from)} to ${dated(Math.max(log.from, log.through))} UTC` : "not confirmed"),
     "Destination checked": checked?.time && `by ${checked.node}, ${clock(checked.time)} UTC`,
-    "Last failure": failure && `at ${failure.node}, ${clock(failure.time)} UTC: ${failure.reason}`,
+    "Last failure": failure && !backup.failing && `at ${failure.node}, ${clock(failure.time)} UTC: ${failure.reason}`,
   }).filter(([, value]) => value);
   draw("backups", make(`section.card.banner.${tone}`, make("div", make("p.verdict", text), make("p.soft", details))),
     (backup.to || last) && make("dl.tiles", tiles({

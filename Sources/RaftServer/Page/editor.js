@@ -143,9 +143,11 @@ find("editor").onkeydown = event => {
   if (event.key === "Escape") return leaveEditor(event);
   if (!(event.ctrlKey || event.metaKey) || !["Enter", "s"].includes(event.key)) return;
   event.preventDefault();
-  // A held key would otherwise save over a conflict in the moment in which it appears.
   if (!event.repeat) save();
 };
+// A double click or a held key would otherwise accept a conflict in the moment in which it appears.
+for (const id of ["edit-save", "prompt-accept"]) find(id).onclick = event => event.detail < 2;
+find("prompt").onkeydown = event => !event.repeat || event.key !== "Enter";
 editorValue.oninput = () => {
   edit.isLeaving = false;
   draw("edit-cancel", "Cancel");
@@ -189,7 +191,7 @@ function deleteKey() {
 }
 function changeLifetime() {
   const { target, expiry } = opened, input = make("input", { id: "ttl", placeholder: "90s, 15m, 2h or 7d", autocomplete: "off", autocapitalize: "off" });
-  const now = expiry == null ? "This key does not expire." : `This key expires in ${span(Math.max(0, expiry - performance.now()))}. Without a lifetime, it stays.`;
+  const now = expiry == null ? "This key does not expire." : `This key ${expiryText()}. Without a lifetime, it stays.`;
   confirmChange("Set the lifetime", [make("label", "Expires in", input), make("p.note", now)], "Set", "primary", "The lifetime is set.", headers => {
     const ttl = secondsIn(input.value);
     return send(ttl ? "PUT" : "DELETE", "ttl/", { ...target, ttl }, { headers });

@@ -8,23 +8,23 @@ const wholeBytesMax = 4 << 20, lineStep = 500, cellBytesMax = 300;
 async function loadKey() {
   const key = opened;
   if (!key) return;
-  const number = ++key.requests, { target } = key;
+  const number = ++key.requests, { target, cursors } = key;
   try {
-    const page = await read("members/", { ...target, cursor: key.cursors.at(-1) }).catch(absentIfMissing);
+    const page = { cursors, ...await read("members/", { ...target, cursor: cursors.at(-1) }).catch(absentIfMissing) };
     if (isText(page.kind)) {
       page.bytes = page.data.map(each => bytesOf(each, "value")).join("");
       if (page.kind === "json" && page.cursor && page.length <= wholeBytesMax) Object.assign(page, await readValue(target), { cursor: null });
-      page.json = page.cursor || key.cursors.length || page.bytes == null ? null : page.kind === "json" ? decoded(page.bytes) : jsonIn(page.bytes);
+      page.json = page.cursor || cursors.length || page.bytes == null ? null : page.kind === "json" ? decoded(page.bytes) : jsonIn(page.bytes);
       page.lines = page.json == null ? null : formatted(page.json).split("\n");
     }
     if (number !== key.requests) return;
     // A cursor means nothing to a value of another type.
-    if (key.cursors.length && page.kind !== key.page?.kind) return turnPage([]);
+    if (cursors.length && page.kind !== key.page?.kind) return turnPage([]);
     Object.assign(key, { page, error: null, expiry: page.ttl == null ? null : performance.now() + 1000 * page.ttl });
     if (place.tab === "versions") await loadHistory(key);
   } catch (error) {
     if (number !== key.requests) return;
-    if (key.cursors.length && error.status === 400) return turnPage([]);
+    if (cursors.length && error.status === 400) return turnPage([]);
     key.error = reasonOf(error);
   }
   drawKey();
@@ -38,7 +38,7 @@ async function refreshKey() {
   const version = listed.data?.find(each => bytesOf(each, "key") === prefix)?.version;
   if (key !== opened) return;
   if (key.error || !listed.data || version !== key.page.version) await loadKey();
-  else drawKey();
+  else draw("about", aboutKey());
 }
 function turnPage(cursors) {
   opened.cursors = cursors;
@@ -84,7 +84,7 @@ function memberView({ kind, data }) {
   return table(heads, data.map(row), "This page is empty.", "members");
 }
 function valueView() {
-  const { page, cursors } = opened;
+  const { page } = opened, { cursors } = page;
   if (!page.kind) return empty("This key does not exist.", mayRun("set") && button("Create it", () => createKey(opened.target.key)));
   return [isText(page.kind) ? textView(page) : memberView(page), (page.cursor || cursors.length > 0) && make("div.pager",
     button("Previous", () => cursors.length && turnPage(cursors.slice(0, -1)), { id: "previous", "aria-disabled": !cursors.length }),
@@ -100,15 +100,19 @@ function keyActions({ kind, length }) {
     isText(kind) && make("a.button", { href: apiAddress("keys/", opened.target), download: kind === "json" ? "value.json" : "value" }, "Download"),
     mayRun("del") && button("Delete", deleteKey, { id: "delete", class: "danger" }));
 }
+const expiryText = () => opened.expiry == null ? "no expiry" : `expires in ${span(Math.max(0, opened.expiry - performance.now()))}`;
+function aboutKey() {
+  const kind = kinds[opened.page?.kind], length = opened.page?.length;
+  return kind && [badge(kind.name, "change"), make("span", kind.units ? plural(length, ...kind.units) : size(length)), make("span", expiryText())];
+}
 function drawKey() {
   find("keys").classList.toggle("open", !!opened);
   if (!opened) return draw("opened", empty(make("b", "Choose a key."), "Keys are grouped at each / and :, and changes appear by themselves."));
-  const { target, page, error, expiry } = opened, kind = kinds[page?.kind], showsVersions = place.tab === "versions";
+  const { target, page, error } = opened, showsVersions = place.tab === "versions";
   const tab = (text, name) => make("a", { href: keyAddress(target.key, name), "aria-current": showsVersions === !!name, id: `to-${name ?? "value"}` }, text);
   draw("opened", make("a.back", { href: keyAddress(null) }, "‹ All keys"),
-    make("div.head", make("div", make("h2.data", { id: "key", tabindex: -1 }, shownName(target.key)), make("p", { id: "about" }, kind && [
-      badge(kind.name, "change"), make("span", kind.units ? plural(page.length, ...kind.units) : size(page.length)),
-      make("span", expiry == null ? "no expiry" : `expires in ${span(Math.max(0, expiry - performance.now()))}`)])), kind && keyActions(page)),
+    make("div.head", make("div", make("h2.data", { id: "key", tabindex: -1 }, shownName(target.key)), make("p", { id: "about" }, aboutKey())),
+      page?.kind && keyActions(page)),
     make("div.subtabs", make("nav", { "aria-label": "Parts of the key" }, tab("Value"), tab("Versions", "versions")),
       page?.kind === "string" && page.lines && !showsVersions
         && button("Format JSON", () => { opened.isRaw = !opened.isRaw; drawKey(); }, { class: "quiet", "aria-pressed": !opened.isRaw })),

@@ -1,11 +1,13 @@
 """A headless Chromium with one tab, driven through its debugging pipe. It reaches only loopback."""
 
+import base64
 import fcntl
 import json
 import os
 import signal
 import socket
 import tempfile
+from pathlib import Path
 from typing import Any, Self
 
 from .cluster import NeverHappened, eventually
@@ -21,6 +23,8 @@ OPTIONS = (
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
     "--remote-debugging-pipe",
 )
+
+KEY_CODES = {"Enter": 13, "Escape": 27, "Tab": 9, "ArrowLeft": 37, "ArrowUp": 38, "ArrowRight": 39, "ArrowDown": 40}
 
 
 class Browser:
@@ -47,13 +51,11 @@ class Browser:
         other.close()
         self.unread = b""
         self.session: dict[str, str] = {}
+        self.context: dict[str, str] = {}
         self.faults: list[object] = []
 
     def __enter__(self) -> Self:
-        tab = self.call("Target.createTarget", url="about:blank")
-        self.session = self.call("Target.attachToTarget", flatten=True, **tab)
-        self.call("Runtime.enable")
-        self.call("Log.enable")
+        self.open_tab()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -61,6 +63,28 @@ class Browser:
         os.waitpid(self.process, 0)
         self.socket.close()
         self.folder.cleanup()
+
+    def open_tab(self) -> None:
+        """Replaces the tab with one that remembers no login."""
+        self.session = {}
+        if self.context:
+            self.call("Target.disposeBrowserContext", **self.context)
+        self.context = self.call("Target.createBrowserContext")
+        tab = self.call("Target.createTarget", url="about:blank", **self.context)
+        self.session = self.call("Target.attachToTarget", flatten=True, **tab)
+        self.call("Runtime.enable")
+        self.call("Log.enable")
+        self.call("Emulation.setFocusEmulationEnabled", enabled=True)
+        self.resize(1280, 800)
+
+    def open(self, address: str, fragment: str = "", login: str = "") -> None:
+        """Opens a node's console in a new tab. A login has the form `user:password`."""
+        self.open_tab()
+        if login:
+            self.call("Page.navigate", url=f"http://{login}@{address}/login")
+            self.await_text("body", "ok")
+        self.call("Page.navigate", url=f"http://{address}/#{fragment}")
+        self.await_text("#tabs", "e")
 
     def call(self, method: str, **parameters: object) -> Any:
         """Returns the result of a method of the DevTools protocol, which is empty if it has failed."""
@@ -81,7 +105,8 @@ class Browser:
         return json.loads(message)
 
     def run(self, script: str) -> Any:
-        return self.call("Runtime.evaluate", expression=script, returnByValue=True).get("result", {}).get("value")
+        result = self.call("Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True)
+        return result.get("result", {}).get("value")
 
     def texts(self, selector: str) -> list[str]:
         return self.run(f"[...document.querySelectorAll({json.dumps(selector)})].map(each => each.textContent)") or []
@@ -89,8 +114,38 @@ class Browser:
     def await_text(self, selector: str, part: str) -> None:
         eventually(f"{selector} shows {part!r}", lambda: any(part in text for text in self.texts(selector)))
 
-    def click(self, selector: str, place: int = 0) -> None:
-        self.run(f"document.querySelectorAll({json.dumps(selector)})[{place}].click()")
+    def shows(self, selector: str) -> bool:
+        return bool(self.run(f"document.querySelector({json.dumps(selector)})?.checkVisibility()"))
+
+    def click(self, selector: str, text: str | None = None) -> None:
+        """Clicks on the first such element, or the one with exactly this text, once nothing covers it."""
+        script = f"""(() => {{
+          const text = {json.dumps(text)}, all = [...document.querySelectorAll({json.dumps(selector)})];
+          const element = all.find(each => text === null || each.textContent === text);
+          element?.scrollIntoView({{block: "nearest"}});
+          const box = element?.getBoundingClientRect();
+          const point = box && {{x: box.x + box.width / 2, y: box.y + box.height / 2}};
+          return point && element.contains(document.elementFromPoint(point.x, point.y)) ? point : null;
+        }})()"""
+        point = eventually(f"{selector} {text or ''} can be clicked", lambda: self.run(script))
+        for kind in ("mousePressed", "mouseReleased"):
+            self.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **point)
+
+    def press(self, *keys: str, control: bool = False) -> None:
+        for key in keys:
+            text = "" if control else key if len(key) == 1 else "\r" * (key == "Enter")
+            details = {"key": key, "windowsVirtualKeyCode": KEY_CODES.get(key, 0), "modifiers": 2 * control}
+            self.call("Input.dispatchKeyEvent", type="keyDown", text=text, **details)
+            self.call("Input.dispatchKeyEvent", type="keyUp", **details)
+
+    def type(self, selector: str, text: str) -> None:
+        """Replaces the text of a field."""
+        self.click(selector)
+        self.run("document.activeElement.select()")
+        self.call("Input.insertText", text=text)
+
+    def save_screenshot(self, path: Path) -> None:
+        path.write_bytes(base64.b64decode(self.call("Page.captureScreenshot")["data"]))
 
     def resize(self, width: int, height: int) -> None:
         self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
