@@ -309,7 +309,7 @@ package enum CommandSynopses {
     monitor: Shows the commands that this node receives
     namespaces: Lists the namespaces that have keys
     replconf [argument+]: Does nothing
-    replicaof,slaveof host port: Fails, because nodes join with --peers
+    replicaof,slaveof (host port|NO ONE): Fails, because nodes join with --peers
     role: Says whether this node counts as a master
     save: Makes a backup of the cluster, and waits for it
     slowlog: Shows the slow requests of this node

@@ -117,8 +117,8 @@ package enum SubcommandHelp {
     getredir: Names the connection that gets the invalidations
     id: Reads the number of this connection
     info: Describes this connection
-    kill (address|[ID id] [TYPE type] [USER user] [ADDR address] [LADDR address] [MAXAGE seconds] [NAMESPACE name] [SKIPME (YES|NO)]): Ends connections of this node
-    list [TYPE type|NAMESPACE name|ID id+]: Describes the connections of this node
+    kill (address|[ID id] [TYPE (NORMAL|MASTER|REPLICA|SLAVE|PUBSUB)] [USER user] [ADDR address] [LADDR address] [MAXAGE seconds] [NAMESPACE name] [SKIPME (YES|NO)]): Ends connections of this node
+    list [TYPE (NORMAL|MASTER|REPLICA|SLAVE|PUBSUB)|NAMESPACE name|ID id+]: Describes the connections of this node
     no-evict,no-touch (ON|OFF): Does nothing
     reply (ON|OFF|SKIP): Chooses whether commands get replies
     setinfo (LIB-NAME name|LIB-VER version): Notes the client's library

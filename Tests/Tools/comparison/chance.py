@@ -5,6 +5,8 @@ from collections.abc import Sequence
 from harness.clients import Reply
 
 SPARE = "spare"
+# Once a stream has an ID this far in the future, no clock has a part in those that XADD chooses.
+LATE_TIME = 9_000_000_000_000
 CHOSEN = Reply(b"$6\r\nchosen\r\n", b"chosen")
 # In Redis, even SORT_RO turns a sorted set into a skiplist, which then keeps the sign of a zero. This turns it back.
 REPACKING = "if redis.call('type', KEYS[1]).ok == 'zset' then redis.call('zunionstore', KEYS[1], 1, KEYS[1]) end"
@@ -30,6 +32,8 @@ def surrounded(words: list[str]) -> list[list[str]]:
     if pops_one(words):
         key = words[1]
         return [["COPY", key, SPARE], words, ["SDIFF", SPARE, key], ["SCARD", key], ["RENAME", SPARE, key]]
+    if words[:2] == ["XADD", "late:1"]:
+        return [["XADD", words[1], str(LATE_TIME), "first", "entry"], words]
     if words[0] in DRAWS:
         return [["".join(words[1:2]) if word == "key" else word for word in DRAWS[words[0]].split()], words]
     if words[0].startswith("SORT") and len(words) > 1:

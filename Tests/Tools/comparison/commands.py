@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from .chance import LATE_TIME
+
 SCRIPTS = [
     "return redis.call('get', KEYS[1])",
     "return {redis.pcall('incr', KEYS[1]), redis.call('type', KEYS[1])}",
@@ -48,7 +50,7 @@ SLOTS = {
     "fraction": ["1.1", "-2.675", "1e-7", "0.00001", "1e15", "1e17", "123456789.123", ".5", "+3", "1e-300", "0x10"],
     "huge": ["9223372036854775807", "-9223372036854775808"],
     "late": ["late:1"],
-    "lateid": [f"9000000000000-{number}" for number in range(9)],
+    "lateid": [f"{LATE_TIME}-{number}" for number in range(9)],
     "auto": ["*"],
     "lookup": ["str:*", "hash:*->a", "#"],
 }
@@ -200,9 +202,6 @@ class Redis8Commands(ComparedCommands):
         if self.queue:
             return self.queue.pop()
         words = super().next()
-        if words[:2] == ["XADD", "late:1"]:
-            self.queue.append(words)
-            return ["XADD", "late:1", SLOTS["lateid"][0], "first", "entry"]
         if words[:2] == ["XGROUP", "CREATE"] and len(words) > 3:
             # Only after its first XNACK or CLAIM does a group of a node order the deliveries within a millisecond.
             self.queue.append(["XNACK", *words[2:4], "FAIL", "IDS", "1", "0-1"])

@@ -21,7 +21,11 @@ ABSENT = """
 """.split()
 # For each command, a pattern for the options that a node lacks.
 CLIENT_FILTERS = "NOT-.*|NAME|IDLE|FLAGS|LIB-NAME|LIB-VER|DB|CAPA|IP|PRIMARY"
-ABSENT_OPTIONS = {"bgsave": "CANCEL", "client|kill": CLIENT_FILTERS, "client|list": CLIENT_FILTERS}
+ABSENT_OPTIONS = {
+    "bgsave": "CANCEL",
+    "client|kill": CLIENT_FILTERS,
+    "client|list": CLIENT_FILTERS + "|USER|L?ADDR|MAXAGE|SKIPME|YES|NO",
+}
 
 
 def options(docs: dict[str, Any]) -> set[str]:
