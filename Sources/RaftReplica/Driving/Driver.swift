@@ -98,6 +98,7 @@ package struct Driver: Sendable {
   package var nextDeadline: Ticks { mutating get { core.nextDeadline } }
   /// The cluster's current configuration.
   var configuration: Configuration { mutating get { core.node.configuration } }
+  var statusInPlace: NodeStatus { mutating get { core.status } }
   var isLeader: Bool { mutating get { core.node.isLeader } }
   var silenceMilliseconds: UInt64? { mutating get { core.silence(core.node.status) } }
   /// Whether the store has planned work besides writes.

@@ -123,7 +123,7 @@ extension DriverCore {
     status.appliedIndex = known.appliedIndex
     status.lastIndex = known.lastEntry.index
     status.silenceMilliseconds = silence(known)
-    status.writeMilliseconds = known.oldestWrite.map(milliseconds(since:))
+    status.writeMilliseconds = known.oldestWrite.map { milliseconds(since: $0) }
     if let newest = node.configuration(at: known.lastEntry.index),
       newest.index > known.commitIndex || known.configuration.isJoint
     {

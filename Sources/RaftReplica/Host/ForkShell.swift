@@ -69,7 +69,7 @@ final class ForkShell: @unchecked Sendable {
       electionTimeoutTicksMax: UInt64(context.options.raft.electionTimeoutTicksMax),
       linkedPeers: context.linkedPeers, hasJoined: context.inputs?.isJoining == false,
       isStopped: context.isStopped)
-    if let running = context.running { view.log = ForkView.Log(running.driver.node) }
+    view.log = context.running?.driver.withNode { ForkView.Log($0) }
     return view
   }
 

@@ -87,7 +87,7 @@ final class ReadinessTracker {
     if let hold = context.options.readinessHolds.first(where: { !releasedHolds.contains($0) }) {
       return hold
     }
-    let status = running.driver.status
+    let status = running.driver.statusInPlace
     if status.receivedSnapshotBytes != nil { return "the node is receiving a snapshot" }
     // A follower's own commit index says nothing about the entries that it lacks, and a rolling update waits for readiness.
     if context.options.automation.safeStopMilliseconds != nil, !hasCaughtUp, status.role != .leader {

@@ -41,7 +41,7 @@ final class StatusReporter {
     -> NodeStatus
   {
     context.loop.preconditionOnLoop()
-    var status = context.running?.driver.status ?? NodeStatus()
+    var status = context.running?.driver.statusInPlace ?? NodeStatus()
     status.id = context.identity.node
     status.address = context.address
     status.clusterID = context.running == nil ? nil : context.identity.cluster

@@ -199,8 +199,10 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   public func send(_ frames: Bytes, to node: NodeID, class trafficClass: TrafficClass) -> Bool {
     loop.preconditionOnLoop()
     // A cluster has few links, so a search is faster than hashing, and needs no table to be kept up to date.
-    for link in outbound where link.trafficClass == trafficClass && link.node == node {
-      if link.send(frames) { return true }
+    // It names no link, which would be retained. That is slow for an object with weak references.
+    let links = outbound
+    for place in links.indices where links[place].trafficClass == trafficClass && links[place].node == node {
+      if links[place].send(frames) { return true }
     }
     return guest?.send(frames, to: node, class: trafficClass) ?? false
   }

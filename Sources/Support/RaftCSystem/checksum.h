@@ -10,6 +10,12 @@ static inline bool csystem_has_crc32c(void) { return __builtin_cpu_supports("sse
 
 typedef long long csystem_two_words __attribute__((vector_size(16)));
 
+__attribute__((always_inline)) static inline uint64_t csystem_load_word(const unsigned char *_Nonnull bytes) {
+  uint64_t word;
+  memcpy(&word, bytes, 8);
+  return word;
+}
+
 /// Returns what a CRC-32C becomes after n more zero bytes. The factor is x^(8n - 33) modulo the polynomial, with reversed bits.
 __attribute__((target("sse4.2,pclmul"))) static inline uint64_t csystem_shift_crc32c(uint64_t crc, uint32_t factor) {
   csystem_two_words left = {(long long)crc, 0}, right = {factor, 0};
@@ -25,19 +31,13 @@ __attribute__((target("sse4.2,pclmul"))) static inline uint32_t csystem_crc32c(
   for (; count >= 1536; next += 1536, count -= 1536) {
     uint64_t second = 0, third = 0;
     for (size_t offset = 0; offset < 512; offset += 8) {
-      uint64_t words[3];
-      for (size_t run = 0; run < 3; run++) memcpy(&words[run], next + 512 * run + offset, 8);
-      running = __builtin_ia32_crc32di(running, words[0]);
-      second = __builtin_ia32_crc32di(second, words[1]);
-      third = __builtin_ia32_crc32di(third, words[2]);
+      running = __builtin_ia32_crc32di(running, csystem_load_word(next + offset));
+      second = __builtin_ia32_crc32di(second, csystem_load_word(next + 512 + offset));
+      third = __builtin_ia32_crc32di(third, csystem_load_word(next + 1024 + offset));
     }
     running = csystem_shift_crc32c(running, 0x170076FA) ^ csystem_shift_crc32c(second, 0xDD7E3B0C) ^ third;
   }
-  for (; count >= 8; next += 8, count -= 8) {
-    uint64_t word;
-    memcpy(&word, next, 8);
-    running = __builtin_ia32_crc32di(running, word);
-  }
+  for (; count >= 8; next += 8, count -= 8) running = __builtin_ia32_crc32di(running, csystem_load_word(next));
   for (; count > 0; next++, count--) running = __builtin_ia32_crc32qi((uint32_t)running, *next);
   return (uint32_t)running;
 }
