@@ -96,10 +96,34 @@ private struct VersionModel {
     log.machine.resume(after: log.revision)
   }
 
+  /// Checks that the records and the queue have exactly the pairs that the lists name.
+  private func checkPairs() {
+    var (backend, name) = (log.machine.keyspace.backend, Bytes("ns".utf8))
+    func pairs(_ section: VersionLayout.Section) -> [Bytes] {
+      var keys: [Bytes] = []
+      backend.scan(from: VersionLayout.key(section, of: name), to: VersionLayout.end(of: section, of: name)) {
+        key, _ in
+        keys.append(key)
+        return true
+      }
+      return keys
+    }
+    var named: [Bytes] = []
+    for stored in pairs(.lists) {
+      let timeline = KeyTimeline(
+        Bytes(stored[VersionLayout.key(.lists, of: name).count...]), in: name, &backend)
+      #expect(timeline.list.oldestRevision.map { $0 >= timeline.list.queuedRevision } == true)
+      named += timeline.list.filter { $0.recordBytes > 0 }.map { timeline.recordKey(of: $0) }
+      named.append(VersionLayout.key(.queue, of: name, number: timeline.list.queuedRevision, timeline.key))
+    }
+    #expect(named.sorted { $0.lexicographicallyPrecedes($1) } == pairs(.records) + pairs(.queue))
+  }
+
   /// Compares the reads at all revisions, and at the end of each millisecond, with what the client has seen.
   mutating func check(from start: UInt64) throws {
     #expect(log.snapshot == twin.snapshot)
     try NamespaceRecount.check(log.machine)
+    checkPairs()
     for (position, past) in seen.enumerated() {
       let endsTime = position + 1 == seen.count || seen[position + 1].time > past.time
       for point in [VersionPoint.revision(past.revision)] + (endsTime ? [.date(past.time)] : []) {

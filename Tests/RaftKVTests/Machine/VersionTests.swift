@@ -195,6 +195,18 @@ struct VersionTests {
     try NamespaceRecount.check(log.machine)
   }
 
+  @Test("the limit spares a key that was the first, but whose old versions are displaced")
+  func limitAfterOverwrites() throws {
+    var log = MachineLog.keeping(3)
+    let value = String(repeating: "v", count: 1_000)
+    for key in ["a", "b", "b", "b", "a", "a", "a"] { log.run("SET \(key) \(value)") }
+    let bytes = try #require(log.record("default")).usage.bytes
+    log.configure("default", "maxmemory=\(bytes - 1_500)")
+    log.settle()
+    #expect(try [log.versions(of: "a").count, log.versions(of: "b").count] == [3, 1])
+    try NamespaceRecount.check(log.machine)
+  }
+
   @Test("an eviction drops a key with its versions")
   func eviction() throws {
     var log = MachineLog.keeping(9)

@@ -23,32 +23,37 @@ struct KeyTimeline {
 
   let namespace: Bytes
   let key: Bytes
-  private(set) var list = VersionList()
+  private(set) var list: VersionList
   /// The start of the key's own record, even if it has expired, and the size of that record.
   private(set) var current: KeyRecordMetadata?
   private var currentBytes = 0
-  private let listKey: Bytes
   /// The size of the stored list with its key; 0 if there is none.
   private var listBytes = 0
+  /// The slot of a removed version. Its record stays until a new version overwrites it, or until ``save(at:_:)``.
+  private var vacantSlot: UInt16?
   /// The bytes that the changes so far have added, less those that they have removed.
   private var growth = 0
   /// The records that they have added or removed, and the bytes that they have copied.
   private(set) var work = (records: 0, bytes: 0)
 
   init(_ key: Bytes, in namespace: Bytes, _ backend: inout NodeBackend) {
-    let listKey = VersionLayout.key(.lists, of: namespace, key)
-    (self.namespace, self.key, self.listKey) = (namespace, key, listKey)
+    (self.namespace, self.key) = (namespace, key)
     var (stored, found): (VersionList?, (KeyRecordMetadata, Int)?)
-    listKey.lend { backend.seek($0) { value, _ in stored = VersionList(value) } }
+    var storedBytes = 0
+    VersionLayout.lendKey(.lists, of: namespace, number: nil, key) { listKey in
+      backend.seek(listKey) { (stored, storedBytes) = (VersionList($0), listKey.count + $1) }
+    }
     KeyLayout.lend(key, in: namespace) {
       backend.seek($0, upTo: StoredValue.headRange.count) { found = (KeyRecordMetadata($0), $1) }
     }
-    if let stored { (list, listBytes) = (stored, listKey.count + stored.bytes.count) }
+    (list, listBytes) = (stored.take() ?? VersionList(), storedBytes)
     if let found { (current, currentBytes) = found }
   }
 
-  func recordKey(at revision: UInt64) -> Bytes {
-    VersionLayout.key(.records, of: namespace, number: revision, key)
+  func recordKey(of entry: VersionList.Entry) -> Bytes {
+    var stored: Bytes = []
+    VersionLayout.lendRecordKey(of: namespace, key, slot: entry.slot) { stored = $0.array }
+    return stored
   }
 
   // MARK: - Implied versions
@@ -86,8 +91,8 @@ struct KeyTimeline {
       ]
     }
     let deletion = Implied(.absent, at: mark.moment, by: mark.author)
-    guard mark.hadExpiredKeys,
-      let start = store.backend.part(0..<1_024, of: recordKey(at: last.moment.revision))?.bytes,
+    guard mark.hadExpiredKeys, last.recordBytes > 0,
+      let start = store.backend.part(0..<1_024, of: recordKey(of: last))?.bytes,
       let author = VersionAuthor(start),
       let expiry = StoredValue.Header(Bytes(start[author.bytes...]))?.expiry,
       expiry <= mark.moment.time, last.moment.revision < mark.moment.revision
@@ -137,10 +142,10 @@ struct KeyTimeline {
     }
   }
 
-  /// Adds a version. It replaces one of the same revision, which no read could name.
+  /// Adds a version. It replaces one of the same revision, which no read could name, or else the oldest of `kept` versions.
   mutating func add(
     _ state: VersionList.State, at moment: VersionMoment, by author: VersionAuthor, _ value: some ByteString,
-    _ store: inout Keyspace
+    keeping kept: Int = .max, _ store: inout Keyspace
   ) {
     let follows = list.last.map { $0.state.kind != nil } ?? false
     while var last = list.last, last.moment.revision >= moment.revision {
@@ -158,19 +163,20 @@ struct KeyTimeline {
       author.write(to: &$0)
       $0.append(string: value)
     }
+    if vacantSlot == nil { trim(to: kept - 1, limit: 1, &store.backend) }
+    let slot = vacantSlot.take() ?? list.freeSlot
     var size = record.count
-    VersionLayout.lendKey(.records, of: namespace, number: moment.revision, key) {
+    VersionLayout.lendRecordKey(of: namespace, key, slot: slot) {
       store.backend.put(record, for: $0, isAbsent: false)
       size += $0.count
     }
-    list.append(VersionList.Entry(moment: moment, state: state, recordBytes: size))
+    list.append(VersionList.Entry(moment: moment, state: state, recordBytes: size, slot: slot))
     (growth, work) = (growth &+ size, (work.records + 1, work.bytes + size))
     // An ordinary overwrite needs no look at the namespace's state.
     guard !follows || state == .absent else { return }
     var flushes: UInt64 = 0
     NamespaceVersionState.update(of: namespace, in: &store) {
       flushes = $0.flushes
-      $0.oldestRevision = min($0.oldestRevision, moment.revision)
       if state == .absent { $0.sweepTime = min($0.sweepTime, moment.time &+ Self.deletedLifetime) }
     }
     list.flushes = flushes
@@ -194,14 +200,18 @@ struct KeyTimeline {
     for position in range {
       let entry = list[position]
       guard entry.recordBytes > 0 else { continue }
-      VersionLayout.lendKey(.records, of: namespace, number: entry.moment.revision, key) {
-        backend.delete(borrowed: $0)
-      }
+      removeVacantRecord(&backend)
+      vacantSlot = entry.slot
       growth &-= entry.recordBytes
       work.records += 1
       if backend.undoLog.isOpen { work.bytes &+= entry.recordBytes }
     }
     list.remove(range)
+  }
+
+  private mutating func removeVacantRecord(_ backend: inout NodeBackend) {
+    guard let slot = vacantSlot.take() else { return }
+    VersionLayout.lendRecordKey(of: namespace, key, slot: slot) { backend.delete(borrowed: $0) }
   }
 
   /// Removes all versions. The namespace then knows nothing before the key's last change.
@@ -218,14 +228,44 @@ struct KeyTimeline {
   mutating func noteEviction() { current = nil }
 
   /// Stores the list, and counts the changes. Returns the growth of the data.
+  ///
+  /// - Parameter requeues: Whether to move the key to the place of its oldest version in the namespace's queue.
   @discardableResult
-  mutating func save(at slot: Int, _ store: inout Keyspace) -> Int {
-    guard work.records > 0 else { return 0 }
-    let size = list.contains { $0.recordBytes > 0 } ? listKey.count + list.bytes.count : 0
-    if size > 0 { store.backend.put(list.bytes, for: listKey) } else { store.backend.delete(listKey) }
+  mutating func save(at slot: Int, requeues: Bool = false, _ store: inout Keyspace) -> Int {
+    guard work.records > 0 || requeues else { return 0 }
+    removeVacantRecord(&store.backend)
+    let (oldest, queued) = (list.oldestRevision, listBytes > 0 ? list.queuedRevision : nil)
+    if oldest != queued, requeues || oldest ?? 0 <= queued ?? .max {
+      moveInQueue(from: queued, to: oldest, &store)
+    }
+    var size = 0
+    VersionLayout.lendKey(.lists, of: namespace, number: nil, key) {
+      guard oldest != nil else { return store.backend.delete(borrowed: $0) }
+      store.backend.put(list.bytes, for: $0, isAbsent: false)
+      size = $0.count + list.bytes.count
+    }
     let change = growth &+ size &- listBytes
     store.count(versionBytes: change, at: slot)
     (growth, listBytes, work.bytes) = (0, size, work.bytes + size)
     return change
+  }
+
+  /// Changes the revision under which the key is queued. Nil means that it isn't.
+  @inline(never)
+  private mutating func moveInQueue(from old: UInt64?, to new: UInt64?, _ store: inout Keyspace) {
+    if let old {
+      let stored = VersionLayout.key(.queue, of: namespace, number: old, key)
+      store.backend.delete(stored)
+      growth &-= stored.count
+    }
+    guard let new else { return }
+    let stored = VersionLayout.key(.queue, of: namespace, number: new, key)
+    store.backend.put([], for: stored)
+    growth &+= stored.count
+    list.queuedRevision = new
+    guard new < old ?? .max else { return }
+    NamespaceVersionState.update(of: namespace, in: &store) {
+      $0.oldestRevision = min($0.oldestRevision, new)
+    }
   }
 }

@@ -88,7 +88,7 @@ struct KeyVersionReader {
       }
     } else if entry.recordBytes > 0 {
       try Self.charge(reading: entry.recordBytes, &store)
-      record = store.backend.get(timeline.recordKey(at: entry.moment.revision)) ?? []
+      record = store.backend.get(timeline.recordKey(of: entry)) ?? []
       author = VersionAuthor(record)
       start = author?.bytes ?? 0
     }

@@ -14,7 +14,7 @@ struct NamespaceVersionState: Equatable {
   /// The number of flushes so far, and that at the start of the sweep.
   var flushes: UInt64 = 0
   var sweptFlushes: UInt64 = 0
-  /// A lower bound for the revisions of all records. A database would otherwise scan the tombstones of all earlier ones.
+  /// A lower bound for the revisions in the queue of keys. A database would otherwise scan the tombstones of all earlier ones.
   var oldestRevision: UInt64 = 0
   /// The time at which the next sweep begins; the highest number for none.
   var sweepTime = UInt64.max

@@ -8,13 +8,15 @@ enum VersionLayout {
   enum Section: UInt8 {
     /// The ``NamespaceVersionState``. It is the only record that doesn't count toward the size.
     case state = 0
-    /// A revision (8 bytes, big-endian) and a client's key, so the oldest comes first. The value is a ``VersionAuthor``, and for
-    /// a string or a document its ``StoredValue``.
+    /// A client's key and a ``VersionList/Entry/slot`` (2 bytes, big-endian). The value is a ``VersionAuthor``, and for a string or
+    /// a document its ``StoredValue``.
     case records = 1
     /// A client's key, with its ``VersionList``.
     case lists = 2
     /// The number of a flush (8 bytes, big-endian), with its ``FlushMark``.
     case flushes = 3
+    /// The ``VersionList/queuedRevision`` of a list (8 bytes, big-endian) and its client's key, without a value.
+    case queue = 4
   }
 
   /// Returns a stored key, or the start of several.
@@ -37,6 +39,20 @@ enum VersionLayout {
       $0.append(section.rawValue)
       if let number { $0.append(bigEndian: number) }
       $0.append(string: rest)
+    } to: {
+      body($0)
+    }
+  }
+
+  /// Lends the key of a version's record to `body`.
+  @inline(__always)
+  static func lendRecordKey(of namespace: Bytes, _ key: Bytes, slot: UInt16, to body: (BorrowedBytes) -> Void)
+  {
+    BorrowedBytes.lend(upTo: KeyLayout.startBytesMax(in: namespace) + 3 + key.count) {
+      KeyLayout.writeStart(in: .versions, namespace, to: &$0)
+      $0.append(Section.records.rawValue)
+      $0.append(string: key)
+      $0.append(bigEndian: slot)
     } to: {
       body($0)
     }
@@ -67,8 +83,9 @@ enum VersionLayout {
     case .state: return rest.isEmpty && NamespaceVersionState(value) != nil
     case .lists: return VersionList.isReadable(value)
     case .flushes: return rest.count == 8 && FlushMark(value) != nil
+    case .queue: return rest.count >= 8 && value.isEmpty
     case .records:
-      guard rest.count >= 8, let author = VersionAuthor(value) else { return false }
+      guard rest.count >= 2, let author = VersionAuthor(value) else { return false }
       let record = Bytes(value[author.bytes...])
       return record.isEmpty || StoredValue.Header(record)?.isPaged == false && isValue(record)
     }

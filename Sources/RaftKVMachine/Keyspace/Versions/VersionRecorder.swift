@@ -52,12 +52,12 @@ struct VersionRecorder: Sendable {
       let (author, now) = (author(isDeletion: state == .absent, &store), store.versionMoment)
       if new.header?.isPaged == true, state.hasValue {
         let value = whole ?? KeyTimeline.unpaged(record.array, in: namespace, store.backend)
-        timeline.add(state, at: now, by: author, value, &store)
+        timeline.add(state, at: now, by: author, value, keeping: kept, &store)
       } else {
-        timeline.add(state, at: now, by: author, state.hasValue ? record : .empty, &store)
+        timeline.add(state, at: now, by: author, state.hasValue ? record : .empty, keeping: kept, &store)
       }
     }
-    timeline.trim(to: kept, limit: 4, &store.backend)
+    timeline.trim(to: kept, limit: 3, &store.backend)
     timeline.save(at: slot, &store)
     let (records, bytes) = timeline.work
     store.meter.spend(WorkMeter.lookupUnits + records * WorkMeter.memberUnits + bytes, holding: bytes)

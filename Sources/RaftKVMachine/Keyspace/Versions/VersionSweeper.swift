@@ -41,8 +41,7 @@ enum VersionSweeper {
     for slot in slots(in: store) {
       let record = store.namespaces.records[slot]
       let state = NamespaceVersionState(of: record.name, in: store)
-      if !state.cursor.isEmpty || record.hasExcessVersions && oldestRecord(of: record.name, in: store) != nil
-      {
+      if !state.cursor.isEmpty || record.hasExcessVersions && firstQueued(in: record.name, store) != nil {
         return store.time
       }
       due = min(due, state.sweepTime)
@@ -75,40 +74,48 @@ enum VersionSweeper {
 
   // MARK: - The limit
 
-  private static func oldestRecord(of name: Bytes, in store: borrowing Keyspace) -> (key: Bytes, bytes: Int)?
-  {
+  /// Returns the first stored key in the queue of a namespace.
+  private static func firstQueued(in name: Bytes, _ store: borrowing Keyspace) -> Bytes? {
     let revision = NamespaceVersionState(of: name, in: store).oldestRevision
     return firstPairs(
-      1, from: VersionLayout.key(.records, of: name, number: revision),
-      to: VersionLayout.end(of: .records, of: name),
+      1, from: VersionLayout.key(.queue, of: name, number: revision),
+      to: VersionLayout.end(of: .queue, of: name),
       in: store.backend
-    ).first
+    ).first?.key
   }
 
   private static func shrink(_ slot: Int, within work: inout GarbageBudget, _ store: inout Keyspace) {
     let name = store.namespaces.records[slot].name
     while store.namespaces.records[slot].hasExcessVersions, !work.isSpent,
-      let (stored, bytes) = oldestRecord(of: name, in: store)
+      let stored = firstQueued(in: name, store)
     {
-      let start = VersionLayout.key(.records, of: name).count
+      let start = VersionLayout.key(.queue, of: name).count
       let revision = stored.bigEndian(at: start)
       NamespaceVersionState.update(of: name, in: &store) { $0.oldestRevision = revision }
-      work.spend(onRecordOf: bytes)
       work.spend(steps: 3)
       var timeline = KeyTimeline(Bytes(stored[(start + 8)...]), in: name, &store.backend)
-      // Only a forged snapshot has a record that isn't the first of its list.
-      guard timeline.list.first(where: { $0.recordBytes > 0 })?.moment.revision == revision else {
+      // Only a forged snapshot queues a key that has no versions, or queues it twice.
+      guard timeline.list.queuedRevision == revision,
+        let oldest = timeline.list.first(where: { $0.recordBytes > 0 })
+      else {
         store.backend.delete(stored)
-        store.count(versionBytes: -bytes, at: slot)
+        store.count(versionBytes: -stored.count, at: slot)
         continue
       }
+      // If writes have displaced the key's oldest versions since it was queued, another key may have older ones.
+      guard oldest.moment.revision == revision else {
+        work.spend(onRecordOf: timeline.list.bytes.count)
+        timeline.save(at: slot, requeues: true, &store)
+        continue
+      }
+      work.spend(onRecordOf: oldest.recordBytes)
       timeline.catchUp(&store)
       if let last = timeline.list.last, timeline.list.versionCount == 1 {
         timeline.forget(through: last.moment, &store)
       } else {
         timeline.trim(to: 1, limit: 1, &store.backend)
       }
-      timeline.save(at: slot, &store)
+      timeline.save(at: slot, requeues: true, &store)
     }
   }
 
@@ -184,7 +191,7 @@ enum VersionSweeper {
     guard timeline.list.isEmpty else { return }
     let bytes = timeline.valueBytes(in: store.backend)
     guard
-      record.usage.bytes &+ bytes &+ key.count + 2 * record.name.count + 128 <= record.settings.bytesMax
+      record.usage.bytes &+ bytes &+ 3 * (key.count + record.name.count) + 128 <= record.settings.bytesMax
         ?? .max
     else { return NamespaceVersionState.update(of: record.name, in: &store) { $0.hasGaps = true } }
     timeline.catchUp(&store)
