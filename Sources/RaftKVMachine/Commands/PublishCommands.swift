@@ -11,8 +11,9 @@ enum PublishCommands {
   private static func publish(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     try store.meter.charge(WorkMeter.changeUnits + call.key.count + call.arguments.length(of: 2))
     try store.meter.hold(WorkMeter.recordBytes + call.key.count + call.arguments.length(of: 2))
-    // The name of the command tells the kind of the channel. Only the channels of owners have a namespace.
-    store.note(.published(call[2]), call.context.ownedNamespace, call.key, named: call.info.name)
+    // The name of the command tells the kind of the channel.
+    store.note(
+      message: call.arguments.slice(2), on: call.key, of: call.context.ownedNamespace, by: call.info.name)
     // Subscriptions aren't in the log. The connection replaces this with the number of subscribers.
     return .integer(0)
   }

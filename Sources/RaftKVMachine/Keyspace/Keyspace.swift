@@ -118,7 +118,24 @@ package struct Keyspace: Sendable {
     var event = KeyEvent(index: revision, namespace: namespace, key: key.array, content: content)
     event.command = name ?? command
     history.record(event)
-    if case .published = content { messages.record(event) }
+  }
+
+  /// Records a published message. Only the channels of owners have a namespace.
+  mutating func note(
+    message: some ByteString, on channel: some ByteString, of namespace: Bytes?, by name: String
+  ) {
+    counts.changes &+= 1
+    let change = ChangeHistory.Change(
+      kind: .published, index: revision, command: name, nameBytes: (namespace?.count ?? 0) + channel.count,
+      hasNamespace: namespace != nil)
+    // A long message becomes one array, which both histories share.
+    KeyLayout.lend(channel, in: namespace ?? []) { key in
+      func record(_ content: some ByteString) {
+        history.record(change, key: key, content: content)
+        messages.record(change, key: key, content: content)
+      }
+      if message.count > NodeBackend.copiedBytesMax { record(message.array) } else { message.lend(record) }
+    }
   }
 
   /// Records the change of a stored key, whose namespace and key have `nameBytes` together.
