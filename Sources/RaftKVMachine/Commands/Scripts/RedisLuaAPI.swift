@@ -21,7 +21,10 @@ enum RedisLuaAPI {
   private static func libraryWithClock(version: String, _ number: Int) -> LuaLibrary {
     let shared = table(version: version, number)
     return LuaLibrary(
-      .third, adding: [("redis", shared), ("server", shared), ("os", LuaLibrary.table([("clock", clock)]))])
+      .third,
+      adding: [
+        ("redis", shared), ("server", shared), ("os", LuaLibrary.table([.init("clock", clock)])),
+      ])
   }
 
   static func shared(by rules: Rules) -> LuaLibrary {
@@ -44,11 +47,12 @@ enum RedisLuaAPI {
 
   private static func table(version: String, _ versionNumber: Int) -> LuaTable {
     let table = LuaLibrary.table([
-      ("acl_check_cmd", checkPermissions), ("breakpoint", breakpoint), ("call", call), ("debug", nothing),
-      ("error_reply", errorReply),
-      ("log", log), ("pcall", protectedCall), ("register_function", register),
-      ("replicate_commands", yes), ("set_repl", setReplication),
-      ("setresp", setVersion), ("sha1hex", digest), ("status_reply", statusReply),
+      .init("acl_check_cmd", checkPermissions), .init("breakpoint", breakpoint), .init("call", call),
+      .init("debug", nothing),
+      .init("error_reply", errorReply),
+      .init("log", log), .init("pcall", protectedCall), .init("register_function", register),
+      .init("replicate_commands", yes), .init("set_repl", setReplication),
+      .init("setresp", setVersion), .init("sha1hex", digest), .init("status_reply", statusReply),
     ])
     let numbers: KeyValuePairs = [
       "LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3, "REPL_NONE": 0, "REPL_AOF": 1,
@@ -62,36 +66,40 @@ enum RedisLuaAPI {
   }
 
   /// Only checks its argument. All replicas run the script, so there is no replication mode to choose.
-  private static func setReplication(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    guard run.rules.followsRedis74 else { return [] }
+  private static func setReplication(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults
+  {
+    guard run.rules.followsRedis74 else { return .none }
     guard arguments.count == 1 else { throw run.failure("redis.set_repl() requires one argument.") }
     if case .number(let mode) = arguments[0], !(0...3).contains(LuaNumber.integer(mode)) {
       throw run.failure("Invalid replication flags.")
     }
-    return []
+    return .none
   }
 
   /// Reports that no debugger is attached.
-  private static func breakpoint(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    run.rules.followsRedis74 ? [.boolean(false)] : []
+  private static func breakpoint(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    run.rules.followsRedis74 ? run.results(.boolean(false)) : .none
   }
 
-  private static func nothing(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] { [] }
-  private static func yes(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    [.boolean(true)]
+  private static func nothing(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    .none
+  }
+  private static func yes(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    run.results(.boolean(true))
   }
 
   // MARK: - Commands
 
-  private static func call(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func call(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let reply = try perform(run, arguments)
     let value = try run.value(of: reply.0, version: reply.version)
     if case .error = reply.0 { throw .thrown(value) }
-    return [value]
+    return run.results(value)
   }
 
   /// Returns whether the script's user has the permission to run a command.
-  private static func checkPermissions(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue]
+  private static func checkPermissions(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError)
+    -> LuaResults
   {
     for case .number(let number) in arguments { try run.charge(LuaNumber.units(number)) }
     let texts: [Bytes] = arguments.map { $0.bytes ?? [] }
@@ -100,15 +108,15 @@ enum RedisLuaAPI {
     guard !words.isEmpty, let host = run.host as? ScriptHost, let info = host.command(of: words) else {
       throw run.failure("Invalid command passed to redis.acl_check_cmd()")
     }
-    return [.boolean(host.mayRun(words, info, run))]
+    return run.results(.boolean(host.mayRun(words, info, run)))
   }
 
-  private static func protectedCall(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func protectedCall(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let reply = try perform(run, arguments)
-    return [try run.value(of: reply.0, version: reply.version)]
+    return run.results(try run.value(of: reply.0, version: reply.version))
   }
 
-  private static func perform(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> (
+  private static func perform(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> (
     Reply, version: Int
   ) {
     guard let host = run.host as? ScriptHost else { return (.null, 2) }
@@ -122,7 +130,7 @@ enum RedisLuaAPI {
   }
 
   /// Returns the words of a command, or nil if an argument is neither a string nor a number.
-  private static func words(of arguments: [LuaValue], by rules: Rules, _ run: LuaRun) throws(LuaError)
+  private static func words(of arguments: LuaArguments, by rules: Rules, _ run: LuaRun) throws(LuaError)
     -> Words?
   {
     var (stringBytes, numberCount) = (0, 0)
@@ -160,7 +168,7 @@ enum RedisLuaAPI {
     filler.append(word)
   }
 
-  private static func setVersion(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func setVersion(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     guard arguments.count == 1 || run.isFirstEdition else {
       throw run.failure("redis.setresp() requires one argument.")
     }
@@ -169,7 +177,7 @@ enum RedisLuaAPI {
       throw run.failure("RESP version must be 2 or 3.")
     }
     (run.host as? ScriptHost)?.version = Int(version)
-    return []
+    return .none
   }
 
   // MARK: - Functions
@@ -180,7 +188,7 @@ enum RedisLuaAPI {
 
   /// Registers a function. The arguments are its name and the function itself, or a table with both and the
   /// flags.
-  private static func register(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func register(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     var (name, body, flags): (LuaValue, LuaValue, [Bytes]) = (.nil, .nil, [])
     if arguments.count == 2 {
       (name, body) = (arguments[0], arguments[1])
@@ -204,7 +212,7 @@ enum RedisLuaAPI {
     guard flags.allSatisfy({ ScriptHeader.flags.contains($0) }) else {
       throw run.failure("unknown flag given")
     }
-    guard let host = run.host as? ScriptHost else { return [] }
+    guard let host = run.host as? ScriptHost else { return .none }
     // A script can repeat a flag any number of times.
     if flags.count > ScriptHeader.flags.count { flags = ScriptHeader.flags.filter { flags.contains($0) } }
     var function = RegisteredLuaFunction(name: text, body: body, flags: flags)
@@ -212,27 +220,28 @@ enum RedisLuaAPI {
       function.description = table[.text("description")].bytes
     }
     guard host.register(function) else { throw run.failure("Function already exists in the library") }
-    return []
+    return .none
   }
 
   // MARK: - Replies
 
-  private static func errorReply(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func errorReply(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     guard arguments.count == 1, case .string(let text) = arguments[0] else {
-      return [try run.reply(LuaRun.errorName, "ERR wrong number or type of arguments")]
+      return run.results(try run.reply(LuaRun.errorName, "ERR wrong number or type of arguments"))
     }
     try chargeForDecoding(text, run)
     let message = String(
       decoding: text.first == UInt8(ascii: "-") ? Bytes(text.dropFirst()) : text, as: UTF8.self)
-    return [try run.reply(LuaRun.errorName, text.contains(UInt8(ascii: " ")) ? message : "ERR " + message)]
+    return run.results(
+      try run.reply(LuaRun.errorName, text.contains(UInt8(ascii: " ")) ? message : "ERR " + message))
   }
 
-  private static func statusReply(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func statusReply(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     guard arguments.count == 1, case .string(let text) = arguments[0] else {
-      return [try run.reply(LuaRun.errorName, "ERR wrong number or type of arguments")]
+      return run.results(try run.reply(LuaRun.errorName, "ERR wrong number or type of arguments"))
     }
     try chargeForDecoding(text, run)
-    return [try run.reply(LuaRun.statusName, String(decoding: text, as: UTF8.self))]
+    return run.results(try run.reply(LuaRun.statusName, String(decoding: text, as: UTF8.self)))
   }
 
   /// Charges for a long text, which is slow to repair if it isn't valid UTF-8.
@@ -245,28 +254,28 @@ enum RedisLuaAPI {
 
   /// Returns seconds that advance by 10 µs with each reading, which is the same on all replicas. Counter-example to the
   /// time of the log: it stands still during a script, so a loop that waits for the clock never ends.
-  private static func clock(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    guard let host = run.host as? ScriptHost else { return [] }
+  private static func clock(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    guard let host = run.host as? ScriptHost else { return .none }
     host.clockReadings += 1
-    return [.number(Double(host.clockReadings) / 100_000)]
+    return run.results(.number(Double(host.clockReadings) / 100_000))
   }
 
-  private static func digest(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func digest(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     guard arguments.count == 1 else { throw run.failure("wrong number of arguments") }
     let text = try run.string(arguments, 0)
     try run.charge(4_096 + 8 * text.count)
-    return [.string(CompiledScriptCache.digest(of: text))]
+    return run.results(.string(CompiledScriptCache.digest(of: text)))
   }
 
   /// Checks the arguments, but logs nothing. Otherwise, every replica would log the same line, and again
   /// after each restart.
-  private static func log(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func log(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     guard arguments.count >= 2 else { throw run.failure("redis.log() requires two arguments or more.") }
     let level = try run.number(arguments, 0)
     guard (0...3).contains(level) else {
       throw run.failure("Invalid \(run.rules.followsRedis74 ? "log" : "debug") level.")
     }
-    return []
+    return .none
   }
 }
 

@@ -78,7 +78,7 @@ final class ScriptHost: LuaMemoryHost {
       guard let found = registered.first(where: { $0.name == function }) else { return .null }
       if found.mayExceedLimit { mayAddData = true }
       let (keys, arguments) = try Self.inputs(request, keyCount: keyCount, run)
-      return try run.reply(try run.call(found.body, [keys, arguments]).first ?? .nil, version: version)
+      return try run.reply(try run.call(found.body, keys, arguments), version: version)
     }
   }
 

@@ -2,7 +2,7 @@ import RaftCore
 
 /// The functions available to scripts by name. Many runs share them, because no script can change them.
 package final class LuaLibrary: @unchecked Sendable {
-  typealias Functions = [(name: String, body: LuaNativeFunction.Body)]
+  typealias Functions = [LuaNativeFunction]
 
   /// The behavior of scripts. Logs hold scripts that ran in earlier editions, so their results and charges must never
   /// change.
@@ -73,14 +73,14 @@ package final class LuaLibrary: @unchecked Sendable {
   }
 
   /// Returns a table of functions.
-  package static func table(_ functions: [(name: String, body: LuaNativeFunction.Body)]) -> LuaTable {
+  package static func table(_ functions: [LuaNativeFunction]) -> LuaTable {
     let table = LuaTable()
     fill(table, functions)
     return table
   }
 
   private static func fill(_ table: LuaTable, _ functions: Functions) {
-    for (name, body) in functions { table[name] = .function(LuaNativeFunction(name, body)) }
+    for function in functions { table[function.name.description] = .function(function) }
   }
 }
 
@@ -90,22 +90,24 @@ extension LuaRun {
     failure("bad argument #\(place + 1) to '\(functionName)' (\(reason))")
   }
 
-  private func badType(_ arguments: [LuaValue], _ place: Int, _ expected: String) -> LuaError {
+  private func badType(_ arguments: LuaArguments, _ place: Int, _ expected: String) -> LuaError {
     let found = place < arguments.count ? arguments[place].typeName : "no value"
     return badArgument(place, "\(expected) expected, got \(found)")
   }
 
   /// Returns the argument at `place` as a string.
-  package func string(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> Bytes {
-    guard place < arguments.count, let bytes = arguments[place].bytes else {
+  package func string(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> Bytes {
+    if place < arguments.count, case .string(let bytes) = arguments[place] { return bytes }
+    guard place < arguments.count, case .number(let number) = arguments[place] else {
       throw badType(arguments, place, "string")
     }
-    if case .number(let value) = arguments[place] { try charge(LuaNumber.units(value)) }
-    return bytes
+    try charge(LuaNumber.units(number))
+    return LuaNumber.text(number)
   }
 
   /// Returns the argument at `place` as a number.
-  package func number(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> Double {
+  package func number(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> Double {
+    if place < arguments.count, case .number(let number) = arguments[place] { return number }
     guard place < arguments.count, let number = try number(arguments[place]) else {
       throw badType(arguments, place, "number")
     }
@@ -113,13 +115,14 @@ extension LuaRun {
   }
 
   /// Returns the argument at `place` as an integer, or a default if it is missing.
-  func integer(_ arguments: [LuaValue], _ place: Int, default standard: Int? = nil) throws(LuaError) -> Int {
+  func integer(_ arguments: LuaArguments, _ place: Int, default standard: Int? = nil) throws(LuaError) -> Int
+  {
     if let standard, place >= arguments.count || arguments[place].isNil { return standard }
     return LuaNumber.int(try number(arguments, place))
   }
 
   /// Returns the argument at `place` as a table.
-  func table(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> LuaTable {
+  func table(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> LuaTable {
     guard place < arguments.count, case .table(let table) = arguments[place] else {
       throw badType(arguments, place, "table")
     }
@@ -127,7 +130,7 @@ extension LuaRun {
   }
 
   /// Returns the argument at `place`, which may be nil but not missing.
-  func any(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> LuaValue {
+  func any(_ arguments: LuaArguments, _ place: Int) throws(LuaError) -> LuaValue {
     guard place < arguments.count else { throw badArgument(place, "value expected") }
     return arguments[place]
   }

@@ -5,30 +5,31 @@
 /// results differently.
 package enum LuaMath {
   static var functions: LuaLibrary.Functions {
-    let simple: [(String, (Double) -> Double)] = [
-      ("abs", { abs($0) }), ("acos", { .pi / 2 - arcsine($0) }), ("asin", arcsine), ("atan", arctangent),
-      ("ceil", { $0.rounded(.up) }), ("cos", { sine($0, quarter: 1) }),
-      ("cosh", { (exponential($0) + exponential(-$0)) / 2 }),
-      ("deg", { $0 * 180 / .pi }), ("exp", exponential), ("floor", { $0.rounded(.down) }), ("log", logarithm),
-      ("log10", { logarithm($0) / logarithm(10) }), ("rad", { $0 * .pi / 180 }),
-      ("sin", { sine($0, quarter: 0) }),
-      ("sinh", { (exponential($0) - exponential(-$0)) / 2 }), ("sqrt", { $0.squareRoot() }),
-      ("tan", { sine($0, quarter: 0) / sine($0, quarter: 1) }),
-      ("tanh", { 1 - 2 / (exponential(2 * $0) + 1) }),
+    [
+      simple("abs") { abs($0) }, simple("acos") { .pi / 2 - arcsine($0) }, simple("asin", arcsine),
+      simple("atan", arctangent),
+      simple("ceil") { $0.rounded(.up) }, simple("cos") { sine($0, quarter: 1) },
+      simple("cosh") { (exponential($0) + exponential(-$0)) / 2 }, simple("deg") { $0 * 180 / .pi },
+      simple("exp", exponential), simple("floor") { $0.rounded(.down) }, simple("log", logarithm),
+      simple("log10") { logarithm($0) / logarithm(10) }, simple("rad") { $0 * .pi / 180 },
+      simple("sin") { sine($0, quarter: 0) }, simple("sinh") { (exponential($0) - exponential(-$0)) / 2 },
+      simple("sqrt") { $0.squareRoot() }, simple("tan") { sine($0, quarter: 0) / sine($0, quarter: 1) },
+      simple("tanh") { 1 - 2 / (exponential(2 * $0) + 1) },
+      .init("atan2", arctangentOfTwo), .init("fmod", remainder), .init("frexp", split), .init("ldexp", scale),
+      .init("max", highest), .init("min", lowest), .init("modf", parts), .init("pow", power),
+      .init("random", random),
+      .init("randomseed", seed),
     ]
-    let functions: LuaLibrary.Functions = simple.map { name, function in
-      (
-        name,
-        { (run, arguments) throws(LuaError) in
-          try run.charge(LuaExecutionCost.object)
-          return [.number(function(try run.number(arguments, 0)))]
-        }
-      )
+  }
+
+  /// Returns a function of one number.
+  static func simple(
+    _ name: StaticString, units: Int = LuaExecutionCost.object, _ function: @escaping (Double) -> Double
+  ) -> LuaNativeFunction {
+    LuaNativeFunction(name) { (run, arguments) throws(LuaError) in
+      try run.charge(units)
+      return run.results(.number(function(try run.number(arguments, 0))))
     }
-    return functions + [
-      ("atan2", arctangentOfTwo), ("fmod", remainder), ("frexp", split), ("ldexp", scale), ("max", highest),
-      ("min", lowest), ("modf", parts), ("pow", power), ("random", random), ("randomseed", seed),
-    ]
   }
 
   // MARK: - Powers
@@ -107,82 +108,84 @@ package enum LuaMath {
     abs(x) == 1 ? x * .pi / 2 : arctangent(x / (1 - x * x).squareRoot())
   }
 
-  private static func arctangentOfTwo(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func arctangentOfTwo(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults
+  {
     let (y, x) = (try run.number(arguments, 0), try run.number(arguments, 1))
     try run.charge(LuaExecutionCost.object)
-    if x == 0 { return [.number(y == 0 ? 0 : y > 0 ? .pi / 2 : -.pi / 2)] }
+    if x == 0 { return run.results(.number(y == 0 ? 0 : y > 0 ? .pi / 2 : -.pi / 2)) }
     let angle = arctangent(y / x)
-    return [.number(x > 0 ? angle : angle + (y < 0 ? -.pi : .pi))]
+    return run.results(.number(x > 0 ? angle : angle + (y < 0 ? -.pi : .pi)))
   }
 
   // MARK: - Others
 
-  private static func power(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    [.number(power(try run.number(arguments, 0), try run.number(arguments, 1)))]
+  private static func power(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    run.results(.number(power(try run.number(arguments, 0), try run.number(arguments, 1))))
   }
 
-  private static func remainder(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    [.number(try run.number(arguments, 0).truncatingRemainder(dividingBy: try run.number(arguments, 1)))]
+  private static func remainder(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    run.results(
+      .number(try run.number(arguments, 0).truncatingRemainder(dividingBy: try run.number(arguments, 1))))
   }
 
-  private static func parts(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func parts(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let number = try run.number(arguments, 0)
     let whole = number.rounded(.towardZero)
     let rest = number.isInfinite ? 0 : number - whole
-    return [.number(whole), .number(run.isFirstEdition ? rest : Double(signOf: number, magnitudeOf: rest))]
+    return run.results(
+      .number(whole), .number(run.isFirstEdition ? rest : Double(signOf: number, magnitudeOf: rest)))
   }
 
-  private static func split(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func split(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let number = try run.number(arguments, 0)
-    guard number != 0, number.isFinite else { return [.number(number), .number(0)] }
+    guard number != 0, number.isFinite else { return run.results(.number(number), .number(0)) }
     let mantissa = number.significand / 2
-    return [.number(number < 0 ? -mantissa : mantissa), .number(Double(number.exponent + 1))]
+    return run.results(.number(number < 0 ? -mantissa : mantissa), .number(Double(number.exponent + 1)))
   }
 
-  private static func scale(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func scale(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let (number, exponent) = (try run.number(arguments, 0), try run.integer(arguments, 1))
-    guard number != 0, number.isFinite else { return [.number(number)] }
-    return [
-      .number(number * Double(sign: .plus, exponent: min(max(exponent, -2_000), 2_000), significand: 1))
-    ]
+    guard number != 0, number.isFinite else { return run.results(.number(number)) }
+    return run.results(
+      .number(number * Double(sign: .plus, exponent: min(max(exponent, -2_000), 2_000), significand: 1)))
   }
 
-  private static func highest(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func highest(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     try best(run, arguments) { $0 > $1 }
   }
 
-  private static func lowest(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func lowest(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     try best(run, arguments) { $0 < $1 }
   }
 
   private static func best(
-    _ run: LuaRun, _ arguments: [LuaValue], _ isBetter: (Double, Double) -> Bool
-  ) throws(LuaError) -> [LuaValue] {
+    _ run: LuaRun, _ arguments: LuaArguments, _ isBetter: (Double, Double) -> Bool
+  ) throws(LuaError) -> LuaResults {
     var best = try run.number(arguments, 0)
     for place in arguments.indices.dropFirst() {
       let number = try run.number(arguments, place)
       if isBetter(number, best) { best = number }
     }
-    return [.number(best)]
+    return run.results(.number(best))
   }
 
   /// Returns random numbers. They follow from the seed of the run, so they are the same on all machines.
-  private static func random(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func random(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     guard arguments.count <= 2 || run.isFirstEdition else { throw run.failure("wrong number of arguments") }
     run.random &+= 0x9E37_79B9_7F4A_7C15
     var bits = run.random
     bits = (bits ^ bits >> 30) &* 0xBF58_476D_1CE4_E5B9
     bits = (bits ^ bits >> 27) &* 0x94D0_49BB_1331_11EB
     let fraction = Double((bits ^ bits >> 31) >> 11) * 0x1p-53
-    guard !arguments.isEmpty else { return [.number(fraction)] }
+    guard !arguments.isEmpty else { return run.results(.number(fraction)) }
     let lower = arguments.count > 1 ? try run.number(arguments, 0).rounded(.towardZero) : 1
     let upper = try run.number(arguments, arguments.count > 1 ? 1 : 0).rounded(.towardZero)
     guard lower <= upper else { throw run.badArgument(arguments.count > 1 ? 1 : 0, "interval is empty") }
-    return [.number((fraction * (upper - lower + 1)).rounded(.down) + lower)]
+    return run.results(.number((fraction * (upper - lower + 1)).rounded(.down) + lower))
   }
 
-  private static func seed(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func seed(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     run.random = UInt64(bitPattern: LuaNumber.integer(try run.number(arguments, 0)))
-    return []
+    return .none
   }
 }

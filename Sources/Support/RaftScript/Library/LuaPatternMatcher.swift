@@ -4,7 +4,7 @@ import RaftCore
 ///
 /// Every comparison is charged. Counter-example to counting only the statements of a script: `.-.-.-.-x`
 /// takes a minute to find that there is no `x` in thirty thousand letters.
-struct LuaPatternMatcher {
+struct LuaPatternMatcher: ~Copyable {
   /// The match of a part of the pattern in parentheses.
   private struct Capture {
     var start: Int
@@ -18,17 +18,29 @@ struct LuaPatternMatcher {
   private static let capturesMax = 32
   private static let escape = UInt8(ascii: "%")
 
-  let text: Bytes
-  private let pattern: Bytes
+  let text: LuaText
+  private let pattern: LuaText
   private let run: LuaRun
   private var captures: [Capture] = []
   private var depth = 0
   /// Whether the pattern matches only at the start of the search.
-  private let isAnchored: Bool
+  let isAnchored: Bool
 
-  init(_ pattern: Bytes, in text: Bytes, _ run: LuaRun) {
+  /// Lends a search to `body`.
+  @inline(__always) static func search<Value>(
+    for pattern: Bytes, in text: Bytes, _ run: LuaRun, _ body: (inout Self) throws(LuaError) -> Value
+  ) throws(LuaError) -> Value {
+    try pattern.lendText { pattern throws(LuaError) in
+      try text.lendText { text throws(LuaError) in
+        var search = Self(pattern, in: text, run)
+        return try body(&search)
+      }
+    }
+  }
+
+  private init(_ pattern: LuaText, in text: LuaText, _ run: LuaRun) {
     isAnchored = pattern.first == UInt8(ascii: "^")
-    self.pattern = isAnchored ? Bytes(pattern.dropFirst()) : pattern
+    self.pattern = isAnchored ? pattern.part(1..<pattern.count) : pattern
     self.text = text
     self.run = run
   }
@@ -46,16 +58,22 @@ struct LuaPatternMatcher {
 
   /// Returns the end of the match that begins at `place`.
   mutating func match(at place: Int) throws(LuaError) -> Int? {
-    captures = []
+    while !captures.isEmpty { captures.removeLast() }
     return try match(place, 0)
   }
 
-  /// Returns the captures, or the whole match if there are none.
+  /// Adds the captures to some results, or the whole match if there are none.
+  func adding(found whole: Range<Int>, to start: LuaResults = .none) throws(LuaError) -> LuaResults {
+    guard hasCaptures else { return run.adding(.string(text.part(whole).array), to: start) }
+    var results = start
+    for place in captures.indices { results = run.adding(try value(place), to: results) }
+    return results
+  }
+
+  /// Returns the same values as a list.
   func found(_ whole: Range<Int>) throws(LuaError) -> [LuaValue] {
-    guard !captures.isEmpty else { return [.string(Bytes(text[whole]))] }
-    var values: [LuaValue] = []
-    for place in captures.indices { values.append(try value(place)) }
-    return values
+    guard hasCaptures else { return [.string(text.part(whole).array)] }
+    return try captures.indices.map { place throws(LuaError) in try value(place) }
   }
 
   var hasCaptures: Bool { !captures.isEmpty }
@@ -67,7 +85,7 @@ struct LuaPatternMatcher {
     if capture.isPlace { return .number(Double(capture.start + 1)) }
     guard let end = capture.end else { throw run.failure("unfinished capture") }
     try run.charge(LuaExecutionCost.node + end - capture.start)
-    return .string(Bytes(text[capture.start..<end]))
+    return .string(text.part(capture.start..<end).array)
   }
 
   // MARK: - Matching
@@ -144,10 +162,10 @@ struct LuaPatternMatcher {
   private mutating func open(_ place: Int, _ item: Int) throws(LuaError) -> Int? {
     guard captures.count < Self.capturesMax else { throw run.failure("too many captures") }
     let isPlace = item + 1 < pattern.count && pattern[item + 1] == UInt8(ascii: ")")
-    let known = captures
+    if captures.capacity == 0 { captures.reserveCapacity(4) }
     captures.append(Capture(start: place, end: isPlace ? place : nil, isPlace: isPlace))
     if let end = try match(place, item + (isPlace ? 2 : 1)) { return end }
-    captures = known
+    captures.removeLast()
     return nil
   }
 
@@ -199,7 +217,8 @@ struct LuaPatternMatcher {
     let length = end - captures[capture].start
     try run.charge(length)
     guard place + length <= text.count else { return nil }
-    return text[place..<place + length] == text[captures[capture].start..<end] ? place + length : nil
+    return text.part(place..<place + length).equals(text.part(captures[capture].start..<end))
+      ? place + length : nil
   }
 
   // MARK: - Classes

@@ -3,36 +3,36 @@
 /// Counter-example to plain precision, as in ``LuaMath``: `math.floor(math.log10(1000))` is 2.
 enum LuaRoundedMath {
   static var functions: LuaLibrary.Functions {
-    let simple: [(String, (Double) -> Double)] = [
-      ("acos", { abs($0) <= 1 ? angle(cosine(ofSine: $0), DoubleDouble($0)) : .nan }),
-      ("asin", { $0 == 0 ? $0 : abs($0) <= 1 ? angle(DoubleDouble($0), cosine(ofSine: $0)) : .nan }),
-      ("atan", { arctangent($0, 1) }), ("cos", { circle($0).cosine.high }),
-      ("cosh", { hyperbola($0).cosine }),
-      ("deg", { $0 / (.pi / 180) }), ("exp", { exponential(DoubleDouble($0)) }),
-      ("log", { logarithm($0, dividedBy: 1) }), ("log10", { logarithm($0, dividedBy: logarithmOf10) }),
-      ("rad", { $0 * (.pi / 180) }), ("sin", { $0 == 0 ? $0 : circle($0).sine.high }),
-      ("sinh", { hyperbola($0).sine }), ("tan", tangent), ("tanh", { hyperbola($0).tangent }),
+    [
+      simple("acos") { abs($0) <= 1 ? angle(cosine(ofSine: $0), DoubleDouble($0)) : .nan },
+      simple("asin") { $0 == 0 ? $0 : abs($0) <= 1 ? angle(DoubleDouble($0), cosine(ofSine: $0)) : .nan },
+      simple("atan") { arctangent($0, 1) }, simple("cos") { circle($0).cosine.high },
+      simple("cosh") { hyperbola($0).cosine },
+      simple("deg") { $0 / (.pi / 180) }, simple("exp") { exponential(DoubleDouble($0)) },
+      simple("log") { logarithm($0, dividedBy: 1) },
+      simple("log10") { logarithm($0, dividedBy: logarithmOf10) },
+      simple("rad") { $0 * (.pi / 180) }, simple("sin") { $0 == 0 ? $0 : circle($0).sine.high },
+      simple("sinh") { hyperbola($0).sine }, simple("tan", tangent), simple("tanh") { hyperbola($0).tangent },
+      .init("atan2", arctangentOfTwo), .init("pow", powerOfTwoNumbers),
     ]
-    let functions: LuaLibrary.Functions = simple.map { name, function in
-      (
-        name,
-        { (run, arguments) throws(LuaError) in
-          try run.charge(LuaExecutionCost.rounded)
-          return [.number(function(try run.number(arguments, 0)))]
-        }
-      )
-    }
-    return functions + [("atan2", arctangentOfTwo), ("pow", powerOfTwoNumbers)]
   }
 
-  private static func arctangentOfTwo(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    try run.charge(LuaExecutionCost.rounded)
-    return [.number(arctangent(try run.number(arguments, 0), try run.number(arguments, 1)))]
-  }
-
-  private static func powerOfTwoNumbers(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue]
+  private static func simple(_ name: StaticString, _ function: @escaping (Double) -> Double)
+    -> LuaNativeFunction
   {
-    [.number(try power(try run.number(arguments, 0), try run.number(arguments, 1), run))]
+    LuaMath.simple(name, units: LuaExecutionCost.rounded, function)
+  }
+
+  private static func arctangentOfTwo(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults
+  {
+    try run.charge(LuaExecutionCost.rounded)
+    return run.results(.number(arctangent(try run.number(arguments, 0), try run.number(arguments, 1))))
+  }
+
+  private static func powerOfTwoNumbers(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError)
+    -> LuaResults
+  {
+    run.results(.number(try power(try run.number(arguments, 0), try run.number(arguments, 1), run)))
   }
 
   // MARK: - Powers

@@ -1,9 +1,12 @@
 import RaftCore
+import RaftSystem
 
 /// The functions of `struct`, which converts numbers and strings to bytes and back, in the layout that C
 /// uses.
 enum LuaStructLibrary {
-  static var functions: LuaLibrary.Functions { [("pack", pack), ("size", size), ("unpack", unpack)] }
+  static var functions: LuaLibrary.Functions {
+    [.init("pack", pack), .init("size", size), .init("unpack", unpack)]
+  }
 
   private enum Item {
     case integer(bytes: Int, isSigned: Bool)
@@ -36,13 +39,14 @@ enum LuaStructLibrary {
       return hasDigits ? value : standard
     }
     var alignment = 1
+    items.reserveCapacity(min(format.count, 16))
     func addNumber(_ item: Item, _ bytes: Int) {
       if min(bytes, alignment) > 1 { items.append((.alignment(min(bytes, alignment)), isBigEndian)) }
       items.append((item, isBigEndian))
     }
     while place < format.count {
       try run.charge(LuaExecutionCost.node)
-      let letter = String(UnicodeScalar(format[place]))
+      let letter = Unicode.Scalar(format[place])
       place += 1
       switch letter {
       case ">": isBigEndian = true
@@ -76,46 +80,48 @@ enum LuaStructLibrary {
 
   private static func padding(after count: Int, _ size: Int) -> Int { (size - count % size) % size }
 
-  private static func append(_ bits: UInt64, _ count: Int, _ isBigEndian: Bool, to bytes: inout Bytes) {
-    let places = isBigEndian ? Array((0..<count).reversed()) : Array(0..<count)
-    for place in places { bytes.append(UInt8(truncatingIfNeeded: bits >> (8 * UInt64(place)))) }
+  private static func pack(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    run.results(try run.makeString { bytes throws(LuaError) in try pack(arguments, into: &bytes, run) })
   }
 
-  private static func pack(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    var (bytes, next): (Bytes, Int) = ([], 1)
+  private static func pack(_ arguments: LuaArguments, into bytes: inout ByteBuffer, _ run: LuaRun)
+    throws(LuaError)
+  {
+    var next = 1
     for (item, isBigEndian) in try items(try run.string(arguments, 0), run) {
       switch item {
       case .integer(let count, _):
-        append(LuaNumber.bits(try run.number(arguments, next), run), count, isBigEndian, to: &bytes)
+        bytes.append(
+          LuaNumber.bits(try run.number(arguments, next), run), count: count, isBigEndian: isBigEndian)
       case .float:
-        append(
-          UInt64(Float(LuaNumber.canonical(try run.number(arguments, next))).bitPattern), 4, isBigEndian,
-          to: &bytes)
+        let number = Float(LuaNumber.canonical(try run.number(arguments, next)))
+        bytes.append(UInt64(number.bitPattern), count: 4, isBigEndian: isBigEndian)
       case .double:
-        append(LuaNumber.canonical(try run.number(arguments, next)).bitPattern, 8, isBigEndian, to: &bytes)
+        bytes.append(
+          LuaNumber.canonical(try run.number(arguments, next)).bitPattern, count: 8, isBigEndian: isBigEndian)
       case .terminated, .fixed:
         let text = try run.string(arguments, next)
         try run.charge(text.count)
         try run.allocate(text.count)
         if case .fixed(let count) = item, count > 0 {
           guard text.count >= count else { throw run.badArgument(next, "string too short") }
-          bytes += text.prefix(count)
+          bytes.append(text[..<count])
         } else {
-          bytes += text
+          bytes.append(bytes: text)
           if case .terminated = item { bytes.append(0) }
         }
-      case .padding: bytes.append(0)
+      case .padding:
+        bytes.append(0)
+        continue
       case .alignment(let size):
-        bytes += repeatElement(0, count: padding(after: bytes.count, size))
+        bytes.append(0, times: padding(after: bytes.count, size))
         continue
       }
-      if case .padding = item { continue }
       next += 1
     }
-    return [.string(bytes)]
   }
 
-  private static func size(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func size(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     var total = 0
     for (item, _) in try items(try run.string(arguments, 0), run) {
       switch item {
@@ -128,53 +134,60 @@ enum LuaStructLibrary {
       case .terminated, .fixed: throw run.badArgument(0, "variable-length format")
       }
     }
-    return [.number(Double(total))]
+    return run.results(.number(Double(total)))
   }
 
-  private static func unpack(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    let bytes = try run.string(arguments, 1)
+  private static func unpack(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    try run.string(arguments, 1).lendText { bytes throws(LuaError) in try unpack(bytes, arguments, run) }
+  }
+
+  private static func unpack(_ bytes: LuaText, _ arguments: LuaArguments, _ run: LuaRun) throws(LuaError)
+    -> LuaResults
+  {
     let first = try run.integer(arguments, 2, default: 1)
     guard first >= 1 else { throw run.badArgument(2, "offset must be 1 or greater") }
     var place = first - 1
-    func take(_ count: Int) throws(LuaError) -> ArraySlice<UInt8> {
+    func take(_ count: Int) throws(LuaError) -> LuaText {
       guard place <= bytes.count, count <= bytes.count - place else {
         throw run.badArgument(1, "data string too short")
       }
       try run.charge(count)
       defer { place += count }
-      return bytes[place..<place + count]
+      return bytes.part(place..<place + count)
     }
     func bits(_ count: Int, _ isBigEndian: Bool) throws(LuaError) -> UInt64 {
-      let part = try take(count)
-      return (isBigEndian ? Array(part) : part.reversed()).reduce(0) { $0 << 8 | UInt64($1) }
+      let bits: UInt64 = try take(count).reduce(0) { $0 << 8 | UInt64($1) }
+      return isBigEndian ? bits : bits.byteSwapped >> (64 - 8 * count)
     }
-    var values: [LuaValue] = []
+    var results = LuaResults.none
+    func add(_ value: LuaValue) { results = run.adding(value, to: results) }
     for (item, isBigEndian) in try items(try run.string(arguments, 0), run) {
       switch item {
       case .integer(let count, let isSigned):
         let (number, unused) = (try bits(count, isBigEndian), UInt64(64 - 8 * count))
         let signed = Int64(bitPattern: number << unused) >> Int64(unused)
-        values.append(.number(isSigned ? Double(signed) : Double(number)))
-      case .float: values.append(.number(Double(Float(bitPattern: UInt32(try bits(4, isBigEndian))))))
-      case .double: values.append(.number(Double(bitPattern: try bits(8, isBigEndian))))
+        add(.number(isSigned ? Double(signed) : Double(number)))
+      case .float: add(.number(Double(Float(bitPattern: UInt32(try bits(4, isBigEndian))))))
+      case .double: add(.number(Double(bitPattern: try bits(8, isBigEndian))))
       case .terminated:
-        let length = place <= bytes.count ? bytes[place...].firstIndex(of: 0).map { $0 - place } : nil
-        guard let length else {
+        let end = bytes.place(of: 0, from: place)
+        guard end < bytes.count else {
           try run.charge(max(0, bytes.count - place))
           throw run.failure("unfinished string in data")
         }
-        values.append(.string(Bytes(try take(length))))
+        add(.string(try take(end - place).array))
         place += 1
       case .fixed(0):
-        guard case .number(let length)? = values.popLast() else {
+        guard case .number(let length) = run.last(of: results) else {
           throw run.failure("format 'c0' needs a previous size")
         }
-        values.append(.string(Bytes(try take(max(0, LuaNumber.int(length))))))
-      case .fixed(let count): values.append(.string(Bytes(try take(count))))
+        run.replace(
+          results.count - 1, of: results, with: .string(try take(max(0, LuaNumber.int(length))).array))
+      case .fixed(let count): add(.string(try take(count).array))
       case .padding: _ = try take(1)
       case .alignment(let size): _ = try take(padding(after: place, size))
       }
     }
-    return values + [.number(Double(place + 1))]
+    return run.adding(.number(Double(place + 1)), to: results)
   }
 }

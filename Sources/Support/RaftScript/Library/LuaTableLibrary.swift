@@ -1,73 +1,88 @@
 import RaftCore
+import RaftSystem
 
 /// The functions of `table`.
 enum LuaTableLibrary {
   static var functions: LuaLibrary.Functions {
     [
-      ("concat", concatenate), ("getn", count), ("insert", insert), ("maxn", highest), ("remove", remove),
-      ("sort", sort),
+      .init("concat", concatenate), .init("getn", count), .init("insert", insert), .init("maxn", highest),
+      .init("remove", remove),
+      .init("sort", sort),
     ]
   }
 
   /// The functions that the first edition lacks.
-  static var laterFunctions: LuaLibrary.Functions { [("foreach", visitPairs), ("foreachi", visitItems)] }
+  static var laterFunctions: LuaLibrary.Functions {
+    [.init("foreach", visitPairs), .init("foreachi", visitItems)]
+  }
 
-  private static func visitPairs(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func visitPairs(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let (table, function) = (try run.table(arguments, 0), try run.any(arguments, 1))
     var key = LuaValue.nil
-    while let (pair, passed) = table.next(after: key, guess: &run.pairGuess) {
+    while let (place, passed) = table.next(after: key, guess: &run.pairGuess) {
       try run.charge(8 * key.length + 16 * passed)
-      guard let pair else { return [] }
-      if let result = try run.call(function, [pair.key, pair.value]).first, !result.isNil { return [result] }
-      key = pair.key
+      guard place < table.placeCount else { return .none }
+      key = table.key(at: place)
+      if case let result = try run.call(function, key, table.value(at: place)), !result.isNil {
+        return run.results(result)
+      }
     }
     throw run.failure("invalid key to 'next'")
   }
 
-  private static func visitItems(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func visitItems(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let (table, function) = (try run.table(arguments, 0), try run.any(arguments, 1))
     for place in 0..<table.count {
       let key = LuaValue.number(Double(place + 1))
-      if let result = try run.call(function, [key, table[key]]).first, !result.isNil { return [result] }
+      if case let result = try run.call(function, key, table[key]), !result.isNil {
+        return run.results(result)
+      }
     }
-    return []
+    return .none
   }
 
-  private static func concatenate(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func concatenate(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let table = try run.table(arguments, 0)
     let separator = arguments.count > 1 && !arguments[1].isNil ? try run.string(arguments, 1) : []
     let first = try run.integer(arguments, 2, default: 1)
     let last = try run.integer(arguments, 3, default: table.count)
-    var result: Bytes = []
-    var place = first
-    while place <= last {
-      guard let text = table[.number(Double(place))].bytes else {
-        let name = table[.number(Double(place))].typeName
-        throw run.failure("invalid value (\(name)) at index \(place) in table for 'concat'")
+    let text = try run.makeString { text throws(LuaError) in
+      var place = first
+      while place <= last {
+        let (value, start) = (table[.number(Double(place))], text.count)
+        guard value.isText else {
+          throw run.failure("invalid value (\(value.typeName)) at index \(place) in table for 'concat'")
+        }
+        if case .number(let number) = value { LuaNumber.write(number, into: &text) }
+        let count = text.count - start + value.length + separator.count
+        try run.charge(LuaExecutionCost.node + 2 * count + value.textUnits)
+        try run.allocate(count)
+        if case .string(let bytes) = value { text.append(bytes: bytes) }
+        if place == last { break }
+        text.append(bytes: separator)
+        place += 1
       }
-      try run.charge(
-        LuaExecutionCost.node + 2 * (text.count + separator.count) + table[.number(Double(place))].textUnits)
-      try run.allocate(text.count + separator.count)
-      result += text
-      if place == last { break }
-      result += separator
-      place += 1
     }
-    return [.string(result)]
+    return run.results(text)
   }
 
-  private static func count(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    [.number(Double(try run.table(arguments, 0).count))]
+  private static func count(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
+    run.results(.number(Double(try run.table(arguments, 0).count)))
   }
 
-  private static func highest(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func highest(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let table = try run.table(arguments, 0)
     try run.charge(64 * table.placeCount)
-    let numbers = table.pairs.compactMap { if case .number(let number) = $0.key { number } else { nil } }
-    return [.number(max(0, numbers.max() ?? 0))]
+    var highest: Double?
+    for place in 0..<table.placeCount where table.hasPair(at: place) {
+      if case .number(let number) = table.key(at: place), highest.map({ $0 < number }) ?? true {
+        highest = number
+      }
+    }
+    return run.results(.number(max(0, highest ?? 0)))
   }
 
-  private static func insert(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func insert(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let table = try run.table(arguments, 0)
     guard (2...3).contains(arguments.count) else {
       throw run.failure("wrong number of arguments to 'insert'")
@@ -77,25 +92,25 @@ enum LuaTableLibrary {
     let value = arguments[arguments.count - 1]
     guard (1..<end).contains(place), !value.isNil, !table.isReadOnly else {
       try run.set(table, .number(Double(place)), value)
-      return []
+      return .none
     }
     try run.charge(LuaExecutionCost.entry + 8 * (end - place))
     table.insert(value, at: place - 1)
-    return []
+    return .none
   }
 
-  private static func remove(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func remove(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let table = try run.table(arguments, 0)
     let place = try run.integer(arguments, 1, default: table.count)
-    guard (1...max(table.count, 1)).contains(place), table.count > 0 else { return [] }
+    guard (1...max(table.count, 1)).contains(place), table.count > 0 else { return .none }
     if table.isReadOnly { throw run.failure("Attempt to modify a readonly table") }
     try run.charge(LuaExecutionCost.entry + 8 * (table.count - place))
-    return [table.remove(at: place - 1)]
+    return run.results(table.remove(at: place - 1))
   }
 
   /// Sorts by merging runs of increasing length. The next version of Swift's own sort may compare different
   /// pairs, and a script's comparison function can have side effects.
-  private static func sort(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  private static func sort(_ run: LuaRun, _ arguments: LuaArguments) throws(LuaError) -> LuaResults {
     let table = try run.table(arguments, 0)
     let order = arguments.count > 1 ? arguments[1] : .nil
     if table.isReadOnly { throw run.failure("Attempt to modify a readonly table") }
@@ -124,13 +139,13 @@ enum LuaTableLibrary {
       length *= 2
     }
     table.replaceArray(values)
-    return []
+    return .none
   }
 
   private static func isBefore(
     _ one: LuaValue, _ two: LuaValue, _ order: LuaValue, _ run: LuaRun
   ) throws(LuaError) -> Bool {
-    if !order.isNil { return try run.call(order, [one, two]).first?.isTrue ?? false }
+    if !order.isNil { return try run.call(order, one, two).isTrue }
     try run.charge(LuaExecutionCost.node + min(one.length, two.length))
     return try run.isLess(one, two)
   }

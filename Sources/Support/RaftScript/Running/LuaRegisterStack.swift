@@ -61,6 +61,14 @@ struct LuaRegisterStack: ~Copyable {
     }
   }
 
+  /// Ends the life of a value in other memory.
+  @inline(__always) static func release(_ value: UnsafeMutablePointer<LuaValue>) {
+    guard case .number = value.pointee else {
+      _ = value.move()
+      return
+    }
+  }
+
   mutating func put(_ value: consuming LuaValue, _ register: Int, _ frame: LuaCallFrame) {
     put(value, at: frame.base &+ register)
   }

@@ -12,18 +12,41 @@ extension LuaRun {
     stack.reserve(upTo: place + 1)
     stack.put(.function(closure), at: place)
     try enter(LuaCallFrame(closure), at: place, count: 0)
-    return open.count > 0 ? stack.take(open.start) : .nil
+    return takeFirstResult()
   }
 
-  /// Calls a function.
-  package func call(_ function: LuaValue, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  /// Calls a function with `count` arguments, which `argument` returns by their offsets. Its results become the open values.
+  @inline(__always) func call(_ function: LuaValue, count: Int, _ argument: (Int) -> LuaValue)
+    throws(LuaError)
+  {
     let place = top
     defer { top = place }
-    stack.reserve(upTo: place + 1 + arguments.count)
+    stack.reserve(upTo: place + 1 + count)
     stack.put(function, at: place)
-    for offset in arguments.indices { stack.put(arguments[offset], at: place + 1 + offset) }
-    try call(at: place, count: arguments.count, title: nil)
-    return stack.take(open.start..<open.start + open.count)
+    for offset in 0..<count { stack.put(argument(offset), at: place + 1 + offset) }
+    try call(at: place, count: count, title: nil)
+  }
+
+  /// Calls a function, and returns its first result, or nil if it has none.
+  package func call(_ function: LuaValue, _ arguments: [LuaValue]) throws(LuaError) -> LuaValue {
+    try call(function, count: arguments.count) { arguments[$0] }
+    return takeFirstResult()
+  }
+
+  /// Does the same with two arguments.
+  package func call(_ function: LuaValue, _ first: LuaValue, _ second: LuaValue) throws(LuaError) -> LuaValue
+  {
+    try call(function, count: 2) { $0 == 0 ? first : second }
+    return takeFirstResult()
+  }
+
+  @inline(__always) func takeFirstResult() -> LuaValue { open.count > 0 ? stack.take(open.start) : .nil }
+
+  /// Returns a value, followed by the results of the call that has just ended. It charges for copying those.
+  func resultsOfCall(after first: LuaValue) throws(LuaError) -> LuaResults {
+    try chargeForCopying(open.count)
+    if open.count == 1 { return results(first, takeFirstResult()) }
+    return results(first, followedBy: open.count == 0 ? [] : stack.take(open.start..<open.start + open.count))
   }
 
   @inline(__always) func call(_ instruction: InstructionPointer, _ frame: LuaCallFrame, keepsAll: Bool)
@@ -34,7 +57,7 @@ extension LuaRun {
       at: frame.base &+ instruction.left, count: instruction.flag ? open.count : instruction.right,
       title: frame.title(instruction))
     guard !keepsAll else { return }
-    let result = open.count > 0 ? stack.take(open.start) : .nil
+    let result = takeFirstResult()
     stack.put(result, instruction.target, frame)
   }
 
@@ -106,25 +129,21 @@ extension LuaRun {
     try expectRoom(forValues: count)
     heldArguments += count
     defer { heldArguments -= count }
-    var arguments: [LuaValue] = []
-    swap(&arguments, &spareArguments)
-    for offset in 0..<count { arguments.append(stack.take(place + 1 + offset)) }
-    // The function may call the script again.
+    // The function may call the script again, which reuses the places of the arguments.
     (functionName, top) = (native.name, place)
     let before = bytesLeft
-    let results = try nested(Self.nativeLevels) { [arguments] () throws(LuaError) in
-      try native.body(self, arguments)
-    }
-    if count <= 16 {
-      while arguments.popLast() != nil {}
-      swap(&arguments, &spareArguments)
-    }
-    stack.reserve(upTo: place + results.count)
+    let results = try withUnsafeTemporaryAllocation(of: LuaValue.self, capacity: max(count, 1)) { room in
+      Result { () throws(LuaError) in
+        guard let start = room.baseAddress else { return LuaResults.none }
+        for offset in 0..<count { (start + offset).initialize(to: stack.take(place &+ 1 &+ offset)) }
+        defer { for offset in 0..<count { LuaRegisterStack.release(start + offset) } }
+        return try nested(Self.nativeLevels) { () throws(LuaError) in
+          try native.body(self, LuaArguments(start: start, count: count))
+        }
+      }
+    }.get()
     var length = 0
-    for offset in results.indices {
-      stack.put(results[offset], at: place + offset)
-      length += stack[place + offset].length
-    }
+    for offset in 0..<results.count { length += stack[place &+ offset].length }
     open = (place, results.count)
     // A function whose result can be far longer than its arguments has accounted for it in advance.
     try allocate(max(length - (before - bytesLeft), 0))
@@ -137,10 +156,14 @@ extension LuaRun {
     line = instruction.line
     let (first, place) = (frame.base + instruction.left, frame.base + instruction.free)
     stack.reserve(upTo: place + 3)
-    if try !iterateTable(from: first, to: place) {
-      stack.copy(first..<first + 3, to: place)
-      try call(at: place, count: 2, title: nil)
+    if case .function(let called) = stack[first], let iteration = called.iteration,
+      case .table(let table) = stack[first + 1], hasRoom(for: Self.nativeLevels),
+      iteration == .pairs || stack.number(instruction.left + 2, frame) != nil
+    {
+      return try iterate(table, iteration, instruction, frame)
     }
+    stack.copy(first..<first + 3, to: place)
+    try call(at: place, count: 2, title: nil)
     guard open.count > 0, !stack[open.start].isNil else { return false }
     stack.put(stack[open.start], at: first + 2)
     try charge(LuaExecutionCost.item * instruction.detail)
@@ -151,28 +174,30 @@ extension LuaRun {
     return true
   }
 
-  /// Does what a call of the iterator of `pairs` or `ipairs` does, at the same cost, but without lists of arguments and
-  /// results. Returns false for any other call.
-  private func iterateTable(from first: Int, to place: Int) throws(LuaError) -> Bool {
-    guard case .function(let called) = stack[first], let iteration = called.iteration,
-      case .table(let table) = stack[first + 1], hasRoom(for: Self.nativeLevels)
-    else { return false }
-    let pair: (key: LuaValue, value: LuaValue)?
-    switch iteration {
-    case .pairs:
-      try charge(LuaExecutionCost.call + 2 * LuaExecutionCost.item)
-      functionName = iteration.name
-      pair = try LuaBaseLibrary.pair(after: stack[first + 2], in: table, self)
-    case .items:
-      guard case .number(let number) = stack[first + 2] else { return false }
-      try charge(LuaExecutionCost.call + 2 * LuaExecutionCost.item)
-      functionName = iteration.name
-      pair = LuaBaseLibrary.item(after: number, in: table)
+  /// Does what a call of the iterator of `pairs` or `ipairs` does, at the same cost, but sets the variables directly.
+  @inline(__always) private func iterate(
+    _ table: LuaTable, _ iteration: LuaFunction.Iteration, _ instruction: InstructionPointer,
+    _ frame: LuaCallFrame
+  ) throws(LuaError) -> Bool {
+    try charge(LuaExecutionCost.call + 2 * LuaExecutionCost.item)
+    functionName = iteration.name
+    let control = frame.base + instruction.left + 2
+    var value = LuaValue.nil
+    if iteration == .items, case .number(let index) = stack[control] {
+      value = table[.number(index + 1)]
+      stack.put(.number(index + 1), at: control)
+    } else if let place = try LuaBaseLibrary.place(after: stack[control], in: table, self) {
+      value = table.value(at: place)
+      stack.put(table.key(at: place), at: control)
     }
-    open = (place, 2)
-    stack.put(pair?.key ?? .nil, at: place)
-    stack.put(pair?.value ?? .nil, at: place + 1)
-    try allocate(stack[place].length + stack[place + 1].length)
+    // Even nothing may not fit, after a command's reply has taken the last memory.
+    try allocate(value.isNil ? 0 : stack[control].length + value.length)
+    guard !value.isNil else { return false }
+    try charge(LuaExecutionCost.item * instruction.detail)
+    stack.put(stack[control], instruction.right, frame)
+    guard instruction.detail > 1 else { return true }
+    stack.put(value, instruction.right + 1, frame)
+    for offset in 2..<instruction.detail { stack.put(.nil, instruction.right + offset, frame) }
     return true
   }
 }

@@ -86,7 +86,7 @@ extension LuaRun {
   ) throws(LuaError) -> LuaValue? {
     var handler = metamethod(name, of: one)
     if handler.isNil { handler = metamethod(name, of: two) }
-    return handler.isNil ? nil : try call(handler, [one, two]).first ?? .nil
+    return handler.isNil ? nil : try call(handler, one, two)
   }
 
   func negate(_ value: LuaValue, _ title: LuaVariableDescription?) throws(LuaError) -> LuaValue {
@@ -113,14 +113,14 @@ extension LuaRun {
     guard !handler.isNil, handler.isSame(as: second.metatable?[Metamethod.equal] ?? .nil) else {
       return false
     }
-    return try call(handler, [one, two]).first?.isTrue ?? false
+    return try call(handler, one, two).isTrue
   }
 
   func isLess(_ one: LuaValue, _ two: LuaValue, orEqual: Bool = false) throws(LuaError) -> Bool {
     switch (one, two) {
     case (.number(let one), .number(let two)): return orEqual ? one <= two : one < two
     case (.string(let one), .string(let two)):
-      return orEqual ? !two.lexicographicallyPrecedes(one) : one.lexicographicallyPrecedes(two)
+      return one.withText { one in two.withText { orEqual ? !$0.precedes(one) : one.precedes($0) } }
     default: break
     }
     if let result = try callEither(orEqual ? Metamethod.lessOrEqual : Metamethod.less, one, two) {
@@ -137,7 +137,7 @@ extension LuaRun {
   func text(_ value: LuaValue) throws(LuaError) -> Bytes {
     let handler = metamethod(Metamethod.text, of: value)
     if !handler.isNil {
-      guard let text = try call(handler, [value]).first?.bytes else {
+      guard let text = try call(handler, [value]).bytes else {
         throw failure("'tostring' must return a string to 'print'")
       }
       return text

@@ -20,7 +20,7 @@ extension LuaRun {
       case .string: handler = library.strings
       default: throw failure("attempt to index \(describe(object, title))")
       }
-      if case .function = handler { return try call(handler, [object, key]).first ?? .nil }
+      if case .function = handler { return try call(handler, object, key) }
       object = handler
     }
     throw failure("loop in gettable")

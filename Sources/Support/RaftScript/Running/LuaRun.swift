@@ -68,7 +68,7 @@ package final class LuaRun {
   /// The current line, for messages.
   package var line = 1
   /// The library function that is running, for messages.
-  var functionName = "?"
+  var functionName: StaticString = "?"
   /// The script's settings for ``LuaJSON``.
   var json = LuaCJSONSettings()
   /// The state of the random numbers in ``LuaMath``.
@@ -88,8 +88,8 @@ package final class LuaRun {
   var top = 0
   /// The places of the open values in the stack. See ``LuaInstruction``.
   var open = (start: 0, count: 0)
-  /// An empty list, whose memory the next call of a library function reuses.
-  var spareArguments: [LuaValue] = []
+  /// An empty buffer, whose memory the next new string reuses.
+  var spareText = ByteBuffer()
   /// The positions at which names were last found in a table. A right guess saves the search, and changes no charge.
   var guesses = [Int](repeating: 0, count: guessCount)
   static let guessCount = 64
@@ -171,7 +171,7 @@ package final class LuaRun {
   /// Returns one of the values that only this run can access, or nil if there is none of this name.
   @inline(__always) func global(_ name: LuaValue) -> LuaValue {
     guard case .string(let name) = name else { return .nil }
-    for place in globals.indices where globals[place].name == name { return globals[place].value }
+    for place in globals.indices where globals[place].name.isSame(as: name) { return globals[place].value }
     return .nil
   }
 
@@ -205,12 +205,6 @@ package final class LuaRun {
   @inline(never) package func announce(temporaryBytes: Int) throws(LuaError) {
     let newBytes = Self.announcedBytesMin &- exchange(&unannouncedBytesLeft, with: Self.announcedBytesMin)
     try (host as? any LuaMemoryHost)?.makeRoom(for: self, newBytes: newBytes, temporaryBytes: temporaryBytes)
-  }
-
-  /// Charges for copying the results of a call, and returns them.
-  func copying(_ results: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    try chargeForCopying(results.count)
-    return results
   }
 
   /// Charges for copying results. The charge for their call covers a short list.

@@ -337,9 +337,9 @@ struct LuaParser {
     let (variable, start) = (scope.declare(Bytes("arg".utf8)), line)
     let body = try parseBlock()
     let pack = LuaNativeFunction("arg") { run, arguments throws(LuaError) in
-      let table = try run.makeTable(arguments)
+      let table = try run.makeTable(count: arguments.count) { arguments[$0] }
       try run.set(table, .text("n"), .number(Double(arguments.count)))
-      return [.table(table)]
+      return run.results(.table(table))
     }
     let packed = CallExpression(
       ConstantExpression(.function(pack), line: start), [VarargExpression(line: start)], line: start)

@@ -9,25 +9,31 @@ package enum LuaNumber {
   /// Returns the number with at most this many significant digits. Infinity and NaN have the form that C
   /// writes.
   package static func text(_ number: Double, digits: Int) -> Bytes {
-    // Nearly all numbers are integers small enough to be written without an exponent.
-    if number == number.rounded(.towardZero), abs(number) < 1e14, number != 0 || number.sign == .plus {
-      return decimal(Int(number))
-    }
-    if number.isNaN { return Bytes("-nan".utf8) }
-    return formatted("%.\(digits)g", number)
+    if isShortInteger(number) { return decimal(Int(number)) }
+    var text = ByteBuffer(capacity: 32)
+    write(number, digits: digits, into: &text)
+    return text.take()
+  }
+
+  /// Appends the same text.
+  static func write(_ number: Double, digits: Int = 14, into text: inout ByteBuffer) {
+    if isShortInteger(number) { return text.append(upTo: 20) { write(Int(number), into: &$0) } }
+    if number.isNaN { return text.append(word: "-nan") }
+    LuaNumberFormat(precision: digits).write(number, as: UInt8(ascii: "g"), into: &text)
+  }
+
+  /// Nearly all numbers are integers small enough to be written without an exponent.
+  @inline(__always) private static func isShortInteger(_ number: Double) -> Bool {
+    abs(number) < 1e14 && Double(Int(number)).bitPattern == number.bitPattern
+  }
+
+  @inline(__always) private static func write(_ number: Int, into text: inout ByteArrayBuilder) {
+    if number < 0 { text.append(UInt8(ascii: "-")) }
+    text.append(decimal: UInt64(number.magnitude))
   }
 
   /// Returns all digits of an integer.
-  package static func decimal(_ number: Int) -> Bytes {
-    var (count, rest) = (number < 0 ? 2 : 1, number.magnitude)
-    while rest >= 10 { (count, rest) = (count + 1, rest / 10) }
-    return Bytes(unsafeUninitializedCapacity: count) { text, length in
-      rest = number.magnitude
-      for place in (0..<count).reversed() { (text[place], rest) = (0x30 + UInt8(rest % 10), rest / 10) }
-      if number < 0 { text[0] = UInt8(ascii: "-") }
-      length = count
-    }
-  }
+  package static func decimal(_ number: Int) -> Bytes { Bytes(upTo: 20) { write(number, into: &$0) } }
 
   /// Returns the number, or always the same NaN for any NaN. Counter-example to keeping NaNs as they are: 0/0
   /// is negative on x86, and positive on ARM.
@@ -35,7 +41,7 @@ package enum LuaNumber {
 
   /// Returns the cost of writing the number as text.
   package static func units(_ number: Double) -> Int {
-    number == number.rounded() && abs(number) < 1e14 ? 64 : 2_048 + extraUnits(number)
+    abs(number) < 1e14 && Double(Int(number)) == number ? 64 : 2_048 + extraUnits(number)
   }
 
   /// Returns the additional cost of writing a huge or tiny number, for which C computes hundreds of digits.
@@ -44,34 +50,26 @@ package enum LuaNumber {
     return number.exponent.magnitude > 100 ? 8_192 : 0
   }
 
-  /// Returns the text that C's `printf` writes for one argument.
-  static func formatted(_ format: String, _ argument: any CVarArg) -> Bytes {
-    var buffer = [CChar](repeating: 0, count: 512)
-    let count = withVaList([argument]) { vsnprintf(&buffer, buffer.count, format, $0) }
-    return buffer.prefix(max(0, min(Int(count), buffer.count - 1))).map { UInt8(bitPattern: $0) }
-  }
-
   /// Parses a number, which may be surrounded by white space. Returns nil if the text is not a number.
-  package static func parse(_ text: Bytes) -> Double? {
+  package static func parse(_ text: Bytes) -> Double? { text.withText { parse(text: $0) } }
+
+  static func parse(text: LuaText) -> Double? {
     let isSpace = { (byte: UInt8) in byte == 0x20 || (0x09...0x0D).contains(byte) }
     guard let start = text.firstIndex(where: { !isSpace($0) }),
       let end = text.lastIndex(where: { !isSpace($0) })
     else { return nil }
-    var digits = text[start...end]
-    let isNegative = digits.first == UInt8(ascii: "-")
-    if isNegative || digits.first == UInt8(ascii: "+") { digits = digits.dropFirst() }
+    let isNegative = text[start] == UInt8(ascii: "-")
+    let digits = text.part((isNegative || text[start] == UInt8(ascii: "+") ? start + 1 : start)..<end + 1)
     guard let first = digits.first, first != UInt8(ascii: "+"), first != UInt8(ascii: "-") else { return nil }
     var number: Double
-    if digits.count > 2, first == UInt8(ascii: "0"), digits[digits.startIndex + 1] | 0x20 == UInt8(ascii: "x")
-    {
+    if digits.count > 2, first == UInt8(ascii: "0"), digits[1] | 0x20 == UInt8(ascii: "x") {
       number = 0
       for digit in digits.dropFirst(2) {
         guard let value = hexadecimal(digit) else { return nil }
         number = number * 16 + Double(value)
       }
-    } else if digits.count <= 15, digits.allSatisfy({ $0 &- 0x30 < 10 }) {
-      // Such an integer needs no rounding.
-      number = Double(digits.reduce(0) { (sum: Int, digit: UInt8) in 10 * sum + Int(digit - 0x30) })
+    } else if let short = shortDecimal(digits) {
+      number = short
     } else {
       // Decoding invalid UTF-8 is slow.
       guard digits.allSatisfy({ $0 < 0x80 }), let parsed = Double(String(decoding: digits, as: UTF8.self))
@@ -79,6 +77,21 @@ package enum LuaNumber {
       number = parsed
     }
     return isNegative ? -number : number
+  }
+
+  /// Parses up to 15 digits, with or without a point. They and their power of ten are exact, so one division rounds correctly.
+  private static func shortDecimal(_ text: LuaText) -> Double? {
+    guard text.count <= 15 else { return nil }
+    var (digits, divisor, hasPoint) = (0, 1, false)
+    for byte in text {
+      if byte &- 0x30 < 10 {
+        (digits, divisor) = (10 &* digits &+ Int(byte &- 0x30), hasPoint ? 10 &* divisor : 1)
+      } else {
+        guard byte == UInt8(ascii: "."), !hasPoint, text.count > 1 else { return nil }
+        hasPoint = true
+      }
+    }
+    return Double(digits) / Double(divisor)
   }
 
   /// Returns the value of a hexadecimal digit, or nil if it is not one.

@@ -12,11 +12,13 @@ package final class LuaTable: @unchecked Sendable {
   /// others are added.
   private var entries: [(key: LuaValue, value: LuaValue)] = []
   /// The position of each entry, once there are too many for a linear search.
-  private var places: [Key: Int] = [:]
+  private var places = LuaKeyIndex()
   private var removedCount = 0
   /// The bytes of long keys that were hashed again, and that the run has not been charged for yet.
   var rehashedBytes = 0
   private static let searchedCount = 8
+  /// The room that an array or a list of pairs gets for its first element. It saves growing twice.
+  private static let firstCapacity = 4
 
   /// The metatable, which defines the table's behavior.
   package var metatable: LuaTable?
@@ -24,24 +26,6 @@ package final class LuaTable: @unchecked Sendable {
   package private(set) var isReadOnly = false
   /// The table's number within its run, in order of creation.
   var number = 0
-
-  private enum Key: Hashable {
-    case boolean(Bool)
-    case number(Double)
-    case string(Bytes)
-    case object(ObjectIdentifier)
-    case null
-
-    func hash(into hasher: inout Hasher) {
-      switch self {
-      case .number(let number): hasher.combine(number)
-      // Much faster than hashing each byte separately.
-      case .string(let bytes): bytes.withUnsafeBytes { hasher.combine(bytes: $0) }
-      case .object(let object): hasher.combine(object)
-      case .boolean, .null: break
-      }
-    }
-  }
 
   /// Creates an empty table.
   package init() {}
@@ -68,7 +52,8 @@ package final class LuaTable: @unchecked Sendable {
   package subscript(key: LuaValue) -> LuaValue {
     get {
       if case .number(let number) = key, let place = arrayPlace(number) { return array[place] }
-      return place(of: key).map { entries[$0].value } ?? .nil
+      guard let place = place(of: key) else { return .nil }
+      return entries[place].value
     }
     set {
       guard case .number(let number) = key else { return set(newValue, behind: key) }
@@ -91,9 +76,14 @@ package final class LuaTable: @unchecked Sendable {
   }
 
   /// Appends a value to the array.
-  func append(_ value: LuaValue) {
-    array.append(value)
+  func append(_ value: consuming LuaValue) {
+    extendArray(with: value)
     takeFollowing()
+  }
+
+  @inline(__always) private func extendArray(with value: consuming LuaValue) {
+    if array.capacity == 0 { array.reserveCapacity(Self.firstCapacity) }
+    array.append(value)
   }
 
   /// Inserts a value into the array, and shifts the ones after it.
@@ -129,49 +119,44 @@ package final class LuaTable: @unchecked Sendable {
 
   /// Returns the position of a key among the other pairs.
   func place(of key: LuaValue) -> Int? {
-    if entries.count <= Self.searchedCount { return entries.firstIndex { $0.key.isSame(as: key) } }
-    return Self.key(key).flatMap { places[$0] }
+    guard entries.count <= Self.searchedCount else { return place(of: key, hash: LuaKeyIndex.hash(of: key)) }
+    for place in entries.indices where entries[place].key.isSame(as: key) { return place }
+    return nil
   }
 
-  private func set(_ value: LuaValue, behind key: LuaValue) {
-    if let place = place(of: key) {
+  @inline(__always) private func place(of key: LuaValue, hash: UInt32) -> Int? {
+    places.place(of: hash) { entries[$0].key.isSame(as: key) }
+  }
+
+  private func set(_ value: consuming LuaValue, behind key: LuaValue) {
+    let hash = entries.count > Self.searchedCount ? LuaKeyIndex.hash(of: key) : nil
+    if let place = hash.map({ place(of: key, hash: $0) }) ?? place(of: key) {
       removedCount += (value.isNil ? 1 : 0) - (entries[place].value.isNil ? 1 : 0)
       entries[place].value = value
       return
     }
     guard !value.isNil else { return }
     if removedCount > max(entries.count / 2, Self.searchedCount) { compact() }
+    if entries.capacity == 0 { entries.reserveCapacity(Self.firstCapacity) }
     entries.append((key, value))
     if entries.count == Self.searchedCount + 1 {
       index()
-    } else if entries.count > Self.searchedCount, let key = Self.key(key) {
-      places[key] = entries.count - 1
+    } else if entries.count > Self.searchedCount, let hash {
+      places.add(entries.count - 1, for: hash)
     }
   }
 
   private func compact() {
     entries.removeAll { $0.value.isNil }
     removedCount = 0
-    places = [:]
+    places = LuaKeyIndex()
     if entries.count > Self.searchedCount { index() }
   }
 
   private func index() {
-    for (place, entry) in entries.enumerated() {
-      if entry.key.length > 256 { rehashedBytes += entry.key.length }
-      if let key = Self.key(entry.key) { places[key] = place }
-    }
-  }
-
-  private static func key(_ value: LuaValue) -> Key? {
-    switch value {
-    case .nil, .cell: nil
-    case .boolean(let value): .boolean(value)
-    case .number(let number): .number(number)
-    case .string(let bytes): .string(bytes)
-    case .table(let table): .object(ObjectIdentifier(table))
-    case .function(let function): .object(ObjectIdentifier(function))
-    case .null: .null
+    for place in entries.indices {
+      if entries[place].key.length > 256 { rehashedBytes += entries[place].key.length }
+      places.add(place, for: LuaKeyIndex.hash(of: entries[place].key))
     }
   }
 
@@ -188,7 +173,7 @@ package final class LuaTable: @unchecked Sendable {
     holds(name, at: place) ? entries[place].value : .nil
   }
 
-  private func holds(_ name: LuaValue, at place: Int) -> Bool {
+  @inline(__always) private func holds(_ name: LuaValue, at place: Int) -> Bool {
     guard place < entries.count, case .string(let bytes) = name else { return false }
     return entries[place].key.isString(bytes)
   }
@@ -201,7 +186,7 @@ package final class LuaTable: @unchecked Sendable {
       array[place] = value
     } else {
       guard key == Double(array.count + 1), metatable == nil, !hasNames else { return false }
-      array.append(value)
+      extendArray(with: value)
     }
     return true
   }
@@ -221,9 +206,9 @@ package final class LuaTable: @unchecked Sendable {
   /// Finds the pair after `key`, or the first pair if `key` is nil.
   ///
   /// - Parameter guess: A position among the other pairs that may hold `key`. It becomes that of the result.
-  /// - Returns: The pair and the number of positions passed to find it, or nil if the key does not exist.
-  func next(after key: LuaValue, guess: inout Int) -> (pair: (key: LuaValue, value: LuaValue)?, passed: Int)?
-  {
+  /// - Returns: The position of the pair, which is ``placeCount`` after the last one, and the number of positions passed to
+  ///   find it. Nil if the key does not exist.
+  @inline(__always) func next(after key: LuaValue, guess: inout Int) -> (place: Int, passed: Int)? {
     let start: Int
     if key.isNil {
       start = 0
@@ -239,26 +224,30 @@ package final class LuaTable: @unchecked Sendable {
       return nil
     }
     var place = start
-    while place < array.count {
-      if !array[place].isNil { return ((.number(Double(place + 1)), array[place]), place - start) }
-      place += 1
-    }
-    while place < array.count + entries.count {
-      guess = place - array.count
-      if !entries[guess].value.isNil { return (entries[guess], place - start) }
-      place += 1
-    }
-    return (nil, place - start)
+    while place < placeCount, !hasPair(at: place) { place += 1 }
+    if place >= array.count { guess = place - array.count }
+    return (place, place - start)
   }
+
+  /// Whether a position below ``placeCount`` has a pair. Those of the array come first.
+  @inline(__always) func hasPair(at place: Int) -> Bool {
+    place < array.count ? !array[place].isNil : !entries[place &- array.count].value.isNil
+  }
+
+  @inline(__always) func key(at place: Int) -> LuaValue {
+    place < array.count ? .number(Double(place &+ 1)) : entries[place &- array.count].key
+  }
+
+  @inline(__always) func value(at place: Int) -> LuaValue {
+    place < array.count ? array[place] : entries[place &- array.count].value
+  }
+
+  /// The number of pairs.
+  var pairCount: Int { array.indices.count { !array[$0].isNil } + entries.count - removedCount }
 
   /// All pairs, in order.
   package var pairs: [(key: LuaValue, value: LuaValue)] {
-    var pairs: [(key: LuaValue, value: LuaValue)] = []
-    for (place, value) in array.enumerated() where !value.isNil {
-      pairs.append((.number(Double(place + 1)), value))
-    }
-    for entry in entries where !entry.value.isNil { pairs.append(entry) }
-    return pairs
+    (0..<placeCount).compactMap { hasPair(at: $0) ? (key(at: $0), value(at: $0)) : nil }
   }
 
   /// The maximum number of pairs.
@@ -268,7 +257,7 @@ package final class LuaTable: @unchecked Sendable {
   func removeAll() {
     array.recycle()
     entries.recycle()
-    if !places.isEmpty { places = [:] }
+    if !places.isEmpty { places = LuaKeyIndex() }
     (removedCount, rehashedBytes, metatable) = (0, 0, nil)
   }
 

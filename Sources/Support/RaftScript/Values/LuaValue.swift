@@ -67,8 +67,8 @@ package enum LuaValue: @unchecked Sendable {
   var cellValue: LuaValue { if case .cell(let cell) = self { cell.value } else { self } }
 
   /// Whether the value is this string.
-  func isString(_ text: Bytes) -> Bool {
-    if case .string(let bytes) = self { bytes == text } else { false }
+  @inline(__always) func isString(_ text: Bytes) -> Bool {
+    if case .string(let bytes) = self { bytes.isSame(as: text) } else { false }
   }
 
   /// The cost of converting the value to text.
@@ -100,14 +100,15 @@ package enum LuaValue: @unchecked Sendable {
 
   /// Whether both values are the same, ignoring metatables.
   func isSame(as other: LuaValue) -> Bool {
-    switch (self, other) {
-    case (.nil, .nil), (.null, .null): true
-    case (.boolean(let one), .boolean(let two)): one == two
-    case (.number(let one), .number(let two)): one == two
-    case (.string(let one), .string(let two)): one == two
-    case (.table(let one), .table(let two)): one === two
-    case (.function(let one), .function(let two)): one === two
-    default: false
+    switch self {
+    case .nil: other.isNil
+    case .null: if case .null = other { true } else { false }
+    case .boolean(let one): if case .boolean(let two) = other { one == two } else { false }
+    case .number(let one): if case .number(let two) = other { one == two } else { false }
+    case .string(let one): other.isString(one)
+    case .table(let one): if case .table(let two) = other { one === two } else { false }
+    case .function(let one): if case .function(let two) = other { one === two } else { false }
+    case .cell: false
     }
   }
 }
@@ -129,7 +130,7 @@ package class LuaFunction {
     case pairs, items
 
     /// The name of the function.
-    var name: String { self == .pairs ? "next" : "ipairs" }
+    var name: StaticString { self == .pairs ? "next" : "ipairs" }
   }
 
   init(number: Int, iteration: Iteration? = nil) { (self.number, self.iteration) = (number, iteration) }
@@ -138,13 +139,13 @@ package class LuaFunction {
 /// A function provided by a library.
 package final class LuaNativeFunction: LuaFunction {
   /// The implementation of the function.
-  package typealias Body = (LuaRun, [LuaValue]) throws(LuaError) -> [LuaValue]
+  package typealias Body = (LuaRun, LuaArguments) throws(LuaError) -> LuaResults
 
-  let name: String
+  let name: StaticString
   let body: Body
 
   /// Creates a function with a name.
-  package init(_ name: String, _ body: @escaping Body) {
+  package init(_ name: StaticString, _ body: @escaping Body) {
     self.name = name
     self.body = body
     super.init(number: 0)

@@ -1,0 +1,78 @@
+import RaftCore
+
+/// The positions of a table's keys, by their hashes. It only speeds up searches, so no result or charge depends on it.
+struct LuaKeyIndex {
+  /// Keys of the hash function that differ between processes. Otherwise, a client could choose strings that all collide.
+  private static let secrets = (
+    UInt64(truncatingIfNeeded: 1.hashValue), UInt64(truncatingIfNeeded: 2.hashValue)
+  )
+
+  /// Each used slot has 32 bits of a hash, and a position plus 1. At least half of them are 0, and their number is a power of 2.
+  private var slots: [UInt64] = []
+  private var count = 0
+
+  var isEmpty: Bool { count == 0 }
+
+  /// Returns the first position with this hash that `holdsKey` accepts.
+  @inline(__always) func place(of hash: UInt32, where holdsKey: (Int) -> Bool) -> Int? {
+    let mask = slots.count &- 1
+    var next = Int(hash) & mask
+    while case let slot = slots[next], slot != 0 {
+      let place = Int(truncatingIfNeeded: slot & 0xFFFF_FFFF) &- 1
+      if slot >> 32 == hash, holdsKey(place) { return place }
+      next = (next &+ 1) & mask
+    }
+    return nil
+  }
+
+  /// Adds the position of a new key.
+  mutating func add(_ place: Int, for hash: UInt32) {
+    count += 1
+    if 2 * count > slots.count {
+      for slot in exchange(&slots, with: [UInt64](repeating: 0, count: max(4 * slots.count, 64)))
+      where slot != 0 {
+        put(slot)
+      }
+    }
+    put(UInt64(hash) << 32 | UInt64(place + 1))
+  }
+
+  @inline(__always) private mutating func put(_ slot: UInt64) {
+    let mask = slots.count &- 1
+    var next = Int(truncatingIfNeeded: slot >> 32) & mask
+    while slots[next] != 0 { next = (next &+ 1) & mask }
+    slots[next] = slot
+  }
+
+  // MARK: - Hashes
+
+  /// Returns a hash that is equal for values that are the same.
+  @inline(__always) static func hash(of key: LuaValue) -> UInt32 {
+    let word: UInt64 =
+      switch key {
+      case .string(let bytes): bytes.withText(digest)
+      // Adding 0 turns -0 into 0.
+      case .number(let number): (number + 0).bitPattern
+      case .table(let table): UInt64(UInt(bitPattern: ObjectIdentifier(table)))
+      case .function(let function): UInt64(UInt(bitPattern: ObjectIdentifier(function)))
+      case .boolean, .nil, .null, .cell: 0
+      }
+    return UInt32(truncatingIfNeeded: fold(fold(word ^ secrets.0, secrets.1 | 1), 0x9E37_79B9_7F4A_7C15))
+  }
+
+  @inline(__always) private static func digest(of text: LuaText) -> UInt64 {
+    let (first, second) = secrets
+    var (state, place) = (fold(first ^ UInt64(truncatingIfNeeded: text.count), second), 0)
+    guard text.count >= 8 else { return state ^ text.reduce(0) { $0 << 8 | UInt64($1) } }
+    func word(at place: Int) -> UInt64 { text.memory.loadUnaligned(fromByteOffset: place, as: UInt64.self) }
+    while place &+ 16 < text.count {
+      (state, place) = (fold(word(at: place) ^ second, word(at: place &+ 8) ^ state), place &+ 16)
+    }
+    return fold(word(at: max(text.count &- 16, 0)) ^ second, word(at: text.count &- 8) ^ state)
+  }
+
+  @inline(__always) private static func fold(_ one: UInt64, _ two: UInt64) -> UInt64 {
+    let product = one.multipliedFullWidth(by: two)
+    return product.high ^ product.low
+  }
+}
