@@ -1,12 +1,8 @@
 import RaftCore
+import RaftSystem
 
 /// The positions of a table's keys, by their hashes. It only speeds up searches, so no result or charge depends on it.
 struct LuaKeyIndex {
-  /// Keys of the hash function that differ between processes. Otherwise, a client could choose strings that all collide.
-  private static let secrets = (
-    UInt64(truncatingIfNeeded: 1.hashValue), UInt64(truncatingIfNeeded: 2.hashValue)
-  )
-
   /// Each used slot has 32 bits of a hash, and a position plus 1. At least half of them are 0, and their number is a power of 2.
   private var slots: [UInt64] = []
   private var count = 0
@@ -48,31 +44,15 @@ struct LuaKeyIndex {
 
   /// Returns a hash that is equal for values that are the same.
   @inline(__always) static func hash(of key: LuaValue) -> UInt32 {
-    let word: UInt64 =
-      switch key {
-      case .string(let bytes): bytes.withText(digest)
-      // Adding 0 turns -0 into 0.
-      case .number(let number): (number + 0).bitPattern
-      case .table(let table): UInt64(UInt(bitPattern: ObjectIdentifier(table)))
-      case .function(let function): UInt64(UInt(bitPattern: ObjectIdentifier(function)))
-      case .boolean, .nil, .null, .cell: 0
-      }
-    return UInt32(truncatingIfNeeded: fold(fold(word ^ secrets.0, secrets.1 | 1), 0x9E37_79B9_7F4A_7C15))
-  }
-
-  @inline(__always) private static func digest(of text: LuaText) -> UInt64 {
-    let (first, second) = secrets
-    var (state, place) = (fold(first ^ UInt64(truncatingIfNeeded: text.count), second), 0)
-    guard text.count >= 8 else { return state ^ text.reduce(0) { $0 << 8 | UInt64($1) } }
-    func word(at place: Int) -> UInt64 { text.memory.loadUnaligned(fromByteOffset: place, as: UInt64.self) }
-    while place &+ 16 < text.count {
-      (state, place) = (fold(word(at: place) ^ second, word(at: place &+ 8) ^ state), place &+ 16)
+    let word: UInt64
+    switch key {
+    case .string(let bytes): return bytes.withUnsafeBytes(LookupHash.of)
+    // Adding 0 turns -0 into 0.
+    case .number(let number): word = (number + 0).bitPattern
+    case .table(let table): word = UInt64(UInt(bitPattern: ObjectIdentifier(table)))
+    case .function(let function): word = UInt64(UInt(bitPattern: ObjectIdentifier(function)))
+    case .boolean, .nil, .null, .cell: word = 0
     }
-    return fold(word(at: max(text.count &- 16, 0)) ^ second, word(at: text.count &- 8) ^ state)
-  }
-
-  @inline(__always) private static func fold(_ one: UInt64, _ two: UInt64) -> UInt64 {
-    let product = one.multipliedFullWidth(by: two)
-    return product.high ^ product.low
+    return withUnsafeBytes(of: word, LookupHash.of)
   }
 }
