@@ -32,6 +32,11 @@ case $name in
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
     Scripts/python.sh -m "Benchmarks.$name" "$@"
     ;;
+  scripts)
+    Scripts/prerequisites.sh python3 redis-server
+    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    Scripts/python.sh -m Benchmarks.sweep.scripts "$@"
+    ;;
   workloads)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools valgrind cc=gcc
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
@@ -89,7 +94,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents or collections" >&2
+    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, scripts, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents or collections" >&2
     exit 64
     ;;
 esac
