@@ -10,6 +10,7 @@ package struct RESPWriter: Sendable {
   /// Output that isn't encoded yet.
   private enum UnencodedOutput: Sendable {
     case raw(ArraySlice<UInt8>)
+    case flat(PackedStringListReply)
     case replies(ArraySlice<Reply>)
     case pairs(ArraySlice<Reply.Pair>, areNested: Bool)
     case transaction(ArraySlice<MultiTransaction.ReplyPart>, ArraySlice<Reply>)
@@ -17,7 +18,7 @@ package struct RESPWriter: Sendable {
     /// Whether it is a part of a long list, however little of that is left to encode. All of it is left to free.
     var isOfLongList: Bool {
       switch self {
-      case .raw: false
+      case .raw, .flat: false
       case .replies(let replies): replies.endIndex >= RESPWriter.longCount
       case .pairs(let pairs, _): pairs.endIndex >= RESPWriter.longCount
       case .transaction(let queued, _): queued.endIndex >= RESPWriter.longCount
@@ -215,6 +216,7 @@ package struct RESPWriter: Sendable {
   private mutating func append(_ item: UnencodedOutput) {
     switch item {
     case .raw(let content): append(raw: content)
+    case .flat(let list): append(itemsOf: list)
     case .replies(let replies): append(replies)
     case .pairs(let pairs, let areNested): append(pairs, areNested: areNested)
     case .transaction(let queued, let replies): append(queued, replies)
@@ -316,6 +318,16 @@ package struct RESPWriter: Sendable {
 
   private mutating func append(_ list: PackedStringListReply) {
     writeHead(of: list.shape, count: list.count)
+    append(itemsOf: list)
+  }
+
+  private mutating func append(itemsOf list: PackedStringListReply) {
+    var rest = list
+    repeat { encode(chunk: rest.removeChunk()) } while rest.bytes > 0 && !isFull
+    if rest.bytes > 0 { postpone(.flat(rest)) }
+  }
+
+  private mutating func encode(chunk list: PackedStringListReply) {
     let (hasDoubles, areNested) = (version == 3, version == 3 && list.shape == .pairs)
     var isKey = true
     bytes.append(upTo: list.bytes) { output in

@@ -144,6 +144,38 @@ struct CollectionMemberBatch {
     bytes = kept
   }
 
+  /// Sorts rows by their places, members and starts. Hashes are even, so it first deals the rows out by one byte of them,
+  /// whose lowest bit is `shift`. That needs no comparisons, whose outcomes the processor can't foresee.
+  private static func sort(
+    _ rows: UnsafeMutableBufferPointer<Row>, byPlaceAbove shift: Int, _ bytes: BorrowedBytes
+  ) {
+    guard rows.count > 64, shift >= 0 else {
+      var rows = rows
+      return rows.sort {
+        guard $0.place == $1.place else { return $0.place < $1.place }
+        let order = $0.member(in: bytes).order(against: $1.member(in: bytes))
+        return order == 0 ? $0.start < $1.start : order < 0
+      }
+    }
+    func pile(of row: Row) -> Int { Int(row.place &>> UInt64(shift) & 0xFF) }
+    var bounds = [Int](repeating: 0, count: 257)
+    for row in rows { bounds[pile(of: row) + 1] += 1 }
+    for index in 1...256 { bounds[index] += bounds[index - 1] }
+    var free = bounds
+    for index in 0..<256 {
+      while free[index] < bounds[index + 1] {
+        let target = pile(of: rows[free[index]])
+        rows.swapAt(free[index], free[target])
+        free[target] += 1
+      }
+    }
+    for index in 0..<256 where bounds[index + 1] - bounds[index] > 1 {
+      sort(
+        UnsafeMutableBufferPointer(rebasing: rows[bounds[index]..<bounds[index + 1]]),
+        byPlaceAbove: shift - 8, bytes)
+    }
+  }
+
   @inline(__always)
   private mutating func reduceByMember(_ reduce: (Slice<UnsafeMutableBufferPointer<Row>>) -> Row?) {
     var (rows, kept) = (exchange(&rows, with: []), 0)
@@ -153,11 +185,8 @@ struct CollectionMemberBatch {
         guard one.place == other.place else { return one.place < other.place ? -1 : 1 }
         return one.member(in: bytes).order(against: other.member(in: bytes))
       }
-      rows.sort {
-        let order = order($0, $1)
-        return order == 0 ? $0.start < $1.start : order < 0
-      }
       rows.withUnsafeMutableBufferPointer { rows in
+        Self.sort(rows, byPlaceAbove: 8 * (StoredCollection.hashBytes - 1), bytes)
         var start = 0
         for end in rows.indices where end + 1 == rows.count || order(rows[end], rows[end + 1]) != 0 {
           if let row = reduce(rows[start...end]) { (rows[kept], kept) = (row, kept + 1) }

@@ -200,7 +200,9 @@ extension Keyspace {
     try meter.charge(WorkMeter.lookupUnits)
     let range = KeyLayout.range(of: namespace)
     var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
-    var reading = reading
+    var (reading, key) = (reading, Bytes())
+    // A closure that used `self` would get a copy of the whole keyspace.
+    let time = time
     let isWanted = backend.scanWhileWanted(
       from: range.lower + lower, to: upper.map { range.lower + $0 } ?? range.upper,
       upTo: StoredValue.headRange.count
@@ -208,9 +210,12 @@ extension Keyspace {
       do throws(CommandError) {
         try meter.charge(WorkMeter.visitUnits + stored.count)
         try meter.note(loaded: value.total, at: stored)
-        guard let header = live(value.bytes) else { return true }
+        guard let header = StoredValue.Header(value.bytes), !header.isExpired(at: time) else { return true }
         reading.note(header, of: value.bytes)
-        return try visit(Bytes(stored[range.lower.count...]), header, &meter)
+        stored[range.lower.count...].lend {
+          if $0.count == key.count { $0.copy(to: &key) } else { key = $0.array }
+        }
+        return try visit(key, header, &meter)
       } catch {
         failure = error
         return false

@@ -28,15 +28,16 @@ extension Keyspace {
 
   /// Lends the first `length` bytes of a paged value.
   mutating func lend(
-    _ paged: PagedValueHead, in namespace: Bytes, upTo length: Int, _ body: (BorrowedBytes) -> Void
+    _ paged: PagedValueHead, in namespace: Bytes, upTo length: Int, isKept: Bool = true,
+    _ body: (BorrowedBytes) -> Void
   )
     throws(CommandError)
   {
     let count = min(length, paged.count)
     guard paged.hasSinglePage, count > 0 else {
-      return try read(0..<count, of: paged, in: namespace).lend(body)
+      return try read(0..<count, of: paged, in: namespace, isKept: isKept).lend(body)
     }
-    try charge(reading: 0..<count, of: paged, in: namespace)
+    try charge(reading: 0..<count, of: paged, in: namespace, isKept: isKept)
     var isIntact = false
     backend.lend(paged.singlePageKey(in: namespace), upTo: paged.offset + count) { page, total in
       isIntact = total == paged.offset + paged.count

@@ -74,6 +74,19 @@ extension Keyspace {
     return backend.part(place, of: KeyLayout.storedKey(namespace: namespace, key: key.array))?.bytes ?? []
   }
 
+  /// Lends the same bytes for the same charge. The start of a single page needs no copy.
+  mutating func lendPayload(
+    _ range: Range<Int>, behind header: StoredValue.Header, namespace: Bytes, key: some ByteString,
+    to body: (BorrowedBytes) -> Void
+  ) throws(CommandError) {
+    if header.isPaged, range.lowerBound == 0, case let paged = try paged(key, in: namespace),
+      paged.hasSinglePage
+    {
+      return try lend(paged, in: namespace, upTo: range.count, isKept: !rules.boundsPageCosts, body)
+    }
+    try payload(range, behind: header, namespace: namespace, key: key).lend(body)
+  }
+
   /// Lends the header of a value and the first `length` bytes of its payload to `read`, unless the key is absent.
   ///
   /// - Returns: The header, and the size of the whole payload.

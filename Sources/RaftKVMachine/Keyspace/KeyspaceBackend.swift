@@ -53,17 +53,17 @@ struct KeyspaceBackend: Sendable {
   /// Lends the first `length` bytes of a value to `body`, together with the size of the whole value.
   @inline(__always)
   func lend(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
-    var path = paths[InMemoryKeyspaceSeekCache.lane(of: key)]
+    var path = paths[key]
     lend(key, upTo: length, along: &path, body)
   }
 
   /// Does the same, and makes the next access to the key faster.
   @inline(__always)
   mutating func seek(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
-    let lane = InMemoryKeyspaceSeekCache.lane(of: key)
-    var path = paths[lane]
+    guard case .none = state, case .none = view else { return lendStored(key, upTo: length, body) }
+    var path = paths[key]
     lend(key, upTo: length, along: &path, body)
-    paths[lane] = path
+    paths[key] = path
   }
 
   @inline(__always)
@@ -78,6 +78,9 @@ struct KeyspaceBackend: Sendable {
   @inline(never)
   private func lendStored(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, Int) -> Void) {
     if Self.lend(key, upTo: length, from: state, heads, body) { return }
+    if view?.lendChange(to: key.memory, { body(BorrowedBytes($0).part(upTo: length), $0.count) }) == true {
+      return
+    }
     if let found = part(0..<length, of: key.array) { found.bytes.lend { body($0, found.total) } }
   }
 
@@ -119,7 +122,7 @@ struct KeyspaceBackend: Sendable {
   {
     guard let state else {
       guard !isBlank else { return true }
-      let path = paths[InMemoryKeyspaceSeekCache.lane(of: key)]
+      let path = paths[key]
       let before = StoredTable.number(in: key) == StoredTable.removals.rawValue ? memory.bytes : nil
       let isPut = memory.put(value?.memory, for: key.memory, along: path) {
         accepts($0.map { BorrowedBytes($0) })

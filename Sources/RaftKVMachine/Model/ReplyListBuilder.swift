@@ -12,14 +12,17 @@ extension [Bytes]: ByteStringCollector {
   mutating func add(_ item: some ByteString) { append(item.array) }
 }
 
-/// Builds the reply that lists members or values. If its receiver takes a ``PackedStringListReply``, a short list becomes one.
+/// Builds the reply that lists members or values. If its receiver takes a ``PackedStringListReply``, it becomes one, unless
+/// it has many long items.
 struct ReplyListBuilder: ByteStringCollector {
-  /// The size up to which a list stays flat. Connections encode a longer one in chunks.
-  private static var flatBytesMax: Int { 64 << 10 }
+  /// The average size up to which the items of a long list stay flat. Growing one array of longer items would take more
+  /// memory than an array for each.
+  private static var flatItemBytes: Int { 96 }
 
   private let shape: PackedStringListReply.Shape
   private var isFlat: Bool
   private var flat = ByteBuffer()
+  private var flatCount = 0
   private var items: [Reply] = []
   private var pairs: [Reply.Pair] = []
 
@@ -30,7 +33,13 @@ struct ReplyListBuilder: ByteStringCollector {
   /// Makes room for items of about some size in all, before the first one is added.
   mutating func expect(items: Int, bytes: Int) {
     guard isFlat else { return }
-    flat = ByteBuffer(capacity: min(min(items, 4_096) * (Reply.overheadBytes + 4) + bytes, Self.flatBytesMax))
+    let items = min(items, 1 << 17)
+    flat = ByteBuffer(
+      capacity: min(items * (Reply.overheadBytes + 4) + bytes, Self.flatBytesMax(items: items)))
+  }
+
+  private static func flatBytesMax(items: Int) -> Int {
+    PackedStringListReply.chunkBytes &+ items &* flatItemBytes
   }
 
   @inline(__always)
@@ -51,7 +60,10 @@ struct ReplyListBuilder: ByteStringCollector {
 
   @inline(__always)
   private mutating func addFlat(_ item: some ByteString, isDouble: Bool) -> Bool {
-    guard isFlat, flat.count + item.count <= Self.flatBytesMax else { return false }
+    guard isFlat, item.count <= PackedStringListReply.chunkBytes,
+      flat.count + item.count <= Self.flatBytesMax(items: flatCount)
+    else { return false }
+    flatCount &+= 1
     flat.append(upTo: Reply.overheadBytes + item.count) {
       $0.append(littleEndian: UInt64(item.count))
       $0.append(littleEndian: isDouble ? 1 : 0 as UInt64)
@@ -62,7 +74,7 @@ struct ReplyListBuilder: ByteStringCollector {
 
   private mutating func add(reply item: consuming Reply) {
     if exchange(&isFlat, with: false) {
-      PackedStringListReply(shape: shape, items: flat.take()).visit { bytes, isDouble in
+      PackedStringListReply(shape: shape, items: flat.take()[...]).visit { bytes, isDouble in
         add(reply: isDouble ? .double(BorrowedBytes(bytes).text) : .bulk(Bytes(bytes)))
       }
     }
@@ -71,7 +83,11 @@ struct ReplyListBuilder: ByteStringCollector {
   }
 
   mutating func finish() -> Reply {
-    if isFlat { return .verbatim(format: shape.format, text: flat.take()) }
+    if isFlat {
+      var text = flat.take()
+      if flatCount > 0 { _ = text.overwrite(from: 12) { $0.append(littleEndian: UInt32(flatCount)) } }
+      return .verbatim(format: shape.format, text: text)
+    }
     return switch shape {
     case .array: .array(items)
     case .set: .set(items)
@@ -85,11 +101,14 @@ struct ReplyListBuilder: ByteStringCollector {
 /// item, allocating and freeing them takes longer than all the rest of the request.
 ///
 /// The public ``Reply`` can't grow, so it travels as a verbatim text. Its format has more than the three bytes that a
-/// script can give. Each item has its length and whether it's a double (8 bytes each), so that ``Reply/bytes`` is the same
-/// for both forms.
-package struct PackedStringListReply {
+/// script can give. Each item has its length (8 bytes), whether it's a double, and in the first one the number of items
+/// (4 bytes each). So ``Reply/bytes`` is the same for both forms.
+package struct PackedStringListReply: Sendable {
+  /// The size of the parts in which a connection encodes a long list.
+  fileprivate static var chunkBytes: Int { 64 << 10 }
+
   /// The case of ``Reply`` that it stands for.
-  package enum Shape: CaseIterable {
+  package enum Shape: CaseIterable, Sendable {
     case array, set, map, pairs
 
     package var hasPairs: Bool { self == .map || self == .pairs }
@@ -105,29 +124,37 @@ package struct PackedStringListReply {
   }
 
   package let shape: Shape
-  fileprivate let items: Bytes
+  fileprivate var items: ArraySlice<UInt8>
 }
 
 extension PackedStringListReply {
   /// Returns nil for an ordinary verbatim text.
   package init?(format: String, text: Bytes) {
     guard let shape = Shape.allCases.first(where: { $0.format == format }) else { return nil }
-    self.init(shape: shape, items: text)
+    self.init(shape: shape, items: text[...])
   }
 
   /// A bound for the size of the items in any protocol.
   package var bytes: Int { items.count }
 
-  /// The number of items, or of pairs.
+  /// The number of items, or of pairs, as long as none was removed.
   package var count: Int {
-    var count = 0
+    let count = items.isEmpty ? 0 : Int(items.lend { $0.littleEndian(at: 8) } >> 32)
+    return shape.hasPairs ? count / 2 : count
+  }
+
+  /// Removes and returns the first items. A pair stays together.
+  package mutating func removeChunk() -> PackedStringListReply {
+    var end = items.count > Self.chunkBytes ? 0 : items.count
     items.lend { items in
-      var place = 0
-      while place < items.count {
-        (place, count) = (place + Reply.overheadBytes + Int(items.littleEndian(at: place)), count &+ 1)
+      var isInPair = false
+      while end < min(items.count, Self.chunkBytes) || isInPair {
+        end += Reply.overheadBytes + Int(items.littleEndian(at: end))
+        isInPair = shape.hasPairs && !isInPair
       }
     }
-    return shape.hasPairs ? count / 2 : count
+    defer { items = items.dropFirst(end) }
+    return PackedStringListReply(shape: shape, items: items.prefix(end))
   }
 
   /// Lends each item to `body`, which must not keep it.

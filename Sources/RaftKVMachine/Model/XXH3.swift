@@ -19,11 +19,11 @@ package enum XXH3 {
   ]
   private static let smallPrimes: [UInt64] = [0x9E37_79B1, 0x85EB_CA77, 0xC2B2_AE3D]
 
-  package static func hash(_ bytes: Bytes) -> UInt64 {
-    secret.lend { secret in
-      bytes.lend {
-        $0.count <= 16 ? short($0, secret) : $0.count <= 240 ? medium($0, secret) : long($0, secret)
-      }
+  package static func hash(_ bytes: Bytes) -> UInt64 { bytes.lend(hash(borrowed:)) }
+
+  static func hash(borrowed bytes: BorrowedBytes) -> UInt64 {
+    secret.lend {
+      bytes.count <= 16 ? short(bytes, $0) : bytes.count <= 240 ? medium(bytes, $0) : long(bytes, $0)
     }
   }
 

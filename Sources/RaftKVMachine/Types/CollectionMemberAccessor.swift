@@ -65,16 +65,16 @@ struct CollectionMemberAccessor {
     guard cursor < StoredCollection.placesEnd else { return ([], 0) }
     // Redis returns small collections in one page, and programs rely on that.
     let count = record.isLarge ? count : .max
-    var (last, next) = (Bytes(), UInt64(0))
+    var (last, next) = (UInt64(0), UInt64(0))
     var found: [(member: Bytes, value: Bytes)] = []
-    try store.visit(.members, of: record, from: StoredCollection.bytes(ofPlace: cursor)) { rest, value in
-      let place = Bytes(rest.prefix(StoredCollection.hashBytes))
+    try store.lendItems(.members, of: record, from: StoredCollection.bytes(ofPlace: cursor)) { key, value in
+      let place = StoredCollection.place(atStartOf: key)
       if found.count >= count, place != last {
-        next = place.reduce(0) { $0 << 8 | UInt64($1) }
+        next = place
         return false
       }
       last = place
-      found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
+      found.append((key.part(from: StoredCollection.hashBytes).array, value.array))
       return true
     }
     return (try store.unexpired(found, of: record) { $0.member }, next)

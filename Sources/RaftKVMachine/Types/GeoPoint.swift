@@ -67,10 +67,17 @@ struct GeoCell: Hashable {
   }
 
   init(number: UInt64) {
-    for bit in 0..<32 {
-      row |= Int(number >> UInt64(2 * bit) & 1) << bit
-      column |= Int(number >> UInt64(2 * bit + 1) & 1) << bit
-    }
+    (row, column) = (Self.everySecondBit(of: number), Self.everySecondBit(of: number >> 1))
+  }
+
+  /// Closes the gaps between the even bits, which double in width with each step.
+  private static func everySecondBit(of number: UInt64) -> Int {
+    var bits = number & 0x5555_5555_5555_5555
+    bits = (bits | bits >> 1) & 0x3333_3333_3333_3333
+    bits = (bits | bits >> 2) & 0x0F0F_0F0F_0F0F_0F0F
+    bits = (bits | bits >> 4) & 0x00FF_00FF_00FF_00FF
+    bits = (bits | bits >> 8) & 0x0000_FFFF_0000_FFFF
+    return Int((bits | bits >> 16) & 0xFFFF_FFFF)
   }
 
   /// The bits of the column and the row in turns. The cells inside a larger one share its number as a prefix.

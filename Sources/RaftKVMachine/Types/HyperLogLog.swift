@@ -19,6 +19,8 @@ package struct HyperLogLog: Hashable, Sendable {
   private static let registerCount = 1 << 14
   private static let headerLength = 16
   private static let length = headerLength + registerCount * 6 / 8
+  /// `HYLL` and the format, lowest byte first.
+  private static var denseMark: UInt64 { 0x00_4C4C_5948 }
   /// The number of hash bits that don't select the register, which is also the longest possible run.
   private static let longestRun = 64 - Int(indexBits)
 
@@ -31,10 +33,14 @@ package struct HyperLogLog: Hashable, Sendable {
   /// Reads a count from its bytes. Returns nil if they have another format, or a longer run than a hash can
   /// have.
   init?(_ bytes: Bytes, rules: Rules) {
-    guard bytes.count == Self.length, bytes.starts(with: "HYLL".utf8), bytes[4] == 0,
-      !rules.checksRuns || !Self.hasTooLongRun(bytes)
-    else { return nil }
+    guard bytes.lend({ Self.isDense($0, rules: rules) }) else { return nil }
     self.bytes = bytes
+  }
+
+  /// Whether bytes are a valid count with six bits for each register.
+  static func isDense(_ bytes: BorrowedBytes, rules: Rules) -> Bool {
+    bytes.count == length && bytes.littleEndian(at: 0) & 0xFF_FFFF_FFFF == denseMark
+      && !(rules.checksRuns && hasLongRun(bytes) && hasTooLongRun(bytes))
   }
 
   /// Whether bytes claim to be a count in the format that Redis uses for small ones.
@@ -66,45 +72,88 @@ package struct HyperLogLog: Hashable, Sendable {
     return bytes.count == length && bytes.starts(with: "HYLL\0".utf8) ? bytes[headerLength...] : nil
   }
 
-  /// Whether any register is above 51. Checks eight registers at a time, which take six bytes.
-  private static func hasTooLongRun(_ bytes: Bytes) -> Bool {
-    let lowest: UInt64 = 0b000001_000001_000001_000001_000001_000001_000001_000001
-    return bytes.lend { bytes in
-      for number in 0..<registerCount / 8 {
-        let eight = group(number, in: bytes)
-        // The numbers from 52 to 63 have bits 5 and 4, and bit 3 or 2.
-        if (eight >> 5) & (eight >> 4) & (eight >> 3 | eight >> 2) & lowest != 0 { return true }
-      }
-      return false
+  /// Whether any register is above 31, which takes billions of elements. Every command asks, so this only joins all bits.
+  private static func hasLongRun(_ bytes: BorrowedBytes) -> Bool {
+    typealias Words = SIMD2<UInt64>
+    let memory = bytes.part(from: headerLength).memory
+    var (first, second, third) = (Words.zero, Words.zero, Words.zero)
+    // The places of the registers repeat after three words.
+    for round in 0..<memory.count / 48 {
+      first |= memory.loadUnaligned(fromByteOffset: 48 &* round, as: Words.self)
+      second |= memory.loadUnaligned(fromByteOffset: 48 &* round &+ 16, as: Words.self)
+      third |= memory.loadUnaligned(fromByteOffset: 48 &* round &+ 32, as: Words.self)
     }
+    let everySixth: UInt64 = 0x1041_0410_4104_1041
+    return (first.x | second.y).littleEndian & everySixth << 5 != 0
+      || (first.y | third.x).littleEndian & everySixth << 1 != 0
+      || (second.x | third.y).littleEndian & everySixth << 3 != 0
+  }
+
+  /// Whether any register is above 51. Checks eight registers at a time, which take six bytes.
+  private static func hasTooLongRun(_ bytes: BorrowedBytes) -> Bool {
+    let lowest: UInt64 = 0b000001_000001_000001_000001_000001_000001_000001_000001
+    for number in 0..<registerCount / 8 {
+      let eight = group(number, in: bytes)
+      // The numbers from 52 to 63 have bits 5 and 4, and bit 3 or 2.
+      if (eight >> 5) & (eight >> 4) & (eight >> 3 | eight >> 2) & lowest != 0 { return true }
+    }
+    return false
   }
 
   /// Adds an element.
   ///
   /// - Returns: Whether the count changed.
-  package mutating func insert(_ element: Bytes) -> Bool {
+  package mutating func insert(_ element: Bytes) -> Bool { element.lend { insert(borrowed: $0) } }
+
+  mutating func insert(borrowed element: BorrowedBytes) -> Bool {
+    let (index, run) = Self.run(of: element)
+    return raise(index, to: run)
+  }
+
+  /// Whether adding an element would leave a count as it is. The bytes must be ``isDense(_:rules:)``.
+  static func covers(_ element: BorrowedBytes, in bytes: BorrowedBytes) -> Bool {
+    let (index, run) = run(of: element)
+    return run <= register(index, in: bytes)
+  }
+
+  /// Returns the register of an element, and the least value that it gives it.
+  private static func run(of element: BorrowedBytes) -> (index: Int, run: UInt8) {
     let hash = MurmurHash.hash(element, seed: 0xADC8_3B19)
-    let index = Int(hash & UInt64(Self.registerCount - 1))
-    let rest = hash >> Self.indexBits | 1 << UInt64(Self.longestRun)
-    return raise(index, to: UInt8(rest.trailingZeroBitCount + 1))
+    let rest = hash >> indexBits | 1 << UInt64(longestRun)
+    return (Int(hash & UInt64(registerCount - 1)), UInt8(rest.trailingZeroBitCount + 1))
   }
 
   /// Adds the elements of another count.
   mutating func merge(_ other: HyperLogLog) {
-    for group in 0..<Self.registerCount / 8 {
-      let (own, others) = (
-        bytes.lend { Self.group(group, in: $0) }, other.bytes.lend { Self.group(group, in: $0) }
-      )
-      var merged: UInt64 = 0
-      for place in 0..<8 as Range<UInt64> {
-        merged |= max(own & 0x3F << (6 * place), others & 0x3F << (6 * place))
+    var isChanged = false
+    bytes.withUnsafeMutableBytes { memory in
+      other.bytes.lend { others in
+        // Each group is read with the two bytes before it. Going backwards, no read has to wait for the last write.
+        for number in (0..<Self.registerCount / 8).reversed() {
+          let own = Self.group(number, in: BorrowedBytes(UnsafeRawBufferPointer(memory)))
+          let added = Self.group(number, in: others)
+          let merged = Self.higher(own, added) | Self.higher(own >> 6, added >> 6) << 6
+          let offset = Self.headerLength &+ 6 &* number
+          memory.storeBytes(
+            of: UInt32(truncatingIfNeeded: merged).littleEndian, toByteOffset: offset, as: UInt32.self)
+          memory.storeBytes(
+            of: UInt16(truncatingIfNeeded: merged >> 32).littleEndian, toByteOffset: offset &+ 4,
+            as: UInt16.self)
+          isChanged = isChanged || merged != own
+        }
       }
-      guard merged != own else { continue }
-      _ = bytes.overwrite(from: Self.headerLength + 6 * group) {
-        $0.append(bigEndian: merged.byteSwapped >> 16, length: 6)
-      }
-      bytes[Self.headerLength - 1] |= 0x80
     }
+    if isChanged { bytes[Self.headerLength - 1] |= 0x80 }
+  }
+
+  /// Returns the higher of each pair of registers, for every second register of two groups.
+  @inline(__always)
+  private static func higher(_ one: UInt64, _ other: UInt64) -> UInt64 {
+    let (mask, carries): (UInt64, UInt64) = (0x03F0_3F03_F03F, 0x0400_4004_0040)
+    // A carry survives the subtraction where the first register isn't lower.
+    let kept = ((one & mask | carries) &- other & mask) & carries
+    let chosen = kept &- kept >> 6
+    return one & chosen | other & mask & ~chosen
   }
 
   /// Returns eight registers, which take six bytes.
@@ -113,14 +162,12 @@ package struct HyperLogLog: Hashable, Sendable {
     bytes.littleEndian(at: headerLength &+ 6 &* number &- 2) >> 16
   }
 
-  private func register(_ index: Int) -> UInt8 {
-    let (byte, shift) = Self.place(of: index)
-    let high = byte + 1 < bytes.count ? UInt16(bytes[byte + 1]) << 8 : 0
-    return UInt8(truncatingIfNeeded: (UInt16(bytes[byte]) | high) >> shift) & 0x3F
+  private static func register(_ index: Int, in bytes: BorrowedBytes) -> UInt8 {
+    UInt8(group(index / 8, in: bytes) >> (6 * (index % 8)) & 0x3F)
   }
 
   private mutating func raise(_ index: Int, to value: UInt8) -> Bool {
-    guard value > register(index) else { return false }
+    guard value > bytes.lend({ Self.register(index, in: $0) }) else { return false }
     let (byte, shift) = Self.place(of: index)
     let (mask, bits) = (UInt16(0x3F) << shift, UInt16(value) << shift)
     bytes[byte] = bytes[byte] & ~UInt8(truncatingIfNeeded: mask) | UInt8(truncatingIfNeeded: bits)
@@ -197,7 +244,7 @@ extension HyperLogLog {
 /// The 64-bit variant of MurmurHash2. Other programs use it for such counts, so that counts can be copied
 /// between them.
 enum MurmurHash {
-  static func hash(_ bytes: Bytes, seed: UInt64) -> UInt64 {
+  static func hash(_ bytes: BorrowedBytes, seed: UInt64) -> UInt64 {
     var state = seed ^ UInt64(bytes.count) &* factor
     var index = 0
     while index + 8 <= bytes.count {

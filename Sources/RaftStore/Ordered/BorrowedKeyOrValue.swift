@@ -45,23 +45,41 @@ struct BorrowedKeyOrValue {
     return ValuePart(range, of: memory)
   }
 
-  /// Sets `part` to the first bytes. Its array is used again if it has the right length and nobody has kept it.
-  func copy(upTo length: Int, to part: inout ValuePart) {
+  /// Sets `target` to the first bytes. Its array is used again if it has the right length and nobody has kept it.
+  func copy(upTo length: Int = .max, into target: inout Bytes) {
     let wanted = min(length, count)
-    guard case .none = array, wanted == part.bytes.count else {
-      part = self.part(0..<length)
+    guard wanted == target.count, wanted <= Self.shortMax else {
+      target = part(0..<length).bytes
       return
     }
-    part.total = count
     guard wanted > 0 else { return }
-    part.bytes.withUnsafeMutableBytes {
-      $0.copyMemory(from: UnsafeRawBufferPointer(rebasing: memory[..<wanted]))
+    withMemory { source in
+      target.withUnsafeMutableBytes {
+        $0.copyMemory(from: UnsafeRawBufferPointer(rebasing: source[..<wanted]))
+      }
     }
+  }
+
+  /// Does the same for a part.
+  func copy(upTo length: Int, to part: inout ValuePart) {
+    copy(upTo: length, into: &part.bytes)
+    part.total = count
   }
 
   @inline(__always)
   func withMemory<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
     if let array { array.withUnsafeBytes(body) } else { body(memory) }
+  }
+
+  /// Lends the bytes, and starts to fetch them. The search in a page of a collection would wait for one line after another.
+  @inline(__always)
+  func withPrefetchedMemory(_ body: (UnsafeRawBufferPointer) -> Void) {
+    withMemory { memory in
+      if count > 192, let start = memory.baseAddress {
+        SystemAllocator.prefetch(start + 64, bytes: min(count, Self.shortMax))
+      }
+      body(memory)
+    }
   }
 
   /// Copies the bytes to memory that has room for them.

@@ -62,7 +62,7 @@ public struct MemoryBackend: OrderedStore {
     of key: UnsafeRawBufferPointer, along path: inout OrderedTreeSearchHint,
     _ body: (UnsafeRawBufferPointer) -> Void
   ) {
-    _ = tree.withValue(of: key, along: &path) { $0.withMemory(body) }
+    _ = tree.withValue(of: key, along: &path) { $0.withPrefetchedMemory(body) }
   }
 
   /// Sets or removes the value of `key` if `accepts` returns true for its whole former value, which is nil if there is

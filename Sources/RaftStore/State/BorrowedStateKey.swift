@@ -50,6 +50,13 @@ struct BorrowedStateKey {
   /// Returns the owner's key.
   static func content(of stored: Bytes) -> Bytes { Bytes(stored.dropFirst()) }
 
+  /// Does the same in an array that a scan uses again and again.
+  static func copyContent(of stored: Bytes, into key: inout Bytes) {
+    stored.withUnsafeBytes {
+      BorrowedKeyOrValue(UnsafeRawBufferPointer(rebasing: $0.dropFirst())).copy(into: &key)
+    }
+  }
+
   var storedCount: Int { content.count + 1 }
 
   /// The key on the device.

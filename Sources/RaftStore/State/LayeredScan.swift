@@ -35,9 +35,10 @@ struct LayeredScan {
         }
         isGoingOn = visitChanges(&cursor, before: key, visit)
         var current = value
-        if isGoingOn, let change = cursor.current, change.key == key {
+        if isGoingOn, cursor.hasChange(upTo: key) {
+          let changed = cursor.value(upTo: length)
           cursor.advance()
-          guard let changed = cursor.value(at: change.place, upTo: length) else {
+          guard let changed else {
             tombstones?.countTombstone()
             return true
           }
@@ -56,10 +57,10 @@ struct LayeredScan {
 
   /// Visits the changes before `key`, or all remaining ones if that is nil. Returns whether to continue.
   private func visitChanges(_ cursor: inout Cursor, before key: Bytes?, _ visit: Visit) -> Bool {
-    while let change = cursor.current {
-      if let key, compare(change.key, key) >= 0 { break }
-      if let value = cursor.value(at: change.place, upTo: length) {
-        guard visit(change.key, value) else { return false }
+    while cursor.isAtChange {
+      if let key, compare(cursor.key, key) >= 0 { break }
+      if let value = cursor.value(upTo: length) {
+        guard visit(cursor.key, value) else { return false }
       } else {
         tombstones?.countTombstone()
       }
@@ -73,9 +74,12 @@ struct LayeredScan {
     private let all: UnflushedStateChanges
     private let upper: Bytes?
     private var isOver = false
-    private var changes: [(key: Bytes, place: Int)] = []
+    private var places: [Int] = []
     private var position = 0
     private var portion = 2
+    /// The key of the current change. It and the value keep their arrays, unless a visitor has kept them.
+    private(set) var key: Bytes = []
+    private var part = ValuePart(0..<0, of: [])
 
     init(_ changes: UnflushedStateChanges, from lower: Bytes, to upper: Bytes?) {
       all = changes
@@ -83,33 +87,34 @@ struct LayeredScan {
       fill(from: lower)
     }
 
-    var current: (key: Bytes, place: Int)? { position < changes.count ? changes[position] : nil }
+    var isAtChange: Bool { position < places.count }
 
     /// It is `mutating` so that Swift doesn't copy the cursor, with all the references of its layer.
-    mutating func hasChange(upTo key: Bytes) -> Bool {
-      position < changes.count && compare(changes[position].key, key) <= 0
-    }
+    mutating func hasChange(upTo other: Bytes) -> Bool { isAtChange && compare(key, other) <= 0 }
 
-    func value(at place: Int, upTo length: Int) -> ValuePart? {
-      all.withValue(at: place) { $0?.part(0..<length) }
+    /// Returns the value of the current change; nil if it removes its key.
+    mutating func value(upTo length: Int) -> ValuePart? {
+      all.copyValue(at: places[position], upTo: length, to: &part) ? part : nil
     }
 
     mutating func advance() {
       position += 1
+      if isAtChange { return all.copyKey(at: places[position], into: &key) }
       // No key sorts between a key and the same key with a 0 byte appended.
-      if position == changes.count, !isOver { fill(from: changes[position - 1].key + [0]) }
+      if !isOver { fill(from: key + [0]) }
     }
 
     private mutating func fill(from lower: Bytes) {
-      changes.removeAll(keepingCapacity: true)
+      places.removeAll(keepingCapacity: true)
       position = 0
       let wanted = portion
       portion = min(2 * portion, 1_024)
-      all.scan(from: lower, to: upper) { key, place in
-        changes.append((key, place))
-        return changes.count < wanted
+      all.scan(from: lower, to: upper) { _, place in
+        places.append(place)
+        return places.count < wanted
       }
-      isOver = changes.count < wanted
+      isOver = places.count < wanted
+      if isAtChange { all.copyKey(at: places[0], into: &key) }
     }
   }
 }

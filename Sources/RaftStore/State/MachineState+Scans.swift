@@ -12,10 +12,14 @@ extension MachineState {
   public func scan(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
+    var key: Bytes = []
     scanStored(
       from: BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower), to: BorrowedStateKey.machineEnd(upper),
       upTo: length
-    ) { visit(BorrowedStateKey.content(of: $0), $1) }
+    ) {
+      BorrowedStateKey.copyContent(of: $0, into: &key)
+      return visit(key, $1)
+    }
   }
 
   /// Visits the owner's pairs with `lower <= key < upper` in ascending order.

@@ -36,6 +36,17 @@ public final class MachineStateView: @unchecked Sendable {
     }
   }
 
+  /// Returns whether a key has a change that the device didn't hold yet. If so, it lends the value, if there is one.
+  package func lendChange(to key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    let key = BorrowedStateKey(.machine, key)
+    return failure == nil
+      && layers.withUnsafeBufferPointer { layers in
+        layers.indices.contains {
+          layers[$0].withChange(to: key) { $0?.withPrefetchedMemory(body) != nil } != nil
+        }
+      }
+  }
+
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
   public func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
     scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
@@ -49,9 +60,11 @@ public final class MachineStateView: @unchecked Sendable {
     let (lower, upper) = (
       BorrowedStateKey.KeyOwnerPrefix.machine.stored(lower), BorrowedStateKey.machineEnd(upper)
     )
+    var key: Bytes = []
     do throws(StoreError) {
       try LayeredScan(layers: layers, base: view, length: length).run(from: lower, to: upper) {
-        visit(BorrowedStateKey.content(of: $0), $1)
+        BorrowedStateKey.copyContent(of: $0, into: &key)
+        return visit(key, $1)
       }
     } catch {
       failure = error

@@ -66,6 +66,16 @@ struct UnflushedStateChanges: Sendable {
     return pair.hasValue ? arena.withBytes(at: pair.value) { body($0) } : body(nil)
   }
 
+  /// Copies the stored key of a change, for a scan.
+  func copyKey(at place: Int, into key: inout Bytes) {
+    arena.withBytes(at: pairs[place].key) { $0.copy(into: &key) }
+  }
+
+  /// Copies the first bytes of its value. Returns false if the key is removed.
+  func copyValue(at place: Int, upTo length: Int, to part: inout ValuePart) -> Bool {
+    withValue(at: place) { $0?.copy(upTo: length, to: &part) != nil }
+  }
+
   /// Returns what `body` makes of the change to a key, or nil if there is none.
   @inline(__always)
   func withChange<Result>(to key: BorrowedStateKey, _ body: (BorrowedKeyOrValue?) -> Result) -> Result? {
@@ -78,7 +88,7 @@ struct UnflushedStateChanges: Sendable {
   /// It is `mutating` so that Swift doesn't copy the changes, with all their references, for the time of `body`.
   @inline(never)
   mutating func lendValue(of key: BorrowedStateKey, to body: (UnsafeRawBufferPointer) -> Void) -> Bool? {
-    withChange(to: key) { $0?.withMemory(body) != nil }
+    withChange(to: key) { $0?.withPrefetchedMemory(body) != nil }
   }
 
   /// Returns whether a removed range contains the key.

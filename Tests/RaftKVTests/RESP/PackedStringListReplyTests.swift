@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -55,6 +56,36 @@ struct PackedStringListReplyTests {
         RESPWriter.encoded(both[0], version: $0) == RESPWriter.encoded(both[1], version: $0)
       }
       #expect(areEqual && both[0].bytes == both[1].bytes)
+    }
+  }
+
+  @Test("a long flat list goes out in chunks, also within another reply", .long, arguments: [2, 3])
+  func chunks(version: Int) {
+    var machine = KeyValueMachine()
+    let items = (0..<6_000).map { "item:\($0)" }
+    machine.write([
+      "HSET h " + items.map { "\($0) \($0)" }.joined(separator: " "),
+      "RPUSH l " + items.joined(separator: " "),
+      "ZADD z " + items.map { "1.5 \($0)" }.joined(separator: " "),
+    ])
+    for read in ["HGETALL h", "LRANGE l 0 -1", "ZUNION 1 z WITHSCORES", "HSCAN h 0 COUNT 4000", "KEYS *"].map(
+      words)
+    {
+      let both = machine.replies([
+        .ofConnection(read, in: NumberedDatabases.first),
+        KeyValueCall(namespace: NumberedDatabases.first, arguments: read),
+      ])
+      var (writer, sent) = (RESPWriter(), Bytes())
+      (writer.version, writer.chunkBytes) = (version, 1_000)
+      writer.write(both[0])
+      writer.write(.ok)
+      while case let piece = writer.take(), !piece.isEmpty {
+        #expect(piece.count < 70_000)
+        sent += piece
+      }
+      let isEqual = sent == RESPWriter.encoded(both[1], version: version) + Bytes("+OK\r\n".utf8)
+      let differs = both[0] != both[1]
+      #expect(isEqual && differs && both[0].bytes == both[1].bytes)
     }
   }
 

@@ -94,16 +94,21 @@ enum CommonCollectionCommands {
     let (found, next) = try CollectionMemberAccessor(collection).page(
       from: cursor, count: options.count, &store)
     // Only the store's own meter may reject a command, because later commands are then sent again.
-    var items = SizeLimitedReplyList(store.meter)
+    let limit = store.meter.replyLimit
+    var (items, bytes) = (ReplyListBuilder(.array, mayBeFlat: call.mayReplyFlat), 0)
+    items.expect(items: 2 * found.count, bytes: 16 * found.count)
+    func add(_ item: Bytes) throws(CommandError) {
+      bytes += Reply.overheadBytes + item.count
+      try limit.check(bytes)
+      items.add(item)
+    }
     for (member, value) in found {
       if let pattern = options.pattern, try !pattern.matches(member, charging: &store.meter) { continue }
       if kind == .sortedSet { try store.meter.charge(score: StoredSortedSet.score(value)) }
-      try items.append(.bulk(member))
-      if options.hasValues, kind != .set {
-        try items.append(.bulk(scanned(value, of: collection, by: call.rules)))
-      }
+      try add(member)
+      if options.hasValues, kind != .set { try add(scanned(value, of: collection, by: call.rules)) }
     }
-    return .array([.bulk("\(next)"), .array(items.items)])
+    return .array([.bulk("\(next)"), items.finish()])
   }
 
   /// Returns the text of a value in a scan. Redis 7.4 shortens the scores only in a small set.

@@ -184,10 +184,10 @@ enum SortedUnionCommands {
     let request = try request(call, from: 1, joining, &store)
     var result = try joined(joining, request, call, &store)
     result.sortByScore()
-    let members = result.scoredMembers
-    for member in members where request.hasScores { try store.meter.charge(score: member.score) }
-    return request.hasScores
-      ? .pairs(members.map { $0.pair(by: call.rules) }) : .array(members.map { .bulk($0.member) })
+    var members = ScoredMemberReplyBuffer()
+    try result.visitScores { members.add($0, score: $1) }
+    return try members.reply(
+      hasScores: request.hasScores, mayBeFlat: call.mayReplyFlat, by: call.rules, &store.meter)
   }
 
   private static func storeJoined(

@@ -96,8 +96,9 @@ enum GeoCommands {
     }
     // The order of places at the same distance must not depend on the sorting method of the standard library.
     if let isAscending = request.isAscending {
-      let keys = found.map { isAscending ? $0.meters : -$0.meters }
-      found = found.indices.sorted { (keys[$0], $0) < (keys[$1], $1) }.map { found[$0] }
+      var keys = found.indices.map { (isAscending ? found[$0].meters : -found[$0].meters, $0) }
+      keys.sort { $0 < $1 }
+      found = keys.prefix(request.count ?? .max).map { found[$0.1] }
     }
     found = Array(found.prefix(request.count ?? .max))
     if let target = request.target {

@@ -142,7 +142,7 @@ enum KeyCommands {
     {
       try store.meter.charge(.max)
     }
-    var found: [Reply] = []
+    var found = ReplyListBuilder(.array, mayBeFlat: call.mayReplyFlat)
     var bytes = 0
     let limit = store.meter.replyLimit
     try store.scanKeys(
@@ -150,11 +150,11 @@ enum KeyCommands {
     ) { key, _, meter throws(CommandError) in
       guard try pattern.matches(key, charging: &meter) else { return true }
       bytes += key.count + 16
-      found.append(.bulk(key))
+      found.add(key)
       return bytes <= limit.bytesMax
     }
     try limit.check(bytes)
-    return .array(found)
+    return found.finish()
   }
 
   /// Returns a random key. In a transaction, all replicas must return the same key. The choice then depends

@@ -5,6 +5,8 @@ import RaftStateMachine
 /// A value that grows by the items of a dump. The reader has checked that they suit its kind and each other.
 struct RestoreValueBuilder {
   private(set) var record: StoredCollection?
+  /// Its kind. Asking the record for that would copy it for each item.
+  private let kind: StoredValue.Kind?
   private(set) var string = Bytes()
   /// The members of a hash, a set or a sorted set that are still to be stored; nil once they go in one by one.
   private var batch: CollectionMemberBatch?
@@ -21,7 +23,7 @@ struct RestoreValueBuilder {
   private var members: Set<Bytes>? = []
 
   init(_ record: StoredCollection?, by rules: Rules) {
-    self.record = record
+    (self.record, kind) = (record, record?.kind)
     rowBytes = record?.kind != .sortedSet && rules.boundsPageCosts ? 56 : WorkMeter.recordBytes
     if rules.worksByPages, let kind = record?.kind, kind != .list, kind != .stream {
       batch = CollectionMemberBatch()
@@ -42,7 +44,7 @@ struct RestoreValueBuilder {
   /// Keeps an item that can be stored together with others, and returns whether it has.
   private mutating func postpone(_ item: RDBValueItem, _ store: inout Keyspace) throws(CommandError) -> Bool {
     switch item {
-    case .element(let element) where record?.kind == .list: return try append(element, at: .empty, &store)
+    case .element(let element) where kind == .list: return try append(element, at: .empty, &store)
     case .entry(let id, let words) where record?.changesByPages(by: store.rules) == true:
       return try StreamID(id).inlinePlace.borrow { place throws(CommandError) in
         try append(StreamEntryCodec.encoded(words), at: place, &store)
@@ -65,8 +67,9 @@ struct RestoreValueBuilder {
     throws(CommandError)
     -> Bool
   {
-    guard record?.changesByPages(by: store.rules) == true, var tree = record.take() else { return false }
+    guard var tree = record.take() else { return false }
     defer { record = tree }
+    guard tree.changesByPages(by: store.rules) else { return false }
     try value.borrow { value throws(CommandError) in try appender.add(key, value, to: &tree, &store) }
     return true
   }

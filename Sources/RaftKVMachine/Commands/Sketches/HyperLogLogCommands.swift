@@ -13,15 +13,31 @@ enum HyperLogLogCommands {
   private static func addElements(
     _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    let old = try StoredString.find(call.key, in: call.namespace, &store)
+    // A closure that used `call` would get a copy of it.
+    let (words, elements, rules) = (call.arguments, 2..<call.count, store.rules)
+    // Most elements raise no register, and then need no copy of the count.
+    var payload: Bytes?
+    let old = try store.find(call.namespace, call.key, upTo: .max) { _, bytes in
+      let staysSame =
+        HyperLogLog.isDense(bytes, rules: rules)
+        && elements.allSatisfy {
+          words.withWord($0) { HyperLogLog.covers(BorrowedBytes($0), in: bytes) }
+        }
+      if !staysSame { payload = bytes.array }
+    }?.header
+    guard old?.kind.isString ?? true else { throw .wrongType }
     try store.meter.charge(HyperLogLog.readingWork)
-    var count = try old.map { old throws(CommandError) in try Self.count(old, &store) } ?? HyperLogLog()
+    var count =
+      try old == nil
+      ? HyperLogLog() : payload.take().map { bytes throws(CommandError) in try Self.count(bytes, &store) }
     var isChanged = old == nil
-    for element in call.arguments.dropFirst(2) {
-      try store.meter.charge(50 + element.count)
-      if count.insert(element) { isChanged = true }
+    for index in elements {
+      try store.meter.charge(50 + words.length(of: index))
+      if words.withWord(index, { count?.insert(borrowed: BorrowedBytes($0)) }) == true {
+        isChanged = true
+      }
     }
-    guard isChanged else { return .integer(0) }
+    guard isChanged, let count else { return .integer(0) }
     try StoredString.set(count.bytes, expiry: old?.expiry, call.key, in: call.namespace, &store)
     return .integer(1)
   }
@@ -49,7 +65,7 @@ enum HyperLogLogCommands {
     for key in call.arguments.dropFirst() {
       guard let value = try StoredString.find(key, in: call.namespace, &store) else { continue }
       try store.meter.charge(HyperLogLog.readingWork + HyperLogLog.visitingWork)
-      let next = try count(value, &store)
+      let next = try count(value.payload, &store)
       if merged == nil {
         merged = next
       } else {
@@ -59,11 +75,10 @@ enum HyperLogLogCommands {
     return merged
   }
 
-  private static func count(_ value: StoredValue, _ store: inout Keyspace) throws(CommandError) -> HyperLogLog
-  {
-    let isSparse = store.rules.readsSparseCounts && HyperLogLog.isSparse(value.payload)
+  private static func count(_ bytes: Bytes, _ store: inout Keyspace) throws(CommandError) -> HyperLogLog {
+    let isSparse = store.rules.readsSparseCounts && HyperLogLog.isSparse(bytes)
     if isSparse { try store.meter.charge(HyperLogLog.visitingWork) }
-    let count = isSparse ? HyperLogLog(sparse: value.payload) : HyperLogLog(value.payload, rules: store.rules)
+    let count = isSparse ? HyperLogLog(sparse: bytes) : HyperLogLog(bytes, rules: store.rules)
     guard let count else {
       throw .wrongType("Key is not a valid HyperLogLog string value.")
     }

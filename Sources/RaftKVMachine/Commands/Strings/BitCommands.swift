@@ -16,7 +16,7 @@ enum BitCommands {
     else { return .integer(0) }
     let byte = try store.payload(
       offset / 8..<offset / 8 + 1, behind: header, namespace: call.namespace, key: call.key)
-    return .integer(!byte.isEmpty && byte.bit(offset % 8) ? 1 : 0)
+    return .integer(!byte.isEmpty && byte.lend { $0.bit(offset % 8) } ? 1 : 0)
   }
 
   private static func offsetFault(_ request: Words, limit: Int) -> CommandError? {
@@ -80,18 +80,22 @@ enum BitCommands {
   private static func countBits(
     in bits: Range<Int>, behind header: StoredValue.Header, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    let bytes = try bytes(with: bits, behind: header, call, &store)
-    return .integer(Int64(bytes.countBits(in: bits.moved(by: -8 * (bits.lowerBound / 8)))))
+    var count = 0
+    try lendBytes(with: bits, behind: header, call, &store) {
+      count = $0.countBits(in: bits.moved(by: -8 * (bits.lowerBound / 8)))
+    }
+    return .integer(Int64(count))
   }
 
-  /// Returns the bytes of a string that contain a range of bits. The budget is also charged for scanning
+  /// Lends the bytes of a string that contain a range of bits. The budget is also charged for scanning
   /// them.
-  private static func bytes(
-    with bits: Range<Int>, behind header: StoredValue.Header, _ call: CommandCall, _ store: inout Keyspace
-  ) throws(CommandError) -> Bytes {
+  private static func lendBytes(
+    with bits: Range<Int>, behind header: StoredValue.Header, _ call: CommandCall, _ store: inout Keyspace,
+    to body: (BorrowedBytes) -> Void
+  ) throws(CommandError) {
     let range = bits.lowerBound / 8..<(bits.upperBound + 7) / 8
     try store.meter.charge(2 * range.count)
-    return try store.payload(range, behind: header, namespace: call.namespace, key: call.key)
+    try store.lendPayload(range, behind: header, namespace: call.namespace, key: call.key, to: body)
   }
 
   private static func findBit(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
@@ -112,10 +116,11 @@ enum BitCommands {
     var portion = store.rules.worksByPages ? 8 << 10 : rest.count
     while !rest.isEmpty {
       let (range, skipped) = (rest.prefix(portion), 8 * (rest.lowerBound / 8))
-      let bytes = try bytes(with: range, behind: header, call, &store)
-      if let found = bytes.firstBit(number == 1, in: range.moved(by: -skipped)) {
-        return .integer(Int64(found + skipped))
+      var found: Int?
+      try lendBytes(with: range, behind: header, call, &store) {
+        found = $0.firstBit(number == 1, in: range.moved(by: -skipped))
       }
+      if let found { return .integer(Int64(found + skipped)) }
       (rest, portion) = (rest.dropFirst(range.count), 32 * portion)
     }
     // If the request has no end position, the string is followed by zeros.
@@ -146,7 +151,7 @@ extension Range<Int> {
   fileprivate func moved(by distance: Int) -> Self { lowerBound + distance..<upperBound + distance }
 }
 
-extension Bytes {
+extension BorrowedBytes {
   fileprivate func bit(_ offset: Int) -> Bool { self[offset / 8] & (0x80 >> UInt8(offset % 8)) != 0 }
 
   fileprivate func countBits(in range: Range<Int>) -> Int {
@@ -155,8 +160,10 @@ extension Bytes {
     while index < range.upperBound {
       if index % 8 == 0, index + 64 <= range.upperBound {
         let words = (range.upperBound - index) / 64
-        lend {
-          for word in 0..<words { count &+= $0.littleEndian(at: index / 8 &+ 8 &* word).nonzeroBitCount }
+        // Without a check for each word, the compiler uses vectors.
+        let memory = part(from: index / 8, upTo: 8 * words).memory
+        for word in 0..<memory.count / 8 {
+          count &+= memory.loadUnaligned(fromByteOffset: 8 &* word, as: UInt64.self).nonzeroBitCount
         }
         index += 64 * words
       } else {
@@ -168,11 +175,11 @@ extension Bytes {
   }
 
   fileprivate func firstBit(_ wanted: Bool, in range: Range<Int>) -> Int? {
-    let uninteresting: UInt8 = wanted ? 0 : 0xFF
+    let uninteresting: UInt64 = wanted ? 0 : .max
     var index = range.lowerBound
     while index < range.upperBound {
-      if index % 8 == 0, self[index / 8] == uninteresting {
-        index += 8
+      if index % 8 == 0, index / 8 + 8 <= count, littleEndian(at: index / 8) == uninteresting {
+        index += 64
       } else if bit(index) == wanted {
         return index
       } else {

@@ -24,8 +24,10 @@ enum ValueCondition: String {
     }
     if comparesBytes { return (value.payload[...] == word) == wantsEqual }
     guard word.count == 16 else { throw CommandError("ERR must be exactly 16 hexadecimal characters") }
-    return (try CompareAndDeleteCommands.digest(of: value.payload, &store) == word.keyword.lowercased())
-      == wantsEqual
+    let digest = try CompareAndDeleteCommands.digest(ofBytes: value.payload.count, &store) {
+      XXH3.hash(value.payload)
+    }
+    return (digest == word.keyword.lowercased()) == wantsEqual
   }
 }
 
@@ -60,13 +62,20 @@ enum CompareAndDeleteCommands {
   }
 
   private static func showDigest(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    guard let value = try StoredString.find(call.key, in: call.namespace, &store) else { return .null }
-    return .bulk(try digest(of: value.payload, &store))
+    var hash: UInt64 = 0
+    guard let found = try store.find(call.namespace, call.key, upTo: .max, { hash = XXH3.hash(borrowed: $1) })
+    else {
+      return .null
+    }
+    guard found.header.kind.isString else { throw .wrongType }
+    return .bulk(try digest(ofBytes: found.count, &store) { hash })
   }
 
-  fileprivate static func digest(of payload: Bytes, _ store: inout Keyspace) throws(CommandError) -> String {
-    try store.meter.charge(WorkMeter.visitUnits + 2 * payload.count)
-    let digits = String(XXH3.hash(payload), radix: 16)
+  fileprivate static func digest(ofBytes count: Int, _ store: inout Keyspace, _ hash: () -> UInt64)
+    throws(CommandError) -> String
+  {
+    try store.meter.charge(WorkMeter.visitUnits + 2 * count)
+    let digits = String(hash(), radix: 16)
     return String(repeating: "0", count: 16 - digits.utf8.count) + digits
   }
 }
