@@ -15,6 +15,8 @@ from .data import DATA_SETS
 from .measuring import UnknownCommand, started
 
 STORES = ("memory", "database")
+# The report counts the rows beyond this multiple of Redis's time.
+RATIO_MAX = 3
 # The CPU seconds of each case, by its name, the server, and the size. A server may lack a command.
 Times = dict[str, dict[str, dict[int, float]]]
 
@@ -76,7 +78,12 @@ def report(times: Times, store: str, top: int) -> None:
     if ratios:
         mean = statistics.geometric_mean(row[0] for row in ratios)
         print(f"\n{store}: {mean:.1f} times the CPU time of Redis, as the geometric mean of {len(ratios)} rows")
-    print(f"{'ratio':>8} {'µs':>11} {'size':>10}")
+        print(f"{'mean':>8} {'rows':>11} {f'above {RATIO_MAX}':>10}")
+    for title in DATA_SETS:
+        if own := [row[0] for row in ratios if row[1].startswith(f"{title}: ")]:
+            slow = sum(ratio > RATIO_MAX for ratio in own)
+            print(f"{statistics.geometric_mean(own):8.1f} {len(own):11} {slow:10}  {title}")
+    print(f"\n{'ratio':>8} {'µs':>11} {'size':>10}")
     for ratio, name, size, seconds in sorted(ratios, reverse=True)[:top]:
         print(f"{ratio:8.1f} {seconds * 1e6:11,.1f} {size:10,}  {name}")
     print(f"\n{store}: the growth from the small size to the large one\n{'ratio':>8} {'raftnode':>11} {'Redis':>10}")

@@ -13,6 +13,14 @@ SCRIPT = ("EVAL", "redis.call(unpack(ARGV))", "0")
 # FREQ needs another eviction policy, and does the same as IDLETIME. The others depend on no data.
 EXEMPT = {"object|freq", "function|load", "function|delete", "function|flush"}
 
+REPEATED = {
+    "{members}": ("member:{}",),
+    "{pairs}": ("member:{}", "{}"),
+    "{scored}": ("{}", "member:{}"),
+    "{keys}": ("key:{}",),
+    "{values}": ("key:{}", "{}"),
+}
+
 
 @dataclass(frozen=True)
 class Case:
@@ -31,8 +39,15 @@ class Case:
 
 
 def filled(template: Template, values: Mapping[str, Word]) -> Command:
-    """Returns a command with values for its placeholders. Two of them are bytes."""
-    return [values[word[1:-1]] if word in ("{value}", "{dump}") else word.format_map(values) for word in template]
+    """Returns a command with values for its placeholders. Two of them are bytes, and some are many words."""
+    words: list[Word] = []
+    for word in template:
+        if word in REPEATED:
+            first = int(values["i"])
+            words += [part.format(number) for number in range(first, first + 100) for part in REPEATED[word]]
+        else:
+            words.append(values[word[1:-1]] if word in ("{value}", "{dump}") else word.format_map(values))
+    return words
 
 
 def read_cases() -> Iterator[Case]:

@@ -79,6 +79,10 @@ def documents(size: int) -> Iterator[Command]:
     yield ["JSON.SET", "doc", "$", f'{{"n":1,"b":true,"s":"","a":[1],"o":{{"x":1}},"long":{list(range(size))}}}']
 
 
+def messages(size: int) -> Iterator[Command]:
+    yield ["SET", "key", "1"]
+
+
 @dataclass(frozen=True)
 class DataSet:
     commands: Callable[[int], Iterator[Command]]
@@ -98,4 +102,5 @@ DATA_SETS = {
     "streams": DataSet(streams, "stream"),
     "sketches": DataSet(sketches, "count"),
     "documents": DataSet(documents, "doc"),
+    "messages": DataSet(messages, "key", is_text=True),
 }
