@@ -11,6 +11,9 @@ enum CollectionMemberMap {
     to read: (BorrowedBytes) -> Void
   ) throws(CommandError) {
     guard collection.treeHolds(.members) else {
+      if let stale = collection.staleScores {
+        return try stale.lend(member, in: collection, &store, to: read)
+      }
       return try UnorderedMemberStorage.lend(member, in: collection, &store, to: read)
     }
     try store.meter.charge(WorkMeter.visitUnits + member.count)

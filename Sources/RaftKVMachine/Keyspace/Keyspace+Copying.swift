@@ -20,6 +20,7 @@ extension Keyspace {
       try copyRecords(in: section, of: source, to: copy)
     }
     LayoutMigrationCursor.include(copy, &self)
+    try StaleScoreSweep.begin(for: copy, &self)
     try save(copy)
     return true
   }

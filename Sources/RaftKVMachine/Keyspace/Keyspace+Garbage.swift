@@ -119,11 +119,23 @@ extension Keyspace {
       return
     }
     var rest = item
-    if rest.remove(within: &work, in: &backend, &counts, &namespaces) {
+    if reclaimPart(of: &rest, within: &work) {
       garbage.remove(item, from: &backend)
       work.spend(steps: 1)
     } else if rest.value != item.value {
       garbage.put(rest, in: &backend)
     }
+  }
+
+  /// Returns whether nothing is left of the item.
+  private mutating func reclaimPart(of item: inout GarbageItem, within work: inout GarbageBudget) -> Bool {
+    guard var sweep = StaleScoreSweep(encoded: item.value) else {
+      return item.remove(within: &work, in: &backend, &counts, &namespaces)
+    }
+    // A sweep rewrites the record of its key, which a running command may be about to store.
+    guard !backend.undoLog.isOpen else { return false }
+    guard let rest = sweep.advance(in: item.namespace, within: &work, &self) else { return true }
+    item.value = rest
+    return false
   }
 }

@@ -77,7 +77,11 @@ extension Keyspace {
   /// Saves the record of a collection. If the collection is empty, the key is removed.
   mutating func save(_ collection: StoredCollection) throws(CommandError) {
     guard collection.count > 0 || collection.kind == .stream else {
-      return try removeRecord(namespace: collection.namespace, key: collection.key)
+      guard collection.staleScores != nil else {
+        return try removeRecord(namespace: collection.namespace, key: collection.key)
+      }
+      try remove(namespace: collection.namespace, key: collection.key)
+      return
     }
     // The record is replaced in place, and its fixed charge covers the copy of these fields for undoing.
     if collection.hasBuckets, rules.boundsPageCosts { meter.release(BucketTable.fieldBytes) }
@@ -94,6 +98,20 @@ extension Keyspace {
     try set(
       collection.kind, collection.payload, expiry: collection.expiry, isUpdate: !collection.isNew,
       namespace: collection.namespace, key: collection.key)
+  }
+
+  /// Stores another layout of the same members at once, without a new version or an event.
+  ///
+  /// - Parameter formerBytes: The size of the record that has `value`.
+  mutating func rewrite(
+    _ value: StoredValue, ofBytes formerBytes: Int, as collection: StoredCollection, at stored: Bytes
+  ) {
+    var value = value
+    value.payload = collection.payload.array
+    let record = value.encoded
+    backend.put(record, for: stored)
+    counts.change(collection.namespace, keys: 0, bytes: record.count - formerBytes, expiring: 0)
+    namespaces.count(NamespaceUsage(valueBytes: record.count - formerBytes), at: stored)
   }
 
   // MARK: - Member records
@@ -253,6 +271,21 @@ extension Keyspace {
   ///
   /// - Parameter keepsBuckets: Whether the items of buckets count toward the memory of the command.
   mutating func lendItems(
+    _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: Bytes = [],
+    to upper: Bytes? = nil, valueBytes: Int = .max, keepsBuckets: Bool = true, _ visit: TreeReader.Visitor
+  ) throws(CommandError) {
+    if section == .members, let stale = collection.staleScores {
+      return try stale.visit(collection, from: lower, &self) { key, value throws(CommandError) in
+        try visit(key, value.part(upTo: valueBytes))
+      }
+    }
+    try lendStoredItems(
+      section, of: collection, from: lower, to: upper, valueBytes: valueBytes, keepsBuckets: keepsBuckets,
+      visit)
+  }
+
+  /// Does the same, and includes any ``StaleScores``.
+  mutating func lendStoredItems(
     _ section: StoredCollection.RecordKind, of collection: StoredCollection, from lower: Bytes = [],
     to upper: Bytes? = nil, valueBytes: Int = .max, keepsBuckets: Bool = true, _ visit: TreeReader.Visitor
   ) throws(CommandError) {

@@ -68,12 +68,16 @@ extension Keyspace {
 
   /// Hands records that a tree no longer uses to the garbage collection, with all that are below them.
   mutating func detach(_ pages: [PageReference], from collection: StoredCollection) throws(CommandError) {
-    let mark = DetachedPages(owner: collection.id, pages: pages).encoded
-    try meter.hold(WorkMeter.recordBytes + collection.namespace.count + mark.count)
+    try discard(DetachedPages(owner: collection.id, pages: pages).encoded, in: collection.namespace)
+    tally.members += pages.count
+  }
+
+  /// Queues garbage that is a part of a collection.
+  mutating func discard(_ mark: Bytes, in namespace: Bytes) throws(CommandError) {
+    try meter.hold(WorkMeter.recordBytes + namespace.count + mark.count)
     // The mark has a number of its own, because the collection may get further ones before this one is done.
     let id = try nextCollectionID()
-    discard(GarbageItem(id: id, namespace: collection.namespace, value: mark))
-    tally.members += pages.count
+    discard(GarbageItem(id: id, namespace: namespace, value: mark))
   }
 
   /// Replaces a part of a page with the `size` bytes that `fill` writes. The copy of the root is empty afterwards.

@@ -30,6 +30,7 @@ struct StoredCollection: Hashable, Sendable {
   var lacksScoreRecords = false
   var buckets = BucketTable()
   var hasBuckets = false
+  var staleScores: StaleScores?
   /// Whether members outside the tree may have records of their own.
   var mayHaveLooseMembers: Bool { !hasBuckets || buckets.looseCount > 0 }
   /// The members, if the collection ``isPacked``.
@@ -87,7 +88,7 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Whether the items of a section may be in pages, so that a scan of its records would miss some.
   func pagesHold(_ section: RecordKind) -> Bool {
-    treeHolds(section) || section == .members && buckets.count > 0
+    treeHolds(section) || section == .members && (buckets.count > 0 || staleScores != nil)
   }
 
   /// Whether its whole ``mainSection`` is in a tree that may be appended to and pruned by pages.
@@ -128,7 +129,7 @@ struct StoredCollection: Hashable, Sendable {
   // MARK: - Record
 
   /// Returns the length of the payload. It has the number, the count, and the first position (8 bytes each,
-  /// little-endian), the flags, and the state of a stream. A ``BucketTable`` and a ``TreeRoot`` may follow.
+  /// little-endian), the flags, and the state of a stream. A ``BucketTable``, ``StaleScores`` and a ``TreeRoot`` may follow.
   private static func payloadBytes(of kind: StoredValue.Kind) -> Int { kind == .stream ? payloadBytes : 25 }
   /// The maximum length of a payload without members or a root.
   static let payloadBytes = 25 + detailsBytes
@@ -167,10 +168,13 @@ struct StoredCollection: Hashable, Sendable {
     if kind == .stream { details = bytes.part(from: Self.fixedBytes, upTo: Self.detailsBytes).array }
     hasBuckets = flags & 32 != 0
     if hasBuckets { buckets.read(bytes.part(from: Self.fixedBytes)) }
+    if flags & 64 != 0 {
+      staleScores = StaleScores(bytes.part(from: Self.fixedBytes + BucketTable.fieldBytes))
+    }
     guard Self.hasTree(bytes) else { return true }
     let hasSpare = spare != nil
     tree.page = spare.take() ?? []
-    tree.read(bytes.part(from: Self.payloadBytes(of: kind) + (hasBuckets ? BucketTable.fieldBytes : 0)))
+    tree.read(bytes.part(from: Self.payloadBytes(of: kind) + tableBytes))
     if hasSpare { spare = tree.page }
     (hasTree, lacksScoreRecords) = (true, flags & 16 != 0)
     recordCount -= tree.count
@@ -185,15 +189,19 @@ struct StoredCollection: Hashable, Sendable {
 
   var payload: InlineBytes { InlineBytes(upTo: payloadSize) { writePayload(to: &$0) } }
 
+  private var tableBytes: Int {
+    (hasBuckets ? BucketTable.fieldBytes : 0) + (staleScores == nil ? 0 : StaleScores.fieldBytes)
+  }
+
   var payloadSize: Int {
-    Self.fixedBytes + details.count + (hasBuckets ? BucketTable.fieldBytes : 0)
+    Self.fixedBytes + details.count + tableBytes
       + (hasTree ? TreeRoot.fieldBytes + tree.page.count : 0)
   }
 
   func writePayload(to payload: inout ByteArrayBuilder) {
     var flags: UInt8 = (isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0)
     if hasTree { flags |= lacksScoreRecords ? 24 : 8 }
-    if hasBuckets { flags |= 32 }
+    if hasBuckets { flags |= staleScores == nil ? 32 : 96 }
     payload.append(littleEndian: id)
     // A damaged snapshot can have uncounted members, and removing them makes the count negative.
     payload.append(littleEndian: UInt64(tree.count + max(recordCount, 0)))
@@ -201,6 +209,7 @@ struct StoredCollection: Hashable, Sendable {
     payload.append(flags)
     if !details.isEmpty { payload.append(details) }
     if hasBuckets { buckets.write(to: &payload) }
+    staleScores?.write(to: &payload)
     if hasTree { tree.write(to: &payload) }
   }
 
@@ -220,6 +229,10 @@ struct StoredCollection: Hashable, Sendable {
         BucketTable.isReadable(bytes.part(from: fixed))
       else { return false }
       (fixed, flags) = (fixed + BucketTable.fieldBytes, flags - 32)
+      if flags & 64 != 0 {
+        guard hasTree(bytes), StaleScores(bytes.part(from: fixed)) != nil else { return false }
+        (fixed, flags) = (fixed + StaleScores.fieldBytes, flags - 64)
+      }
     }
     if hasTree(bytes) {
       guard flags < (kind == .sortedSet ? 32 : 16),

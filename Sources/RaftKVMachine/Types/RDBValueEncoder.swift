@@ -103,6 +103,13 @@ package enum RDBValueEncoder {
         visit(key, value)
         return true
       }
+      if section == .members, record.staleScores != nil {
+        try TreeReader.visit(0..<record.count, in: record, &pages) { place, mark throws(CommandError) in
+          let score = InlineBytes(littleEndian: ScoredMember.score(at: place, mark).bitPattern)
+          return try StoredCollection.key(ofMember: place.part(from: 8)).borrow(with: score, pass)
+        }
+        return
+      }
       if section == .members { try BucketReader.visit(from: .empty, in: record, &pages, pass) }
       if try TreeReader.visit(section, of: record, from: .empty, &pages, pass) {
         try scan(prefix) { rest, value in rest.lend { rest in value.lend { visit(rest, $0) } } }

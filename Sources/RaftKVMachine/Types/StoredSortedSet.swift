@@ -26,9 +26,7 @@ struct StoredSortedSet: PackableCollectionType {
   }
 
   /// Returns the score in the record of a member.
-  static func score(_ value: some ByteString) -> Double {
-    value.count == 8 ? Double(bitPattern: value.lend { $0.littleEndian(at: 0) }) : 0
-  }
+  static func score(_ value: some ByteString) -> Double { StaleScores.score(in: value) }
 
   /// Sets the score of a member, which may already have another one.
   ///
@@ -76,7 +74,8 @@ struct StoredSortedSet: PackableCollectionType {
     throws(CommandError)
   {
     let value = InlineBytes(littleEndian: member.score.bitPattern)
-    try UnorderedMemberStorage.set(member.member, to: value, isAbsent: isAbsent, in: &record, &store)
+    try UnorderedMemberStorage.set(
+      member.member, to: value, isAbsent: isAbsent && record.staleScores == nil, in: &record, &store)
   }
 
   @inline(never)
@@ -329,13 +328,20 @@ struct StoredSortedSet: PackableCollectionType {
     var (batch, rest) = (CollectionMemberBatch(), record)
     let read: Range<Int> = ranks.prefix(store.rules.boundsPageCosts ? readCount : 0)
     let unread = read.upperBound..<ranks.upperBound
+    let room = record.hasBuckets && store.rules.leavesStaleScores ? Self.removalBytesMax(store.meter) : .max
+    guard (isCopied ? keptCount : ranks.count) <= room / Self.removalBytesPerMember else {
+      return try cut(ranks, &store)
+    }
     for part in isCopied ? [0..<ranks.lowerBound, ranks.upperBound..<count] : [read, unread] {
-      try TreeReader.visit(
+      let fits = try TreeReader.visit(
         part, in: record, units: WorkMeter.wordUnits, isKept: part != read, &store
       ) { place, mark in
+        // A long member is in the batch, and undoing keeps it for the tree and for its score.
+        guard batch.size + place.count <= room / 4 else { return false }
         batch.add(place.part(from: 8), score: ScoredMember.score(at: place, mark))
         return true
       }
+      guard fits else { return try cut(ranks, &store) }
     }
     if isCopied {
       rest = try CollectionBuilder.build(record, from: batch, &store)
@@ -344,6 +350,25 @@ struct StoredSortedSet: PackableCollectionType {
       if !rest.lacksScoreRecords { try UnorderedMemberStorage.remove(found: batch, from: &rest, &store) }
       try TreeEditor.remove(ranks, from: &rest, &store)
     }
+    try Self(rest).save(&store)
+  }
+
+  /// The memory for removing scores at once, and the most that a short member takes of it, with its bucket. A new value for
+  /// either needs a new feature level.
+  private static func removalBytesMax(_ meter: borrowing WorkMeter) -> Int {
+    min(meter.commandBytesMax / 4, 16 << 20)
+  }
+  private static var removalBytesPerMember: Int { 1 << 10 }
+
+  /// Removes members from the tree alone, and saves the set. That changes only the pages at the edges of their range.
+  private func cut(_ ranks: Range<Int>, _ store: inout Keyspace) throws(CommandError) {
+    var rest = record
+    rest.staleScores = StaleScores(
+      from: try TreeReader.score(atRank: ranks.lowerBound, in: record, &store),
+      through: try TreeReader.score(atRank: ranks.upperBound - 1, in: record, &store),
+      after: record.staleScores)
+    try TreeEditor.remove(ranks, from: &rest, &store)
+    try StaleScoreSweep.begin(for: rest, &store)
     try Self(rest).save(&store)
   }
 

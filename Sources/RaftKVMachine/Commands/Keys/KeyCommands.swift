@@ -81,6 +81,10 @@ enum KeyCommands {
       try store.set(value, namespace: call.namespace, key: call[2])
       // The members now belong to the new key.
       try store.removeRecord(namespace: call.namespace, key: call.key)
+      if header.kind == .sortedSet, let set = StoredCollection(value, namespace: call.namespace, key: call[2])
+      {
+        try StaleScoreSweep.begin(for: set, &store)
+      }
     }
     return onlyIfAbsent ? .integer(1) : .ok
   }

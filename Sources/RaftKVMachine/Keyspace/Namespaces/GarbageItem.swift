@@ -12,7 +12,8 @@ struct GarbageItem {
   /// The number of a collection.
   let id: UInt64
   let namespace: Bytes
-  /// It is empty for the members of that collection. Otherwise, it is ``allCollections``, or has ``DetachedPages``.
+  /// It is empty for the members of that collection. Otherwise, it is ``allCollections``, or has ``DetachedPages`` or a
+  /// ``StaleScoreSweep``.
   var value: Bytes = []
 
   /// Removes the records of a collection's item until a budget is spent. Returns whether none is left.
@@ -96,5 +97,7 @@ struct GarbageBudget {
     (steps, records, bytes) = (steps + 1 + size / 4_096, records + (size > 0 ? 1 : 0), bytes + size)
   }
 
-  mutating func spend(steps count: Int) { steps += count }
+  mutating func spend(steps count: Int, freeing size: Int = 0) {
+    (steps, bytes) = (steps + count, bytes + size)
+  }
 }

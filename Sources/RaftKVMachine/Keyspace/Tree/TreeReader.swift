@@ -157,6 +157,13 @@ enum TreeReader {
     return found
   }
 
+  /// Returns the score of a sorted set's member, without loading the rest of a long one.
+  static func score(atRank rank: Int, in set: StoredCollection, _ source: inout some PageSource)
+    throws(CommandError) -> Double
+  {
+    try seek(.rank(rank), in: set, &source).withEntry { ScoredMember.score(at: $0.key, $0.value) }
+  }
+
   // MARK: - Visiting
 
   /// Visits the entries with some ranks, as far as the tree has them. Returns false if `visit` has.

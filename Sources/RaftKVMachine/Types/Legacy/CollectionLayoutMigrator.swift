@@ -57,7 +57,7 @@ struct CollectionLayoutMigrator {
   /// Converts a part of a key's collection, and returns whether nothing is left to do.
   private mutating func convert(_ stored: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bool {
     guard let (namespace, key) = KeyLayout.split(stored), let former = store.backend.get(stored),
-      var value = StoredValue(encoded: former), value.expiry ?? .max > store.time,
+      let value = StoredValue(encoded: former), value.expiry ?? .max > store.time,
       var collection = StoredCollection(value, namespace: namespace, key: key),
       collection.needsConversion(by: store.rules)
     else { return true }
@@ -66,11 +66,7 @@ struct CollectionLayoutMigrator {
       guard store.rules.worksByPages, collection.needsBuckets else { return true }
       try fillBuckets(of: &collection, &store)
     }
-    value.payload = collection.payload.array
-    let record = value.encoded
-    store.backend.put(record, for: stored)
-    store.counts.change(namespace, keys: 0, bytes: record.count - former.count, expiring: 0)
-    store.namespaces.count(NamespaceUsage(valueBytes: record.count - former.count), at: stored)
+    store.rewrite(value, ofBytes: former.count, as: collection, at: stored)
     return hasGrownTree ? !collection.needsConversion(by: store.rules) : !collection.needsBuckets
   }
 
