@@ -1,3 +1,4 @@
+import Foundation
 import RaftCore
 import RaftText
 import Testing
@@ -70,6 +71,18 @@ struct S3SettingsTests {
     ])
   func resources(_ url: String, _ target: String) throws {
     #expect(try HTTPEndpoint.resource(url, of: "X").target == target)
+  }
+
+  @Test("a profile that isn't text is an error, and not a missing one")
+  func encoding() throws {
+    let file = FileManager.default.temporaryDirectory.appending(path: "raftnode-\(UUID().uuidString)")
+    try Data("[default]\n# caf".utf8 + [0xE9]).write(to: file)
+    defer { try? FileManager.default.removeItem(at: file) }
+    let settings = S3Settings(
+      variable: { $0 == "AWS_CONFIG_FILE" ? file.path : nil }, file: S3Settings.text)
+    #expect(throws: BackupError("\(file.path) is not UTF-8 text of at most 1 MiB; save it as UTF-8")) {
+      try settings.checkProfile()
+    }
   }
 
   private func profile(_ config: String, _ variables: [String: String] = [:]) -> S3Settings {

@@ -10,7 +10,9 @@ package struct S3Settings: Sendable {
   /// The settings from the process's environment and its user's files.
   package static let ofProcess = S3Settings(
     variable: { name in getenv(name).map { String(cString: $0) } },
-    file: { path in TextFile.text(at: path, upTo: 1 << 20) })
+    file: text)
+
+  @Sendable static func text(at path: String) -> String? { TextFile.text(at: path, upTo: 1 << 20) }
 
   /// Creates settings from another source.
   package init(
@@ -65,8 +67,13 @@ package struct S3Settings: Sendable {
     BackupError("there is no profile '\(name)' in \(keysPath) or \(configPath), or they cannot be read")
   }
 
-  /// Checks that the chosen profile exists.
+  /// Checks that the files are text, and that the chosen profile exists. Otherwise, backups would silently use
+  /// other credentials, or another server.
   func checkProfile() throws(BackupError) {
+    for path in [keysPath, configPath]
+    where TextFile.size(ofRegularFile: path) != nil && access(path, R_OK) == 0 && file(path) == nil {
+      throw BackupError("\(path) is not UTF-8 text of at most 1 MiB; save it as UTF-8")
+    }
     if let chosenProfile, sections(of: chosenProfile).isEmpty { throw missing(profile: chosenProfile) }
   }
 
