@@ -218,7 +218,3 @@ classics: ## Check that the explorer of small worlds finds five classic bugs, an
 
 bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: libraries, costs, sizes, scripts, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents or collections; ARGUMENTS
 	@Benchmarks/bench.sh $(or $(WHAT),peers) $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
-
-# `make bench-core` is short for `make bench WHAT=core`.
-bench-core bench-store bench-sketches bench-backup bench-verify bench-import bench-large mutants-simulated mutants-explored mutants-machine:
-	@$(MAKE) --no-print-directory $(subst -, WHAT=,$@)
