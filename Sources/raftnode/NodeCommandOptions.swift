@@ -8,7 +8,7 @@ import RaftServer
 import RaftStore
 import RaftTransport
 
-/// The options of a node. To add one, declare it here and describe it in `Docs/operating/options.md`.
+/// The options of a node. To add one, declare it here, name it in `optionTopics`, and describe it in `Docs/operating/options.md`.
 ///
 /// Most options set a value of ``NodeSettings`` and take their default from it. ``NodeLaunchConfiguration`` reads the
 /// others.
@@ -145,8 +145,8 @@ struct NodeCommandOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Where to keep data: log keeps it in memory, and syncs every write to --volume; database keeps it on disk; memory loses "
-        + "it when the nodes stop. (default: log)",
+      "Where to keep data: log, database or memory. log keeps it in memory, and syncs every write to --volume; database keeps it "
+        + "on disk; memory loses it when the nodes stop. (default: log)",
       valueName: "kind"), completion: .list(StoreName.allCases.map(\.rawValue)))
   var store: String?
 

@@ -7,7 +7,9 @@ import RaftServer
 import RaftSystem
 
 /// The program. Without a subcommand, it runs a node.
-struct RaftNodeCommand: ParsableCommand {
+struct RaftNodeCommand: RootCommand {
+  typealias Documented = ManPageAndCompletionRoot
+
   /// The version that nodes report in their status.
   static let versionNumber = "0.10.0"
 
@@ -23,12 +25,7 @@ struct RaftNodeCommand: ParsableCommand {
 extension NodeCommandOptions: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "run",
-    abstract: "A node of a replicated, namespaced key-value store.",
-    usage: """
-      raftnode [run] --ip HOST:PORT [--peers HOST:PORT,...] [options]
-      raftnode COMMAND ...
-      """,
-    discussion: ManPageAndCompletionRoot.overview)
+    abstract: "A node of a replicated, namespaced key-value store.")
 
   func validate() throws { _ = try NodeLaunchConfiguration(self) }
 

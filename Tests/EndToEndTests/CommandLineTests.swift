@@ -27,11 +27,12 @@ extension EndToEnd {
       #expect(process.output.isEmpty)
     }
 
-    @Test("--help lists every documented option, and succeeds", arguments: [["--help"], ["-h"], ["help"]])
+    @Test(
+      "--help lists the options of a first start, and succeeds", arguments: [["--help"], ["-h"], ["help"]])
     func help(arguments: [String]) throws {
       let process = try ChildProcess(try BuiltProduct.path("raftnode"), arguments)
       #expect(try process.awaitEnd() == .exited(0))
-      for option in ["--ip", "--peers", "--store", "-d", "-v, --volume", "-t, --timeout"] {
+      for option in ["--ip", "--peers", "--store", "-v, --volume", "raftnode run --help"] {
         #expect(process.output.contains(option))
       }
       #expect(process.errors.isEmpty)

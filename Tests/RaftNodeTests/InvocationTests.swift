@@ -257,10 +257,8 @@ struct RefusalTests {
 @Suite("Help")
 struct HelpTests {
   @Test(
-    "every way to ask for help shows all options, examples and exit statuses",
-    arguments: [
-      ["--help"], ["-h"], ["help"], ["run", "--help"], ["help", "run"], ["--ip", "h:1", "--help"],
-    ])
+    "the long help shows all options, examples and exit statuses",
+    arguments: [["run", "--help"], ["help", "run"]])
   func help(_ arguments: [String]) throws {
     let text = try #require(printed(arguments))
     for option in [

@@ -100,7 +100,7 @@ def test_one_error_covers_a_whole_redis_conf(shell: Shell) -> None:
 def test_every_directive_of_redis_has_advice_that_names_real_options(shell: Shell) -> None:
     with RedisServer(SERVER) as server, server.client() as client:
         names = {item.text.decode() for item in client.insist("CONFIG", "GET", "*").items[::2]}
-    options = set(re.findall(r"--([a-z-]+)", shell.run("raftnode --help"))) | {"role", "password-file"}
+    options = set(re.findall(r"--([a-z-]+)", shell.run("raftnode run --help"))) | {"role", "password-file"}
     text = shell.run(f"{CHECK} --{' --'.join(names - options)}", status=64)
     named = {name for line in text.splitlines()[1:] for name in line.split(":")[0].strip().split(", ")}
     assert named == names - options

@@ -1,60 +1,52 @@
 import ArgumentParser
 import RaftProcess
 
+/// The program as the parser runs it.
+package protocol RootCommand: ParsableCommand {
+  associatedtype Documented: DocumentedRootCommand
+}
+
 /// The program as described to shells and the manual page, with a node's options on its root. Completions
 /// ignore the parser's default subcommand, so they would otherwise offer a node's options only after `run`.
 package protocol DocumentedRootCommand: ParsableCommand {
   /// The command of RaftImport, which builds on this module.
   static var importCommand: any ParsableCommand.Type { get }
+  /// The names of a node's options by topic, separated by blanks. The first topic has those of a first start.
+  static var optionTopics: KeyValuePairs<String, String> { get }
 }
 
 extension DocumentedRootCommand {
-  /// The commands that don't run a node, in the order in which the help lists them.
-  package static var operatorCommands: [any ParsableCommand.Type] {
+  /// The commands that don't run a node, by task, as the help lists them.
+  static var tasks: KeyValuePairs<String, [any ParsableCommand.Type]> {
     [
-      StatusCommand.self, MemberCommand.self, SiteCommand.self, TransferLeadershipCommand.self,
-      GetCommand.self,
-      PutCommand.self,
-      DeleteCommand.self, ScanCommand.self, WatchCommand.self, LockCommand.self, RegisterCommand.self,
-      UserCommand.self, SnapshotCommand.self, BackupCommand.self,
-      HistoryCommand.self, DiffCommand.self, RevertCommand.self, EraseVersionsCommand.self, importCommand,
-      ExportCommand.self,
-      ConfigCommand.self, NamespacesCommand.self, ClockCommand.self, VerifyCommand.self,
-      OfflineDataCheckCommand.self,
-      CrashCommand.self, RecoverCommand.self,
-      ClusterKeyCommand.self,
-      BenchCommand.self,
-      ManualCommand<Self>.self, CompletionsCommand<Self>.self,
+      "Use keys": [
+        GetCommand.self, PutCommand.self, DeleteCommand.self, ScanCommand.self, WatchCommand.self,
+        LockCommand.self, RegisterCommand.self,
+      ],
+      "Operate a cluster": [
+        StatusCommand.self, MemberCommand.self, SiteCommand.self, TransferLeadershipCommand.self,
+        ConfigCommand.self, BenchCommand.self,
+      ],
+      "Control access": [ClusterKeyCommand.self, UserCommand.self, NamespacesCommand.self],
+      "Back up and move data": [BackupCommand.self, SnapshotCommand.self, importCommand, ExportCommand.self],
+      "See and undo changes": [
+        HistoryCommand.self, DiffCommand.self, RevertCommand.self, EraseVersionsCommand.self,
+      ],
+      "Check and repair": [
+        VerifyCommand.self, OfflineDataCheckCommand.self, ClockCommand.self, CrashCommand.self,
+        RecoverCommand.self,
+      ],
+      "Set up a shell": [ManualCommand<Self>.self, CompletionsCommand<Self>.self],
     ]
   }
 
-  /// The part of a node's help that follows its options.
-  package static var overview: String {
-    let commands = operatorCommands.map { command in
-      "  \(command._commandName.padded(to: 14)) \(command.configuration.abstract)"
-    }
-    let examples = ManualPage.examples.map { title, lines in
-      "  \(title)\n" + lines.map { "    \($0)" }.joined(separator: "\n")
-    }
-    let statuses = ExitStatus.allCases.map { "  \($0.rawValue)  \($0.explanation)" }
-    return """
-      COMMANDS, besides running a node (for details: raftnode COMMAND --help):
-      \(commands.joined(separator: "\n"))
-
-      EXAMPLES:
-      \(examples.joined(separator: "\n\n"))
-
-      EXIT STATUS:
-      \(statuses.joined(separator: "\n"))
-      """
-  }
+  package static var operatorCommands: [any ParsableCommand.Type] { tasks.flatMap(\.value) }
 }
 
 struct ManualCommand<Program: DocumentedRootCommand>: ParsableCommand {
   static var configuration: CommandConfiguration {
     CommandConfiguration(
-      commandName: "manual", abstract: "Print the manual page, in the format of man.",
-      discussion: "To read it: raftnode manual | man -l -")
+      commandName: "manual", abstract: "Print the manual page, in the format of man.")
   }
 
   func run() { print(ManualPage(of: Program.self).text) }

@@ -38,6 +38,19 @@ struct ManualPage {
 
     var isPositional: Bool { kind == "positional" }
 
+    /// The spellings and the value, such as `-v, --volume <dir>`.
+    var head: String {
+      let value = valueName ?? "value"
+      return isPositional
+        ? value.uppercased() : spellings.joined(separator: ", ") + (kind == "option" ? " <\(value)>" : "")
+    }
+
+    /// The description, with the default.
+    var text: String {
+      (abstract ?? "")
+        + (["", "false"].contains(defaultValue ?? "") ? "" : " (default: \(defaultValue ?? ""))")
+    }
+
     init(_ description: JSONValue) {
       kind = description["kind"]?.string ?? ""
       isOptional = description["isOptional"]?.bool ?? false
@@ -83,6 +96,8 @@ struct ManualPage {
   ]
 
   let root: Command
+  /// The options of a node. Those without a topic come last.
+  let optionsByTopic: [(topic: String, options: [Argument])]
   private var lines: [String] = []
 
   private let version: String
@@ -91,13 +106,29 @@ struct ManualPage {
     let description = NodeReply.document(Bytes(program._dumpHelp().utf8)).flatMap(JSONValue.init)
     version = program.configuration.version
     root = Command(description?["command"] ?? .null)
+    let options = root.shownArguments
+    let topics = program.optionTopics.map { topic, names in
+      (
+        topic: topic,
+        options: names.split(separator: " ").flatMap { name in
+          options.filter { $0.spellings.contains(String(name)) }
+        }
+      )
+    }
+    let listed = topics.flatMap(\.options).map(\.spellings)
+    optionsByTopic = topics + [("Other options", options.filter { !listed.contains($0.spellings) })]
     writeHead()
     section("OPTIONS OF A NODE")
-    for argument in root.shownArguments { write(argument) }
-    section("COMMANDS")
-    paragraph("Each command queries a running node, or inspects the data of a stopped one.")
-    for command in root.shownSubcommands where command.commandName != "run" {
-      write(command, after: root.commandName)
+    for (topic, options) in optionsByTopic {
+      lines.append(".SS \"\(Self.escaped(topic))\"")
+      for option in options { write(option) }
+    }
+    for (task, commands) in program.tasks {
+      section("COMMANDS: \(task.uppercased())")
+      for command in root.shownSubcommands
+      where commands.contains(where: { $0._commandName == command.commandName }) {
+        write(command, after: root.commandName)
+      }
     }
     writeTail()
   }
@@ -148,10 +179,7 @@ struct ManualPage {
       "In the directory of a node that keeps its data in memory: the addresses of the other members, so that the node finds them again after a restart. Remove this file if the cluster no longer exists."
     )
     section("EXAMPLES")
-    for (title, commands) in Self.examples {
-      paragraph(title)
-      lines += [".RS 4", ".nf"] + commands.map(Self.escaped) + [".fi", ".RE"]
-    }
+    for (title, commands) in Self.examples { write(examples: commands, after: title) }
   }
 
   private mutating func write(_ command: Command, after path: String) {
@@ -168,19 +196,18 @@ struct ManualPage {
     if let discussion = command.discussion { write(discussion: discussion) }
     for subcommand in subcommands { write(subcommand, after: name) }
     guard subcommands.isEmpty else { return }
+    write(
+      examples: CommandExamples.of(name.split(separator: " ").dropFirst().map(String.init)),
+      after: "For example:")
     for argument in command.shownArguments.filter(\.isPositional) { write(argument) }
     for option in options { write(option) }
   }
 
-  private mutating func write(_ argument: Argument) {
-    let value = argument.valueName ?? "value"
-    var head = argument.isPositional ? value.uppercased() : argument.spellings.joined(separator: ", ")
-    if argument.kind == "option" { head += " \(value)" }
-    var text = argument.abstract ?? ""
-    if let fallback = argument.defaultValue, !fallback.isEmpty, fallback != "false" {
-      text += " (default: \(fallback))"
-    }
-    item(head, text)
+  private mutating func write(_ argument: Argument) { item(argument.head, argument.text) }
+
+  private mutating func write(examples: [String], after title: String) {
+    paragraph(title)
+    lines += [".RS 4", ".nf"] + examples.map(Self.escaped) + [".fi", ".RE"]
   }
 
   private mutating func section(_ name: String) { lines.append(".SH \"\(name)\"") }

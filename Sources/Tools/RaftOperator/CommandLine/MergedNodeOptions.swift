@@ -215,14 +215,7 @@ package struct MergedNodeOptions {
 
   /// Returns the option whose name differs least, if it is close.
   private func similar(to name: String) -> String? {
-    let letters = Self.letters(name)
-    let distances = names.filter { $0 != "config" }.map { option in
-      let other = Self.letters(option)
-      let isPart =
-        min(letters.count, other.count) >= 3 && (letters.hasPrefix(other) || other.hasPrefix(letters))
-      return (option, min(Array(letters.prefix(64)).difference(from: Array(other)).count, isPart ? 2 : .max))
-    }
-    return distances.min { $0.1 < $1.1 }.flatMap { $0.1 <= 2 ? $0.0 : nil }
+    names.filter { $0 != "config" }.nearest(to: name, by: Self.letters)
   }
 }
 

@@ -13,27 +13,21 @@ package enum ParsedCommandLine {
   case refuse(String)
 
   /// Parses the arguments of a program, without the program's name. If they name no command, the arguments
-  /// and the help are those of the default subcommand.
-  package init<Program: ParsableCommand>(_ arguments: [String], of program: Program.Type) {
+  /// are those of the default subcommand.
+  package init<Program: RootCommand>(_ arguments: [String], of program: Program.Type) {
     // The parser has this option as well, but its completions lack the options of the default subcommand.
     let arguments =
       arguments.first == "--generate-completion-script" ? ["completions"] + arguments.dropFirst() : arguments
-    let command = Self.command(of: arguments, in: program)
+    let path = CommandPath(arguments, in: program)
     func refusal(_ message: String) -> Self {
       // The parser quotes a value that it refuses, even a private key.
       let shown = message.contains(ArgumentParsing.keyMark) ? ArgumentParsing.keyAsPath : message
       let text = shown.split(whereSeparator: \.isNewline).joined(separator: " ")
-      return .refuse("raftnode: \(text) (see raftnode \(command.map { "\($0) " } ?? "")--help)")
+      return .refuse("raftnode: \(text) (see raftnode \(path.names.map { "\($0) " }.joined())--help)")
     }
     do {
       try Self.refuseRepetitions(arguments)
-      let names = program.configuration.subcommands.map { $0._commandName }
-      if let first = arguments.first, !first.hasPrefix("-"), !(names + ["help"]).contains(first) {
-        guard !first.hasSuffix(".conf") else {
-          throw UsageError("to read options from a file, use --config FILE")
-        }
-        throw UsageError("there is no command '\(first)'; the commands are \(names.joined(separator: ", "))")
-      }
+      if path.names.isEmpty, let mistake = path.mistake { throw UsageError(mistake) }
       var parsed = try Self.parseAsDefault(arguments, of: program) ?? program.parseAsRoot(arguments)
       // The parser has its own help command, which throws the text to print.
       if type(of: parsed)._commandName == "help" { try parsed.run() }
@@ -42,17 +36,13 @@ package enum ParsedCommandLine {
       self = refusal(error.description)
     } catch {
       guard program.exitCode(for: error).isSuccess else {
-        self = refusal(program.message(for: error))
+        self = refusal(path.mistake ?? program.message(for: error))
         return
       }
       let text = program.fullMessage(for: error)
-      guard command == nil, text != program.configuration.version,
-        let standard = program.configuration.defaultSubcommand
-      else {
-        self = .print(text)
-        return
-      }
-      self = .print(program.helpMessage(for: standard, columns: 100))
+      let isVersion = text == program.configuration.version
+      self = .print(
+        isVersion ? text : HelpText(of: Program.Documented.self).text(for: path.names, ofParser: text))
     }
   }
 
@@ -82,16 +72,6 @@ package enum ParsedCommandLine {
       StandardError.write(line)
       exit(ExitStatus.usage.rawValue)
     }
-  }
-
-  /// Returns the command that the arguments name or request help for; nil for the default one.
-  private static func command(of arguments: [String], in program: any ParsableCommand.Type) -> String? {
-    let words = arguments.first == "help" ? arguments.dropFirst() : arguments[...]
-    let configuration = program.configuration
-    let names = configuration.subcommands.map { $0._commandName }
-    guard let name = words.first, names.contains(name), name != configuration.defaultSubcommand?._commandName
-    else { return nil }
-    return name
   }
 
   static let shortNames = [
