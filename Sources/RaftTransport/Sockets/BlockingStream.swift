@@ -36,13 +36,18 @@ package final class BlockingStream {
 
   /// The socket, which doesn't block.
   package let descriptor: Int32
+  /// What a person waits for while the other side is silent.
+  private let subject: String
   package var patience: WaitTimeouts
   /// The encryptions, the outermost first. A tunnel through an encrypted proxy has two.
   package private(set) var sessions: [TLSSession] = []
 
   package init(host: String, port: UInt16, _ patience: WaitTimeouts) throws(Failure) {
     self.patience = patience
-    descriptor = try Self.connect(toOneOf: try Self.addresses(host: host, port: port), patience).descriptor
+    subject = "an answer from \(host.contains(":") ? "[\(host)]" : host):\(port)"
+    descriptor = try WaitNotice.during("a connection to \(host)") { () throws(Failure) in
+      try Self.connect(toOneOf: try Self.addresses(host: host, port: port), patience).descriptor
+    }
   }
 
   deinit { close(descriptor) }
@@ -117,7 +122,7 @@ package final class BlockingStream {
     }
     var rest = bytes[...]
     while !rest.isEmpty {
-      guard Self.isReady(descriptor, for: POLLOUT, by: patience.deadline()) else {
+      guard isReady(for: POLLOUT) else {
         throw .silent(isSending: true)
       }
       let count = rest.withUnsafeBytes { SystemSocket.offer($0, to: descriptor) }
@@ -133,7 +138,7 @@ package final class BlockingStream {
 
   private func read(through sessions: ArraySlice<TLSSession>) throws(Failure) -> Bytes {
     guard let session = sessions.last else {
-      while Self.isReady(descriptor, for: POLLIN, by: patience.deadline()) {
+      while isReady(for: POLLIN) {
         if let bytes = try arrivedBytes() { return bytes }
       }
       throw .silent(isSending: false)
@@ -159,6 +164,10 @@ package final class BlockingStream {
     }
     guard count >= 0 || errno == EAGAIN || errno == EINTR else { throw .broken(errno) }
     return count < 0 ? nil : bytes
+  }
+
+  private func isReady(for event: Int32) -> Bool {
+    WaitNotice.during(subject) { Self.isReady(descriptor, for: event, by: patience.deadline()) }
   }
 
   private static func isReady(_ descriptor: Int32, for event: Int32, by deadline: Int) -> Bool {

@@ -88,6 +88,7 @@ final class RedisConnection {
 
   /// Throws if nothing has moved for too long, counted from `start` at the earliest.
   func checkSilence(since start: Int) throws(NodeError) {
+    WaitNotice.during("an answer from \(address)", since: max(start, activeAt)) {}
     guard SystemClock.milliseconds - max(start, activeAt) > seconds * 1_000 else { return }
     throw .unreachable(address, .silent(seconds: seconds))
   }

@@ -1,6 +1,7 @@
 """Shell scripts that use a cluster, and links that can be cut."""
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -53,7 +54,8 @@ class Shell:
         process = self.start(f"set -e\n{script}")
         output = process.communicate(timeout=120)[0]
         assert process.returncode == status, f"status {process.returncode}: {output}"
-        return output
+        # On a busy machine, any command may have to wait.
+        return re.sub(r"(?m)^raftnode: still waiting for .*\n", "", output)
 
     def lines(self, name: str) -> list[str]:
         path = self.folder / name

@@ -197,6 +197,7 @@ extension OperatorCommand {
   package func run() throws {
     // If the reader of the output exits, the command ends like any other.
     signal(SIGPIPE, SIG_DFL)
+    WaitNotice.enable()
     do {
       try perform()
     } catch let error as NodeError {
@@ -271,7 +272,7 @@ struct TransferLeadershipCommand: OperatorCommand {
     let deadline = SystemClock.milliseconds + node.patience * 1_000
     while SystemClock.milliseconds < deadline {
       if let words = Self.outcome(former: former, leader: leader(), wanted: wanted) { return words }
-      usleep(50_000)
+      WaitNotice.pause(milliseconds: 50, for: "the new leader")
     }
     return nil
   }

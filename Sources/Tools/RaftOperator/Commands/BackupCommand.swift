@@ -76,7 +76,9 @@ struct BackupCommand: ParsableCommand {
           throw NodeError.notInTime("the schedule was turned off in the meantime")
         }
         line.tell(view.running.map { "\($0.node) has read \($0.bytes) bytes" } ?? "waiting for a member")
-        usleep(200_000)
+        WaitNotice.pause(
+          milliseconds: 200,
+          for: view.running == nil ? "a member to start the backup" : "the backup to finish")
       }
     }
   }

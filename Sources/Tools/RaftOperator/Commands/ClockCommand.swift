@@ -26,7 +26,7 @@ struct ClockCommand: ParsableCommand {
           guard case .refused(let failure) = error, failure.code == "not_ready",
             SystemClock.milliseconds < deadline
           else { throw error }
-          usleep(250_000)
+          WaitNotice.pause(milliseconds: 250, for: "the members to agree on the time")
         }
       }
     }

@@ -103,7 +103,7 @@ struct CrashCommand: ParsableCommand {
         guard SystemClock.milliseconds < deadline else {
           throw .notInTime("it is unknown after \(node.patience) s whether \(goal); see raftnode status")
         }
-        usleep(100_000)
+        WaitNotice.pause(milliseconds: 100, for: "the nodes to report that \(goal)")
       }
     }
   }

@@ -175,7 +175,7 @@ struct HistoryCommand: OperatorCommand {
     while SystemClock.milliseconds < deadline {
       let later = try? PointInTimeRestoreSource.log(at: place).entries(after: reached, of: newest.cluster)
       if later?.isEmpty == false { return nil }
-      usleep(500_000)
+      WaitNotice.pause(milliseconds: 500, for: "the log archive to reach the newest backup")
     }
     return "the log archive ends before \(newest.name), which may hold later changes"
   }

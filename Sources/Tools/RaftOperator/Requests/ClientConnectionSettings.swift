@@ -23,9 +23,11 @@ struct ClientConnectionSettings: Sendable {
 
   func use<Outcome>(_ body: (KeyValueStore) async throws -> Outcome) async throws -> Outcome {
     let login = PasswordInput.login
-    let store = try await KeyValueStore.connect(
-      to: addresses, security: NodeTLSSettings.ofStore, user: login?.user, password: login?.password ?? "",
-      options: options)
+    let store = try await waiting {
+      try await KeyValueStore.connect(
+        to: addresses, security: NodeTLSSettings.ofStore, user: login?.user, password: login?.password ?? "",
+        options: options)
+    }
     let result = await Result(awaiting: { try await body(store.inNamespace(namespace)) })
     await store.close()
     if case .failure(let error as KeyValueError) = result, error.code == .forbidden {
@@ -34,6 +36,13 @@ struct ClientConnectionSettings: Sendable {
       throw NodeError.refused(NodeErrorReply(code: error.code.rawValue, message: message, outcome: outcome))
     }
     return try result.get()
+  }
+
+  /// Runs a request that should end soon, and says so if it doesn't.
+  func waiting<Value>(for request: () async throws -> Value) async rethrows -> Value {
+    let wait = NodeRequestClient.beginWait(for: addresses)
+    defer { WaitNotice.end(wait) }
+    return try await request()
   }
 
   /// Runs a Redis command, for keys and values that JSON can't hold.
@@ -58,7 +67,8 @@ struct ClientConnectionSettings: Sendable {
       done.signal()
     }
     Task.detached(priority: .medium) { [patient] in
-      finish(await Result(awaiting: { try await patient.use(body) }))
+      let work = { (store: KeyValueStore) in try await patient.waiting { try await body(store) } }
+      finish(await Result(awaiting: { try await patient.use(work) }))
     }
     done.wait()
     return try outcome.withLock { $0 }.get()

@@ -1,4 +1,6 @@
 import RaftKVClient
+import RaftServer
+import RaftSystem
 import Synchronization
 
 extension NodeRequestClient {
@@ -23,6 +25,8 @@ extension NodeRequestClient {
     among nodes: inout NodeSelector, _ failover: inout RequestFailoverState,
     _ attempt: (String) throws(NodeError) -> Value
   ) throws(NodeError) -> Value {
+    let wait = beginWait(for: nodes.all)
+    defer { WaitNotice.end(wait) }
     var (untried, errors) = (nodes.all, [NodeError]())
     var greeted: [String: NodeFitness] = [:]
     func fitness(_ address: String) -> NodeFitness { greeted[address] ?? .serving }
@@ -54,6 +58,20 @@ extension NodeRequestClient {
       }
     }
     throw errors.count == 1 ? errors[0] : errors.first(where: \.isDecisive) ?? .nobody(errors)
+  }
+
+  /// Begins a ``WaitNotice`` for a request. A node without a leader holds requests back, which looks like a frozen node.
+  static func beginWait(for addresses: [String]) -> Int? {
+    WaitNotice.begin("an answer from \(addresses.joined(separator: " or "))") {
+      for address in addresses {
+        guard let view = try? NodeStatus(askOnce(.status, at: address, seconds: 1), of: address) else {
+          continue
+        }
+        return view.leaderAddress == nil
+          ? "a leader, because \(address) knows none; see raftnode status" : nil
+      }
+      return nil
+    }
   }
 
   /// Returns the nodes of a list in the order in which to try them, for a client that fails over by itself.

@@ -233,7 +233,7 @@ struct SiteCommand: ParsableCommand {
           "the change is not confirmed within \(node.patience) s: \(obstacle). It needs a majority of the active site, and a "
             + "switch also one of the standby. Run the command again once they are up")
       }
-      usleep(50_000)
+      WaitNotice.pause(milliseconds: 50, for: "the sites to confirm the change")
     }
   }
 

@@ -78,7 +78,7 @@ extension SiteCommand {
         guard SystemClock.milliseconds < deadline else {
           throw .notInTime("the site \(site) is active, but has no leader: see raftnode status")
         }
-        usleep(20_000)
+        WaitNotice.pause(milliseconds: 20, for: "a leader at the site \(site)")
       }
     }
   }

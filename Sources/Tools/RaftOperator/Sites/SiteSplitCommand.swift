@@ -131,7 +131,7 @@ extension SiteCommand {
               "the request is not confirmed within \(node.patience) s: \(error). Run the command again")
           }
         }
-        usleep(50_000)
+        WaitNotice.pause(milliseconds: 50, for: "the cluster to confirm the request")
       }
     }
 
@@ -161,7 +161,7 @@ extension SiteCommand {
             "the split has not finished within \(node.patience) s, and goes on without this command: see "
               + Words.command("raftnode", "status", "--ip", addresses.first ?? node.ip))
         }
-        usleep(50_000)
+        WaitNotice.pause(milliseconds: 50, for: "the split to finish")
       }
     }
 
