@@ -108,7 +108,9 @@ struct LockCommand: OperatorCommand {
   private func showHolder() throws {
     let access = ClientConnectionSettings(node, namespace: hold.namespace)
     try MainThreadSignalLoop.run { [name, isJSON = node.json] _ in
-      let state = try await access.use { try await LockHolderAndWaiters(of: name, in: $0) }
+      let state = try await access.use { store in
+        try await access.waiting { try await LockHolderAndWaiters(of: name, in: store) }
+      }
       let holder = state.holder.map { "\($0)" } ?? "a client that doesn't describe itself"
       let words = "\(state.isHeld ? "held by \(holder)" : "free"); \(state.waiterCount) waiting"
       let object = JSONLine.text([

@@ -54,7 +54,7 @@ struct RegisterCommand: OperatorCommand {
     try MainThreadSignalLoop.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
       try await access.use { store in
         var registration = ServiceRegistration(key, json: json, lifetime: .milliseconds(ttl), in: store)
-        if health == nil { try await registration.set() }
+        if health == nil { try await access.waiting { try await registration.set() } }
         let keeper = Task { [registration] in
           await Self.keep(registration, of: key, while: health, in: foreground)
         }
