@@ -19,11 +19,13 @@ package enum ParsedCommandLine {
     let arguments =
       arguments.first == "--generate-completion-script" ? ["completions"] + arguments.dropFirst() : arguments
     let path = CommandPath(arguments, in: program)
+    // Most options of a node are only in its own help.
+    let topic = arguments.first?.hasPrefix("-") == true ? ["run"] : path.names
     func refusal(_ message: String) -> Self {
       // The parser quotes a value that it refuses, even a private key.
       let shown = message.contains(ArgumentParsing.keyMark) ? ArgumentParsing.keyAsPath : message
       let text = shown.split(whereSeparator: \.isNewline).joined(separator: " ")
-      return .refuse("raftnode: \(text) (see raftnode \(path.names.map { "\($0) " }.joined())--help)")
+      return .refuse("raftnode: \(text) (see raftnode \(topic.map { "\($0) " }.joined())--help)")
     }
     do {
       try Self.refuseRepetitions(arguments)
