@@ -20,6 +20,7 @@ let outside: [String: Target.Dependency] = [
   "RaftCRocksDB": .target(name: "RaftCRocksDB", condition: .when(traits: ["RocksDB"])),
   "CoreMetrics": .product(name: "CoreMetrics", package: "swift-metrics"),
   "DequeModule": .product(name: "DequeModule", package: "swift-collections"),
+  "HeapModule": .product(name: "HeapModule", package: "swift-collections"),
   "InMemoryTracing": .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
   "Logging": .product(name: "Logging", package: "swift-log"),
   "MetricsTestKit": .product(name: "MetricsTestKit", package: "swift-metrics"),
@@ -164,7 +165,7 @@ let package = Package(
     // The system, from the bottom up.
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
     library("Sources/RaftStore", "RaftCore RaftSystem RaftCRocksDB"),
-    library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
+    library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL HeapModule"),
     library("Sources/RaftStateMachine", "RaftCore RaftStore RaftSystem"),
     library(
       "Sources/RaftReplica",
