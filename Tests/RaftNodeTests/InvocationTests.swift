@@ -244,7 +244,7 @@ struct RefusalTests {
     #expect(line.hasPrefix("raftnode: "))
     #expect(line.contains(part))
     #expect(!line.contains("\n"))
-    #expect(line.hasSuffix(arguments.isEmpty ? "(see raftnode --help)" : "(see raftnode run --help)"))
+    #expect(line.hasSuffix("(see raftnode \(arguments.first?.hasPrefix("-") == true ? "run " : "")--help)"))
   }
 
   @Test("more than 63 other nodes are rejected")

@@ -43,8 +43,7 @@ def test_a_silent_server_is_named(raftnode):
 
 def test_a_missing_leader_is_named(raftnode):
     with Cluster(raftnode, 3) as cluster:
-        cluster.start()
-        leader = cluster.leader()
+        leader = cluster.await_leader()
         survivor = next(node for node in cluster.nodes if node is not leader)
         for node in cluster.nodes:
             if node is not survivor:
