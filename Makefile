@@ -216,5 +216,5 @@ classics: ## Check that the explorer of small worlds finds five classic bugs, an
 
 ##@ Measure
 
-bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: libraries, costs, sizes, scripts, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents or collections; ARGUMENTS
+bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: libraries, costs, sizes, scripts, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents, http or collections; ARGUMENTS
 	@Benchmarks/bench.sh $(or $(WHAT),peers) $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)

@@ -83,7 +83,7 @@ case $name in
     build raftnode
     Scripts/python.sh Benchmarks/bench-sites.py $raftnode "$@"
     ;;
-  failover | split | snapshots | documents)
+  failover | split | snapshots | documents | http)
     Scripts/prerequisites.sh python3
     build raftnode
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
@@ -94,7 +94,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, scripts, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents or collections" >&2
+    echo "there is no benchmark '$name': choose peers, libraries, costs, sizes, sweep, scripts, workloads, distance, sites, failover, split, core, store, snapshots, codable, tables, service, sketches, backup, verify, import, follow, large, eviction, namespaces, documents, http or collections" >&2
     exit 64
     ;;
 esac
