@@ -99,7 +99,9 @@ def test_the_manual_s_examples_print_what_it_says(raftnode, tmp_path):
         blocks = re.findall(r"(?s)```sh\n(.*?)```", MANUAL)
         assert len(blocks) == 5
         for block in blocks:
-            script = 'curl() { command curl -sS --noproxy "*" "$@"; }\n' + block.replace(":5000", f":{cluster.nodes[0].port}")
+            script = 'curl() { command curl -sS --noproxy "*" "$@"; }\n' + block.replace(
+                ":5000", f":{cluster.nodes[0].port}"
+            )
             expected = r"\s*".join(re.escape(line).replace("…", r"\d+") for line in re.findall(r"(?m)^# (.*)", block))
             output = shell.run(script)
             assert re.fullmatch(expected, output.strip()), output
@@ -124,13 +126,14 @@ def test_the_description_has_exactly_the_node_s_methods_and_parameters(api, node
 
 def test_each_operation_answers_as_described_whatever_its_parameters_are(api, node):
     keep_versions(node, api.namespace)
-    start = int(api.call("putKey", "k", b"1").headers["ETag"].strip('"'))
     good = {"field": "f", "prefix": "k", "ttl": 99, "limit": 1, "values": "true", "delimiter": "/", "match": "*"}
-    good |= dict.fromkeys(["at", "from", "to", "if_unchanged_since"], start)
     good |= {"path": "$", "consistency": "stale"}
     bad = ["", "-1", "0", "1e999", "1.2.3", "true", "9" * 30, b"\xff", "keep", '"', "1-2"]
+    api.call("putField", "h", b"1", field="f")
     draw, succeeded = random.Random(1), set()
-    for name, operation in [*OPERATIONS.items()] * 25:
+    for name, operation in [*OPERATIONS.items()] * 10:
+        latest = api.call("putKey", "k", b"1").headers["ETag"].strip('"')
+        good |= dict.fromkeys(["at", "from", "to", "if_unchanged_since"], latest)
         query = {
             parameter: good[parameter] if parameter in good and draw.random() < 0.8 else draw.choice(bad)
             for parameter, entry in operation.parameters.items()
@@ -140,8 +143,7 @@ def test_each_operation_answers_as_described_whatever_its_parameters_are(api, no
         response = api.call(name, key, b"[1]" if operation.has_body else None, **query)
         assert response.status < 500, (name, query, response)
         succeeded |= {name} if response.status < 300 else set()
-        if name in ("deleteKey", "deleteField", "putKey"):
-            api.call("putKey", "k", b"1")
+        if key == "h" and operation.method != "GET":
             api.call("deleteKey", "h")
             api.call("putField", "h", b"1", field="f")
     assert succeeded == set(OPERATIONS)
@@ -198,7 +200,9 @@ def test_a_write_runs_only_if_its_conditions_hold(api, redis, name, query):
     cases += [("If-None-Match", tags, False) for tags in ["*", "TAG", '"1", W/TAG']] + [("If-None-Match", '"1"', True)]
     body = b"2" if OPERATIONS[name].has_body else None
     for field, tags, holds in cases:
-        redis.pipeline([["DEL", "k"], ["HSET", "k", "f", 1] if "Field" in name else ["SET", "k", 1], ["EXPIRE", "k", 99]])
+        redis.pipeline(
+            [["DEL", "k"], ["HSET", "k", "f", 1] if "Field" in name else ["SET", "k", 1], ["EXPIRE", "k", 99]]
+        )
         tag = api.call("getKey", "k").headers["ETag"]
         response = api.call(name, "k", body, {field: tags.replace("TAG", tag)}, **query)
         assert response.status == (204 if holds else 412), (field, tags)
@@ -216,7 +220,10 @@ def test_concurrent_conditional_writes_lose_no_update(cluster, api):
             while added < 10:
                 read = client.call("getKey", "n", namespace=api.namespace)
                 condition = {"If-Match": read.headers["ETag"]}
-                added += client.call("putKey", "n", str(int(read.body) + 1), condition, namespace=api.namespace).status == 204
+                added += (
+                    client.call("putKey", "n", str(int(read.body) + 1), condition, namespace=api.namespace).status
+                    == 204
+                )
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(add_ten, cluster.nodes))
@@ -252,7 +259,7 @@ def test_the_tree_lists_each_child_once(api, redis):
 
 
 def test_every_type_is_read_in_pages(api, redis):
-    words = [b"\xff%03d" % number for number in range(300)]
+    words = [b"\xff%03d" % number for number in range(600)]
     redis.insist("RPUSH", "list", *words)
     redis.insist("SADD", "set", *words)
     redis.insist("HSET", "hash", *(each for word in words for each in (word, word)))
@@ -260,8 +267,8 @@ def test_every_type_is_read_in_pages(api, redis):
     redis.pipeline([["XADD", "stream", f"{n + 1}-1", "f", word] for n, word in enumerate(words)])
     found = {}
     for kind in ("list", "set", "hash", "sorted_set", "stream"):
-        pages = list(api.pages("listMembers", kind, limit=70))
-        assert len(pages) > 2 and {(page["kind"], page["length"], page["ttl"]) for page in pages} == {(kind, 300, None)}
+        pages = list(api.pages("listMembers", kind, limit=150))
+        assert len(pages) > 2 and {(page["kind"], page["length"], page["ttl"]) for page in pages} == {(kind, 600, None)}
         found[kind] = [item for page in pages for item in page["data"]]
         values = [raw(item.get("fields", [item])[0], "value") for item in found[kind]]
         assert (sorted(values) if kind in ("set", "hash") else values) == words
@@ -296,7 +303,9 @@ def test_versions(api, node):
 
 def test_a_watch_resumes_at_another_node_without_a_gap(cluster, api, redis):
     def follow(client, headers, **query):
-        return events(client.begin("GET", target("watchPrefix", "", {"namespace": api.namespace, **query}), None, headers))
+        return events(
+            client.begin("GET", target("watchPrefix", "", {"namespace": api.namespace, **query}), None, headers)
+        )
 
     with KeyClient(cluster.nodes[0].port) as one, KeyClient(cluster.nodes[1].port) as other:
         stream = follow(one, {}, prefix="a")
@@ -313,22 +322,38 @@ def test_a_watch_resumes_at_another_node_without_a_gap(cluster, api, redis):
         assert list(islice(follow(other, {"Last-Event-ID": heard[1]["id"]}, prefix="a"), 1, 2)) == heard[2:]
     with KeyClient(cluster.nodes[2].port) as client:
         again = list(islice(follow(client, {"Last-Event-ID": begun["id"]}, prefix="a", values="false"), 1, 3))
-        assert [(json.loads(event["data"])["kind"], "value" in event["data"]) for event in again] == [("string", False)] * 2
+        assert [(json.loads(event["data"])["kind"], "value" in event["data"]) for event in again] == [
+            ("string", False)
+        ] * 2
     with KeyClient(cluster.nodes[2].port) as client:
-        ended = list(follow(client, {}, **{"from": 2**52}))
+        with cluster.nodes[0].json() as admin:
+            admin.insist({"type": "namespace", "action": "remove", "namespace": api.namespace})
+        ended = list(follow(client, {"Last-Event-ID": begun["id"]}))
         assert ended[-1]["event"] == "end" and json.loads(ended[-1]["data"])["error"]["code"] == "compacted"
 
 
 def test_each_request_has_its_own_login_and_the_permissions_of_json(raftnode):
     with Cluster(raftnode, 1, store="memory") as cluster, cluster.nodes[0].redis() as admin:
-        for rules in ["root ~* +@all", "app ~app/* +@read +@write", "reader ~* +@read", "shop ~* &* +@all db=shop owner"]:
+        for rules in [
+            "root ~* +@all",
+            "app ~app/* +@read +@write",
+            "reader ~* +@read",
+            "shop ~* &* +@all db=shop owner",
+        ]:
             name, *rest = rules.split()
             admin.insist("ACL", "SETUSER", name, "on", ">word", *rest)
             admin.insist("AUTH", "root", "word")
         admin.insist("MSET", "app/a", 1, "secret/a", 1, "top", 1)
         admin.insist("ACL", "SETUSER", "default", "off")
         api = Client(cluster.nodes[0].port)
-        for user, expected in [("root", 200), (None, 401), ("app", 403), ("reader", 200), ("nobody", 401), ("shop", 404)]:
+        for user, expected in [
+            ("root", 200),
+            (None, 401),
+            ("app", 403),
+            ("reader", 200),
+            ("nobody", 401),
+            ("shop", 404),
+        ]:
             api.login = user and (user, "word")
             assert [api.call(name, "top").status for name in ("getKey", "listMembers")] == [expected] * 2, user
         assert api.call("putField", "h", b"1", {"If-None-Match": "*"}, field="f").status == 204

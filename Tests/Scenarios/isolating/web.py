@@ -34,7 +34,9 @@ def step(name: str, draw: random.Random, mark: str) -> Step:
     headers = draw.choice(CONDITIONS) | draw.choice([{}, {"Content-Type": "application/json"}])
     body = f'{{"text":"{mark}"}}' if operation.has_body else None
     key = draw.choice(["a/1", "a/b/1", "a:2", "h", f"a/{mark}"])
-    return Step(f"http {name}", "http", requests=[{"name": name, "key": key, "body": body, "headers": headers, **query}])
+    return Step(
+        f"http {name}", "http", requests=[{"name": name, "key": key, "body": body, "headers": headers, **query}]
+    )
 
 
 def http_conversation(seed: int) -> list[tuple[bool, Step]]:
@@ -43,12 +45,14 @@ def http_conversation(seed: int) -> list[tuple[bool, Step]]:
     names = [*OPERATIONS, "putKey", "putKey", "putField", "getKey", "listKeys"] * 5
     draw.shuffle(names)
     pairs = zip(draw.sample(names, len(names)), names, strict=True)
-    return [each for other, own in pairs for each in [(True, step(other, draw, SECRET)), (False, step(own, draw, "own"))]]
+    return [
+        each for other, own in pairs for each in [(True, step(other, draw, SECRET)), (False, step(own, draw, "own"))]
+    ]
 
 
 def send_http(client: KeyClient, request: JSON) -> JSON:
     """Returns all of a response but its times, and the lengths that they have."""
     response = client.call(**request)
-    is_line = response.headers["Content-Type"] == "text/event-stream" or response.body.endswith(b"}\n")
-    body = response.json if is_line else response.body.decode()
+    is_json = response.headers["Content-Type"] in ("application/json", "text/event-stream")
+    body = response.json if is_json else response.body.decode()
     return {"status": response.status, "fields": sorted(set(response.headers) - {"Raftnode-Age"}), "body": body}

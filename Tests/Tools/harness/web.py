@@ -11,7 +11,7 @@ from urllib.parse import quote, urlencode
 
 import yaml
 
-DESCRIPTION_FILE = next((Path(__file__).parents[3] / "Sources").glob("**/HTTP/openapi.yaml"))
+DESCRIPTION_FILE = next((Path(__file__).resolve().parents[3] / "Sources").glob("**/HTTP/openapi.yaml"))
 DESCRIPTION: dict[str, Any] = yaml.safe_load(DESCRIPTION_FILE.read_text())
 
 
@@ -40,7 +40,10 @@ def operations() -> Iterator[tuple[str, Operation]]:
             entry = item[method]
             parameters = map(resolved, item.get("parameters", []) + entry.get("parameters", []))
             query = {each["name"]: each for each in parameters if each["in"] == "query"}
-            yield entry["operationId"], Operation(method.upper(), path, query, "requestBody" in entry, entry["responses"])
+            yield (
+                entry["operationId"],
+                Operation(method.upper(), path, query, "requestBody" in entry, entry["responses"]),
+            )
 
 
 OPERATIONS = dict(operations())
@@ -79,7 +82,9 @@ class KeyClient:
         self.connection.close()
 
     def begin(self, method: str, target: str, body: Any, headers: Mapping[str, str]) -> http.client.HTTPResponse:
-        login = {"Authorization": "Basic " + base64.b64encode(":".join(self.login).encode()).decode()} if self.login else {}
+        login = (
+            {"Authorization": "Basic " + base64.b64encode(":".join(self.login).encode()).decode()} if self.login else {}
+        )
         self.connection.request(method, target, body, {**login, **headers})
         return self.connection.getresponse()
 
