@@ -5,29 +5,20 @@ const treePageSize = 100;
 let tree;
 const newGroup = prefix => ({ prefix, wanted: treePageSize, requests: 0 });
 
-// Returns whether a key consists of these parts, with anything between them.
-function matches(key, parts) {
-  let offset = parts[0].length;
-  for (const part of parts.slice(1, -1)) {
-    if ((offset = key.indexOf(part, offset)) < 0) return false;
-    offset += part.length;
-  }
-  return key.length - parts.at(-1).length >= offset && key.endsWith(parts.at(-1));
-}
 // Reads a group again, or with `proceeds` its next page. A search gives up after 20 requests, and can proceed from there.
 async function loadGroup(group, proceeds = false) {
-  const { namespace, parts } = tree, owner = tree, number = ++group.requests;
+  const { namespace, glob } = tree, owner = tree, number = ++group.requests;
   const entries = proceeds ? [...group.entries] : [];
   let cursor = proceeds ? group.cursor : null, rounds = 0;
   if (proceeds) group.wanted = entries.length + treePageSize;
   try {
     do {
       const page = await read("keys", {
-        namespace, prefix: group.prefix, cursor, delimiter: parts ? null : "/:", limit: parts ? 1000 : Math.min(1000, group.wanted - entries.length),
+        namespace, prefix: group.prefix, cursor, match: glob, delimiter: glob ? null : "/:", limit: glob ? 1000 : Math.min(1000, group.wanted - entries.length),
       });
       if (tree !== owner || number !== group.requests) return;
       entries.push(...[...page.prefixes, ...page.data].map(each => ({ name: bytesOf(each, "key"), kind: each.kind, isGroup: !each.version }))
-        .filter(each => !parts || matches(each.name, parts)).sort((one, other) => one.name < other.name ? -1 : 1));
+        .sort((one, other) => one.name < other.name ? -1 : 1));
       cursor = page.cursor;
     } while (cursor && entries.length < group.wanted && ++rounds < 20);
   } catch (error) {
@@ -46,7 +37,7 @@ function expand(prefix) {
   loadGroup(tree.groups.get(prefix));
 }
 function reveal(key) {
-  for (const { index } of key.matchAll(/[/:]/g)) if (!tree.parts && key.startsWith(tree.root.prefix) && index >= tree.root.prefix.length && index < 1024) expand(key.slice(0, index + 1));
+  for (const { index } of key.matchAll(/[/:]/g)) if (!tree.glob && key.startsWith(tree.root.prefix) && index >= tree.root.prefix.length && index < 1024) expand(key.slice(0, index + 1));
   tree.current = `key ${key}`;
 }
 function treeRows(group = tree.root, level = 1, parent = null) {
@@ -74,7 +65,7 @@ function drawTree() {
   draw("tree", rows.map((row, index) => make(`div.${row.rest ? "more" : row.isGroup ? "group" : "key"}`, {
     role: "treeitem", tabindex: index === current ? 0 : -1, style: `--level: ${Math.min(row.level, 12)}`, onclick: () => activate(row),
     "aria-level": row.level, "aria-expanded": row.isGroup ? !!row.inner : null, "aria-selected": row.id === `key ${opened?.target.key}` && !!opened,
-  }, make("span.data", row.rest ? tree.parts ? "Search further" : "Show more" : shownName(row.label, 256)), row.kind && make("small", kinds[row.kind].name))));
+  }, make("span.data", row.rest ? tree.glob ? "Search further" : "Show more" : shownName(row.label, 256)), row.kind && make("small", kinds[row.kind].name))));
   if (hadFocus) find("tree").children[current]?.focus({ preventScroll: true });
   const error = root.error ?? rows.find(row => row.inner?.error)?.inner.error;
   find("tree-note").className = error ? "bad" : "soft";
@@ -84,7 +75,7 @@ function drawTree() {
 async function refreshTree() {
   const owner = tree;
   // A search may have to pass over all keys, so it runs only when asked for.
-  if (tree.parts && !tree.root.error) return;
+  if (tree.glob && !tree.root.error) return;
   for (const group of [tree.root, ...treeRows().map(row => row.inner).filter(Boolean)]) {
     if (tree === owner && (group.entries || group.error)) await loadGroup(group);
   }
@@ -92,7 +83,8 @@ async function refreshTree() {
 function showTree(namespace, match) {
   if (tree?.namespace === namespace && tree.match === match) return;
   const parts = match.replace(/^([^*]*)\*$/, "$1").split("*").map(unescaped);
-  tree = { namespace, match, parts: parts.length > 1 ? parts : null, root: newGroup(parts[0]), groups: new Map() };
+  const glob = parts.length > 1 ? parts.map(part => part.replace(/[*?[\\]/g, "\\$&")).join("*") : null;
+  tree = { namespace, match, glob, root: newGroup(parts[0]), groups: new Map() };
   loadGroup(tree.root);
 }
 find("tree").onkeydown = event => {
