@@ -220,7 +220,7 @@ class Steps(ComparedCommands):
             + [("keep-versions", draw("05")), ("maxmemory", "1"), ("slowlog-max-len", "1"), ("hz", "7")]
         )
         if self.random.random() < 0.3:
-            request = draw(
+            request: JSON = draw(
                 [
                     {"type": "user", "action": draw(["set", "set", "remove", "list"]), "user": user, "rules": rules},
                     {"type": "config", "name": name, "value": value, "namespace": self.word("database")},
