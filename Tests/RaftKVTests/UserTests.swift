@@ -302,7 +302,7 @@ struct JSONUserTests {
       (#"{"type":"ping","auth":"a"}"#, "'auth' must be a list of user and password"),
       (#"{"type":"ping","auth":["a",1]}"#, "the password in 'auth' must be a string"),
       (#"{"type":"user"}"#, "'user' must be a string"),
-      (#"{"type":"user","user":"a"}"#, "the 'action' must be list, set or remove"),
+      (#"{"type":"user","user":"a"}"#, "the 'action' must be list, whoami, set or remove"),
       (#"{"type":"user","action":"set","user":"a b","rules":[]}"#, "no spaces"),
       (#"{"type":"user","action":"set","user":"a","rules":"on"}"#, "'rules' must be a list"),
       (#"{"type":"user","action":"remove","user":"default"}"#, "'default' cannot be removed"),

@@ -159,7 +159,7 @@ struct TypedInputTests {
     let plain = """
       key value ifValue prefix match namespace name user by shell masterName writeCommand readCommand seed reads
       WatchCommand.command LockCommand.command RegisterCommand.command RegisterCommand.check
-      ImportCommand.into SiteSplitCommand.namespaces library KeyCommands.path WriteCommands.path
+      NamespacesCommand+Create.owner ImportCommand.into SiteSplitCommand.namespaces library KeyCommands.path WriteCommands.path
       """
     // Their types parse them, or their commands do, to name the option or a range in an error.
     let later = """
@@ -169,6 +169,7 @@ struct TypedInputTests {
       NodeCommandOptions.certificateNames NodeCommandOptions.otherPeers NodeCommandOptions.provision
       NodeCommandOptions.restoreFrom NodeCommandOptions.restoreAt unixsocket unixsocketperm tlsPort sentinelPort
       OperatorCommand.certificate OperatorCommand.authority NodeCommandOptions.certificateKey OperatorCommand.certificateKey
+      NamespacesCommand+Create.maxmemory NamespacesCommand+Create.maxmemoryPolicy
       logLag PointInTimeOptions.at PointInTimeOptions.before PointInTimeOptions.command HistoryCommand.since HistoryCommand.until
       """
     let exempt = Set("\(plain) \(later)".split(whereSeparator: \.isWhitespace).map(String.init))

@@ -12,9 +12,11 @@ extension MachineLog {
   /// Has an admin, two teams, and in `shop` a narrower owner.
   fileprivate static func teams(level: UInt8 = FeatureLevel.highest) throws -> MachineLog {
     var log = MachineLog(level: level)
-    try log.setUser("root", "\(hash("0")) ~* &* +@all")
     for name in ["shop", "blog"] { try log.setUser(name, "\(hash("0")) ~* &* +@all db=\(name) owner") }
     try log.setUser("shop.junior", "\(hash("0")) ~app:* %R~* &news +@all -flushall db=shop owner")
+    // Once there is an admin, the user default can't add others.
+    try log.setUser("root", "\(hash("0")) ~* &* +@all")
+    try #require(log.machine.users.all.count == 5)
     return log
   }
 
