@@ -2,17 +2,22 @@
 ///
 /// Counter-example to plain precision, as in ``LuaMath``: `math.floor(math.log10(1000))` is 2.
 enum LuaRoundedMath {
+  typealias Circle = (sine: DoubleDouble, cosine: DoubleDouble)
+
   static var functions: LuaLibrary.Functions {
     [
       simple("acos") { abs($0) <= 1 ? angle(cosine(ofSine: $0), DoubleDouble($0)) : .nan },
       simple("asin") { $0 == 0 ? $0 : abs($0) <= 1 ? angle(DoubleDouble($0), cosine(ofSine: $0)) : .nan },
-      simple("atan") { arctangent($0, 1) }, simple("cos") { circle($0).cosine.high },
+      simple("atan") { arctangent($0, 1) }, simple("cos") { onCircle($0) { $0.cosine } },
       simple("cosh") { hyperbola($0).cosine },
-      simple("deg") { $0 / (.pi / 180) }, simple("exp") { exponential(DoubleDouble($0)) },
+      simple("deg") { $0 / (.pi / 180) },
+      simple("exp") { quickExponential(DoubleDouble($0)) ?? exponential(DoubleDouble($0)) },
       simple("log") { logarithm($0, dividedBy: 1) },
       simple("log10") { logarithm($0, dividedBy: logarithmOf10) },
-      simple("rad") { $0 * (.pi / 180) }, simple("sin") { $0 == 0 ? $0 : circle($0).sine.high },
-      simple("sinh") { hyperbola($0).sine }, simple("tan", tangent), simple("tanh") { hyperbola($0).tangent },
+      simple("rad") { $0 * (.pi / 180) }, simple("sin") { $0 == 0 ? $0 : onCircle($0) { $0.sine } },
+      simple("sinh") { hyperbola($0).sine },
+      simple("tan") { $0 == 0 ? $0 : onCircle($0) { $0.sine / $0.cosine } },
+      simple("tanh") { hyperbola($0).tangent },
       .init("atan2", arctangentOfTwo), .init("pow", powerOfTwoNumbers),
     ]
   }
@@ -37,7 +42,7 @@ enum LuaRoundedMath {
 
   // MARK: - Powers
 
-  private static let logarithmOf2 = DoubleDouble(0x1.62e42fefa39efp-1, plus: 0x1.abc9e3b39803fp-56)
+  static let logarithmOf2 = DoubleDouble(0x1.62e42fefa39efp-1, plus: 0x1.abc9e3b39803fp-56)
   private static let logarithmOf10 = logarithm(10)
   /// The reciprocals of 0!, 1!, 2! and so on.
   private static let coefficients = (1...25).reduce(into: [DoubleDouble(1)]) {
@@ -45,7 +50,7 @@ enum LuaRoundedMath {
   }
 
   /// Returns the sum of `x^n / (first + n * step)!`.
-  private static func series(_ x: DoubleDouble, from first: Int = 0, by step: Int = 1) -> DoubleDouble {
+  static func series(_ x: DoubleDouble, from first: Int = 0, by step: Int = 1) -> DoubleDouble {
     stride(from: first, to: coefficients.count, by: step).reversed().reduce(0) { $0 * x + coefficients[$1] }
   }
 
@@ -61,8 +66,14 @@ enum LuaRoundedMath {
     return rest.scaled(by: exponent)
   }
 
+  /// Returns the same if an estimate decides it, although `x` may be off by `spread`.
+  private static func quickExponential(_ x: DoubleDouble, spread: Double = 0) -> Double? {
+    guard let (rest, exponent) = LuaMathEstimate.growth(x) else { return nil }
+    return LuaMathEstimate.rounded(rest, spread: spread).map { DoubleDouble($0).scaled(by: exponent) }
+  }
+
   /// Returns the logarithm of a positive finite number, by one step of Newton's method.
-  private static func logarithm(_ x: Double) -> DoubleDouble {
+  static func logarithm(_ x: Double) -> DoubleDouble {
     let isHigh = x.significand > 1.5
     let (rest, exponent) = (x.significand / (isHigh ? 2 : 1), x.exponent + (isHigh ? 1 : 0))
     let guess = DoubleDouble(LuaMath.logarithm(rest))
@@ -70,7 +81,9 @@ enum LuaRoundedMath {
   }
 
   private static func logarithm(_ x: Double, dividedBy divisor: DoubleDouble) -> Double {
-    x > 0 && x.isFinite ? (logarithm(x) / divisor).high : LuaMath.logarithm(x)
+    guard x > 0, x.isFinite else { return LuaMath.logarithm(x) }
+    return LuaMathEstimate.logarithm(x).flatMap { LuaMathEstimate.rounded($0 / divisor) }
+      ?? (logarithm(x) / divisor).high
   }
 
   static func power(_ base: Double, _ exponent: Double, _ run: LuaRun) throws(LuaError) -> Double {
@@ -97,7 +110,9 @@ enum LuaRoundedMath {
       return (1..<Int(exponent)).reduce(DoubleDouble(base)) { product, _ in product * DoubleDouble(base) }
         .high
     }
-    return sign * exponential(logarithm(abs(base)) * DoubleDouble(exponent))
+    let estimate = LuaMathEstimate.logarithm(abs(base)).map { $0 * DoubleDouble(exponent) }
+    let quick = estimate.flatMap { quickExponential($0, spread: abs($0.high) * 0x1p-64) }
+    return sign * (quick ?? exponential(logarithm(abs(base)) * DoubleDouble(exponent)))
   }
 
   private static func hyperbola(_ x: Double) -> (sine: Double, cosine: Double, tangent: Double) {
@@ -116,10 +131,10 @@ enum LuaRoundedMath {
   // MARK: - Angles
 
   /// The parts whose sum is a quarter turn.
-  private static let quarterTurn = [0x1.921fb54442d18p0, 0x1.1a62633145c07p-54, -0x1.f1976b7ed8fbcp-110]
+  static let quarterTurn = [0x1.921fb54442d18p0, 0x1.1a62633145c07p-54, -0x1.f1976b7ed8fbcp-110]
 
   /// Returns the sine and cosine. Beyond 2^60, where neighboring numbers are many turns apart, they are arbitrary.
-  private static func circle(_ x: Double) -> (sine: DoubleDouble, cosine: DoubleDouble) {
+  static func circle(_ x: Double) -> Circle {
     guard x.isFinite else { return (DoubleDouble(.nan), DoubleDouble(.nan)) }
     var (rest, turn) = (DoubleDouble(abs(x) < 0x1p60 ? x : x.remainder(dividingBy: 2 * .pi)), 0)
     // The first quotient is inexact for a large angle.
@@ -129,7 +144,12 @@ enum LuaRoundedMath {
       turn += Int(quarters)
     }
     let square = -(rest * rest)
-    let (sine, cosine) = (rest * series(square, from: 1, by: 2), series(square, by: 2))
+    return turned((rest * series(square, from: 1, by: 2), series(square, by: 2)), by: turn)
+  }
+
+  /// Adds quarter turns to an angle.
+  static func turned(_ circle: Circle, by turn: Int) -> Circle {
+    let (sine, cosine) = circle
     return switch turn & 3 {
     case 0: (sine, cosine)
     case 1: (cosine, -sine)
@@ -138,9 +158,10 @@ enum LuaRoundedMath {
     }
   }
 
-  private static func tangent(_ x: Double) -> Double {
-    let (sine, cosine) = circle(x)
-    return x == 0 ? x : (sine / cosine).high
+  /// Rounds a function of the sine and cosine, whose relative error is at most the sum of theirs.
+  @inline(__always) private static func onCircle(_ x: Double, _ function: (Circle) -> DoubleDouble) -> Double
+  {
+    LuaMathEstimate.circle(x).flatMap { LuaMathEstimate.rounded(function($0)) } ?? function(circle(x)).high
   }
 
   private static func cosine(ofSine x: Double) -> DoubleDouble {
@@ -164,7 +185,8 @@ enum LuaRoundedMath {
   private static func angle(_ y: DoubleDouble, _ x: DoubleDouble) -> Double {
     var guess = LuaMath.arctangent(y.high / abs(x.high))
     if x.high < 0 { guess = (y.high < 0 ? -.pi : .pi) - guess }
-    let (sine, cosine) = circle(guess)
-    return (DoubleDouble(guess) + (y * cosine - x * sine) / (x * cosine + y * sine)).high
+    return onCircle(guess) {
+      DoubleDouble(guess) + (y * $0.cosine - x * $0.sine) / (x * $0.cosine + y * $0.sine)
+    }
   }
 }
